@@ -139,9 +139,8 @@ def run(
             side_by_side = affordable(settings, not no_gradients, side_by_side, notes)
         with reached(others) as elsewhere, store.reserved():
             store.refuse_unusable()
-            was = earlier(
-                store, experiment.scenario, experiment.identity, force
-            )  # another run may have started meanwhile
+            # Another run may have started meanwhile.
+            was = earlier(store, experiment.scenario, experiment.identity, force, experiment.manifest["device"])
             if was == "finished":
                 show_stored(console, notes, store, report, log)
                 return

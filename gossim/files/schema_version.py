@@ -7,13 +7,13 @@ from typing import Any
 
 SCHEMA_VERSION = 1
 """Increased only if an older file would be misread, because a key, column or unit keeps its name but changes its
-meaning.
+meaning. Then older files must be converted when they are read.
 """
 
 RULE = f"must be {SCHEMA_VERSION}, the version that this gossim reads"
 
 
 def other_version(data: Mapping[Any, Any]) -> int | None:
-    """Return the version that a file states if it differs from the current one, otherwise None."""
-    version = data.get("schema_version", SCHEMA_VERSION)
+    """Return the version of a file if it differs from the current one, otherwise None."""
+    version = data.get("schema_version", 1)  # a file that states none means what it meant in the first version
     return version if type(version) is int and version != SCHEMA_VERSION else None

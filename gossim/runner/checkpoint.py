@@ -95,15 +95,8 @@ class Checkpoints:
         self._due_s = ended_s + max(self.every_s, (ended_s - begun_s) / SHARE)
 
     def clear(self) -> None:
-        """Delete the checkpoints of an arm that has ended."""
+        """Delete the checkpoint, because the arm has ended or has to begin again."""
         self.path.unlink(missing_ok=True)
-
-    def refuse(self) -> InputError:
-        """Raise the error for a clock that does not reach the place of the checkpoint."""
-        return InputError(
-            f"{self.path}: the clock does not repeat the run that this checkpoint is from; has code changed? "
-            "--force starts the run again"
-        )
 
 
 def digest_with(digest: int, window: Sequence[Op], world: World) -> int:

@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any, Literal
 
 from ..errors import InputError
+from ..files.one_call import kept
+from ..scenario.cautions import log_warnings
 from ..scenario.scenario import Scenario
 from ..tables.run_directory import RunDirectory
 from .identity import Identity, told_changes
+from .manifest import versions
 from .pair import has_ended
 
 Earlier = Literal["none", "unfinished", "finished"]
 
 
-def earlier(store: RunDirectory, scenario: Scenario, identity: Identity, force: bool = False) -> Earlier:
+def earlier(
+    store: RunDirectory, scenario: Scenario, identity: Identity, force: bool = False, device: str | None = None
+) -> Earlier:
     """Return how much of the requested run is in `store`.
 
     Args:
@@ -22,6 +28,7 @@ def earlier(store: RunDirectory, scenario: Scenario, identity: Identity, force: 
         scenario: The requested scenario.
         identity: What decides its numbers.
         force: Whether to start again, whatever is there.
+        device: The kind of device on which it would run, if this is known. An unfinished run continues on the same.
 
     Returns:
         `finished` if it is complete, `unfinished` if it can continue, `none` if it has to start.
@@ -32,11 +39,24 @@ def earlier(store: RunDirectory, scenario: Scenario, identity: Identity, force: 
     manifest = None if force else store.begun
     if manifest is None:
         return "none"
-    if changes := identity.changes(Identity.stored(store, manifest)):
+    changes, finished = identity.changes(Identity.stored(store, manifest)), _is_finished(manifest, scenario)
+    if not (changes or finished) and device not in (None, was := manifest.get("device", "none")):
+        changes.append(f"device was {was} and is {device}")
+    if changes:
         if not _is_worth_keeping(store, manifest):
             return "none"
         raise InputError(f"{_held(store, manifest)}; what you ask for differs: {told_changes(changes)}")
-    return "finished" if _is_finished(manifest, scenario) else "unfinished"
+    warn_of_another_gossim(store.path, manifest)
+    return "finished" if finished else "unfinished"
+
+
+def warn_of_another_gossim(path: Path, manifest: Mapping[str, Any]) -> None:
+    """Log a warning if another version of gossim began the run in `path`. In one call it is logged once."""
+    was, own = (manifest.get("versions") or {}).get("gossim"), versions().get("gossim")
+    if was != own and ("gossim", was) not in kept():
+        kept()["gossim", was] = own
+        rule = "the changelog says which numbers have changed since, and --force computes them again"
+        log_warnings([f"{path}: was begun by gossim {was}, and this is gossim {own}: {rule}"])
 
 
 def refuse_any(store: RunDirectory) -> None:

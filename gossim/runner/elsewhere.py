@@ -64,6 +64,8 @@ class Home(NamedTuple):
         changes = identity.changes(self.identity)
         if device not in (self.device, "none"):
             changes.append(f"device was {self.device} and is {device}")
+        if (own := identity.versions.get("gossim")) != (first := self.identity.versions.get("gossim")):
+            changes.append(f"version of gossim was {first} and is {own}")
         if changes:
             raise InputError(f"{platform.node()} differs from the machine of the command: {told_changes(changes)}")
 

@@ -6,7 +6,6 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from ..errors import InputError
 from ..execute.planes import Plane
 from ..program import Op
 from ..sim.world import World
@@ -20,7 +19,11 @@ class Saved(Protocol):
     def load(self) -> Checkpoint | None: ...
     def is_due(self) -> bool: ...
     def save(self, checkpoint: Checkpoint) -> None: ...
-    def refuse(self) -> InputError: ...
+    def clear(self) -> None: ...
+
+
+class NotRepeated(Exception):
+    """The clock does not repeat the run before the last checkpoint, because gossim or other code has changed since."""
 
 
 class GoingOn:
@@ -51,7 +54,7 @@ class GoingOn:
             record.take_up(*self.found.probed)
 
     def is_new(self, window: Sequence[Op]) -> bool:
-        """Return whether the next window comes after the checkpoint. Raises InputError if it differs from the earlier
+        """Return whether the next window comes after the checkpoint. Raises NotRepeated if it differs from the earlier
         one.
         """
         self.windows += 1
@@ -60,7 +63,7 @@ class GoingOn:
             return True
         if self.windows == self.found.windows:
             if self.digest != self.found.digest or rows_in_use(self.world) != self.found.rows:
-                raise self.saved.refuse()
+                raise NotRepeated
             self.plane.restore(self.found.rows, self.found.values)
             self.begun_s = time.monotonic() - self.found.seconds
             self.resumed(self.found.seconds)
@@ -76,6 +79,6 @@ class GoingOn:
             self.saved.save(Checkpoint(self.windows, self.digest, rows, values, probed, seconds))
 
     def end(self) -> None:
-        """Record the end of the program. Raises InputError if the last checkpoint was taken later."""
+        """Record the end of the program. Raises NotRepeated if the last checkpoint was taken later."""
         if self.found is not None:
-            raise self.saved.refuse()
+            raise NotRepeated

@@ -10,11 +10,12 @@ from typing import Any, NamedTuple
 from ..errors import InputError
 from ..files.trust import Trust, trusting
 from ..scenario.scenario import Scenario, load
+from ..scenario.yaml_file import read
 from ..schema.violations import short
 from ..tables.run_directory import RunDirectory
 from .code_hashes import EDITED, IN_NO_FILE
 from .input_hashes import inputs
-from .manifest import versions
+from .manifest import of_others, versions
 
 MANY = 5
 """The most changes that are listed individually."""
@@ -53,19 +54,34 @@ class Identity(NamedTuple):
         return cls(scenario.to_data(), manifest.get("inputs", {}), manifest.get("versions", {}), learns, executor)
 
     def digest(self, device: str) -> str:
-        """Return a text that differs for every other identity and kind of device."""
+        """Return a text that differs for every other identity and kind of device.
+
+        The files of unfinished runs state it, so it must stay the same in every later version: see `stored_digest`.
+        """
         return hashlib.sha256(json.dumps([*self, device], sort_keys=True).encode()).hexdigest()
 
     def changes(self, before: Identity) -> list[str]:
-        """Describe the differences from an earlier identity, key by key."""
+        """Describe the differences from an earlier identity, key by key. The version of gossim does not count."""
         found = [*_differences(before.scenario, self.scenario)]
         if before.learns != self.learns:
             found.append(f"there are {'gradients' if self.learns else 'no gradients'} now")
         if before.executor != self.executor:
             found.append(f"executor was {before.executor} and is {self.executor}")
         found += changed_inputs(before.inputs, self.inputs)
-        found += [f"version of {change}" for change in _differences(before.versions, self.versions)]
+        packages = of_others(before.versions), of_others(self.versions)
+        found += [f"version of {change}" for change in _differences(*packages)]
         return found
+
+
+def stored_digest(store: RunDirectory, manifest: Mapping[str, Any]) -> str:
+    """Return the digest that the files of the unfinished run in `store` state. Raises InputError.
+
+    It is that of the scenario as it is written there, with the keys and defaults of the version that began the run. A
+    later version may have more keys. Whether it would compute the same is for `changes` to say: a new key has its
+    default in both scenarios, and a default that has changed is a difference.
+    """
+    written = Identity.stored(store, manifest)._replace(scenario=read(store.own("scenario.yaml")))
+    return written.digest(manifest.get("device", "none"))
 
 
 def changed_inputs(before: Mapping[str, str], now: Mapping[str, str]) -> list[str]:

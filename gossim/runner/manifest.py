@@ -31,6 +31,14 @@ def versions() -> dict[str, str]:
     return dict(_versions())
 
 
+def of_others(stated: Mapping[str, str]) -> dict[str, str]:
+    """Return these versions without that of gossim, because every later gossim goes on with what an earlier one began.
+
+    The changelog says which numbers another gossim gives. Nobody says so of other packages.
+    """
+    return {name: version for name, version in stated.items() if name != "gossim"}
+
+
 def manifest(
     command: list[str], device: str, device_name: str, seed: int, repeats: int, inputs: Mapping[str, str]
 ) -> dict[str, Any]:

@@ -12,6 +12,8 @@ from ..files.trust import ASK, Trust, trusting
 from ..results import SweepResults
 from ..scenario.sweep import Point, Sweep
 from ..schema.violations import short
+from .earlier import warn_of_another_gossim
+from .manifest import of_others
 from .sweep import draw
 from .sweep_directory import ENDED, SweepDirectory
 
@@ -107,11 +109,13 @@ def _manifest(store: SweepDirectory, point: Point) -> dict[str, Any] | None:
 
 
 def _refuse_mixtures(found: Iterable[tuple[SweepDirectory, dict[str, Any]]]) -> None:
-    """Raise InputError unless all points ran with the same versions and the same content of each file."""
+    """Raise InputError unless all points ran with the same packages and the same content of each file."""
     seen: dict[tuple[str, str], tuple[str, Path]] = {}
     for store, manifest in found:
-        for what in ("versions", "inputs"):
-            for name, value in (manifest.get(what) or {}).items():
+        warn_of_another_gossim(store.path, manifest)
+        stated = {"versions": of_others(manifest.get("versions") or {}), "inputs": manifest.get("inputs") or {}}
+        for what, values in stated.items():
+            for name, value in values.items():
                 before, where = seen.setdefault((what, name), (value, store.path))
                 if before != value:
                     told = f"{name} {value}" if what == "versions" else f"another content of {name}"

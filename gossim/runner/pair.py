@@ -17,7 +17,7 @@ from ..scenario.scenario import Scenario
 from ..sim.timeline import TIMELINE_INTERVALS
 from ..sim.world import World
 from ..tables.utilisation import overloaded
-from .going_on import GoingOn, Saved
+from .going_on import GoingOn, NotRepeated, Saved
 from .recording import PairRecord
 
 if TYPE_CHECKING:
@@ -33,6 +33,12 @@ class Watcher(Protocol):
 
 ENDED = ("complete", "diverged")
 """The ways to end that would be the same if the arm ran again."""
+
+BEGUN_AGAIN = (
+    "began again, because the clock does not repeat the run of its checkpoint; gossim or other code has changed since, "
+    "and --force runs every arm with the present one"
+)
+"""The warning about an arm that could not continue."""
 
 
 def planes_of(
@@ -88,11 +94,10 @@ class PairRunner:
         Raises:
             KeyboardInterrupt: If it was interrupted.
             ProcessLost: If another process that carries it out with this one is gone.
-            InputError: If the repeated clock differs from the run before the last checkpoint.
         """
         told = f"arm '{entry['arm']}', seed {entry['seed']}"
         try:
-            self._run_planes(record, entry, progress, saved)
+            self._go_on(record, entry, progress, saved)
             entry["status"] = "complete"
         except KeyboardInterrupt:
             entry["status"] = "interrupted"
@@ -107,6 +112,17 @@ class PairRunner:
             if not _is_out_of_memory(error):
                 raise
             entry["error"] = f"{told}: there is not enough memory: {str(error) or type(error).__name__}"
+
+    def _go_on(self, record: PairRecord, entry: dict[str, Any], progress: Watcher, saved: Saved | None) -> None:
+        """Run the planes from the last checkpoint if the clock comes to it again, otherwise from the beginning."""
+        try:
+            self._run_planes(record, entry, progress, saved)
+        except NotRepeated:
+            assert saved is not None
+            saved.clear()
+            record.take_up((), {})
+            entry["warnings"] = [BEGUN_AGAIN]
+            self._run_planes(record, entry, progress, saved)
 
     def _run_planes(self, record: PairRecord, entry: dict[str, Any], progress: Watcher, saved: Saved | None) -> None:
         """Run the timing plane window by window, and after each window the numeric plane, which fills `record`."""
@@ -186,4 +202,4 @@ def _keep(world: World, entry: dict[str, Any]) -> None:
     steps = world.gradient_steps
     entry["messages_per_step"] = world.network.messages_sent / steps if steps else None
     if warnings := overloaded(world):
-        entry["warnings"] = warnings
+        entry["warnings"] = [*entry.get("warnings", []), *warnings]

@@ -101,7 +101,8 @@ def run(
             return ready.run(None, progress, jobs=jobs, elsewhere=elsewhere)
     with reached(cluster) as elsewhere, store.reserved():
         store.refuse_unusable()
-        was = earlier(store, ready.scenario, ready.identity, force)  # another run may have started meanwhile
+        # Another run may have started meanwhile.
+        was = earlier(store, ready.scenario, ready.identity, force, ready.manifest["device"])
         if was == "finished":
             return _stored(store, log)
         results = ready.run(

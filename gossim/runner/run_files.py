@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any
 
@@ -15,6 +15,7 @@ from ..tables.columns import TABLES
 from ..tables.parts import Part, RecordedTables
 from ..tables.run_directory import RunDirectory
 from . import manifest as provenance
+from .identity import stored_digest
 from .pair import has_ended
 from .recording import Key, Recording
 
@@ -71,6 +72,7 @@ class RunFiles:
 
     def _take_up(self) -> None:
         before = self.store.begun or {}
+        self.parts = self.store.parts(stored_digest(self.store, before))
         for seed in self.scenario.seeds:
             for place, name in enumerate(self.scenario.arms):
                 if part := self.parts.load(place, name, seed):
@@ -79,7 +81,18 @@ class RunFiles:
         self._taken_up = self.manifest["recorded"] = len(self.manifest["runs"])
         self.manifest["started"] = before.get("started") or self.manifest["started"]
         self.manifest["resumed"] = [*before.get("resumed", []), provenance.now()]
+        self._keep_versions(before)
         self.store.go_on(self.manifest, self.recording.pieces())
+
+    def _keep_versions(self, before: Mapping[str, Any]) -> None:
+        """Keep the versions with which the run began, because `stored_digest` depends on them.
+
+        Only that of gossim can be another one now.
+        """
+        own = self.manifest["versions"]
+        begun = self.manifest["versions"] = before.get("versions", own)
+        if later := {*before.get("continued_by", []), own.get("gossim")} - {begun.get("gossim")}:
+            self.manifest["continued_by"] = sorted(later)
 
     def keep(self, entry: dict[str, Any], recorded: RecordedTables) -> None:
         """Store an arm and seed that have ended. Raises RunError if this is impossible."""

@@ -109,6 +109,7 @@ class SplitCheckpoints:
         if self.own:
             self.own.save(checkpoint)
 
-    def refuse(self) -> InputError:
-        """Return the error to raise if the clock does not reach the point of the checkpoint."""
-        return self.own.refuse() if self.own else InputError("the clock does not repeat the run of the checkpoint")
+    def clear(self) -> None:
+        """Delete the checkpoint, in the first process."""
+        if self.own:
+            self.own.clear()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -15,15 +15,17 @@ from ..analysis.summary import TIME_TO_TARGET, final_columns, per_seed
 from ..errors import InputError, RunError
 from ..files import yaml12
 from ..files.atomic import drafts, whole, write_text
-from ..files.guards import refuse_links, refuse_unwritable
+from ..files.guards import refuse_links, refuse_unwritable, usable
 from ..files.lock import LOCK
 from ..files.trust import Trust, trusting
+from ..scenario.scenario import load
 from ..scenario.sweep import Point, Sweep
 from ..scenario.vary import short_keys, told_values
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
+from .earlier import warn_of_another_gossim
 from .input_hashes import inputs
-from .manifest import versions
+from .manifest import of_others, versions
 
 ENDED = ("complete", "failed")
 """The status of a finished run in its manifest."""
@@ -34,6 +36,7 @@ class SweepDirectory:
 
     def __init__(self, path: Path):
         self.path = path
+        self._folders: dict[str, str] = {}  # of points whose folder has another name
 
     def begin(self, sweep: Sweep) -> AbstractContextManager[Any]:
         """Prepare the directory, and reserve it for this process until the returned object is closed.
@@ -48,6 +51,7 @@ class SweepDirectory:
             if there - {LOCK} - left and "sweep.yaml" not in there:
                 raise InputError(f"{self.path}: holds other files and no sweep; choose another directory with --out")
             points = self.path / "points"
+            self._find(sweep)
             refuse_links(self.figures, points, *(self.run_directory(point).path for point in sweep.points))
             self.path.mkdir(parents=True, exist_ok=True)
             held = FileLock(self.path / LOCK).acquire(timeout=0)
@@ -74,14 +78,32 @@ class SweepDirectory:
         path = self.path / "sweep.yaml"
         if path.is_symlink() or not path.is_file():
             raise InputError(f"{self.path}: holds no sweep: it has no sweep.yaml")
-        return Sweep.load(path)
+        sweep = Sweep.load(path)
+        self._find(sweep)
+        return sweep
+
+    def _find(self, sweep: Sweep) -> None:
+        """Find the folders of points to which an earlier version of gossim gave another name.
+
+        A name depends on every key of the resolved scenario, and a later version has more keys. So the scenario in the
+        folder, resolved again, says which point it is.
+        """
+        points, names = self.path / "points", {point.name for point in sweep.points}
+        with usable(points):
+            there = {path.name for path in points.iterdir()} if points.is_dir() and not points.is_symlink() else set()
+        missing = names - there
+        for name in sorted(there - names) if missing else ():
+            with suppress(InputError), trusting(Trust(imports=False, files=False)):
+                present = Point({}, load(RunDirectory(points / name).own("scenario.yaml"))).name
+                if present in missing:
+                    self._folders.setdefault(present, name)
 
     @property
     def figures(self) -> Path:
         return self.path / "figures"
 
     def run_directory(self, point: Point) -> RunDirectory:
-        return RunDirectory(self.path / "points" / point.name)
+        return RunDirectory(self.path / "points" / self._folders.get(point.name, point.name))
 
     def done(self, point: Point) -> str | None:
         """Return None if this point must run, because it has not or because files, modules or versions have changed.
@@ -90,7 +112,7 @@ class SweepDirectory:
         """
         try:
             manifest = self.run_directory(point).manifest()
-            depended = manifest["inputs"], manifest["versions"]
+            depended = manifest["inputs"], of_others(manifest["versions"])
         except (InputError, KeyError):
             return None
         how = [run["status"] for run in manifest["runs"]]
@@ -98,7 +120,10 @@ class SweepDirectory:
             return None
         if len(how) < len(point.scenario.arms) * point.scenario.repeats:
             return None
-        return (manifest.get("error") or "") if depended == (inputs(point.scenario), versions()) else None
+        if depended != (inputs(point.scenario), of_others(versions())):
+            return None
+        warn_of_another_gossim(self.path, manifest)
+        return manifest.get("error") or ""
 
     def rows(self, point: Point, error: str | None) -> list[dict[str, Any]]:
         """Return the table's rows for a point that has ended, without the values of its keys.
@@ -150,7 +175,7 @@ def points_together(directory: Path) -> tuple[RunData, list[str]]:
     """
     store = SweepDirectory(directory)
     with trusting(Trust(imports=False, files=False)):
-        sweep = Sweep.load(directory / "sweep.yaml")
+        sweep = store.sweep()
     labels = short_keys(list(sweep.keys))
     runs, missing = {}, []
     for point in sweep.points:

@@ -68,7 +68,8 @@ def _removed_if_broken(folder: Path) -> Iterator[None]:
 def _can_go_on(store: RunDirectory, experiment: Experiment) -> bool:
     """Return whether the same run is there and unfinished."""
     try:
-        return earlier(store, experiment.scenario, experiment.identity) == "unfinished"
+        device = experiment.manifest["device"]
+        return earlier(store, experiment.scenario, experiment.identity, device=device) == "unfinished"
     except InputError:  # another run, or a damaged one
         return False
 

@@ -155,7 +155,7 @@ def _recorded(
     Errors of arms are in the manifest.
     """
     with store.reserved():
-        was = earlier(store, experiment.scenario, experiment.identity, force)
+        was = earlier(store, experiment.scenario, experiment.identity, force, experiment.manifest["device"])
         if was == "finished":
             return Results.of(store.read(imports=True))
         try:

@@ -44,8 +44,8 @@ TITLE_RULE = (
 class Shared(Settings):
     """A scenario without its arms.
 
-    `schema_version` is the version of the file format; by default the current one. `unused` says what to do with
-    settings for workers that no arm has, and fractions that choose no worker: `refuse` or `warn`.
+    `schema_version` is the version of the file format, by default 1. `unused` says what to do with settings for workers
+    that no arm has, and fractions that choose no worker: `refuse` or `warn`.
     """
 
     read_apart = ("arms", "sweep")

@@ -43,7 +43,10 @@ class Point:
 
     @cached_property
     def name(self) -> str:
-        """A name by which its run is found again. It depends on the resolved scenario, not on the sweep around it."""
+        """A name by which its run is found again. It depends on the resolved scenario, not on the sweep around it.
+
+        A version with more keys gives other names; `SweepDirectory` finds the earlier ones.
+        """
         data = self.scenario.to_data()
         del data["schema_version"]  # it says how to read the file, not what to run
         return hashlib.sha256(json.dumps(data).encode()).hexdigest()[:16]

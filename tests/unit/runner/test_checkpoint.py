@@ -129,19 +129,17 @@ def _by_gradients(problem: Any, x: Any, workers: Any, steps: Any, keep: float, r
     x.mul_(keep).sub_(rate * problem.gradients(x, workers, steps))
 
 
-def test_a_clock_that_does_not_repeat_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Code that is no module of the user's own, and has no version, has changed."""
+def test_an_arm_begins_again_if_its_clock_does_not_repeat(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Another gossim may give other events. What had ended is kept."""
     from gossim.sim.messaging import Messaging
 
-    cut_off(asked(), tmp_path, 2.0)
+    cut_off(asked(), tmp_path / "cut", 2.0)
     real = Messaging.halved
-    with monkeypatch.context() as patch:
-        patch.setattr(Messaging, "halved", lambda self, *a, **k: _quarter(real, self, *a, **k))
-        with pytest.raises(
-            InputError, match="under-way.part: the clock does not repeat the run that this checkpoint is from"
-        ):
-            gossim.run(asked(), out=tmp_path)
-    gossim.run(asked(), out=tmp_path)
+    monkeypatch.setattr(Messaging, "halved", lambda self, *a, **k: _quarter(real, self, *a, **k))
+    (entry,) = gossim.run(asked(), out=tmp_path / "cut").manifest["runs"]
+    gossim.run(asked(), out=tmp_path / "whole")
+    assert table_bytes(tmp_path / "cut") == table_bytes(tmp_path / "whole")
+    assert entry["warnings"][0].startswith("began again, because the clock does not repeat the run of its checkpoint")
 
 
 def _quarter(real: Any, messaging: Any, *arguments: Any, **options: Any) -> Any:
