@@ -17,6 +17,7 @@ from .peers import DistributedAlgorithm, Peers
 from .probe_facts import Facts, by_worker
 from .server import Server
 from .traffic import total
+from .watched_worker import worker_class
 from .worker import Worker
 
 
@@ -74,7 +75,8 @@ class World:
         context, settings, algorithm = self.context, self.context.settings, self.context.algorithm
         peers = Peers(self.workers, self.servers)
         alpha = one / settings.workers if algorithm.weighted else None
-        self.workers += [Worker(context, index, alpha, peers, self.allreduces) for index in range(settings.workers)]
+        kind = worker_class(algorithm)
+        self.workers += [kind(context, index, alpha, peers, self.allreduces) for index in range(settings.workers)]
         self.steps.workers = self.workers
         # A single worker needs no server.
         servers = algorithm.servers if settings.workers > 1 else 0

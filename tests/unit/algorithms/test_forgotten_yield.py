@@ -1,0 +1,60 @@
+"""A forgotten `yield` ends with a sentence, and an event that is yielded later is no mistake."""
+
+from __future__ import annotations
+
+import pytest
+
+import gossim
+from gossim.testing import check_algorithm
+from support.scenarios import scenario
+
+SOURCE = """from gossim import Algorithm
+class Mine(Algorithm):
+    def worker(self, w):
+        while True:
+            {}
+            {}
+"""
+NEVER = "if w.index < 0: yield w.compute()"
+
+
+@pytest.mark.parametrize(
+    ("line", "other", "expected"),
+    [
+        ("w.compute()", NEVER, "write `yield w.compute()`"),
+        ("w.compute()", "yield from w.local_steps(1)", "write `yield w.compute()`"),
+        ("yield from w.wait(1)", "", "write `yield w.wait(…)`"),
+        ("w.local_steps(4)", NEVER, "write `yield from w.local_steps(…)`"),
+        ("yield w.mix_in()", "", "write `yield from w.mix_in()`"),
+        ("kept = w.local_steps(4)", NEVER, "no simulated time passes: is a `yield` missing"),
+    ],
+)
+def test_the_error_names_the_line_and_what_to_write(line, other, expected, folder):
+    (folder / "mine.py").write_text(SOURCE.format(line, other))
+    with pytest.raises(gossim.RunError, match="the algorithm 'mine:Mine': mine.py, line 5: ") as ended:
+        gossim.run(scenario(algorithm={"name": "mine:Mine"}, workers=2))
+    assert expected in str(ended.value)
+
+
+class NeverYields(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            w.compute()
+
+
+class YieldsLater(gossim.Algorithm):
+    def worker(self, w):
+        return self.steps(w)
+
+    def steps(self, w):
+        while True:
+            gradient, computed = w.gradient(), w.compute()
+            yield computed | w.wait(0.01)
+            yield computed
+            w.step(gradient)
+
+
+def test_check_algorithm_ends_without_any_yield_and_accepts_a_later_one():
+    with pytest.raises(gossim.RunError, match="its method `worker` must yield"):
+        check_algorithm(NeverYields())
+    check_algorithm(YieldsLater(), clusters=1)
