@@ -1,4 +1,4 @@
-"""End a command after a signal: as after Ctrl-C, and by force if that takes too long."""
+"""End a command after a signal: in good order, and by force if that takes too long."""
 
 from __future__ import annotations
 
@@ -8,37 +8,73 @@ import signal
 import sys
 import threading
 import time
+from contextlib import suppress
+from functools import cache
 from types import FrameType
 
 from ..signals import ASKING, ToldToEnd
+from . import watchdog
 from .options import INTERRUPTED
 
 PATIENCE_S = 60.0
 """Seconds after SIGTERM or SIGHUP. Whenever a run ends, the same command can continue it."""
 
+SECOND_CTRL_C_S = 2.0
+"""Seconds after a second Ctrl-C."""
+
 
 def end_when_told() -> None:
     """Let Ctrl-C, SIGTERM and SIGHUP raise KeyboardInterrupt, unless they are ignored, as under nohup."""
+    ending = _Ending(_pipe_to_watchdog())
     for number in ASKING:
         if signal.getsignal(number) is not signal.SIG_IGN:
-            signal.signal(number, _end)
-    sys.unraisablehook = _send_again
+            signal.signal(number, ending.handle)
+    sys.unraisablehook = ending.send_again
 
 
-def _end(number: int, _: FrameType | None) -> None:
-    if number == signal.SIGINT:
+class _Ending:
+    """The handler of the signals. Its threads are not those of `threading`, whose locks this thread may hold."""
+
+    def __init__(self, pipe: int | None):
+        self.pipe, self.presses = pipe, 0
+
+    def handle(self, number: int, _: FrameType | None) -> None:
+        if number != signal.SIGINT:
+            _thread.start_new_thread(_end_by_force, (PATIENCE_S,))
+            raise ToldToEnd
+        self.presses += 1
+        if self.presses > 1:
+            _thread.start_new_thread(_end_by_force, (SECOND_CTRL_C_S,))
+        elif self.pipe is not None:  # a first one that was deferred, or sent again, has reached the watchdog twice
+            with suppress(OSError):
+                os.write(self.pipe, bytes([watchdog.HANDLED]))
         raise KeyboardInterrupt
-    _thread.start_new_thread(_end_by_force, ())  # a thread of `threading` takes locks, which this thread may hold
-    raise ToldToEnd
+
+    def send_again(self, lost: sys.UnraisableHookArgs) -> None:
+        """Send a signal again whose exception was lost, because Python ignores those of finalizers and callbacks."""
+        if issubclass(lost.exc_type, ToldToEnd):
+            _thread.start_new_thread(_send, (signal.SIGTERM,))
+        elif issubclass(lost.exc_type, KeyboardInterrupt):
+            self.presses -= 1
+            _thread.start_new_thread(_send, (signal.SIGINT,))
+        else:
+            sys.__unraisablehook__(lost)
 
 
-def _send_again(lost: sys.UnraisableHookArgs) -> None:
-    """Send a signal again whose exception was lost, because Python ignores exceptions in finalizers and callbacks."""
-    if issubclass(lost.exc_type, KeyboardInterrupt):
-        number = signal.SIGTERM if issubclass(lost.exc_type, ToldToEnd) else signal.SIGINT
-        _thread.start_new_thread(_send, (number,))
-    else:
-        sys.__unraisablehook__(lost)
+@cache
+def _pipe_to_watchdog() -> int | None:
+    """Start the watchdog of this process, and return the pipe that it reads; None on Windows."""
+    if os.name != "posix":
+        return None
+    read, write = os.pipe()
+    command = [sys.executable, "-I", "-S", watchdog.__file__, str(os.getpid())]
+    streams = [(os.POSIX_SPAWN_DUP2, read, 0), *((os.POSIX_SPAWN_OPEN, n, os.devnull, os.O_WRONLY, 0) for n in (1, 2))]
+    os.posix_spawn(sys.executable, command, os.environ, file_actions=streams, setpgroup=0, setsigmask=ASKING)
+    os.close(read)
+    os.set_blocking(write, False)
+    signal.set_wakeup_fd(write, warn_on_full_buffer=False)
+    os.register_at_fork(after_in_child=lambda: signal.set_wakeup_fd(-1))
+    return write
 
 
 def _send(number: signal.Signals) -> None:
@@ -49,9 +85,11 @@ def _send(number: signal.Signals) -> None:
         _thread.interrupt_main(number)
 
 
-def _end_by_force() -> None:
+def _end_by_force(after_s: float) -> None:
     """End this process if it still exists after a while, because some code has caught the exception, or is waiting."""
-    time.sleep(PATIENCE_S)
-    told = f"ended by force {PATIENCE_S:.0f} s after the signal; the same command continues from what is on the disk\n"
-    os.write(sys.__stderr__.fileno() if sys.__stderr__ else 2, told.encode())
+    time.sleep(after_s)
+    cursor = "\x1b[?25h\n" if os.isatty(2) else ""  # a progress bar hides it
+    told = f"ended by force {after_s:.0f} s after the signal; the same command continues from what is on the disk\n"
+    with suppress(OSError):
+        os.write(2, f"{cursor}{told}".encode())
     os._exit(INTERRUPTED)

@@ -45,6 +45,8 @@ def gossim_command(*arguments: object, cwd: Path = ROOT) -> subprocess.Completed
         patch.setattr(sys, "path", list(sys.path))
         patch.setattr(sys, "stdout", streams[0])
         patch.setattr(sys, "stderr", streams[1])
+        patch.setattr(sys, "unraisablehook", sys.unraisablehook)
+        patch.setattr("gossim.cli.ending._pipe_to_watchdog", lambda: None)
         importlib.invalidate_caches()
         try:
             main()

@@ -10,10 +10,13 @@ import time
 from pathlib import Path
 
 import pytest
+import yaml
 
 from gossim.runner.process_pool import beginning, ended
 from gossim.signals import ASKING, ENDING, undisturbed
-from support.processes import ran, usual_signals
+from support.commands import GOSSIM
+from support.processes import LONGEST_S, ran, started, usual_signals
+from support.scenarios import BASE
 
 pytestmark = pytest.mark.skipif(os.name != "posix", reason="sends signals")
 
@@ -88,3 +91,32 @@ def test_a_signal_during_a_finalizer_is_not_lost(number: int, tmp_path: Path) ->
     )
     done = ran([sys.executable, "-c", code], tmp_path)
     assert (done.stdout.strip(), done.stderr) == ("KeyboardInterrupt" if number == signal.SIGINT else "ToldToEnd", "")
+
+
+HANGS = {
+    "catches everything": ("while True:\n try: say(); time.sleep(999)\n except BaseException: pass", 130),
+    # The mutex is its own, so the second call waits in C for ever, and lets no thread of Python run.
+    "waits in C": ("list(map(call, [lock, partial(libc.write, 1, b'\\n\\n', 2), lock]))", -signal.SIGKILL),
+}
+HANGING = """import ctypes, os, time
+from functools import partial
+from operator import call
+libc = ctypes.PyDLL(None)
+lock, say = partial(libc.pthread_mutex_lock, ctypes.create_string_buffer(64)), partial(os.write, 1, b"\\n")
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="asks /proc whether a signal has arrived")
+@pytest.mark.parametrize("how", HANGS)
+def test_a_second_ctrl_c_ends_a_command_whatever_hangs(how, tmp_path):
+    code, status = HANGS[how]
+    (tmp_path / "mine.py").write_text(HANGING + code)
+    (tmp_path / "s.yaml").write_text(yaml.safe_dump({**BASE, "arms": {"a": {"algorithm": {"name": "mine:Mine"}}}}))
+    with started([*GOSSIM, "run", "s.yaml", "--jobs", "1"], tmp_path) as process:
+        for _ in range(2):
+            assert process.stdout.readline() == "\n"
+            process.send_signal(signal.SIGINT)
+            while f"ShdPnd:\t{0:016}" not in Path(f"/proc/{process.pid}/status").read_text():
+                time.sleep(0.01)
+        assert process.wait(LONGEST_S) == status
