@@ -1,7 +1,8 @@
 # make run        runs the straggler scenario
 # make lint       checks style, formatting, spelling and types
-# make test       lints, then runs the tests, all but the slow ones
-# make test-all   runs the slow tests, those alone: notebooks, site, long statistics, large networks
+# make test       lints, then runs the quick tests
+# make test-system runs those that need processes, a browser or a notebook
+# make test-all   runs every test, whole grids and long statistics included
 # make docs       builds the pages and the reference into site/; open site/index.html
 # make notebooks  runs the notebooks and writes their pages into docs/notebooks/, in about ten minutes
 # make benchmark  measures the speed
@@ -17,7 +18,7 @@ PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
 # Compiled modules are kept. Without them, each process that a test starts compiles everything again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: run lint test test-all fuzz kill docs notebooks experiments benchmark validation lock clean
+.PHONY: run lint test test-system test-all fuzz kill docs notebooks experiments benchmark validation lock clean
 
 run: $(RUNS)
 	$(BIN)/gossim run scenarios/straggler.yaml
@@ -30,15 +31,21 @@ lint: $(READY)
 	$(BIN)/lint-imports --no-logo
 	$(BIN)/mypy
 
-# Modules are compiled once, also where PYTHONDONTWRITEBYTECODE is set: for the tests that takes fifteen seconds.
-PYTEST = PYTHONDONTWRITEBYTECODE= OMP_NUM_THREADS=1 $(BIN)/python -m pytest -n auto --dist loadfile
+# JOBS=4 runs tests in four processes. Each costs some 20 u of processor time more, for imports and shared runs.
+JOBS ?= 0
+PYTEST = OMP_NUM_THREADS=1 $(BIN)/python -m pytest -n $(JOBS) --dist loadfile -ra
 
 test: lint
 	$(PYTEST)
 
-# pytest ends with 5 when it has no test to run, which is no failure here.
+test-system: $(READY)
+	$(PYTEST) -m 'system and not slow'
+
+test-all: JOBS = auto
 test-all: $(READY)
-	$(PYTEST) -m slow || test $$? -eq 5
+	@echo "This takes about an hour of processor time. It needs Chromium, Debian's dataset-fashion-mnist, CIFAR-10, wandb"
+	@echo "and a GPU; the tests of what is missing are skipped, and named at the end."
+	$(PYTEST) -m ''
 
 # Scenarios that nobody thought of, for so many minutes.
 MINUTES ?= 10

@@ -2,7 +2,7 @@
 
 This needs SimGrid's Python bindings, for instance Debian's package python3-simgrid, and imports nothing from gossim:
 
-    /usr/bin/python3 benchmarks/simgrid_flows.py tests/unit/sim/simgrid_flows.json
+    /usr/bin/python3 benchmarks/simgrid_flows.py tests/product/sim/simgrid_flows.json
 
 SimGrid uses its model CM02, in which flows share links max-min fairly, without its corrections for TCP. Each pair of a
 sender and a receiver has a connection that sends one message after the other.
@@ -37,7 +37,7 @@ def cluster(number: int) -> dict[str, Any]:
     Returns:
         `bandwidth`, as in a scenario, and `flows`: sender, receiver, bytes and time of sending in seconds.
     """
-    draw = random.Random(number)
+    draw = random.Random(number)  # noqa: S311 (a generator of its own)
     workers = draw.randint(4, 10)
     bandwidth: dict[str, Any] = {way: [draw.uniform(1e5, 1e7) for _ in range(workers)] for way in ("up", "down")}
     if number % 2:

@@ -11,8 +11,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
 WORDS = ROOT / "docs" / "words_to_avoid.txt"
-EXEMPT = {ROOT / "docs" / "style.md", ROOT / "tests" / "docs" / "test_words.py"}
-"""They quote the words."""
+EXEMPT = {ROOT / "docs" / "style.md"}
+"""It quotes the words."""
 
 READ = (
     *(f"{folder}/**/*.py" for folder in ("gossim", "tests", "benchmarks", "analysis", "docs")),

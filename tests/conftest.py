@@ -10,9 +10,8 @@ import os
 import sys
 from collections.abc import Iterator
 from contextlib import nullcontext
-from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 # Sums of several threads are rounded differently, and tests call gradients without the plane that sees to one thread.
 os.environ.setdefault("OMP_NUM_THREADS", "1")
@@ -22,8 +21,7 @@ from hypothesis import settings
 
 from support.algorithms import ALGORITHMS, WEIGHTED
 
-if TYPE_CHECKING:
-    from gossim.results import SweepResults
+gc.disable()  # until the tests are collected
 
 # The same examples on every machine and in every run; another profile looks for new ones.
 settings.register_profile("steady", derandomize=True, deadline=None)
@@ -31,12 +29,26 @@ settings.register_profile("search", deadline=None)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "steady"))
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_pycollect_makeitem():
+    """Mark as slow all cases of a test that its mark `sample` does not name, by their id or their place from 0."""
+    cases = yield
+    if isinstance(cases, list) and cases and (sample := cases[0].get_closest_marker("sample")):
+        unknown = set(sample.args)
+        for place, case in enumerate(cases):
+            if unknown.isdisjoint(names := {place, case.callspec.id}):
+                case.add_marker("slow")
+            unknown -= names
+        assert not unknown, f"{cases[0].originalname} has no such cases"
+    return cases
+
+
 def pytest_collection_finish() -> None:
     """What has been imported stays, and the garbage collector need not look through it again. With its rare visits that
     saves a twentieth of the time."""
-    gc.collect()
     gc.freeze()
-    gc.set_threshold(20_000)
+    gc.set_threshold(50_000, 20, 20)
+    gc.enable()
 
 
 @pytest.fixture(params=sorted(ALGORITHMS))
@@ -82,15 +94,10 @@ def laid_out() -> Iterator[None]:
 
 
 @pytest.fixture(scope="session", autouse=True)
-def cheap_commands_and_files() -> Iterator[None]:
-    """Build the command line only once, and do not wait until files are safe from a power cut."""
-    import typer
+def cheap_commands_and_files():
+    from support.commands import cheap
 
-    built = cache(typer.main.get_command)
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("typer.main.get_command", built)
-        patch.setattr("typer.testing._get_command", built)
-        patch.setattr("gossim.files.atomic.to_disk", lambda path: None)
+    with cheap():
         yield
 
 
@@ -104,13 +111,22 @@ def drawn_if_marked(request: pytest.FixtureRequest) -> Iterator[None]:
 
 
 @pytest.fixture(scope="session")
-def swept(tmp_path_factory: pytest.TempPathFactory) -> tuple[SweepResults, Path]:
+def swept(tmp_path_factory: pytest.TempPathFactory):
     """Return a finished sweep and its directory with figures. Tests may only read them."""
     import gossim
-    from gossim.scenario.sweep import Sweep
     from support.drawing import drawn
-    from support.sweeps import SWEPT
+    from support.sweeps import SWEPT, sweep_of
 
     out = tmp_path_factory.mktemp("sweeps") / "small"
     with drawn():
-        return gossim.sweep(Sweep.parse(SWEPT), out=out, jobs=1), out
+        return gossim.sweep(sweep_of(SWEPT), out=out, jobs=1), out
+
+
+@pytest.fixture
+def pretend():
+    """Return what lets gossim find another machine, a full disk or lower limits, until the test ends."""
+    from support.pretend import Pretend
+
+    circumstances = Pretend()
+    yield circumstances
+    circumstances.undo()

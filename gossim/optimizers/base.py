@@ -36,7 +36,7 @@ class OptimizerSettings(Frozen):
     @property
     def state_vectors(self) -> int:
         """The number of vectors of the size of the parameters that the optimizer's state has."""
-        return 0
+        raise NotImplementedError
 
     @property
     def one_rate(self) -> bool:

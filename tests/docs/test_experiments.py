@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 
 import gossim
-import gossim.plots
-from gossim.scenario.sweep import Sweep
-from gossim.scenario.yaml_file import read
 from support.commands import ROOT
+from support.drawing import only
+from support.files import read_yaml
+from support.sweeps import sweep_of
 
 PAGE = (ROOT / "docs" / "experiments.md").read_text(encoding="utf-8")
 
@@ -31,8 +31,8 @@ def test_every_experiment_has_its_place_with_numbers_and_figures(experiments: An
     blocks = re.findall(r"<!-- measured: (\w+) -->\n(.+?)\n\n<!-- end -->", PAGE, re.DOTALL)
     assert [name for name, _ in blocks] == [experiment.scenario for experiment in experiments.EXPERIMENTS]
     for (name, told), experiment in zip(blocks, experiments.EXPERIMENTS, strict=True):
-        data = read(ROOT / "scenarios" / f"{name}.yaml")
-        described = Sweep.parse(data).scenario if "sweep" in data else gossim.Scenario.parse(data)
+        data = read_yaml((ROOT / "scenarios" / f"{name}.yaml").read_text("utf-8"))
+        described = sweep_of(data).scenario if "sweep" in data else gossim.Scenario.parse(data)
         assert all(arm in told for arm in described.arms)
         assert f"scenarios/{name}.yaml" in PAGE
         for figure in experiment.figures:
@@ -51,12 +51,11 @@ def test_what_is_written_is_what_the_run_says(experiments: Any, tmp_path: Path, 
     )
     (tmp_path / "scenarios" / "gradient_gap.yaml").write_text(small.to_yaml(), encoding="utf-8")
     (tmp_path / "page.md").write_text("# A\n<!-- measured: gradient_gap -->\nold\n<!-- end -->\nprose\n")
-    monkeypatch.setattr("gossim.runner.run.draw", lambda *_: [])
     for name, path in {"ROOT": ".", "PAGE": "page.md", "FIGURES": "", "RUNS": "runs"}.items():
         monkeypatch.setattr(experiments, name, tmp_path / path)
     (experiment,) = [each for each in experiments.EXPERIMENTS if each.scenario == "gradient_gap"]
-    monkeypatch.setattr(gossim.plots, "FIGURES", {name: gossim.plots.FIGURES[name] for name in experiment.figures})
-    experiment.run(keep=False)
+    with only(*experiment.figures):
+        experiment.run(keep=False)
     page = (tmp_path / "page.md").read_text(encoding="utf-8")
     results = gossim.Results.open(tmp_path / "runs" / "gradient_gap")
     assert "old" not in page

@@ -11,12 +11,10 @@ import pytest
 
 import gossim
 from gossim import schema
-from gossim.sim.message import Message
-from gossim.sim.world import World
 from support.commands import ENVIRONMENT, ROOT, gossim_command
 from support.drawing import no_figures
 from support.processes import ran
-from support.scenarios import only_arm
+from support.scenarios import only_arm, world_of
 
 GUIDE = (ROOT / "docs" / "write_your_own_algorithm.md").read_text(encoding="utf-8")
 BLOCKS = re.findall(r"```(\w+)\n(.*?)```", GUIDE, re.DOTALL)
@@ -49,14 +47,7 @@ def reader(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, list[str]]:
     return directory, [*said, done.stdout]
 
 
-def test_every_block_is_one_that_is_done() -> None:
-    assert {language for language, _ in BLOCKS} == {"python", "yaml", "sh"}
-    assert len(BLOCKS) == 10
-    commands = [line.split()[0] for language, block in BLOCKS if language == "sh" for line in block.splitlines()]
-    assert commands == ["gossim", "gossim", "gossim", "pytest", "pytest"]
-
-
-@pytest.mark.slow  # a process that imports torch
+@pytest.mark.system
 def test_the_guides_algorithm_runs_and_its_tests_pass(
     reader: tuple[Path, list[str]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -74,7 +65,7 @@ def test_the_guides_algorithm_runs_and_its_tests_pass(
 def test_every_verb_in_the_guides_table_exists() -> None:
     """Those of the table, and what a worker and a message know."""
     arm = only_arm()
-    worker = World(arm, arm.algorithm, seed=0, message_bytes=8).workers[0]
+    worker = world_of(arm).workers[0]
     verbs = set(re.findall(r"`w\.(\w+)", GUIDE))
     assert len(verbs) > 25
     for verb in verbs:
@@ -82,7 +73,7 @@ def test_every_verb_in_the_guides_table_exists() -> None:
     table = {line.split("`w.")[1].split("(")[0] for line in GUIDE.splitlines() if line.startswith("| `w.")}
     assert {"gradient", "compute", "step", "push", "pull", "merge", "mix", "ask", "draft", "combine", "drop"} <= table
     for part in ("sender", "row", "rows", "alpha"):
-        assert part in dir(Message) or part in Message.__annotations__
+        assert hasattr(worker.pack(1, worker.row), part)
     for kind in ("Probability", "Count", "Index", "Positive", "NonNegative"):
         assert f"`{kind}`" in GUIDE
         assert kind in schema.__all__

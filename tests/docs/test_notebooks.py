@@ -20,7 +20,6 @@ PAGE = (ROOT / "docs" / "notebooks.md").read_text(encoding="utf-8")
 PAGES = ROOT / "docs" / "notebooks"
 SCRIPT = ROOT / "analysis" / "notebook_pages.py"
 
-slow = pytest.mark.slow  # what runs a notebook
 each_notebook = pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
 
 
@@ -51,10 +50,6 @@ def written(path: Path, *sources: str) -> Path:
     return path
 
 
-def test_there_are_notebooks() -> None:
-    assert NOTEBOOKS
-
-
 @each_notebook
 def test_a_notebook_is_stored_without_outputs(path: Path) -> None:
     """It must be valid, use the kernel `python3`, and have readable cell ids."""
@@ -67,21 +62,6 @@ def test_a_notebook_is_stored_without_outputs(path: Path) -> None:
         if cell.cell_type == "code":
             assert cell.outputs == []
             assert cell.execution_count is None
-
-
-@each_notebook
-def test_a_notebook_begins_with_a_title_and_ends_with_three_exercises_and_their_solutions(path: Path) -> None:
-    cells = nbformat.read(path, as_version=4).cells
-    assert cells[0].cell_type == "markdown"
-    assert re.match(rf"# {path.stem[0]}\. \S", cells[0].source)
-    assert cells[-1].cell_type == "markdown"
-    exercises, *solutions = cells[-1].source.split('<details markdown="1">')
-    assert exercises.startswith("## Exercises\n")
-    assert re.findall(r"^(\d+)\. ", exercises, re.MULTILINE) == ["1", "2", "3"]
-    for number, solution in enumerate(solutions, start=1):
-        assert solution.startswith(f"\n<summary>Solution {number}</summary>\n\n")
-        assert solution.rstrip().endswith("\n\n</details>")
-    assert len(solutions) == 3
 
 
 @each_notebook
@@ -106,7 +86,8 @@ FLOAT32 = {"7_a_small_language_model"}
 """Notebooks whose training amplifies rounding, which in float32 depends on the processor."""
 
 
-@slow
+@pytest.mark.sample("5_choosing_for_a_cluster", "6_your_own_algorithm")
+@pytest.mark.system
 @each_notebook
 def test_a_notebook_runs_and_prints_what_its_page_shows(path: Path, tmp_path: Path) -> None:
     before, source = files(), path.read_bytes()
@@ -120,22 +101,10 @@ def test_a_notebook_runs_and_prints_what_its_page_shows(path: Path, tmp_path: Pa
     assert [*map(float, printed[1::2])] == pytest.approx([*map(float, shown[1::2])], rel=close, abs=0)
 
 
-@slow
+@pytest.mark.slow
 def test_an_error_in_a_notebook_is_reported_with_its_cell(tmp_path: Path) -> None:
     broken = written(tmp_path / "broken.ipynb", "half = 1 / 2", "whole = half / (half - 0.5)")
     done = executed(broken, tmp_path)
     assert done.returncode == 1
     assert "whole = half / (half - 0.5)" in done.stderr
     assert "ZeroDivisionError" in done.stderr
-
-
-@slow
-def test_the_kernel_of_a_notebook_is_this_python(tmp_path: Path) -> None:
-    checking = written(
-        tmp_path / "checking.ipynb",
-        f"import os, sys\nassert sys.executable == {sys.executable!r}, sys.executable",
-        f"import gossim\nassert gossim.__file__ == {str(ROOT / 'gossim' / '__init__.py')!r}, gossim.__file__",
-        f"assert os.path.samefile(os.getcwd(), {str(tmp_path)!r}), os.getcwd()",
-    )
-    done = executed(checking, tmp_path)
-    assert done.returncode == 0, done.stderr

@@ -39,16 +39,6 @@ def reader(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, st
     return directory, said
 
 
-def test_every_block_is_one_that_is_done(reader: tuple[Path, dict[str, str]]) -> None:
-    assert {language for language, _ in BLOCKS} == {"python", "yaml", "sh"}
-    assert [line.split()[:2] for line in reader[1]] == [
-        ["python", "wines.py"],
-        ["gossim", "validate"],
-        ["gossim", "run"],
-        ["gossim", "plot"],
-    ]
-
-
 def test_the_results_are_what_the_page_says(reader: tuple[Path, dict[str, str]]) -> None:
     directory, said = reader
     results = gossim.Results.open(directory / "runs" / "wine")

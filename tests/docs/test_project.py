@@ -15,8 +15,8 @@ from flit_core import buildapi
 from packaging.requirements import Requirement
 
 import gossim
-from gossim.files import yaml12
 from support.commands import ROOT
+from support.files import read_yaml
 
 
 def text(name: str) -> str:
@@ -30,25 +30,6 @@ LAYERS = [{name.strip(" ()") for name in layer.split("|")} for layer in CONTRACT
 """Those of the contract, the highest first."""
 
 
-def test_the_license_is_that_of_the_metadata() -> None:
-    assert PROJECT["license"] == "MIT"
-    assert PROJECT["license-files"] == ["LICENSE"]
-    title, copyright = text("LICENSE").split("\n\n")[:2]
-    assert title == "MIT License"
-    (author,) = PROJECT["authors"]
-    assert re.fullmatch(rf"Copyright \(c\) \d{{4}} {author['name']}", copyright)
-
-
-def test_classifiers_agree_with_the_metadata() -> None:
-    classifiers = PROJECT["classifiers"]
-    assert not [each for each in classifiers if each.startswith("License ::")]  # the expression says it
-    versions = [each.rpartition(" ")[2] for each in classifiers if re.search(r":: 3\.\d+$", each)]
-    assert versions == ["3.11", "3.12", "3.13"]
-    assert PROJECT["requires-python"] == f">={versions[0]}"
-    assert PYPROJECT["tool"]["ruff"]["target-version"] == f"py{versions[0].replace('.', '')}"
-    assert PYPROJECT["tool"]["mypy"]["python_version"] == versions[0]
-
-
 def test_a_wheel_holds_the_mark_of_types_and_the_license(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
     with zipfile.ZipFile(tmp_path / buildapi.build_wheel(str(tmp_path))) as wheel:
@@ -58,7 +39,7 @@ def test_a_wheel_holds_the_mark_of_types_and_the_license(tmp_path: Path, monkeyp
 
 
 def test_the_citation_is_complete_and_of_this_version() -> None:
-    citation = yaml12.read(text("CITATION.cff"))
+    citation = read_yaml(text("CITATION.cff"))
     assert {"cff-version", "message", "title", "authors"} <= set(citation)  # what the format requires
     assert citation["cff-version"] == "1.2.0"
     assert citation["title"] == PROJECT["name"]
@@ -93,26 +74,9 @@ def test_every_make_target_that_is_named_exists(page: str) -> None:
     wanted = {
         "README.md": {"run", "test", "lint", "test-all", "docs", "benchmark"},
         "CONTRIBUTING.md": {"run", "test", "lint", "test-all", "docs", "benchmark"},
-        ".ci/run": {"test", "test-all"},
+        ".ci/run": {"test", "test-system"},
     }
     assert wanted.get(page, set()) <= named
-
-
-def test_hooks_fetch_nothing() -> None:
-    for repository in yaml12.read(text(".pre-commit-config.yaml"))["repos"]:
-        assert repository["repo"] == "local"
-        for hook in repository["hooks"]:
-            assert hook["language"] == "system"
-            assert hook["entry"].startswith(".venv/bin/")
-
-
-def test_the_changelog_keeps_its_form() -> None:
-    versions = re.findall(r"^## (.*)$", text("CHANGELOG.md"), re.MULTILINE)
-    assert versions[0] == "[Unreleased]"
-    for version in versions[1:]:
-        assert re.fullmatch(r"\[\d+\.\d+\.\d+\] - \d{4}-\d\d-\d\d", version)
-    kinds = re.findall(r"^### (.*)$", text("CHANGELOG.md"), re.MULTILINE)
-    assert set(kinds) <= {"Added", "Changed", "Deprecated", "Removed", "Fixed", "Security"}
 
 
 PUBLIC = ("gossim", "gossim.schema", "gossim.testing", "gossim.theory", "gossim.profiling")

@@ -7,28 +7,20 @@ from pathlib import Path
 from typing import Any
 
 import matplotlib.image
-import pooch
 import pytest
-import typer
 
 import gossim
-from gossim.cli.main import app
-from gossim.execute.reference import Reference
-from gossim.files import yaml12
-from gossim.plots import FIGURES
-from gossim.problems.data.fashion_mnist import DEBIAN
-from gossim.scenario.scenario import Scenario, load
-from gossim.scenario.sweep import Sweep
-from gossim.scenario.yaml_file import read
-from gossim.tables.columns import TABLES
+from gossim import Scenario, load
 from gossim.testing import trajectory
-from support.commands import ROOT, gossim_command
+from support.commands import ROOT, gossim_command, options_by_command
 from support.drawing import drawn
+from support.engine import by_the_reference
+from support.files import read_yaml
 from support.present import present
+from support.problems import FETCHED
+from support.registry import FIGURES, TABLES
 from support.scenarios import only_arm, world_of
-
-FETCHED = {"cifar10": Path(pooch.os_cache("gossim")) / "cifar-10-binary.tar.gz", "fashion_mnist": DEBIAN}
-"""Where data sets are that no test fetches."""
+from support.sweeps import sweep_of
 
 LARGE = ("gosgd_experiment", "gosgd_experiment_fashion", "gosgd_experiment_cifar10", "language_model", "diloco_family")
 """Scenarios whose network or data take seconds to half a minute for a few steps."""
@@ -44,10 +36,6 @@ def blocks(text: str, language: str) -> list[str]:
     return re.findall(rf"```{language}\n(.*?)```", text, re.DOTALL)
 
 
-def test_the_readme_is_one_page() -> None:
-    assert README.count("\n") <= 130
-
-
 @pytest.fixture(scope="module")
 def straggler(tmp_path_factory: pytest.TempPathFactory) -> tuple[gossim.Results, str, Path]:
     """Run scenarios/straggler.yaml as `make run` does."""
@@ -60,41 +48,41 @@ def straggler(tmp_path_factory: pytest.TempPathFactory) -> tuple[gossim.Results,
 
 def test_the_scenario_that_is_explained_is_the_one_that_is_shipped(tmp_path: Path) -> None:
     explained, recorded, stragglers, network, pairs, over_time, trace, collective = blocks(page("scenario"), "yaml")
-    two_level = load(ROOT / "scenarios" / "straggler.yaml").override(yaml12.read(pairs))
+    two_level = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(pairs))
     bandwidth: Any = present(two_level.arms["allreduce"].network).bandwidth_bytes_per_s
     assert bandwidth.between == 1e7
     with_messages = load(ROOT / "scenarios" / "straggler.yaml").override(
-        {"workers": 16, "arms.allreduce.algorithm": yaml12.read(collective)["algorithm"]}
+        {"workers": 16, "arms.allreduce.algorithm": read_yaml(collective)["algorithm"]}
     )
     algorithm: Any = with_messages.arms["allreduce"].algorithm
     assert algorithm.buckets == 25e6
     wan = tmp_path / "wan.csv"
     wan.write_text("time_s,rank,latency_ms,Mbps\n" + "".join(f"0,{rank},20,100\n" for rank in range(8)))
-    measured = load(ROOT / "scenarios" / "straggler.yaml").override(yaml12.read(over_time.replace("wan.csv", str(wan))))
+    measured = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(over_time.replace("wan.csv", str(wan))))
     assert present(measured.arms["allreduce"].network).sharing == "fair"
     steps = tmp_path / "steps.csv"
     steps.write_text("rank,seconds\n" + "".join(f"{rank},0.1\n" for rank in range(8)))
-    replayed = yaml12.read(recorded.replace("steps.csv", str(steps)))
+    replayed = read_yaml(recorded.replace("steps.csv", str(steps)))
     with_record = load(ROOT / "scenarios" / "straggler.yaml").override(replayed)
     time_s: Any = with_record.arms["sgd"].compute.time_s
     assert time_s.of_worker(0).wraps
-    assert len(yaml12.read(stragglers)["stragglers"]) == 4
+    assert len(read_yaml(stragglers)["stragglers"]) == 4
     with_all = load(ROOT / "scenarios" / "straggler.yaml").override(
-        {"compute": {"time_s": 0.1, **yaml12.read(stragglers)}}
+        {"compute": {"time_s": 0.1, **read_yaml(stragglers)}}
     )
     assert [type(rule).__name__ for rule in with_all.arms["allreduce"].compute.stragglers] == [
         "Persistent", "RandomSlowdown", "Bursty", "Heterogeneous",
     ]  # fmt: skip
-    assert set(yaml12.read(trace)) == {"trace", "compute", "network"}
+    assert set(read_yaml(trace)) == {"trace", "compute", "network"}
     outages = tmp_path / "outages.csv"
     outages.write_text("worker,down_s,up_s\n1,5,6\n")
     spoilt = (
         load(ROOT / "scenarios" / "lossy_network.yaml")
-        .override({"workers": 4, **yaml12.read(network.replace("outages.csv", str(outages)))})
+        .override({"workers": 4, **read_yaml(network.replace("outages.csv", str(outages)))})
         .arms["lossy"]
     )
     assert [fault.name for fault in spoilt.faults] == ["crash", "churn", "availability"]
-    assert Scenario.parse(yaml12.read(explained)) == load(ROOT / "scenarios" / "straggler.yaml")
+    assert Scenario.parse(read_yaml(explained)) == load(ROOT / "scenarios" / "straggler.yaml")
 
 
 def test_the_schedules_that_are_shown_are_schedules() -> None:
@@ -102,8 +90,8 @@ def test_the_schedules_that_are_shown_are_schedules() -> None:
     assert len(shown) == 3
     base = load(ROOT / "scenarios" / "straggler.yaml")
     for written in shown:
-        described = base.override({"optimizer.schedule": yaml12.read(written)})
-        assert present(described.optimizer).schedule.name == yaml12.read(written)["name"]
+        described = base.override({"optimizer.schedule": read_yaml(written)})
+        assert present(described.optimizer).schedule.name == read_yaml(written)["name"]
 
 
 @pytest.mark.slow
@@ -140,6 +128,7 @@ def test_the_straggler_scenario_ends_with_a_table_and_figures(straggler: tuple[g
         assert picture[..., :3].std() > 0.05  # something is drawn on it
 
 
+@pytest.mark.system
 def test_the_python_example_runs(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
     names: dict[str, Any] = {}
@@ -158,7 +147,7 @@ def test_the_example_of_an_algorithm_runs() -> None:
     ring = names["RingPull"](pull_probability=0.5)
     arm = only_arm().model_copy(update={"algorithm": ring})
     _, facts, rows = trajectory(arm)
-    _, same_facts, same_rows = trajectory(arm, Reference)
+    _, same_facts, same_rows = by_the_reference(arm)
     assert facts == same_facts
     assert (rows[-1] - same_rows[-1]).abs().max() < 1e-12
     assert facts[-1].messages_sent > 10
@@ -180,23 +169,14 @@ def test_the_commands_have_the_options_that_the_page_lists() -> None:
         command: set(re.findall(r"--[a-z-]+", options))
         for command, options in re.findall(r"^    gossim (\w+)(.*(?:\n     .*)*)", synopsis, re.MULTILINE)
     }
-    commands = typer.main.get_command(app).commands  # type: ignore[attr-defined]
-    assert set(listed) == set(commands)
-    for name, command in commands.items():
-        options = {
-            option
-            for each in command.params
-            for option in [*each.opts, *each.secondary_opts]
-            if option.startswith("--")
-        }
-        assert listed[name] == options - {"--help"}, name
+    assert listed == {name: options - {"--help"} for name, options in options_by_command().items()}
 
 
 def test_the_sweep_that_is_shown_is_one() -> None:
     (grid,) = re.findall(r"`sweep: ({.*?})`", page("sweeps"))
-    data = {**load(ROOT / "scenarios" / "straggler.yaml").written(), "sweep": yaml12.read(grid)}
+    data = {**load(ROOT / "scenarios" / "straggler.yaml").written(), "sweep": read_yaml(grid)}
     data["compute"] = {**data["compute"], "stragglers": []}
-    assert len(Sweep.parse(data).points) == 4
+    assert len(sweep_of(data).points) == 4
     for option in ("--set", "--out", "--jobs", "--force", "--quiet"):
         assert option in gossim_command("sweep", "--help").stdout
 
@@ -208,14 +188,17 @@ def test_pictures_and_files_that_are_named_are_there() -> None:
         assert (ROOT / path).is_file(), path
 
 
+@pytest.mark.sample(
+    "bursty_stragglers", "diloco_family", "gosgd_experiment_cifar10", "gosgd_experiment_fashion", "regression"
+)
 @pytest.mark.parametrize("path", sorted((ROOT / "scenarios").glob("*.yaml")), ids=lambda path: path.stem)
 def test_every_scenario_says_what_to_look_at_and_runs(path: Path) -> None:
     comment = [line for line in path.read_text(encoding="utf-8").splitlines() if line.startswith("#")]
     assert 2 <= len(comment) <= 6
     assert "Look at" in " ".join(comment)
     assert f"`{path.stem}`" in page("scenario")
-    data = read(path)
-    points = [point.scenario for point in Sweep.parse(data).points] if "sweep" in data else [Scenario.parse(data)]
+    data = read_yaml(path.read_text("utf-8"))
+    points = [point.scenario for point in sweep_of(data).points] if "sweep" in data else [Scenario.parse(data)]
     runs(points[:1] + points[1:][-1:], gradients=path.stem not in LARGE)
 
 

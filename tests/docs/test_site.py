@@ -17,23 +17,27 @@ import pytest
 
 import gossim
 from gossim import theory
-from gossim.algorithms import ALGORITHMS
-from gossim.algorithms._compression import COMPRESSIONS
-from gossim.cluster.collectives import COLLECTIVES
-from gossim.cluster.durations import LAWS
-from gossim.cluster.faults import FAULTS
-from gossim.cluster.message_loss import LOSSES
-from gossim.cluster.stragglers import STRAGGLERS
-from gossim.cluster.topology import TOPOLOGIES
-from gossim.cluster.topology.mixing import MIXING
-from gossim.optimizers import OPTIMIZERS, SCHEDULES
-from gossim.problems import DATA, MODELS
-from gossim.problems.partition import PARTITIONS
-from gossim.schema.describe import parameters
-from gossim.sim.network import SHARING
 from support.browser import CHROMIUM, measured
 from support.commands import ROOT
 from support.processes import ran
+from support.registry import (
+    ALGORITHMS,
+    COLLECTIVES,
+    COMPRESSIONS,
+    DATA,
+    FAULTS,
+    LAWS,
+    LOSSES,
+    MIXING,
+    MODELS,
+    OPTIMIZERS,
+    PARTITIONS,
+    SCHEDULES,
+    SHARING,
+    STRAGGLERS,
+    TOPOLOGIES,
+)
+from support.shown import listed_parameters
 
 REGISTRIES: dict[str, list[Mapping[str, Any]]] = {
     "algorithms.html": [ALGORITHMS, COMPRESSIONS],
@@ -43,8 +47,6 @@ REGISTRIES: dict[str, list[Mapping[str, Any]]] = {
     "api/problems.html": [MODELS, DATA, PARTITIONS],
     "api/optimizers.html": [OPTIMIZERS, SCHEDULES],
 }
-
-slow = pytest.mark.slow  # what builds the site
 
 
 @dataclass
@@ -97,7 +99,7 @@ def is_elsewhere(address: str) -> bool:
     return bool(parts.scheme or parts.netloc)
 
 
-@slow
+@pytest.mark.system
 def test_every_link_leads_to_something_that_is_there(site: Path, pages: dict[str, Page]) -> None:
     checked = 0
     for name, page in pages.items():
@@ -118,7 +120,7 @@ def test_every_link_leads_to_something_that_is_there(site: Path, pages: dict[str
     assert checked > 1000
 
 
-@slow
+@pytest.mark.system
 def test_nothing_is_fetched_from_elsewhere(site: Path, pages: dict[str, Page]) -> None:
     for name, page in pages.items():
         fetched = [each for each in page.references if each[0] != "a" and is_elsewhere(each[2])]
@@ -130,7 +132,7 @@ def test_nothing_is_fetched_from_elsewhere(site: Path, pages: dict[str, Page]) -
         assert not outside, f"{style.name}: {outside}"
 
 
-@slow
+@pytest.mark.system
 def test_links_to_elsewhere_are_well_formed(pages: dict[str, Page]) -> None:
     addresses = {address for page in pages.values() for _, _, address in page.references if is_elsewhere(address)}
     for address in addresses:
@@ -144,7 +146,7 @@ def test_links_to_elsewhere_are_well_formed(pages: dict[str, Page]) -> None:
     assert {"https://arxiv.org/abs/1611.09726", "https://doi.org/10.1214/aoms/1177729586"} <= addresses
 
 
-@slow
+@pytest.mark.system
 def test_all_sources_that_the_code_names_are_links(pages: dict[str, Page]) -> None:
     """Every arXiv number and DOI on a page must be a link."""
     for name, page in pages.items():
@@ -156,16 +158,16 @@ def test_all_sources_that_the_code_names_are_links(pages: dict[str, Page]) -> No
 
 
 @pytest.mark.parametrize("name", REGISTRIES)
-@slow
+@pytest.mark.system
 def test_everything_that_is_registered_is_on_its_page_with_its_parameters(name: str, pages: dict[str, Page]) -> None:
     for registry in REGISTRIES[name]:
         for member in registry.values():
             assert f"{member.__module__}.{member.__qualname__}" in pages[name].ids
-            for line in parameters(member) if hasattr(member, "model_fields") else []:
+            for line in listed_parameters(member) if hasattr(member, "model_fields") else []:
                 assert line in pages[name].text
 
 
-@slow
+@pytest.mark.system
 def test_every_public_name_is_explained(pages: dict[str, Page]) -> None:
     explained = set().union(*(page.ids for page in pages.values()))
     for name in gossim.__all__:
@@ -175,7 +177,7 @@ def test_every_public_name_is_explained(pages: dict[str, Page]) -> None:
         assert f"{getattr(theory, name).__module__}.{name}" in pages["api/theory.html"].ids, name
 
 
-@slow
+@pytest.mark.system
 def test_every_verb_of_the_guide_is_in_the_reference(pages: dict[str, Page]) -> None:
     guide = (ROOT / "docs" / "write_your_own_algorithm.md").read_text(encoding="utf-8")
     rows = re.findall(r"^\| (.+?) \|", guide, re.MULTILINE)
@@ -185,14 +187,14 @@ def test_every_verb_of_the_guide_is_in_the_reference(pages: dict[str, Page]) -> 
     assert verbs <= explained
 
 
-@slow
+@pytest.mark.system
 def test_mathematics_in_docstrings_is_not_taken_for_markdown(site: Path) -> None:
     """Asterisks and underscores in an equation must not become italics."""
     for path in [site / "algorithms.html", *(site / "api").glob("*.html")]:
         assert not re.findall(r"<em>.{0,40}", path.read_text(encoding="utf-8")), path.name
 
 
-@slow
+@pytest.mark.system
 def test_names_that_python_hides_are_not_in_the_reference(pages: dict[str, Page]) -> None:
     for name, page in pages.items():
         # Files beside algorithms, models and data sets have hidden names if they are none; what they hold has not.
@@ -201,7 +203,7 @@ def test_names_that_python_hides_are_not_in_the_reference(pages: dict[str, Page]
         assert not hidden, f"{name}: {hidden}"
 
 
-@slow
+@pytest.mark.slow
 @pytest.mark.skipif(CHROMIUM is None, reason="Chromium is not installed")
 def test_no_page_scrolls_sideways_and_nothing_is_cut(site: Path, pages: dict[str, Page], tmp_path: Path) -> None:
     """At 1280 pixels, code and tables are fully visible. At 390, they scroll in their own boxes."""

@@ -13,12 +13,10 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from gossim import theory
-from gossim.cluster.topology.spectral import second_modulus
-from gossim.execute.reference import Reference
-from gossim.sim.world import World
-from gossim.testing import trajectory
 from support.algorithms import on_a_ring
 from support.clusters import clusters
+from support.engine import by_the_reference
+from support.graphs import second_modulus_of
 from support.scenarios import only_arm
 from support.several import Several, advance, scattered
 
@@ -49,14 +47,14 @@ for _name in ("dpsgd", "gossip_pga", "gradient_tracking", "d2", "extra", "gossip
 """Those whose averaging is in step, and leaves the mean of all x_m as it was."""
 
 
-def run(world: World, reference: Reference) -> Several:
+def run(world, reference):
     while not world.finished:
         advance(world, reference)
     assert isinstance(reference.problem, Several)
     return reference.problem
 
 
-def rows_of(world: World, reference: Reference) -> torch.Tensor:
+def rows_of(world, reference):
     return torch.stack([reference.rows[node.row] for node in (*world.workers, *world.servers)])
 
 
@@ -65,6 +63,7 @@ def spread(x: torch.Tensor) -> float:
     return float((x - x.mean(dim=0)).norm())
 
 
+@pytest.mark.sample("choco with signs", "diloco", "d2, rounded", "moshpit, rounded")
 @MANY
 @given(cluster=clusters(), rate=st.sampled_from([0.0, 0.1]), ring=st.booleans(), seed=st.integers(0, 2**32))
 @pytest.mark.parametrize("name", KEEP_THE_MEAN)
@@ -219,9 +218,8 @@ def contacts(arm: Any, seed: int, start: torch.Tensor, count: int) -> list[float
     return squares
 
 
-@pytest.mark.parametrize(
-    "topology", ["ring", *(pytest.param(name, marks=pytest.mark.slow) for name in ("complete", "star"))]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("topology", ["ring", *(name for name in ("complete", "star"))])
 def test_random_pairs_contract_as_their_mean_matrix_does(topology: str) -> None:
     """E Σ ‖x_i − x̄‖² from an eigenvector of E[W] to its eigenvalue λ shrinks to λ by one contact, and on the complete
     graph, where all eigenvalues are equal, to λ^k by k. With exponential times, every worker is equally likely to be
@@ -256,7 +254,7 @@ def test_random_pairs_contract_as_their_mean_matrix_does(topology: str) -> None:
 def test_the_graphs_are_those_of_the_simulator() -> None:
     for topology, graph, second in GRAPHS.values():
         arm = only_arm(algorithm={"name": "dpsgd"}, workers=len(graph), topology=topology)
-        assert second_modulus(arm.topology.build(len(graph), 0).mixing()) == pytest.approx(second, abs=1e-9)
+        assert second_modulus_of(arm) == pytest.approx(second, abs=1e-9)
 
 
 def test_a_group_that_has_lost_all_weight_goes_on() -> None:
@@ -290,7 +288,7 @@ def test_after_a_crash_diloco_comes_together_again() -> None:
         until={"gradient_steps": 800},
     )
     problem = Several(4, noise=0.0)
-    _, facts, rows = trajectory(arm, Reference, problem=problem)
+    _, facts, rows = by_the_reference(arm, problem=problem)
     apart = [spread(row) for fact, row in zip(facts, rows, strict=True) if fact.time_s > 2]
     assert max(apart) > 0.1, "between two averagings each goes its own way"
     assert min(apart) < 1e-9

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from gossim.algorithms import ALGORITHMS as REGISTRY
+from gossim.algorithms._compressing import Compressing, WithErrorFeedback
 from gossim.algorithms._families import BiasCorrected, InRounds, WithCollective
 from gossim.algorithms.ssp import SSP
 
@@ -135,3 +136,18 @@ def reliable_enough(name: str, cluster: dict[str, Any]) -> dict[str, Any]:
     if name in ("choco", "gradient_tracking", "eager_sgd") or issubclass(cls, BiasCorrected):
         cluster = {**cluster, "faults": []}
     return cluster
+
+
+WITH_COLLECTIVE = {name for name, kind in REGISTRY.items() if issubclass(kind, WithCollective)}
+
+
+def can_compress(kind):
+    return issubclass(kind, Compressing)
+
+
+def can_feed_errors_back(kind):
+    return issubclass(kind, WithErrorFeedback)
+
+
+OWN_PUSH = "from gossim.algorithms.gosgd_push import GoSGDPush\nclass Mine(GoSGDPush):\n    pass\n"
+"""A user's module with the algorithm `Mine`."""

@@ -15,6 +15,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from support.speed import LONGEST_S
+
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
 
 HARNESS = """<!doctype html><body><script>
@@ -74,13 +76,15 @@ def measured(site: Path, pages: Sequence[str], widths: Sequence[int], scratch: P
     harness.write_text(HARNESS.replace("WIDTHS", json.dumps(list(widths))).replace("PAGES", json.dumps(list(pages))))
     with _Server(site) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        command = [CHROMIUM, "--headless=new", "--no-sandbox", "--disable-gpu", f"--user-data-dir={scratch}"]
+        command = [CHROMIUM, "--headless=new", "--disable-gpu", f"--user-data-dir={scratch}", "--no-first-run"]
+        command += [f"--disable-{what}" for what in ("background-networking", "component-update", "sync", "quic")]
+        command += ["--no-sandbox"] if os.geteuid() == 0 else []
         command += ["--window-size=1400,1000", f"http://127.0.0.1:{server.server_address[1]}/{harness.name}"]
         browser = subprocess.Popen(
             command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
         )
         try:
-            result: list[dict[str, Any]] = json.loads(server.answer.get(timeout=120))
+            result: list[dict[str, Any]] = json.loads(server.answer.get(timeout=LONGEST_S))
         finally:
             os.killpg(browser.pid, signal.SIGKILL)
             browser.wait()

@@ -8,17 +8,22 @@ import os
 import signal
 import subprocess
 import sys
+from contextlib import contextmanager
+from functools import cache
 from pathlib import Path
 from types import ModuleType
 
 import pytest
+import typer
 from typer.testing import CliRunner
 
 from gossim.cli.main import app, main
 from gossim.errors import InputError
+from gossim.files import atomic
 from gossim.signals import ASKING
 
 ROOT = Path(__file__).parents[2]
+FLUSH = atomic.to_disk
 
 
 GOSSIM = [sys.executable, "-m", "gossim"]
@@ -46,7 +51,6 @@ def gossim_command(*arguments: object, cwd: Path = ROOT) -> subprocess.Completed
         patch.setattr(sys, "stdout", streams[0])
         patch.setattr(sys, "stderr", streams[1])
         patch.setattr(sys, "unraisablehook", sys.unraisablehook)
-        patch.setattr("gossim.cli.ending._pipe_to_watchdog", lambda: None)
         importlib.invalidate_caches()
         try:
             main()
@@ -82,3 +86,28 @@ def command(*arguments: object) -> tuple[int, str]:
     if done.exception and not isinstance(done.exception, SystemExit):
         raise done.exception
     return done.exit_code, done.output
+
+
+@contextmanager
+def cheap():
+    """Build the command line only once, start no watchdog, and do not wait until files are safe from a power cut."""
+    built = cache(typer.main.get_command)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("typer.main.get_command", built)
+        patch.setattr("typer.testing._get_command", built)
+        patch.setattr("gossim.files.atomic.to_disk", lambda path: None)
+        patch.setattr("gossim.cli.ending._pipe_to_watchdog", lambda: None)
+        yield
+
+
+def options_by_command():
+    """Return the long options of each command."""
+    return {
+        name: {
+            option
+            for each in command.params
+            for option in [*each.opts, *each.secondary_opts]
+            if option.startswith("--")
+        }
+        for name, command in typer.main.get_command(app).commands.items()
+    }

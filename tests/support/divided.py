@@ -10,11 +10,17 @@ from typing import Any, TypeVar
 
 import torch
 
+from gossim import RunError
+from gossim.execute.batched import Batched
+from gossim.execute.divided import Divided
+from gossim.runner.checkpoint import rows_in_use
+from gossim.scenario.derived import message_bytes, steps_limit
+from gossim.sim.world import World
 from gossim.tables.probe_rows import Measurements
+from support.engine import gradients_of
+from support.speed import LONGEST_S
 
 Outcome = TypeVar("Outcome")
-
-PATIENCE_S = 60.0
 
 
 class Threads:
@@ -23,7 +29,7 @@ class Threads:
     def __init__(self, ranks: int):
         self.queues = {(a, b): SimpleQueue[torch.Tensor]() for a in range(ranks) for b in range(ranks)}
         self.table: list[Any] = [None] * ranks
-        self.barrier = Barrier(ranks, timeout=PATIENCE_S)
+        self.barrier = Barrier(ranks, timeout=LONGEST_S)
 
 
 class ThreadExchange:
@@ -36,7 +42,7 @@ class ThreadExchange:
         self.shared.queues[self.rank, rank].put(rows)
 
     def receive(self, rank: int, rows: torch.Tensor) -> None:
-        came = self.shared.queues[rank, self.rank].get(timeout=PATIENCE_S)
+        came = self.shared.queues[rank, self.rank].get(timeout=LONGEST_S)
         assert came.shape == rows.shape
         rows.copy_(came)
 
@@ -90,3 +96,29 @@ def same(one: Sequence[tuple[Any, torch.Tensor]], other: Sequence[tuple[Any, tor
     return [facts for facts, _ in one] == [facts for facts, _ in other] and all(
         torch.equal(rows, others) for (_, rows), (_, others) in zip(one, other, strict=True)
     )
+
+
+def probed(arm, window, exchange=None, seed=0):
+    """Return what the probes of a run, or of this process's part, measure, and the error in which it ends."""
+    seen = Seen(gradients_of(arm, seed))
+    recorder: Any = seen
+    executor = Divided(Batched, recorder, arm.workers, exchange) if exchange else Batched(seen.problem, seen.measure)
+    world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm))
+    try:
+        for ops in world.windows(window, 10**9):
+            executor.run(ops)
+    except RunError as error:
+        seen.probes.append((str(error), torch.zeros(0)))
+    return seen.probes
+
+
+def is_divided(arm, window, ranks, seed=0):
+    """Check that the first process measures the same as a single one, and that the others record only errors."""
+    first, *others = together(ranks, lambda exchange: probed(arm, window, exchange, seed))
+    assert same(first, probed(arm, window, seed=seed))
+    assert all(len(other) <= 1 for other in others)
+
+
+def rows_to_save(world):
+    """Return the numbers of the rows that a checkpoint would have now."""
+    return rows_in_use(world)

@@ -13,7 +13,8 @@ from matplotlib.figure import Figure
 from matplotlib.layout_engine import ConstrainedLayoutEngine
 
 import gossim.plots
-from gossim.plots import fitting
+from gossim.plots import arm_looks, comparable, fitting
+from gossim.plots.figure_files import save
 from gossim.results import Results, ResultsSideBySide
 from gossim.runner.cores import cores
 from gossim.runner.sweep import SweepResults
@@ -73,9 +74,11 @@ def only(*names: str) -> Iterator[None]:
     """Let runs, pairs of runs and sweeps draw only these figures."""
     with drawn(), pytest.MonkeyPatch.context() as patch:
         patch.setattr(
-            gossim.plots, "FIGURES", {name: gossim.plots.FIGURES[name] for name in names if name not in SWEPT}
+            gossim.plots, "FIGURES", {name: make for name, make in gossim.plots.FIGURES.items() if name in names}
         )
         patch.setattr(gossim.plots, "COMPARED", tuple(name for name in gossim.plots.COMPARED if name in names))
+        weights = {name: make for name, make in gossim.plots.WEIGHT_FIGURES.items() if name in names}
+        patch.setattr(gossim.plots, "WEIGHT_FIGURES", weights)
         for name in SWEPT.keys() - set(names):
             patch.setattr(f"gossim.plots.sweep.{SWEPT[name]}", lambda *_: None)
         patch.setattr("gossim.runner.figure_process.cores", lambda: 1)  # in this process
@@ -97,3 +100,26 @@ def figure_of(results: Results | ResultsSideBySide | SweepResults, name: str) ->
     """Return one figure of a run, a pair of runs or a sweep."""
     with only(name):
         return results.plot()[name]
+
+
+def colours_of(results):
+    return arm_looks.arm_colours(results)
+
+
+def dashes_of(results):
+    return arm_looks.arm_dashes(results)
+
+
+def why_not_drawn(pair):
+    """Return the reason for each figure in which two runs cannot be compared."""
+    return comparable.left_out(pair)
+
+
+def figures_of_weights(results, weights_by_arm):
+    return gossim.plots.draw_weights(results, weights_by_arm)
+
+
+def pixels_of(figure, folder):
+    """Return the bytes of the PNG file that gossim writes of a figure."""
+    save(figure, folder / "figure.png")
+    return (folder / "figure.png").read_bytes()

@@ -4,21 +4,82 @@ from __future__ import annotations
 
 from typing import Any
 
+import torch
+
+from gossim import rng
+from gossim.execute.functions import apply
+from gossim.execute.recorder import Recorder
 from gossim.execute.reference import Reference
-from gossim.problems.build import build, device_named
+from gossim.problems.build import build
+from gossim.program import Probe
+from gossim.scenario.derived import message_bytes
+from gossim.tables import probe_rows, utilisation
 from gossim.testing import trajectory
 from support.present import present
 
 
-def gradients_of(arm: Any, seed: int = 0, workers: int | None = None, dtype: str | None = None) -> Any:
-    """Return what computes the gradients and losses of an arm on the CPU.
+def gradients_of(arm, seed=0, workers=None, dtype=None, device="cpu"):
+    """Return what computes the gradients and losses of an arm.
 
     It has `initial()`, `gradient(x, worker, step)` for one worker, and `gradients(x, workers, steps)` for several.
     """
     problem = present(arm.problem)
-    return build(problem, workers or arm.workers, seed, dtype or arm.dtype, device_named("cpu"))
+    return build(problem, workers or arm.workers, seed, dtype or arm.dtype, torch.device(device))
 
 
 def by_the_reference(arm: Any, **options: Any) -> tuple[Any, list[Any], list[Any]]:
     """Return what `gossim.testing.trajectory` returns, computed by the reference executor, one operation at a time."""
     return trajectory(arm, Reference, **options)
+
+
+def random_stream(seed, purpose, *index):
+    """Return numpy's generator from which a run draws for a purpose, such as `peers`."""
+    return rng.stream(seed, rng.Purpose(purpose), *index)
+
+
+def random_key(seed, purpose, *index):
+    """Return the whole number from which a run makes counter-based draws for a purpose."""
+    return rng.key(seed, rng.Purpose(purpose), *index)
+
+
+def rows_following(world, arm, seed=0):
+    """Return the rows of a world that has not begun, by number, and a function that runs its next event."""
+    reference = Reference(gradients_of(arm, seed), lambda rows, facts: None)
+    reference.run(world.program.take())
+
+    def next_event():
+        world.clock.step()
+        reference.run(world.program.take())
+
+    return reference.rows, next_event
+
+
+def probes_of(world):
+    """Run the clock of a world to its end, and return the facts of each probe."""
+    return [op.facts for ops in world.windows(1000, 10**9) for op in ops if isinstance(op, Probe)]
+
+
+def table_rows(world, table):
+    """Return the rows of the table `exchanges` or `activities` after a run."""
+    return list(getattr(probe_rows, table)(world))
+
+
+def link_warnings(world):
+    """Return the warnings about links that carried more than they can."""
+    return utilisation.overloaded(world)
+
+
+def bytes_of_a_message(arm):
+    return message_bytes(arm)
+
+
+def applied(functions, rows):
+    """Return what `w.apply` makes of rows `(count, dim)`, with a function for each."""
+    return apply(functions, rows)
+
+
+def recorded_at_a_probe(arm, problem, rows, facts, table):
+    """Return what a probe adds to a table if the workers have these rows."""
+    observed = probe_rows.Observations("arm", 0)
+    Recorder(problem, observed, arm.probe).measure(rows, facts)
+    return list(observed.rows(table))

@@ -6,6 +6,8 @@ import hashlib
 import json
 from pathlib import Path
 
+from gossim.files import yaml12
+
 
 def sha256(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
@@ -25,3 +27,18 @@ def of_earlier_version(run: Path, *newer: str) -> None:
     (run / "manifest.json").write_text(json.dumps(manifest))
     for name in newer:
         (run / f"{name}.parquet").unlink()
+
+
+def read_yaml(text):
+    """Return the data in a text as a scenario file would have them: `1e5` is a number."""
+    return yaml12.read(text)
+
+
+def write_yaml(data):
+    return yaml12.write(data)
+
+
+def write_manifest(run, manifest):
+    """Replace the manifest of a run in one step."""
+    (run / "draft").write_text(json.dumps(manifest))
+    (run / "draft").replace(run / "manifest.json")

@@ -16,7 +16,7 @@ from gossim.cli.main import main
 from gossim.runner import drawing, figure_process, pair_processes, preload, process_pool, sweep
 from gossim.signals import ASKING
 from support.commands import gossim_command
-from support.processes import LONGEST_S
+from support.speed import LONGEST_S
 
 FORK = multiprocessing.get_context("fork")
 

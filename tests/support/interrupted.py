@@ -4,8 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
-from gossim.tables.columns import TABLES
+import numpy as np
+
+from gossim.runner.checkpoint import Checkpoint, Checkpoints
+from gossim.tables.parts import Parts, RecordedTables
+from support.registry import TABLES
 
 
 class Stopped:
@@ -45,3 +50,43 @@ NEVER = 10**9
 def table_bytes(run: Path) -> dict[str, bytes]:
     """Return the contents of the files of a run's tables."""
     return {name: (run / f"{name}.parquet").read_bytes() for name in TABLES}
+
+
+def interrupted_at(line: int) -> Any:
+    """For sys.settrace: KeyboardInterrupt at that line of all that run in recording the third probe, and none later."""
+    calls, left = 0, line
+
+    def at_line(frame: Any, event: str, _: Any) -> Any:
+        nonlocal left
+        if event == "line":
+            left -= 1
+            if left < 0 and calls == 3:
+                raise KeyboardInterrupt
+        return at_line
+
+    def at_call(frame: Any, *_: Any) -> Any:
+        nonlocal calls
+        if not frame.f_code.co_filename.endswith(("gossim/tables/probe_rows.py", "gossim/execute/recorder.py")):
+            return None
+        calls += frame.f_code.co_name == "measure"
+        return at_line if calls == 3 else None
+
+    return at_call
+
+
+def checkpoint_times(folder, every_s, takes_s, until_s):
+    """Return the seconds of wall time at which a run tries to save its state, on a disk that is slow and full."""
+    now, due = 0.0, []
+
+    def slow(*_):
+        nonlocal now
+        now += takes_s
+        raise OSError
+
+    with patch("time.monotonic", lambda: now), patch.object(Parts, "written", slow):
+        saved = Checkpoints(Parts(folder, "x"), 0, "push", 0, every_s)
+        for now in range(until_s):
+            if saved.is_due():
+                due.append(now)
+                saved.save(Checkpoint(0, 0, [], np.zeros((0, 1)), RecordedTables((), {}), 0.0))
+    return due

@@ -22,7 +22,8 @@ from gossim.signals import ASKING
 from support.commands import GOSSIM, ROOT
 from support.interrupted import table_bytes
 from support.killed import die_at
-from support.processes import LONGEST_S, ran, started
+from support.processes import ran, started
+from support.speed import LONGEST_S, UNIT_S
 
 SCENARIO: dict[str, Any] = {
     "title": "killed",
@@ -45,15 +46,12 @@ SWEPT = {"optimizer.learning_rate": [0.001, 0.002, 0.004]}
 KILLED = [sys.executable, str(ROOT / "tests" / "support" / "killed.py")]
 """`gossim` that kills itself."""
 
-ENDS_WITHIN_S = 120.0
-"""After a signal that asks for an end, on a busy machine."""
-
 
 class Kill(NamedTuple):
     """What is killed, and when.
 
     `where`: `moment` (`at` is a share of the time that the command takes), `start` or `end` (of its first or last
-    second), `rename` or `checkpoint` (`at`: of which). `group`: whether all its processes are killed, or the first.
+    u), `rename` or `checkpoint` (`at`: of which). `group`: whether all its processes are killed, or the first.
     `signal` is SIGKILL, or one that asks for an end, which has to come.
     """
 
@@ -117,13 +115,15 @@ class Field:
 
     def _kill(self, kill: Kill, out: Path) -> bool:
         took_s = self.took_s[kill.command, kill.jobs]
-        after_s = {"moment": kill.at * took_s, "start": kill.at, "end": took_s - kill.at}.get(kill.where, 300.0)
+        after_s = {"moment": kill.at * took_s, "start": kill.at * UNIT_S, "end": took_s - kill.at * UNIT_S}.get(
+            kill.where, LONGEST_S
+        )
         with self._begun(kill, out) as process:
             with suppress(subprocess.TimeoutExpired):
                 process.wait(max(after_s, 0.0))
             if process.poll() is None:
                 (os.killpg if kill.group else os.kill)(process.pid, kill.signal)
-            process.wait(ENDS_WITHIN_S)
+            process.wait(LONGEST_S)
         return process.returncode in (-kill.signal, INTERRUPTED)
 
     def _begun(self, kill: Kill, out: Path) -> AbstractContextManager[Any]:
@@ -147,7 +147,7 @@ class Field:
             return process.wait(LONGEST_S), process.told()
 
     def _finish(self, command: str, jobs: int, out: Path) -> None:
-        deadline = time.monotonic() + 60
+        deadline = time.monotonic() + LONGEST_S
         while True:
             status, told = self._ran(self.arguments(command, jobs, out))
             # Processes whose first one is killed end by themselves, a moment later.

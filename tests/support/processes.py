@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from support.commands import ENVIRONMENT, ROOT
-
-LONGEST_S = 300.0
+from support.speed import LONGEST_S
 
 
 @contextmanager
@@ -61,3 +61,23 @@ def ran(
     with started(command, cwd, env) as process:
         out, errors = process.communicate(timeout=LONGEST_S)
     return subprocess.CompletedProcess(process.args, process.returncode, out, errors)
+
+
+def imported_by(*commands, draws=None):
+    """Return the modules that a new process has after these commands. It `draws` at most one figure, itself."""
+    one_figure = (
+        "import gossim.plots as plots, gossim.runner.figure_process as figures; figures.cores = lambda: 1\n"
+        f"plots.FIGURES = {{{draws!r}: plots.FIGURES[{draws!r}]}}\n"
+    )
+    code = (
+        "import sys; from gossim.cli.main import main\n"
+        f"{one_figure if draws else ''}"
+        f"for command in {commands!r}:\n"
+        "    sys.argv = ['gossim', *command.split()]\n"
+        "    try: main()\n"
+        "    except SystemExit as end: assert not end.code, (command, end.code)\n"
+        "print('modules:', *sys.modules)"
+    )
+    done = ran([sys.executable, "-c", code])
+    assert done.returncode == 0, done.stderr
+    return set(done.stdout.rpartition("modules:")[2].split())

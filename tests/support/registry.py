@@ -13,18 +13,22 @@ from gossim.cluster.topology import TOPOLOGIES
 from gossim.cluster.topology.mixing import MIXING
 from gossim.optimizers import OPTIMIZERS, SCHEDULES
 from gossim.plots import FIGURES
+from gossim.plots.comparable import COMPARED
 from gossim.problems import DATA, MODELS
 from gossim.problems.partition import PARTITIONS
 from gossim.sim.network import SHARING
-from gossim.tables.columns import TABLES
+from gossim.tables.columns import DERIVED, LATER, TABLES
 
 __all__ = [
     "ALGORITHMS",
     "COLLECTIVES",
+    "COMPARED",
     "COMPRESSIONS",
     "DATA",
+    "DERIVED",
     "FAULTS",
     "FIGURES",
+    "LATER",
     "LAWS",
     "LOSSES",
     "MIXING",

@@ -7,6 +7,7 @@ import re
 from typing import Any
 
 import gossim
+from gossim.report.curves import charts
 from gossim.results import Results
 from support.scenarios import BASE
 
@@ -30,3 +31,9 @@ def data_of(page: str) -> dict[str, Any]:
     (found,) = re.findall(r'<script type="application/json" id="run">(.*?)</script>', page, re.DOTALL)
     data: dict[str, Any] = json.loads(found)
     return data
+
+
+def chart_of(results, key):
+    """Return the note and the data of one chart on the page of a run."""
+    (chart,) = [chart for chart in charts(results) if chart.key == key]
+    return chart.note, chart.data()["figure"]

@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 import copy
+from contextlib import contextmanager
 from typing import Any
 
 import torch
+from pydantic.fields import FieldInfo
 
 from gossim.scenario.arm import Arm
+from gossim.scenario.compared import Compared
+from gossim.scenario.overrides import put
 from gossim.scenario.scenario import Scenario
+from gossim.scenario.shared import Shared
+from gossim.settings import Settings
 from gossim.sim.world import World
 
 CPU = torch.device("cpu")
@@ -46,3 +52,23 @@ def only_arm(**sections: Any) -> Arm:
 def world_of(arm: Arm, seed: int = 0, message_bytes: int = 800, **more: Any) -> World:
     """Return the timing plane of an arm."""
     return World(arm, arm.algorithm, seed, message_bytes, gradient_steps=arm.until.gradient_steps, **more)
+
+
+@contextmanager
+def another_key(name, default):
+    """Let scenarios and their arms have one more key, as those of a later version do."""
+    sections = (Settings, Arm, Shared, Compared, Scenario)
+    for section in sections:
+        section.__pydantic_fields__[name] = FieldInfo(annotation=type(default), default=default)
+        section.model_rebuild(force=True)
+    try:
+        yield
+    finally:
+        for section in sections:
+            del section.__pydantic_fields__[name]
+            section.model_rebuild(force=True)
+
+
+def set_at(data, path, value, source="test"):
+    """Change the data of a scenario as `--set` does."""
+    put(data, path, value, source)

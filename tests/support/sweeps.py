@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from gossim.scenario.sweep import Point
+from gossim.results import SweepResults
+from gossim.runner.sweep_directory import SweepDirectory, points_together
+from gossim.scenario.sweep import Point, Sweep, changed
 from support.scenarios import BASE
 
 PUSH = "arms.push.algorithm.push_probability"
@@ -38,3 +40,23 @@ class Watched:
         self.points.append((point, error))
         if len(self.points) == self.stop_after:
             raise KeyboardInterrupt
+
+
+def sweep_of(data, *source):
+    """Return what `gossim.sweep` makes of a file with these data, without running it. Raises ScenarioError."""
+    return Sweep.parse(data, *source)
+
+
+def with_settings(data, changes, source):
+    """Return the data of a sweep after `--set`. Raises ScenarioError."""
+    return changed(data, changes, source)
+
+
+def sweep_results_with(sweep, rows, folder):
+    """Return the results of a sweep whose points gave these rows, by their names."""
+    return SweepResults(sweep, SweepDirectory(folder).write(sweep, rows), {})
+
+
+def curves_of_points(folder):
+    """Return the points of a sweep as the arms of one run, as `gossim plot` draws them, and those that are missing."""
+    return points_together(folder)

@@ -23,8 +23,7 @@ def staggered(flows: Sequence[Flow]) -> list[Flow]:
 
 def arrivals(settings: dict[str, Any], flows: Sequence[Flow], seed: int = 0) -> list[float]:
     """Return when each flow has arrived, in seconds; NaN for what is lost."""
-    clock = Clock()
-    network = Network(clock, NetworkSettings.model_validate(settings), seed, Timeline(clock, 0))
+    clock, network = empty_network(seed, **settings)
     ended = [math.nan] * len(flows)
 
     def begin(number: int) -> None:
@@ -35,3 +34,9 @@ def arrivals(settings: dict[str, Any], flows: Sequence[Flow], seed: int = 0) -> 
         clock.after(start_s, partial(begin, number))
     clock.run()
     return ended
+
+
+def empty_network(seed=0, **settings):
+    """Return a clock and a network, by default without latency or limit."""
+    clock, full = Clock(), {"latency_s": 0.0, "bandwidth_bytes_per_s": None, **settings}
+    return clock, Network(clock, NetworkSettings.model_validate(full), seed, Timeline(clock, 0))

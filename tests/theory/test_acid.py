@@ -11,10 +11,9 @@ import pytest
 import scipy.linalg
 import torch
 
-from gossim.errors import ScenarioError
-from gossim.execute.reference import Reference
-from gossim.rng import Purpose, stream
-from gossim.sim.world import World
+from gossim import ScenarioError
+from support.engine import random_stream
+from support.graphs import acid_constants
 from support.published import ETA, K, M, Run
 from support.scenarios import only_arm
 from support.several import advance, scattered
@@ -29,7 +28,7 @@ def constants(workers: int, rate: float) -> tuple[float, float]:
     return 1 / (2 * math.sqrt(chi_1 * chi_2)), math.sqrt(chi_1 / chi_2) / 2
 
 
-def run(algorithm: dict[str, Any], seed: int, start: torch.Tensor, units: float) -> tuple[World, Reference]:
+def run(algorithm, seed, start, units):
     arm = only_arm(
         algorithm=algorithm, workers=len(start), topology="ring", compute={"time_s": UNIT_S}, network=IMMEDIATE,
         optimizer={"learning_rate": 0.0}, until={"time_s": units * UNIT_S}, probe={"every_s": 1e6},
@@ -40,7 +39,7 @@ def run(algorithm: dict[str, Any], seed: int, start: torch.Tensor, units: float)
     return world, reference
 
 
-def both(world: World, reference: Reference, eta: float) -> tuple[np.ndarray, np.ndarray]:
+def both(world, reference, eta):
     """x and x̃ of all workers, brought up to the end."""
     x = np.stack([reference.rows[w.row].numpy() for w in world.workers])
     tilde = np.stack([reference.rows[w.companion].numpy() for w in world.workers])
@@ -124,8 +123,8 @@ def test_acid_follows_its_published_pseudo_code() -> None:
     run = Run({"name": "acid", "exchanges_per_gradient": exchanges}, network=IMMEDIATE)
     eta, alpha = constants(M, exchanges)
     x, tilde, since, at = run.start.copy(), run.start.copy(), np.zeros(M), run.start.copy()
-    uniform = [iter(stream(7, Purpose.PEERS, m).random(4096)) for m in range(M)]
-    took = [0.1 * np.exp(0.4 * stream(7, Purpose.COMPUTE, m).standard_normal(512)) for m in range(M)]
+    uniform = [iter(random_stream(7, "peers", m).random(4096)) for m in range(M)]
+    took = [0.1 * np.exp(0.4 * random_stream(7, "compute", m).standard_normal(512)) for m in range(M)]
     count, talked = [0] * M, 0
 
     def unit(m: int) -> float:
@@ -161,11 +160,9 @@ def test_acid_follows_its_published_pseudo_code() -> None:
 
 
 def test_the_constants_are_those_of_the_graph() -> None:
-    from gossim.cluster.topology.spectral import acceleration
 
     for rate in (1.0, 2.5):
-        topology = only_arm(topology="ring", workers=12).topology.build(12, 0)
-        assert acceleration(topology, rate) == pytest.approx(constants(12, rate))
+        assert acid_constants(only_arm(topology="ring", workers=12), rate) == pytest.approx(constants(12, rate))
 
 
 def test_a_graph_that_changes_has_no_constants() -> None:

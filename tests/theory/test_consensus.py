@@ -11,7 +11,6 @@ import pytest
 import scipy.stats
 
 from gossim import theory
-from gossim.execute.batched import Batched
 from gossim.testing import trajectory
 from support.consensus import EXPONENTIAL, Apart, apart, mean_and_error, noise_arm, over_time
 
@@ -54,6 +53,7 @@ def test_weighted_differences_decay_under_push(workers: int, probability: float,
     assert error < expected[-1] / 10
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("workers", "probability", "steps"), [(4, 1.0, 6), pytest.param(8, 0.5, 15, marks=pytest.mark.slow)]
 )
@@ -71,6 +71,7 @@ def test_the_radius_is_that_of_the_decay() -> None:
     assert decay[-1] / decay[-2] == pytest.approx(theory.spectral_radius(theory.push_event, 6, 0.4), rel=1e-9)
 
 
+@pytest.mark.sample("2-0.3")
 @pytest.mark.parametrize(("workers", "probability"), [(2, 0.3), (4, 1.0), pytest.param(8, 0.5, marks=pytest.mark.slow)])
 def test_averaging_in_pairs_has_the_closed_form_consensus_distance(workers: int, probability: float) -> None:
     memory = workers / probability
@@ -85,7 +86,8 @@ def test_averaging_in_pairs_has_the_closed_form_consensus_distance(workers: int,
     assert error < mean / 10
 
 
-@pytest.mark.parametrize("workers", [2, 4, pytest.param(8, marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("workers", [2, 4, 8])
 def test_adpsgd_has_the_closed_form_consensus_distance(workers: int) -> None:
     arm = noise_arm({"name": "adpsgd"}, workers, until={"time_s": 50.0}, probe={"every_s": 1.0})
     mean, error = over_time(arm, 10, 15.0)
@@ -93,15 +95,17 @@ def test_adpsgd_has_the_closed_form_consensus_distance(workers: int) -> None:
     assert error < max(mean / 10, 1e-12)
 
 
+@pytest.mark.slow
 def test_adpsgd_spreads_from_the_start_as_the_closed_form() -> None:
     arm = noise_arm({"name": "adpsgd"}, 4, dim=100, until={"time_s": 1.5})
-    found = [apart(trajectory(arm, Batched, seed)[2][-1]) / 100 for seed in range(150)]
+    found = [apart(trajectory(arm, seed=seed)[2][-1]) / 100 for seed in range(150)]
     mean, error = mean_and_error(found)
     expected = theory.pairwise_consensus_after(4, 1.0, 1.0, np.array([6.0, 1e4]))
     assert mean == pytest.approx(expected[0], abs=5 * error)
     assert expected[1] == pytest.approx(theory.pairwise_consensus(4, 1.0, 1.0), rel=1e-9)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("workers", "probability"),
     [(2, 0.5), pytest.param(4, 0.3, marks=pytest.mark.slow), pytest.param(8, 0.8, marks=pytest.mark.slow)],

@@ -8,11 +8,9 @@ import numpy as np
 import pytest
 
 from gossim import theory
-from gossim.cluster.topology.spectral import second_modulus, spectrum
-from gossim.execute.batched import Batched
-from gossim.plots.predicted.graphs import contact
 from gossim.testing import trajectory
 from support.consensus import DIM, apart, mean_and_error, noise_arm, over_time
+from support.graphs import contact_probabilities, eigenvalues, second_modulus_of
 
 GRAPHS: list[tuple[int, dict[str, Any]]] = [
     (2, {"name": "complete"}),
@@ -26,14 +24,11 @@ GRAPHS: list[tuple[int, dict[str, Any]]] = [
 ORDERS = ["combine_then_adapt", "adapt_then_combine"]
 
 
-def eigenvalues(arm: Any, seed: int) -> np.ndarray:
-    return spectrum(arm.topology.build(arm.workers, seed).mixing())
-
-
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ORDERS)
 @pytest.mark.parametrize(
     ("workers", "topology"),
-    [GRAPHS[1], *(pytest.param(*graph, marks=pytest.mark.slow) for graph in (GRAPHS[0], *GRAPHS[2:]))],
+    GRAPHS,
     ids=lambda value: value if isinstance(value, int) else value["name"],
 )
 def test_dpsgd_has_the_closed_form_consensus_distance(workers: int, topology: dict[str, Any], order: str) -> None:
@@ -49,7 +44,7 @@ def test_dpsgd_has_the_closed_form_consensus_distance(workers: int, topology: di
     first = order == "adapt_then_combine"
     ratios = []
     for seed in range(8):
-        _, facts, rows = trajectory(arm, Batched, seed, window=4000)
+        _, facts, rows = trajectory(arm, seed=seed, window=4000)
         found = np.mean([apart(at) for fact, at in zip(facts, rows, strict=True) if fact.time_s >= 30]) / DIM
         expected = theory.mixing_consensus(eigenvalues(arm, seed), 1.0, first)
         assert found == pytest.approx(expected, abs=1e-12) or expected > 1e-12
@@ -59,6 +54,7 @@ def test_dpsgd_has_the_closed_form_consensus_distance(workers: int, topology: di
     assert error < 0.03
 
 
+@pytest.mark.sample("5-topology1-2-adapt_then_combine")
 @pytest.mark.parametrize("order", ORDERS)
 @pytest.mark.parametrize(("workers", "topology", "rounds"), [(8, {"name": "ring"}, 3), (5, {"name": "star"}, 2)])
 def test_dpsgd_spreads_from_the_start_as_the_closed_form(
@@ -72,7 +68,7 @@ def test_dpsgd_spreads_from_the_start_as_the_closed_form(
         compute={"time_s": 1.0},
         until={"time_s": rounds + 0.5},
     )
-    found = [apart(trajectory(arm, Batched, seed)[2][-1]) / 100 for seed in range(60)]
+    found = [apart(trajectory(arm, seed=seed)[2][-1]) / 100 for seed in range(60)]
     mean, error = mean_and_error(found)
     first = order == "adapt_then_combine"
     after = theory.mixing_consensus_after(eigenvalues(arm, 0), 1.0, np.array([rounds - 1, rounds, 1e5]), first)
@@ -101,7 +97,7 @@ def test_closed_forms_of_rings_and_of_averaging_with_all() -> None:
     waves = 1 / 3 + 2 / 3 * np.cos(2 * np.pi * np.arange(12) / 12)
     arm = noise_arm({"name": "dpsgd"}, 12, topology={"name": "ring"})
     assert eigenvalues(arm, 0) == pytest.approx(np.sort(waves), abs=1e-12)
-    assert np.abs(eigenvalues(arm, 0)[:-1]).max() == pytest.approx(second_modulus(arm.topology.build(12, 0).mixing()))
+    assert np.abs(eigenvalues(arm, 0)[:-1]).max() == pytest.approx(second_modulus_of(arm))
     together = np.array([1.0, 0.0, 0.0, 0.0])
     assert theory.mixing_consensus(together, 2.0) == pytest.approx(2.0 * 0.75)
     assert theory.mixing_consensus(together, 2.0, step_first=True) == 0
@@ -110,7 +106,7 @@ def test_closed_forms_of_rings_and_of_averaging_with_all() -> None:
 def test_a_matrix_that_is_not_symmetric_is_refused() -> None:
     arm = noise_arm({"name": "sgp"}, 8, topology={"name": "static_exponential"})
     with pytest.raises(ValueError, match="not symmetric"):
-        spectrum(arm.topology.build(8, 0).mixing())
+        eigenvalues(arm)
 
 
 @pytest.mark.parametrize("workers", [2, 3, 6])
@@ -122,6 +118,7 @@ def test_the_complete_graph_is_a_case_of_the_general_formula(workers: int) -> No
     assert found == pytest.approx(expected, rel=1e-9, abs=1e-12)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("workers", "topology"),
     [
@@ -133,16 +130,17 @@ def test_the_complete_graph_is_a_case_of_the_general_formula(workers: int) -> No
 def test_adpsgd_with_noise_has_the_predicted_distance_on_a_graph(workers: int, topology: dict[str, Any]) -> None:
     arm = noise_arm({"name": "adpsgd"}, workers, topology=topology, until={"time_s": 50.0}, probe={"every_s": 1.0})
     mean, error = over_time(arm, 10, 20.0)
-    expected = theory.contact_consensus_after(contact(arm.topology.build(workers, 0)), 1.0, np.array([np.inf]))
+    expected = theory.contact_consensus_after(contact_probabilities(arm), 1.0, np.array([np.inf]))
     assert mean == pytest.approx(expected[0], abs=5 * error)
     assert error < mean / 15
     complete = theory.pairwise_consensus(workers, 1.0, 1.0)
     assert abs(expected[0] - complete) > 5 * error  # the graph is seen
 
 
+@pytest.mark.slow
 def test_adpsgd_on_a_ring_reaches_the_predicted_distance_from_a_common_start() -> None:
     arm = noise_arm({"name": "adpsgd"}, 6, dim=100, topology={"name": "ring"}, until={"time_s": 1.5})
-    mean, error = mean_and_error([apart(trajectory(arm, Batched, seed)[2][-1]) / 100 for seed in range(150)])
-    expected = theory.contact_consensus_after(contact(arm.topology.build(6, 0)), 1.0, np.array([9.0, np.inf]))
+    mean, error = mean_and_error([apart(trajectory(arm, seed=seed)[2][-1]) / 100 for seed in range(150)])
+    expected = theory.contact_consensus_after(contact_probabilities(arm), 1.0, np.array([9.0, np.inf]))
     assert mean == pytest.approx(expected[0], abs=5 * error)
     assert expected[0] < expected[1] - 5 * error

@@ -8,14 +8,11 @@ import numpy as np
 import pytest
 import torch
 
-from gossim.execute.reference import Reference
-from gossim.problems.build import build
 from gossim.testing import trajectory
 from support.algorithms import ALGORITHMS, PLAIN_ALONE
-from support.cases import one_in
-from support.present import present
+from support.engine import by_the_reference, gradients_of
 from support.problems import PROBLEMS
-from support.scenarios import CPU, only_arm
+from support.scenarios import only_arm
 
 PLAIN = {"name": "sgd"}
 
@@ -71,9 +68,9 @@ def test_synchronous_workers_are_one_worker_with_a_batch_as_large_as_theirs(
         **common,
     )
     _, facts, rows = trajectory(together)
-    small: Any = build(present(together.problem), workers, 0, "float64", CPU)
+    small: Any = gradients_of(together, workers=workers)
     of_all = small.minibatches
-    large: Any = build(present(alone.problem), 1, 0, "float64", CPU)
+    large: Any = gradients_of(alone, workers=1)
 
     class Joined:
         def indices(self, _: Any, steps: Any) -> tuple[np.ndarray, np.ndarray]:
@@ -82,7 +79,7 @@ def test_synchronous_workers_are_one_worker_with_a_batch_as_large_as_theirs(
             return np.concatenate(samples, axis=1), np.concatenate(views, axis=1)
 
     large.minibatches = Joined()
-    _, single_facts, single_rows = trajectory(alone, Reference, problem=large)
+    _, single_facts, single_rows = by_the_reference(alone, problem=large)
     assert facts[-1].gradient_steps == workers * rounds
     assert single_facts[-1].gradient_steps == rounds
     for row in rows[-1]:
@@ -98,7 +95,8 @@ def test_synchronous_workers_always_agree_exactly() -> None:
     assert facts[-1].gradient_steps == 42  # the first whole round with at least 40
 
 
-@pytest.mark.parametrize("name", one_in(3, sorted(ALGORITHMS)))
+@pytest.mark.sample("gosgd_pull", "gossipgrad", "sgd")
+@pytest.mark.parametrize("name", sorted(ALGORITHMS))
 def test_the_quadratic_reaches_its_optimum(name: str) -> None:
     """Without gradient noise all algorithms go to x⋆ = (1, …, 1): gossip of points that move towards it as well."""
     slower = ("diloco", "slowmo")  # they swing round x⋆ with an outer momentum

@@ -10,8 +10,8 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossim.rng import Purpose, stream
 from gossim.testing import trajectory
+from support.engine import random_stream
 from support.published import ETA, IMMEDIATE, RING, SAME, K, M, Run, Vectors, ends, taken
 from support.scenarios import only_arm
 from support.several import DIM
@@ -164,6 +164,7 @@ def test_elastic_averaging_follows_its_published_equations(period: int, order: s
     np.testing.assert_allclose(run.rows.numpy(), [*x, centre], **SAME)
 
 
+@pytest.mark.sample("published-True")
 @pytest.mark.parametrize(("order", "grows"), [("published", True), ("move_first", False)])
 def test_where_the_gradient_of_easgd_is_taken_decides_whether_it_is_stable(order: str, grows: bool) -> None:
     """Curvatures up to h = 3, τ = 1, α = 0.9/4, η = 0.62, 300 steps of each of four workers, without noise.
@@ -199,6 +200,7 @@ def test_where_the_gradient_of_easgd_is_taken_decides_whether_it_is_stable(order
     assert grows or abs(centre - 1).max() < 1e-6
 
 
+@pytest.mark.sample("0.0-static_exponential-2", "0.25-one_peer_exponential-1")
 @pytest.mark.parametrize("overlap", [1, 2, 3])
 @pytest.mark.parametrize("topology", ["static_exponential", "one_peer_exponential"])
 @pytest.mark.parametrize("latency", [0.0, 0.01, 0.1, 0.25])
@@ -281,7 +283,7 @@ def test_adpsgd_follows_its_published_equations() -> None:
     """Lian et al. 2018, algorithm 1: the gradient is taken, then the pair averages, then the step; in no time."""
     steps = K * M
     run = Run({"name": "adpsgd"}, network=IMMEDIATE, until={"gradient_steps": steps}, topology="complete")
-    uniform = [iter(stream(7, Purpose.PEERS, m).random(4096)) for m in range(M)]
+    uniform = [iter(random_stream(7, "peers", m).random(4096)) for m in range(M)]
     x, count = [*run.start], [0] * M
 
     def begin(m: int) -> Vectors:
@@ -307,7 +309,7 @@ def test_epidemic_learning_follows_its_published_equations() -> None:
     run = Run(
         {"name": "epidemic", "peers": peers}, network=IMMEDIATE, until={"gradient_steps": steps}, topology="complete"
     )
-    uniform = [iter(stream(7, Purpose.PEERS, m).random(4096)) for m in range(M)]
+    uniform = [iter(random_stream(7, "peers", m).random(4096)) for m in range(M)]
     came: list[list[Any]] = [[] for _ in range(M)]
     x, count = [*run.start], [0] * M
     order = ends(7)

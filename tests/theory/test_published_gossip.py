@@ -8,13 +8,11 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossim.cluster.topology import TOPOLOGIES
-from gossim.errors import RunError, ScenarioError
-from gossim.rng import Purpose, stream
-from gossim.sim.world import World
-from support.cases import one_in
+from gossim import RunError, ScenarioError
+from support.engine import random_stream
 from support.published import ETA, RING, K, M, Run
-from support.scenarios import only_arm
+from support.registry import TOPOLOGIES
+from support.scenarios import only_arm, world_of
 from support.several import observed
 
 LAZY = (np.eye(M) + RING) / 2
@@ -89,7 +87,7 @@ def test_gossipgrad_follows_its_published_rotation() -> None:
     x = run.start
     for k in range(K):
         half = x - ETA * run.gradients(k, x)
-        circle = stream(7, Purpose.ROTATION, k // 3).permutation(M).tolist()
+        circle = random_stream(7, "rotation", k // 3).permutation(M).tolist()
         heard = [circle[(circle.index(m) - 2 ** (k % 3)) % M] for m in range(M)]
         x = (half + half[heard]) / 2
 
@@ -105,7 +103,8 @@ def test_gossipgrad_averages_exactly_where_workers_are_a_power_of_two() -> None:
     assert 0 < apart < 2 * 3 * 1e-3 * (slopes - slopes.mean(dim=0)).norm(dim=1).max()
 
 
-@pytest.mark.parametrize("name", one_in(3, ["d2", "exact_diffusion", "extra"]))
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["d2", "exact_diffusion", "extra"])
 def test_different_data_do_not_mislead(name: str) -> None:
     """The optimum of all is the mean of the workers' optima."""
     problem, _, _ = observed(algorithm={"name": name}, **BIASED)
@@ -157,7 +156,7 @@ def test_d2_looks_at_the_graph_that_is_drawn() -> None:
     for seed in range(40):
         matrix = arm.topology.build(6, seed).mixing().toarray()
         if np.linalg.eigvalsh(matrix)[0] <= -1 / 3:
-            world = World(arm, arm.algorithm, seed, 40)
+            world = world_of(arm, seed, 40)
             with pytest.raises(RunError, match="λ_min"):
                 list(world.windows(10, 10**9))
             assert world.gradient_steps == 0
@@ -208,7 +207,7 @@ def test_noloco_follows_its_published_equations(group_size: int) -> None:
     for k in range(K):
         theta = theta - ETA * run.gradients(k, theta)
         if (k + 1) % period == 0:
-            order = stream(7, Purpose.MATCHING, k // period).permutation(M)
+            order = random_stream(7, "matching", k // period).permutation(M)
             mean = np.zeros((M, M))
             for begin in range(0, M, group_size):
                 group = order[begin : begin + group_size]

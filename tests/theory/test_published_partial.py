@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossim.rng import Purpose, stream
+from support.engine import random_stream
 from support.published import ETA, IMMEDIATE, SAME, UNEVEN, Cluster, K, M, Run, taken
 from support.scenarios import only_arm, world_of
 from support.several import DIM
@@ -19,7 +19,7 @@ SLOW = {"compute": {**UNEVEN["compute"], "stragglers": [{"workers": [0], "factor
 
 def seconds(m: int, slow: bool) -> np.ndarray:
     """How long the gradients of worker m take, with worker 0 five times slower than the others."""
-    return 0.1 * np.exp(0.4 * stream(SEED, Purpose.COMPUTE, m).standard_normal(512)) * (5 if slow and m == 0 else 1)
+    return 0.1 * np.exp(0.4 * random_stream(SEED, "compute", m).standard_normal(512)) * (5 if slow and m == 0 else 1)
 
 
 @pytest.mark.parametrize(("backup", "gap"), [(0, 1), (1, 1), (1, 3), (2, 4)])
@@ -90,7 +90,7 @@ def test_prague_follows_its_published_pseudo_code(group_size: int, lead: int | N
                 idle = [j for j in range(M) if j not in group_of]
                 near = [j for j in idle if lead is None or averages[j] >= averages[m] - lead]
                 left_out += len(idle) - len(near)
-                drawn = stream(SEED, Purpose.DIVISION, divisions).permutation(near).tolist()
+                drawn = random_stream(SEED, "division", divisions).permutation(near).tolist()
                 divisions += 1
                 for start in range(0, len(drawn), group_size):
                     group = drawn[start : start + group_size]
@@ -133,7 +133,7 @@ def test_eager_sgd_follows_its_published_pseudo_code(trigger: str) -> None:
         again = [m] if m in missed else []
         waiting += [] if m in missed else [m]
         missed -= {m}
-        drawn = int(stream(SEED, Purpose.INITIATOR, number).integers(M))
+        drawn = int(random_stream(SEED, "initiator", number).integers(M))
         if waiting and (trigger == "solo" or drawn in waiting):
             x, moved, number = x - ETA * np.sum(buffer, axis=0) / M, moved + len(buffer), number + 1
             missed |= set(range(M)) - set(waiting) - set(again)

@@ -9,8 +9,8 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gossim.errors import ScenarioError
-from gossim.tables.probe_rows import exchanges
+from gossim import ScenarioError
+from support.engine import table_rows
 from support.published import ETA, IMMEDIATE, SAME, TOP, UNEVEN, Cluster, K, M, Memory, Run, taken
 from support.scenarios import only_arm, world_of
 from support.several import DIM, observed
@@ -18,6 +18,7 @@ from support.several import DIM, observed
 STEPS = K * M
 
 
+@pytest.mark.sample("2-True-True", "4-False-False", "4-False-True", "1000-False-False")
 @pytest.mark.parametrize("compresses", [False, True])
 @pytest.mark.parametrize("stop", [True, False])
 @pytest.mark.parametrize("bound", [2, 4, 1000])
@@ -125,6 +126,7 @@ def versions(algorithm: dict[str, Any], workers: int, time_s: Any, end_s: float)
     return world.servers[0].version
 
 
+@pytest.mark.slow
 def test_k_batch_sync_takes_the_published_time() -> None:
     """E[T] = K/(Pμ) for exponential times (arXiv:1803.01113): T is the sum of K exponential times of mean 1/(Pμ)."""
     workers, batch, mean_s, end_s = 6, 4, 0.1, 100.0
@@ -242,7 +244,7 @@ def changes_sent(time_s: float, end_s: float, factors: list[float], **sections: 
     world = world_of(arm, learns=False)
     for _ in world.windows(10**6, 10**9):
         pass
-    sent = {row["sender"]: row["messages"] for row in exchanges(world) if row["receiver"] == len(factors)}
+    sent = {row["sender"]: row["messages"] for row in table_rows(world, "exchanges") if row["receiver"] == len(factors)}
     return [sent[m] for m in range(len(factors))]
 
 

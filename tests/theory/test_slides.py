@@ -11,11 +11,9 @@ from scipy.special import softmax
 from sklearn.datasets import load_digits
 from sklearn.model_selection import train_test_split
 
-from gossim.problems.build import build
-from gossim.rng import Purpose, stream
 from gossim.testing import trajectory
-from support.present import present
-from support.scenarios import CPU, DIGITS, only_arm
+from support.engine import gradients_of, random_stream
+from support.scenarios import DIGITS, only_arm
 
 WORKERS, STEPS, BATCH, RATE, P, SEED = 5, 300, 6, 0.2, 0.4, 11
 
@@ -30,13 +28,13 @@ class Draws:
         )
         self.batches = [
             np.concatenate(
-                [stream(SEED, Purpose.DATA, m, block).integers(len(self.x), size=(64, BATCH)) for block in range(8)]
+                [random_stream(SEED, "data", m, block).integers(len(self.x), size=(64, BATCH)) for block in range(8)]
             )
             for m in range(WORKERS)
         ]
-        self.uniform = [iter(stream(SEED, Purpose.PEERS, m).random(4096)) for m in range(WORKERS)]
+        self.uniform = [iter(random_stream(SEED, "peers", m).random(4096)) for m in range(WORKERS)]
         self.seconds = [
-            iter(0.1 * np.exp(0.4 * stream(SEED, Purpose.COMPUTE, m).standard_normal(256))) for m in range(WORKERS)
+            iter(0.1 * np.exp(0.4 * random_stream(SEED, "compute", m).standard_normal(256))) for m in range(WORKERS)
         ]
 
     def peer(self, worker: int) -> int:
@@ -93,7 +91,7 @@ def test_same_trajectory_as_the_pseudo_code(form: str) -> None:
         network={"latency_s": 0.0, "bandwidth_bytes_per_s": None},
     )
     _, facts, rows = trajectory(arm, seed=SEED)
-    start = build(present(arm.problem), WORKERS, SEED, "float64", CPU).initial().numpy()
+    start = gradients_of(arm, SEED, workers=WORKERS).initial().numpy()
     x, alpha = rewritten(form, start, Draws())
     assert facts[-1].messages_sent > 80
     np.testing.assert_allclose([worker.alpha for worker in facts[-1].workers], alpha, rtol=1e-12)

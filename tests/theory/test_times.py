@@ -10,10 +10,7 @@ import pytest
 import scipy.stats
 
 from gossim import theory
-from gossim.problems import keyed
-from gossim.problems.keyed import StepKeys, normals, uniforms
-from gossim.program import Probe
-from gossim.rng import Purpose
+from support.engine import probes_of
 from support.present import present
 from support.scenarios import only_arm, world_of
 
@@ -33,6 +30,7 @@ def finished(arm: Any, seed: int) -> Any:
     return world
 
 
+@pytest.mark.sample("expon-2-0")
 @pytest.mark.parametrize("seed", ONE_AND_SLOWLY_MORE)
 @pytest.mark.parametrize(
     ("law", "workers"),
@@ -73,6 +71,7 @@ def test_expected_maximum_of_exponentials_matches_its_closed_form(workers: int) 
     assert deviation == pytest.approx(0.3 * math.sqrt(sum(1 / k**2 for k in range(1, workers + 1))), rel=1e-7)
 
 
+@pytest.mark.sample("0-0.02-push", "0-0.02-pull")
 @pytest.mark.parametrize("name", ["push", "pull"])
 @pytest.mark.parametrize("probability", [0.02, 0.5, 1.0])
 @pytest.mark.parametrize("seed", ONE_AND_SLOWLY_MORE)
@@ -111,12 +110,7 @@ def test_a_slow_worker_holds_more_weight_under_push(factor: float) -> None:
     shares = theory.push_weights(np.array([0.1, 0.1, 0.1, 0.1 * factor]))
     excess = []
     for seed in range(60):
-        world = world_of(arm, seed)
-        held = []
-        for ops in world.windows(10_000, 10**9):
-            held += [
-                [w.alpha for w in op.facts.workers] for op in ops if isinstance(op, Probe) and op.facts.time_s > 15
-            ]
+        held = [[w.alpha for w in facts.workers] for facts in probes_of(world_of(arm, seed)) if facts.time_s > 15]
         mean = np.mean(held, axis=0)
         excess.append(mean[3] - shares[3] / shares[0] * mean[:3].mean())
     error = np.std(excess, ddof=1) / math.sqrt(len(excess))
@@ -162,43 +156,6 @@ def test_latency_is_the_links_own() -> None:
     assert scipy.stats.kstest(there, scipy.stats.expon(scale=0.05).cdf).pvalue > 1e-6
 
 
-def test_keyed_numbers_are_as_good_as_drawn_ones() -> None:
-    import torch
-
-    keys = StepKeys(5, Purpose.GRADIENT_NOISE, workers=4, device=torch.device("cpu"))
-    workers, steps = torch.arange(4).repeat_interleave(50), torch.arange(50).repeat(4)
-    drawn = uniforms(keys(workers, steps), 500).numpy()
-    assert scipy.stats.kstest(drawn.ravel(), "uniform").pvalue > 1e-6
-    assert len(np.unique(drawn)) == drawn.size
-    correlations = np.corrcoef(drawn)[np.triu_indices(len(drawn), k=1)]
-    assert np.abs(correlations).max() < 6 / math.sqrt(500)
-    gaussian = normals(keys(workers, steps), 500).numpy()
-    assert scipy.stats.kstest(gaussian.ravel(), "norm").pvalue > 1e-6
-    again = normals(keys(workers.flip(0), steps.flip(0)), 500).flip(0).numpy()
-    assert np.array_equal(gaussian, again)
-
-
-@pytest.mark.parametrize("at_once", [1, 7, 100, 499, 500, 501, 1499])
-def test_keyed_numbers_come_in_pieces_as_they_come_together(monkeypatch: pytest.MonkeyPatch, at_once: int) -> None:
-    import torch
-
-    keys = torch.arange(3) * 7919
-    together = normals(keys, 500, torch.float32)
-    monkeypatch.setattr(keyed, "AT_ONCE", at_once)
-    assert torch.equal(normals(keys, 500, torch.float32), together)
-
-
-def test_splitmix_gives_the_published_numbers() -> None:
-    """The first outputs of SplitMix64 from seed 1234567, as its reference implementation prints them."""
-    import torch
-
-    from gossim.problems.keyed import GAMMA, mix
-
-    outputs = mix(torch.tensor(1234567) + torch.arange(1, 4) * GAMMA).tolist()
-    expected = [6457827717110365317, 3203168211198807973, 9817491932198370423]
-    assert [word % 2**64 for word in outputs] == expected
-
-
 def rate_of(algorithm: dict[str, Any], factors: list[float], seed: int, time_s: float) -> float:
     """Steps per second of all workers, from the clock alone; link latency 0.02 s, and 0.04 s to send a vector."""
     arm = only_arm(
@@ -222,6 +179,7 @@ FACTORS = [1.0, 1.0, 1.5, 2.0, 4.0]
 GRADIENT = scipy.stats.lognorm(s=0.5, scale=0.1)
 
 
+@pytest.mark.sample("None-0", "0.0-0")
 @pytest.mark.parametrize("seed", ONE_AND_SLOWLY_MORE)
 @pytest.mark.parametrize("pull", [None, 0.0, 0.4])
 def test_steps_per_second_of_gossip_match_the_renewal_theorem(pull: float | None, seed: int) -> None:

@@ -5,18 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from gossim.rng import (
-    FIRST_BLOCK,
-    GROWTH,
-    LARGEST_BLOCK,
-    Blocks,
-    Draw,
-    PeerRandom,
-    Purpose,
-    in_blocks,
-    stream,
-    uniform,
-)
+from gossim.rng import FIRST_BLOCK, GROWTH, LARGEST_BLOCK, Blocks, Draw, PeerRandom, Purpose, in_blocks, stream, uniform
 
 DRAWS: dict[str, Draw] = {
     "uniform": uniform,
@@ -27,7 +16,7 @@ DRAWS: dict[str, Draw] = {
 
 
 @pytest.mark.parametrize("draw", DRAWS.values(), ids=DRAWS.keys())
-def test_a_block_goes_on_where_the_last_one_ended(draw: Draw) -> None:
+def test_a_block_goes_on_where_the_last_one_ended(draw):
     """Though nothing but the generator's state is kept between them."""
     blocks, generator, size = Blocks(3, Purpose.PEERS, 5), stream(3, Purpose.PEERS, 5), FIRST_BLOCK
     for _ in range(6):
@@ -38,7 +27,7 @@ def test_a_block_goes_on_where_the_last_one_ended(draw: Draw) -> None:
 
 
 @pytest.mark.parametrize("other", [(4, Purpose.PEERS, 5), (3, Purpose.DATA, 5), (3, Purpose.PEERS, 6)])
-def test_streams_differ_by_every_part_of_their_names(other: tuple[int, Purpose, int]) -> None:
+def test_streams_differ_by_every_part_of_their_names(other):
     assert not np.isin(Blocks(3, Purpose.PEERS, 5).take(uniform), Blocks(*other).take(uniform)).any()
 
 

@@ -9,30 +9,29 @@ import numpy as np
 import pytest
 import torch
 
-from gossim.algorithms import ALGORITHMS as REGISTRY
-from gossim.algorithms._compressing import Compressing, WithErrorFeedback
+from gossim import ScenarioError
 from gossim.algorithms._compression import QuantizeFunction
-from gossim.errors import ScenarioError
-from gossim.execute.functions import apply
-from gossim.rng import Purpose, stream
 from gossim.testing import check_executors
-from support.algorithms import ALGORITHMS, STREAMING
+from support.algorithms import ALGORITHMS, STREAMING, can_compress, can_feed_errors_back
+from support.engine import applied, random_stream
 from support.ledger import ledger
 from support.published import ETA, IMMEDIATE, K, M, Memory, Run, largest
+from support.registry import ALGORITHMS as REGISTRY
 from support.scenarios import only_arm, world_of
 from support.several import DIM
 
 TOP = {"name": "top_k", "fraction": 0.4}
 KINDS: list[Any] = [TOP, {"name": "random_k", "fraction": 0.4}, "sign", {"name": "quantize", "bits": 4}]
-COMPRESSING = sorted(name for name, cls in REGISTRY.items() if issubclass(cls, WithErrorFeedback))
+COMPRESSING = sorted(name for name, cls in REGISTRY.items() if can_feed_errors_back(cls))
 WAYS = {**{name: ALGORITHMS[name] for name in COMPRESSING}, "streaming diloco": STREAMING}
 """All that compress, and DiLoCo in fragments. Of `decoupled_diloco`, the parameters have fragments anyway."""
 
 
 def test_all_that_send_can_compress() -> None:
-    assert [name for name, cls in REGISTRY.items() if not issubclass(cls, Compressing)] == ["sgd"]
+    assert [name for name, cls in REGISTRY.items() if not can_compress(cls)] == ["sgd"]
 
 
+@pytest.mark.sample("diloco")
 @pytest.mark.parametrize("name", WAYS)
 def test_executors_and_clock_agree(name: str) -> None:
     for feedback, kind in zip((0.0, 1.0, 0.9, 0.5), KINDS, strict=True):
@@ -105,9 +104,10 @@ def test_sparse_loco_is_diloco_with_top_k_and_error_feedback(fragments: int, lat
 
 def rows_of(bits: int, count: int, v: np.ndarray, chunk: int = 512) -> np.ndarray:
     functions = [QuantizeFunction(bits, chunk, 3, step) for step in range(count)]
-    return apply(functions, torch.tensor(np.tile(v, (count, 1)))).numpy()
+    return applied(functions, torch.tensor(np.tile(v, (count, 1)))).numpy()
 
 
+@pytest.mark.sample("5")
 @pytest.mark.parametrize("bits", [2, 5])
 def test_quantized_numbers_are_right_in_the_mean(bits: int) -> None:
     """Each is m/s · (⌊·⌋ or ⌈·⌉), and the mean is v within five standard errors."""
@@ -221,7 +221,7 @@ def test_compression_that_does_not_fit_is_refused(algorithm: dict[str, Any], mor
 def test_a_gradient_that_is_too_late_leaves_the_memory_as_it_was() -> None:
     """The last of five is dropped in each round. What it owed before is sent later."""
     run = Run({"name": "allreduce", "backup": 1, "compression": TOP, "error_feedback": 1.0})
-    seconds = np.array([stream(7, Purpose.COMPUTE, m).standard_normal(K) for m in range(M)])
+    seconds = np.array([random_stream(7, "compute", m).standard_normal(K) for m in range(M)])
     x, memory = run.start, Memory(True, DIM)
     for k in range(K):
         late, gradients = int(np.argmax(seconds[:, k])), run.gradients(k, x)

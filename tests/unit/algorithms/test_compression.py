@@ -13,11 +13,10 @@ import torch
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gossim.algorithms._compression import COMPRESSIONS, QuantizeFunction, RandomKFunction, SignFunction, TopKFunction
-from gossim.execute.batched import Batched
-from gossim.execute.functions import apply
-from gossim.execute.reference import Reference
+from gossim.algorithms._compression import QuantizeFunction, RandomKFunction, SignFunction, TopKFunction
 from gossim.testing import trajectory
+from support.engine import applied, by_the_reference
+from support.registry import COMPRESSIONS
 from support.scenarios import only_arm
 from support.several import Several
 
@@ -32,7 +31,7 @@ def rows(seed: int, count: int, dim: int) -> np.ndarray:
 
 def compressed(functions: list[Any], v: np.ndarray) -> np.ndarray:
     before = torch.tensor(v)
-    after = apply(functions, before)
+    after = applied(functions, before)
     assert np.array_equal(before.numpy(), v), "what is compressed is not touched"
     return after.numpy()
 
@@ -94,6 +93,7 @@ def drawn(seed: int = 5) -> np.ndarray:
     return compressed(functions, np.ones((DRAWS, D)))
 
 
+@pytest.mark.sample("-4611686018427387904")
 @pytest.mark.parametrize("seed", [0, 5, -(2**62)])
 def test_random_k_draws_all_places_evenly(seed: int) -> None:
     """k of d without putting back: counts have the variance n p(1 − p) and, each two, −1/(d − 1) of it as covariance,
@@ -104,6 +104,7 @@ def test_random_k_draws_all_places_evenly(seed: int) -> None:
     assert scipy.stats.chi2.cdf(statistic, D - 1) > 1e-6
 
 
+@pytest.mark.slow
 def test_random_k_draws_pairs_of_places_evenly() -> None:
     """Each two places are kept together with probability k(k − 1)/(d(d − 1)), within 5 standard errors (of 190)."""
     kept = drawn()
@@ -111,6 +112,7 @@ def test_random_k_draws_pairs_of_places_evenly() -> None:
     assert abs(together - p).max() < 5 * math.sqrt(p * (1 - p) / DRAWS)
 
 
+@pytest.mark.slow
 def test_random_k_draws_again_for_each_step_and_worker() -> None:
     """Two draws have k²/d places in common on average, as the hypergeometric law says."""
     mean, law = KEPT**2 / D, scipy.stats.hypergeom(D, KEPT, KEPT)
@@ -143,7 +145,7 @@ def test_compression_agrees_one_at_a_time_and_many_at_once(name: str) -> None:
         alone = [compressed([f], row[None])[0] for f, row in zip(functions[name], v, strict=True)]
         np.testing.assert_allclose(compressed(functions[name], v), alone, rtol=1e-13)
     arm = only_arm(algorithm={"name": "choco", "compression": compression, "consensus_step": 0.3}, topology="ring")
-    plain, fast = (trajectory(arm, executor, problem=Several(4)) for executor in (Reference, Batched))
+    plain, fast = (run(arm, problem=Several(4)) for run in (by_the_reference, trajectory))
     for one, other in zip(plain[2], fast[2], strict=True):
         torch.testing.assert_close(one, other, rtol=1e-10, atol=1e-12)
     assert not torch.equal(plain[2][-1], plain[2][0])

@@ -9,26 +9,25 @@ import numpy as np
 import pytest
 import torch
 
-from gossim.algorithms import ALGORITHMS as REGISTRY
-from gossim.algorithms._compressing import Compressing
+from gossim import ScenarioError
 from gossim.algorithms._compression import QuantizeFunction
-from gossim.errors import ScenarioError
-from gossim.execute.functions import apply
-from gossim.rng import Purpose, key, stream
 from gossim.testing import check_executors, trajectory
-from support.algorithms import ALGORITHMS, WEIGHTED, on_a_ring
+from support.algorithms import ALGORITHMS, WEIGHTED, can_compress, on_a_ring
+from support.engine import applied, random_key, random_stream
 from support.ledger import ledger
 from support.published import ETA, IMMEDIATE, RING, K, M, Run, Vectors
+from support.registry import ALGORITHMS as REGISTRY
 from support.scenarios import only_arm, world_of
 from support.several import Several
 
-ROUNDING = sorted(name for name, cls in REGISTRY.items() if issubclass(cls, Compressing) and cls.sends_parameters)
+ROUNDING = sorted(name for name, cls in REGISTRY.items() if can_compress(cls) and cls.sends_parameters)
 
 
 def rounded(name: str, bits: int = 4, **more: Any) -> dict[str, Any]:
     return {**ALGORITHMS[name], "compression": {"name": "quantize", "bits": bits, "chunk": 50}, **more}
 
 
+@pytest.mark.sample("fedasync", "gosgd_pull", "hop", "prague")
 @pytest.mark.parametrize("name", ROUNDING)
 def test_executors_and_clock_agree(name: str) -> None:
     arm = only_arm(algorithm=rounded(name), topology=on_a_ring(name))
@@ -36,6 +35,7 @@ def test_executors_and_clock_agree(name: str) -> None:
     assert ledger(arm, 0, True, 50) == ledger(arm, 0, False, 50)
 
 
+@pytest.mark.sample("gosgd_push")
 @pytest.mark.parametrize("name", WEIGHTED)
 def test_the_weighted_sum_stays_on_average(name: str) -> None:
     """Without steps all workers stay at x⁰ but for the roundings: Σ α x = x⁰ within five standard errors, and not in
@@ -114,8 +114,8 @@ class Rounded:
 
     def __call__(self, x: Vectors) -> Vectors:
         self.count += 1
-        functions = [QuantizeFunction(self.bits, 512, key(7, Purpose.COMPRESSION, m), self.count) for m in range(M)]
-        return apply(functions, torch.tensor(x)).numpy()
+        functions = [QuantizeFunction(self.bits, 512, random_key(7, "compression", m), self.count) for m in range(M)]
+        return applied(functions, torch.tensor(x)).numpy()
 
 
 ROUNDED = {"compression": {"name": "quantize", "bits": 4}}
@@ -140,7 +140,7 @@ def test_noloco_rounds_changes_and_anchors() -> None:
     for k in range(K):
         theta = theta - ETA * run.gradients(k, theta)
         if (k + 1) % period == 0:
-            order, mean = stream(7, Purpose.MATCHING, k // period).permutation(M), np.zeros((M, M))
+            order, mean = random_stream(7, "matching", k // period).permutation(M), np.zeros((M, M))
             for begin in range(0, M, 2):
                 pair = order[begin : begin + 2]
                 mean[np.ix_(pair, pair)] = 1 / len(pair)

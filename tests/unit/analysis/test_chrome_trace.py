@@ -12,11 +12,11 @@ import pandas as pd
 import pytest
 
 import gossim
+from gossim import InputError
 from gossim.analysis.chrome_trace import write_trace
-from gossim.errors import InputError
-from gossim.tables.columns import LATER
 from support.algorithms import ALGORITHMS
 from support.commands import gossim_command
+from support.registry import LATER
 from support.scenarios import scenario
 
 
@@ -138,10 +138,8 @@ def test_counters_are_what_was_measured(events: list[dict[str, Any]], results: g
     assert {event["name"] for event in tracks(events, "C")[3, 0]} == {"consensus distance"}
 
 
-def test_no_arrow_of_a_trace_lacks_an_end_where_the_record_ends(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
-    monkeypatch.setattr("gossim.runner.pair.TIMELINE_INTERVALS", 60)
+def test_no_arrow_of_a_trace_lacks_an_end_where_the_record_ends(tmp_path, pretend):
+    pretend.limits(timeline_intervals=60)
     cut = run_of(algorithm=ALGORITHMS["gosgd_push"])
     assert len(cut.timeline) == 60
     write_trace(cut, tmp_path / "trace.json")

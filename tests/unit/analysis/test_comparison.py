@@ -11,12 +11,10 @@ import pytest
 from scipy import stats
 
 import gossim
+from gossim import Results, Scenario
 from gossim.analysis.comparison import interval
-from gossim.results import Results
-from gossim.scenario.scenario import Scenario
-from gossim.tables.columns import TABLES
-from gossim.tables.frames import table
 from support.commands import gossim_command
+from support.runs import results_with
 from support.scenarios import BASE, DIGITS
 
 ARMS = ("gossip", "allreduce", "alone")
@@ -50,9 +48,7 @@ def made_up(
                 worker = {"worker": 0, "steps": 1, "busy_s": end_s, "waiting_s": 0.0}
                 workers.append({"arm": name, "seed": seed, "time_s": end_s, **worker})
                 runs.append({"arm": name, "seed": seed, "status": status})
-    others = {name: table(name, []) for name in TABLES if name not in ("probes", "workers")}
-    seen = {"probes": table("probes", probes), "workers": table("workers", workers)}
-    return Results(scenario, {"runs": runs}, **seen, **others)
+    return results_with(scenario, runs, probes=probes, workers=workers)
 
 
 def test_the_interval_covers_the_truth_as_often_as_it_says() -> None:
@@ -299,3 +295,8 @@ def test_the_command_ends_with_the_sentences(tmp_path: Any) -> None:
     done = gossim_command("run", "two.yaml", cwd=tmp_path)
     (sentence,) = Results.open(tmp_path / "runs" / "two").sentences()
     assert sentence in " ".join(done.stdout.split())
+
+
+def test_no_pairs_count_for_the_time_if_an_arm_never_arrives():
+    compared = made_up({"a": [1.0, 2.0], "b": [None, None]}).compare().set_index("measure")
+    assert compared.loc["time_to_target_s", "pairs"] == 0

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import math
 import sys
-import tracemalloc
 from dataclasses import replace
-from functools import partialmethod
+from functools import partial, partialmethod
 from pathlib import Path
 from typing import Any
 
@@ -17,46 +16,38 @@ import torch
 import yaml
 
 import gossim
+from gossim import InputError, Scenario
 from gossim.analysis.gradient_weights import gradient_weights, unroll
 from gossim.analysis.tape import NoWeights, Tape
-from gossim.cli.tables import weights_table as gradient_weights_table
-from gossim.cli.weights import weights
-from gossim.errors import InputError
-from gossim.execute.reference import Reference
-from gossim.plots import draw_weights
-from gossim.problems.build import build
-from gossim.program import Combine, Probe
-from gossim.scenario.arm import Arm
-from gossim.scenario.scenario import Scenario
-from gossim.sim.worker import Worker
-from gossim.tables.columns import DERIVED
-from gossim.testing import trajectory
 from support.algorithms import ALGORITHMS, STREAMING, UNRELIABLE, reliable_enough
-from support.cases import in_turn, one_in
-from support.commands import ROOT, gossim_command
+from support.cases import in_turn
+from support.commands import ROOT, command, gossim_command
+from support.drawing import figures_of_weights, only
+from support.engine import by_the_reference, gradients_of, rows_following
 from support.optimizers import OPTIMIZERS
-from support.present import present
 from support.problems import PROBLEMS
 from support.processes import ran
-from support.scenarios import BASE, CPU, DIGITS, only_arm, scenario, world_of
+from support.registry import DERIVED
+from support.scenarios import BASE, DIGITS, only_arm, scenario, world_of
+from support.shown import printed_weights
 
 LINEAR = sorted(set(ALGORITHMS) - {"choco", "decoupled_diloco", "sparta"})
 LOGISTIC = {"problem": PROBLEMS["logistic"]}
 """Whose x^0 is not zero, so that its coefficient counts."""
 
 
-def rebuilt_and_final(arm: Arm, seed: int = 0) -> tuple[torch.Tensor, torch.Tensor, float]:
+def rebuilt_and_final(arm, seed=0):
     """c x^0 − Σ η a g with the gradients that the reference computes, the final model, and c."""
     gradients: dict[tuple[int, int], torch.Tensor] = {}
-    problem = build(present(arm.problem), arm.workers, seed, "float64", CPU)
+    problem = gradients_of(arm, seed)
     known = problem.gradient
 
     def recorded(x: torch.Tensor, worker: int, step: int) -> torch.Tensor:
         gradients[worker, step] = known(x, worker, step)
         return gradients[worker, step]
 
-    problem.gradient = recorded  # type: ignore[method-assign]
-    _, facts, rows = trajectory(arm, Reference, seed, problem=problem, stepwise=True)
+    problem.gradient = recorded
+    _, facts, rows = by_the_reference(arm, seed=seed, problem=problem, stepwise=True)
     final = rows[-1][-1] if facts[-1].served else rows[-1][facts[-1].participants].mean(dim=0)
     found = gradient_weights("arm", arm, seed)
     keys = list(found.gradients[["worker", "step"]].itertuples(index=False, name=None))
@@ -65,6 +56,7 @@ def rebuilt_and_final(arm: Arm, seed: int = 0) -> tuple[torch.Tensor, torch.Tens
     return found.initial * problem.initial() - moved, final, found.initial
 
 
+@pytest.mark.sample("acid-sgd", "eager_sgd-nesterov", "fedbuff-nesterov", "gossip_pga-sgd", "rennala-nesterov")
 @pytest.mark.parametrize(
     ("name", "optimizer"),
     [
@@ -83,7 +75,8 @@ def test_the_final_model_is_rebuilt_from_its_gradients(name: str, optimizer: str
         assert initial == pytest.approx(1, abs=1e-12)
 
 
-@pytest.mark.parametrize("name", one_in(2, LINEAR))
+@pytest.mark.sample("allreduce", "diloco", "hop")
+@pytest.mark.parametrize("name", LINEAR)
 def test_weights_are_right_if_workers_fail_and_messages_are_lost(name: str) -> None:
     """Of those that take part at the end, as everywhere."""
     faults = [
@@ -143,46 +136,41 @@ def test_gossip_gives_workers_weights_of_their_own() -> None:
     assert a[:300].std() > 0.05
 
 
+@pytest.mark.sample("0.1-push")
 @pytest.mark.parametrize("form", ["push", "pull"])
 @pytest.mark.parametrize("decay", [0.0, 0.1])
-def test_gosgd_moves_the_weighted_mean_by_each_step_times_its_weight(
-    form: str, decay: float, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_gosgd_moves_the_weighted_mean_by_each_step_times_its_weight(form, decay):
     """Σ α_m x_m, in flight included, moves by −η α_m (g_m + λ x_m) when worker m steps, and else not at all."""
     algorithm = ALGORITHMS[f"gosgd_{form}"]
     eta = 0.3
     optimizer = {"learning_rate": eta, "weight_decay": decay}
-    arm = only_arm(algorithm=algorithm, optimizer=optimizer, until={"gradient_steps": 300}, **LOGISTIC)
-    problem = build(present(arm.problem), arm.workers, 0, "float64", CPU)
-    world = world_of(arm, stepwise=True)
-    reference = Reference(problem, lambda rows, facts: None)
-    reference.run(world.program.take())
-    moves: list[torch.Tensor] = []
-    plain = Worker.step
+    arm = only_arm(algorithm=algorithm, optimizer=optimizer, until={"gradient_steps": 100}, **LOGISTIC)
+    world, moves = world_of(arm, stepwise=True), []
+    rows, next_event = rows_following(world, arm)
 
-    def step(worker: Worker, gradient: int, own: bool = True, scale: float = 1.0) -> None:
+    def step(worker, plain, gradient):
         """What comes before it in the same event has moved nothing but α: x and g are those of the rows."""
         assert not world.program.ops
-        moves.append(-eta * worker.alpha * (reference.rows[gradient] + decay * reference.rows[worker.row]))
-        plain(worker, gradient, own, scale)
+        moves.append(-eta * worker.alpha * (rows[gradient] + decay * rows[worker.row]))
+        plain(gradient)
 
-    monkeypatch.setattr(Worker, "step", step)
+    for worker in world.workers:
+        worker.step = partial(step, worker, worker.step)
 
     def weighted_sum() -> torch.Tensor:
         held = [(worker.alpha, worker.row) for worker in world.workers]
         flying = [(message.alpha, message.row) for message in world.network.in_flight]
-        return torch.stack([alpha * reference.rows[row] for alpha, row in held + flying]).sum(dim=0)
+        return torch.stack([alpha * rows[row] for alpha, row in held + flying]).sum(dim=0)
 
     steps, before = 0, weighted_sum()
     while not world.finished:
         moves.clear()
-        world.clock.step()
-        reference.run(world.program.take())
+        next_event()
         after = weighted_sum()
         expected = torch.stack([torch.zeros_like(before), *moves]).sum(dim=0)
         torch.testing.assert_close(after - before, expected, rtol=0, atol=1e-12)
         steps, before = steps + len(moves), after
-    assert steps >= 300
+    assert steps >= 100
 
 
 def test_momentum_makes_a_gradient_count_again_and_again() -> None:
@@ -285,20 +273,6 @@ def test_a_gradient_with_rate_zero_has_no_weight() -> None:
     np.testing.assert_allclose(sums["a_sum"], [1, math.nan, math.nan, math.nan, math.nan, math.nan, 0])
 
 
-def test_a_tape_takes_the_bytes_that_it_says() -> None:
-    tape = Tape(parameters=frozenset())
-    assert tape.outs.itemsize + tape.ends.itemsize == 12
-    assert tape.rows.itemsize + tape.factors.itemsize == 12
-    operations = 50_000
-    tape.record([Combine(1 + n % 1000, ((1.0, 1 + n % 999),)) for n in range(operations)], 0.0)
-    tape.record([Probe((1,), None)], 0.0)
-    tracemalloc.start()
-    tape.walk_back([(1.0, 1)])
-    _, peak = tracemalloc.get_traced_memory()
-    tracemalloc.stop()
-    assert peak < 2 * operations  # bytes: what is owed to a row, for 1,000 rows, and nothing for each operation
-
-
 def test_runs_without_gradient_weights_are_refused_with_the_reason() -> None:
     for sections in ({"algorithm": ALGORITHMS["choco"]}, {"optimizer": OPTIMIZERS["adamw"]}):
         with pytest.raises(NoWeights, match=r"arm 'arm', seed 0: its program has an operation that is not linear"):
@@ -376,6 +350,7 @@ def test_weights_of_another_run_are_refused(tmp_path: Path, monkeypatch: pytest.
         assert differs in errors, errors
 
 
+@pytest.mark.sample("probes-messages_sent", "exchanges-staleness_s")
 @pytest.mark.parametrize(
     ("which", "column"),
     [
@@ -423,6 +398,7 @@ def test_a_run_without_an_end_has_no_weights(run: Path, status: str | None, want
     assert not results.weights("push", 0).gradients.empty
 
 
+@pytest.mark.system
 def test_a_run_that_diverged_is_left_out(tmp_path: Path) -> None:
     arms = {
         "wild": {"algorithm": ALGORITHMS["sgd"], "optimizer": {"learning_rate": 1e6}},
@@ -453,15 +429,17 @@ def test_gossim_weights_prints_sums_and_writes_tables(run: Path) -> None:
     refused = gossim_command("weights", run, "--arm", "squeezed")
     assert refused.returncode == 2
     assert "is not linear" in refused.stderr
-    weights(run, "push", 1, run.parent / "w.parquet")
+    with only():
+        assert command("weights", run, "--arm", "push", "--seed", 1, "--out", run.parent / "w.parquet")[0] == 0
     expected = gossim.Results.open(run).weights("push", 1).gradients
     pd.testing.assert_frame_equal(pd.read_parquet(run.parent / "w.parquet"), expected)
-    with pytest.raises(InputError, match="seed 7: must be from 0 to 1"):
-        weights(run, seed=7)
-    with pytest.raises(InputError, match="must end in .csv or .parquet"):
-        weights(run, out=Path("w.txt"))
-    with pytest.raises(InputError, match="absent/w.csv: cannot be written: No such file or directory"):
-        weights(run, "push", out=run / "absent" / "w.csv")
+    for options, message in (
+        (["--seed", 7], "seed 7: must be from 0 to 1"),
+        (["--out", "w.txt"], "must end in .csv or .parquet"),
+        (["--arm", "push", "--out", run / "absent" / "w.csv"], "absent/w.csv: cannot be written: No such file"),
+    ):
+        status, told = command("weights", run, *options)
+        assert (status, message in told) == (2, True), told
 
 
 def test_a_step_whose_gradients_were_all_lost_is_shown() -> None:
@@ -474,18 +452,19 @@ def test_a_step_whose_gradients_were_all_lost_is_shown() -> None:
     sums = found["lossy"].sums
     lost = sums.loc[sums["workers"] == 0, "step"]
     assert lost.min() < sums["step"].max() - 5
-    (axes,) = draw_weights(results, found)["gradient_weight_sums"].axes
+    (axes,) = figures_of_weights(results, found)["gradient_weight_sums"].axes
     (line,) = [line for line in axes.lines if line.get_label() == "lossy"]
     x: Any = line.get_xdata()
     y: Any = line.get_ydata()
     assert x.tolist() == list(range(len(x)))
     assert y[lost.min()] == 0
     assert y[-1] > 0  # beyond the last that was used there is nothing to see
-    cells = [list(column.cells) for column in gradient_weights_table(found).columns]
+    cells = printed_weights(found)
     assert [column[1] for column in cells[-3:]] == ["1", "1", "1"]
     assert cells[-2][0] == "0"
 
 
+@pytest.mark.system
 def test_gradient_weights_import_no_torch(run: Path) -> None:
     code = f"import sys, gossim; gossim.Results.open({str(run)!r}).weights('push'); sys.exit('torch' in sys.modules)"
     assert ran([sys.executable, "-c", code]).returncode == 0

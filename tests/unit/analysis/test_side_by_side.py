@@ -14,20 +14,15 @@ import pandas as pd
 import pytest
 
 import gossim
+from gossim import InputError, Results, Scenario
 from gossim.analysis.side_by_side import told_apart
-from gossim.errors import InputError
-from gossim.plots.arm_looks import arm_colours, arm_dashes
-from gossim.plots.comparable import COMPARED, left_out
-from gossim.results import Results
-from gossim.scenario.scenario import Scenario
-from gossim.tables.columns import TABLES
-from gossim.tables.run_directory import RunDirectory
 from support.commands import gossim_command
-from support.drawing import figure_of, no_figures, only
-from support.files import of_earlier_version
+from support.drawing import colours_of, dashes_of, figure_of, no_figures, only, why_not_drawn
+from support.files import of_earlier_version, write_manifest
 from support.learning import LEARNING, line
 from support.present import present
-from support.scenarios import BASE, DIGITS
+from support.registry import COMPARED
+from support.scenarios import BASE, DIGITS, scenario
 
 PUSH, TOGETHER = LEARNING["arms"]["push"], LEARNING["arms"]["together"]
 FIRST = {**LEARNING, "repeats": 2, "arms": {"push": PUSH, "together": TOGETHER}}
@@ -74,9 +69,9 @@ def figures_of_each(pair: Any) -> list[dict[str, Any]]:
 
 def test_arms_of_one_name_stand_together_and_share_a_hue(pair: Any) -> None:
     assert list(pair.scenario.arms) == ARMS
-    colours, dashes = arm_colours(pair), arm_dashes(pair)
+    colours, dashes = colours_of(pair), dashes_of(pair)
     assert colours["push (slow)"] == pytest.approx([0.6 * part for part in colours["push (fast)"]])
-    assert colours["push (fast)"] == arm_colours(pair.runs[0])["push"]
+    assert colours["push (fast)"] == colours_of(pair.runs[0])["push"]
     assert len({dashes[arm] for arm in ARMS if "fast" in arm} | {""}) == 1
     assert len({dashes[arm] for arm in ARMS if "slow" in arm}) == 1
     assert dashes["push (fast)"] != dashes["push (slow)"]
@@ -130,6 +125,7 @@ def test_the_table_is_that_of_each_run(pair: Any) -> None:
     assert "time_to_target_s" not in pair.runs[0].beside(unlike, ("a", "b")).summary()
 
 
+@pytest.mark.system
 def test_the_second_run_has_its_own_directory(runs: Path) -> None:
     before = {path: path.read_bytes() for path in runs.rglob("*") if path.is_file()}
     done = gossim_command("plot", runs / "fast", "--compare", runs / "slow")
@@ -145,13 +141,9 @@ def test_the_second_run_has_its_own_directory(runs: Path) -> None:
         "no figure gradient_gap: fast ran without probe.gradient_gap, slow ran without probe.gradient_gap\n"
     )
     shutil.copytree(runs / "fast", runs / "again")
-    RunDirectory(runs / "again").begin(*_begun(runs / "again"))
+    with no_figures():
+        gossim.run(scenario(), out=runs / "again", force=True)
     assert not list((runs / "again" / "figures").rglob("*.png"))
-
-
-def _begun(path: Path) -> tuple[Any, ...]:
-    results = Results.open(path)
-    return results.scenario, results.manifest, {name: results.pieces(name) for name in TABLES}
 
 
 def test_figures_of_two_runs_go_to_out(runs: Path, tmp_path: Path) -> None:
@@ -187,18 +179,18 @@ def test_runs_that_cannot_be_compared_are_refused(runs: Path, tmp_path: Path) ->
 
 def test_different_problems_have_no_figure_in_common_but_time(runs: Path) -> None:
     pair = Results.open(runs / "fast").beside(Results.open(runs / "noise"), ("fast", "noise"))
-    reasons = left_out(pair)
+    reasons = why_not_drawn(pair)
     assert reasons["loss"] == "the runs do not both have a test loss, nor both a train loss"
     assert reasons["consensus_distance"].startswith("distances between parameters of different models ({name: log")
     assert set(COMPARED) - {"metrics"} - set(reasons) == {"time_shares"}
     quadratic = {**NOISE, "problem": BASE["problem"]}
     curved = gossim.run(Scenario.parse(quadratic))
     other = {**quadratic, "problem": {"model": {"name": "quadratic", "dim": 6}}}
-    reasons = left_out(curved.beside(gossim.run(Scenario.parse(other)), ("a", "b")))
+    reasons = why_not_drawn(curved.beside(gossim.run(Scenario.parse(other)), ("a", "b")))
     assert reasons["loss"].startswith("losses of different problems ({name: quadratic, dim: 5")
     larger = {**FIRST, "problem": {**FIRST["problem"], "model": {"name": "mlp", "hidden": [5]}}, "repeats": 1}
     pair = Results.open(runs / "fast").beside(gossim.run(Scenario.parse(larger)), ("small", "large"))
-    shown = set(COMPARED) - {"metrics"} - set(left_out(pair))
+    shown = set(COMPARED) - {"metrics"} - set(why_not_drawn(pair))
     assert shown == {"loss", "loss_by_steps", "time_shares"}  # one test set, two models
 
 
@@ -209,7 +201,7 @@ def test_losses_of_different_functions_are_not_drawn_together(runs: Path) -> Non
         Results(**{**vars(fast), "scenario": Scenario.parse({**FIRST, "problem": {**problem, "loss": loss}})})
         for loss in ("cross_entropy", "own:smoothed")
     )
-    reasons = left_out(plain.beside(smoothed, ("a", "b")))
+    reasons = why_not_drawn(plain.beside(smoothed, ("a", "b")))
     assert reasons["loss"].startswith("losses of different problems ({loss: cross_entropy, name: digits")
     assert "metrics" not in reasons
 
@@ -235,32 +227,32 @@ def test_the_gradient_gap_of_both_runs_is_plotted(runs: Path) -> None:
 def test_runs_that_were_interrupted_diverged_or_are_older_can_be_compared(runs: Path, tmp_path: Path) -> None:
     """The first seed of `push` diverged, the second arm was never begun, and newer tables are not there."""
     shutil.copytree(runs / "fast", tmp_path / "fast")
-    store = RunDirectory(tmp_path / "fast")
-    manifest = json.loads((store.path / "manifest.json").read_text())
+    damaged = tmp_path / "fast"
+    manifest = json.loads((damaged / "manifest.json").read_text())
     manifest["status"] = "interrupted"
     manifest["runs"] = [copy.copy(entry) for entry in manifest["runs"] if entry["arm"] == "push"]
     manifest["runs"][0]["status"] = "diverged"
-    store.write_manifest(manifest)
+    write_manifest(damaged, manifest)
     for name in ("probes", "workers"):
-        table = pd.read_parquet(store.path / f"{name}.parquet")
-        table[table["arm"] == "push"].to_parquet(store.path / f"{name}.parquet", index=False)
-    of_earlier_version(store.path, "activities", "exchanges", "gaps", "layers")
+        table = pd.read_parquet(damaged / f"{name}.parquet")
+        table[table["arm"] == "push"].to_parquet(damaged / f"{name}.parquet", index=False)
+    of_earlier_version(damaged, "activities", "exchanges", "gaps", "layers")
     with only("loss", "time_shares"):
-        done = gossim_command("plot", runs / "slow", "--compare", store.path)
+        done = gossim_command("plot", runs / "slow", "--compare", damaged)
     assert done.returncode == 0, done.stderr
     assert "fast: status 'interrupted'; what was recorded until then is shown" in done.stderr
     assert "no figure time_shares: fast did not record it" in done.stderr
     assert "1 diverged" in done.stdout
-    pair = Results.open(runs / "slow").beside(store.read(), ("slow", "fast"))
+    pair = Results.open(runs / "slow").beside(Results.open(damaged), ("slow", "fast"))
     axes = figure_of(pair, "loss").axes[0]
-    probes = pd.read_parquet(store.path / "probes.parquet")
+    probes = pd.read_parquet(damaged / "probes.parquet")
     own = probes[probes["seed"] == 1]
     np.testing.assert_allclose(line(pair, axes, "push (fast)"), own[["time_s", "test_loss"]].to_numpy())
     shown = [text.get_text() for text in present(axes.get_legend()).get_texts()]
     assert shown == ["pull (slow)", "push (slow)", "push (fast)", "target 1.5"]
     for name in ("probes", "workers"):
-        pd.read_parquet(store.path / f"{name}.parquet").iloc[:0].to_parquet(store.path / f"{name}.parquet", index=False)
-    done = gossim_command("plot", runs / "slow", "--compare", store.path)
+        pd.read_parquet(damaged / f"{name}.parquet").iloc[:0].to_parquet(damaged / f"{name}.parquet", index=False)
+    done = gossim_command("plot", runs / "slow", "--compare", damaged)
     assert done.returncode == 2
     assert "the run was stopped before it recorded anything" in done.stderr
 
@@ -272,7 +264,6 @@ def test_two_runs_are_named_by_as_much_of_their_paths_as_differs(
         (tmp_path / path).mkdir(parents=True)
     assert told_apart(tmp_path / "a/x", tmp_path / "b/x") == ("a/x", "b/x")
     assert told_apart(tmp_path / "a/x", tmp_path / "b/y$[z]") == ("x", "y__z_")
-    assert RunDirectory(tmp_path).compared_with("b/x").name == "compared_with_b_x"
     monkeypatch.chdir(tmp_path / "a" / "x")
     assert told_apart(Path("."), Path("../../b/y$[z]")) == ("x", "y__z_")
     with pytest.raises(InputError, match="x: is the run that it is to be compared with"):
@@ -288,9 +279,16 @@ def test_two_runs_with_one_name_are_refused(runs: Path) -> None:
 def test_the_reason_names_the_data(runs: Path) -> None:
     assert (
         DIGITS["name"]
-        in left_out(
+        in why_not_drawn(
             Results.open(runs / "fast").beside(
                 gossim.run(Scenario.parse({**FIRST, "problem": BASE["problem"], "repeats": 1})), ("a", "b")
             )
         )["loss"]
     )
+
+
+def test_the_folder_of_a_comparison_has_no_slash_in_its_name(runs, tmp_path):
+    first, second = (shutil.copytree(runs / "slow", tmp_path / name / "x") for name in "ab")
+    with only("loss"):
+        assert gossim_command("plot", first, "--compare", second, "--format", "svg").returncode == 0
+    assert (first / "figures" / "compared_with_b_x" / "loss.svg").exists()

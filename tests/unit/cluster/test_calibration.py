@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +10,7 @@ import numpy as np
 import pytest
 import yaml
 
-from gossim.cluster.calibration import Fit, MeasuredCase, fit, network_section, predicted, read_times
+from gossim.cluster.calibration import Fit, fit, network_section, predicted, read_times
 from gossim.cluster.collectives import RingCollective, Tree
 from support.commands import ROOT, gossim_command
 from support.processes import ran
@@ -57,7 +56,7 @@ def test_noise_of_five_percent_is_averaged_out(tmp_path: Path) -> None:
     assert own.after_idle_s == pytest.approx(I_S, rel=0.5)  # 13 ms of 685 that stray by 5 %/√41, three times over
 
 
-def squares(numbers: Sequence[float], measured: dict[MeasuredCase, float]) -> float:
+def squares(numbers, measured):
     """The sum of the squared relative differences between measured times and those of a ring with these numbers."""
     told = predicted(Fit(*numbers), list(measured), RingCollective())
     return float(np.sum((told / np.array(list(measured.values())) - 1) ** 2))
@@ -156,6 +155,7 @@ def test_unusable_options_are_refused(tmp_path: Path) -> None:
         network_section(fit(read_times(str(file)))._replace(s_per_byte=0.0))
 
 
+@pytest.mark.system
 def test_measuring_needs_torchrun(tmp_path: Path) -> None:
     done = ran([sys.executable, "-m", "gossim.measure", "--out", tmp_path / "times.csv"])
     assert (done.returncode, "run it under torchrun" in done.stderr) == (2, True), done.stderr

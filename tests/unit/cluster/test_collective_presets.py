@@ -4,25 +4,24 @@ from __future__ import annotations
 
 import math
 from pathlib import Path
-from typing import Any
 
 import pytest
 from pydantic import TypeAdapter
 
 import gossim
+from gossim import InputError, ScenarioError
 from gossim.cluster.collectives import AnyCollective, Link
-from gossim.errors import InputError, ScenarioError
 from gossim.testing import check_executors
 from support.scenarios import only_arm, scenario
 
 
-def seconds(collective: Any, workers: int, size_bytes: int, link: Link) -> float:
+def seconds(collective, workers, size_bytes, link):
     made = TypeAdapter(AnyCollective).validate_python(collective)
     found: float = made.cost(workers, size_bytes, link).seconds
     return found
 
 
-def gloo_by_events(p: int, n: int, link: Link) -> float:
+def gloo_by_events(p, n, link):
     """One phase of gloo's ring, message by message, as gloo/allreduce.cc has it: a message is posted when the one two
     before has come and gone, is sent when the receiver's notice has crossed and the link is free."""
     size = min(math.ceil(n / (2 * p)), 2**20)

@@ -12,18 +12,13 @@ import torch
 from pydantic import TypeAdapter
 
 import gossim
-from gossim import theory
+from gossim import Scenario, ScenarioError, theory
 from gossim.cluster.collective import MessageCollective
-from gossim.cluster.collectives import COLLECTIVES, AnyCollective, CollectiveCost, Link
-from gossim.errors import ScenarioError
-from gossim.execute.reference import Reference
-from gossim.problems.build import build
-from gossim.scenario.scenario import Scenario
-from gossim.tables.utilisation import overloaded
+from gossim.cluster.collectives import AnyCollective, Link
 from gossim.testing import trajectory
-from support.cases import one_in
-from support.present import present
-from support.scenarios import BASE, CPU, only_arm, world_of
+from support.engine import by_the_reference, gradients_of, link_warnings
+from support.registry import COLLECTIVES
+from support.scenarios import BASE, only_arm, world_of
 
 LINK = Link(0.01, 1e-6, 2e-7)
 MEASURED = Path(__file__).with_name("measured_allreduce.csv")
@@ -34,7 +29,7 @@ SPECS: dict[str, Any] = {name: name for name in COLLECTIVES} | {
 }
 
 
-def cost(collective: Any, workers: int, size_bytes: int = 1000, link: Link = LINK) -> CollectiveCost:
+def cost(collective, workers, size_bytes=1000, link=LINK):
     return TypeAdapter(AnyCollective).validate_python(collective).cost(workers, size_bytes, link)
 
 
@@ -99,8 +94,9 @@ def test_the_collective_decides_how_long_a_round_lasts_and_nothing_else(name: st
     assert torch.equal(rows[-1], trajectory(ring)[2][-1])
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2))])
-@pytest.mark.parametrize("backup", one_in(3, [0, 1, 3], first=1))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [0, *(seed for seed in (1, 2))])
+@pytest.mark.parametrize("backup", [0, 1, 3])
 def test_a_round_with_backup_lasts_as_long_as_the_last_gradient_needed(backup: int, seed: int) -> None:
     """The (M − k)-th order statistic of shifted exponentials, for those that are late start again with the others."""
     workers, rounds = 8, 3000
@@ -132,14 +128,14 @@ def test_backup_applies_the_mean_of_those_in_time_to_all() -> None:
         until={"gradient_steps": 20},
     )
     _, facts, rows = trajectory(arm)
-    problem = build(present(arm.problem), 3, 0, "float64", CPU)
+    problem = gradients_of(arm, workers=3)
     x = problem.initial()
     for step in range(10):
         x = x - 0.05 * (problem.gradient(x, 0, step) + problem.gradient(x, 2, step)) / 2
     for row in rows[-1]:
         torch.testing.assert_close(row, x, rtol=1e-12, atol=1e-14)
     assert [worker.steps for worker in facts[-1].workers] == [10, 0, 10]
-    torch.testing.assert_close(trajectory(arm, Reference)[2][-1], rows[-1], rtol=1e-12, atol=1e-14)
+    torch.testing.assert_close(by_the_reference(arm)[2][-1], rows[-1], rtol=1e-12, atol=1e-14)
 
 
 def test_one_slow_link_slows_the_whole_ring_to_its_pace() -> None:
@@ -186,6 +182,7 @@ def uneven(nodes: int, measured: Path) -> dict[str, dict[str, Any]]:
     }  # fmt: skip
 
 
+@pytest.mark.sample(9, 16, 18, 26, 31)
 @pytest.mark.parametrize("differs", uneven(5, Path("")))
 @pytest.mark.parametrize("name", [name for name, kind in COLLECTIVES.items() if issubclass(kind, MessageCollective)])
 def test_where_links_differ_a_formula_takes_the_time_of_its_messages(name: str, differs: str, tmp_path: Path) -> None:
@@ -204,7 +201,7 @@ def test_where_links_differ_a_formula_takes_the_time_of_its_messages(name: str, 
         world = world_of(arm, message_bytes=4000)
         list(world.windows(100, 10**9))
         ends.append(world.clock.now_s)
-        assert overloaded(world) == []
+        assert link_warnings(world) == []
     assert ends[0] > 0.3
     assert ends[0] == pytest.approx(ends[1], rel=1e-9)
 
@@ -231,9 +228,10 @@ def test_measured_times_need_no_bandwidth() -> None:
     )  # fmt: skip
     world = world_of(arm, message_bytes=1000)
     list(world.windows(100, 10**9))
-    assert overloaded(world) == []
+    assert link_warnings(world) == []
 
 
+@pytest.mark.slow
 def test_a_ring_sends_again_what_is_lost() -> None:
     """Each chunk is sent 1/(1 − p) times on average; the bytes say so, and every round is finished."""
     arm = only_arm(
@@ -265,3 +263,17 @@ def test_more_backup_than_workers_is_refused() -> None:
 
 def test_one_group_is_a_ring() -> None:
     assert cost({"name": "hierarchical", "group_size": 9}, 8) == cost("ring", 8)
+
+
+@pytest.mark.parametrize("workers", [2, 3, 5, 6, 8])
+@pytest.mark.parametrize("name", [name for name, kind in COLLECTIVES.items() if issubclass(kind, MessageCollective)])
+def test_members_send_all_bytes_that_are_counted(name: str, workers: int) -> None:
+    made = TypeAdapter(AnyCollective).validate_python(
+        {"name": name, **({"group_size": 2} if name == "hierarchical" else {})}
+    )
+    loads = made.loads(workers, 800)
+    assert len(loads) == workers
+    total = made.cost(workers, 800, Link(0.0, 0.0, 0.0)).size_bytes
+    served = 2 if name == "parameter_server" else 1  # half of them is sent by the server
+    assert sum(load.up for load in loads) == pytest.approx(total / served)
+    assert sum(load.down for load in loads) == pytest.approx(total / served)

@@ -9,11 +9,9 @@ from typing import Any
 import pytest
 
 import gossim
+from gossim import Scenario, ScenarioError
 from gossim.cluster.compute_time import RecordOver
-from gossim.errors import ScenarioError
-from gossim.estimates.events import events
-from gossim.files.trust import Trust, trusting
-from gossim.scenario.scenario import Scenario
+from support.runs import estimate_of, untrusted
 from support.scenarios import BASE, only_arm, scenario, world_of
 
 STEPS = "rank,step,seconds\n0,0,1\n1,0,2\n0,1,0.5\n1,1,0.25\n"
@@ -101,7 +99,7 @@ def test_rows_of_workers_that_no_arm_has_are_refused(tmp_path: Path) -> None:
 def test_opening_a_run_directory_does_not_read_the_file(tmp_path: Path) -> None:
     file = {"time_s": replay(tmp_path, "rank,seconds\n0,1\n1,1\n")}
     (tmp_path / "steps.csv").unlink()
-    with trusting(Trust(imports=False, files=False)):
+    with untrusted():
         assert only_arm(workers=2, compute=file).workers == 2
 
 
@@ -127,9 +125,9 @@ def test_what_is_repeated_is_warned_of(tmp_path: Path) -> None:
 
 def test_no_more_steps_are_expected_than_were_recorded(tmp_path: Path) -> None:
     arm = only_arm(workers=2, until={"time_s": 1e9}, compute={"time_s": replay(tmp_path, at_end="stop")})
-    assert events(arm, 8).steps == 4 + 2  # and those that are begun
+    assert estimate_of(arm).events.steps == 4 + 2  # and those that are begun
     wrapped = only_arm(workers=2, until={"time_s": 900.0}, compute={"time_s": replay(tmp_path)})
-    assert events(wrapped, 8).steps == pytest.approx(900 / 0.75 + 900 / 1.125, rel=0.01)
+    assert estimate_of(wrapped).events.steps == pytest.approx(900 / 0.75 + 900 / 1.125, rel=0.01)
 
 
 @pytest.mark.parametrize(

@@ -3,28 +3,31 @@
 from __future__ import annotations
 
 import math
+from decimal import ROUND_HALF_UP, Decimal
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 import pytest
 import scipy.stats
+from hypothesis import given
+from hypothesis import strategies as st
 
-from gossim import theory
+from gossim import RunError, theory
 from gossim.cluster.compute_time import ComputeSettings
-from gossim.cluster.stragglers import STRAGGLERS, Bursty
-from gossim.errors import RunError
+from gossim.cluster.selection import share
+from gossim.cluster.stragglers import Bursty
+from support.registry import STRAGGLERS
 from support.scenarios import only_arm, world_of
 
 SEEDS = (0, 1, 2)
 ONE_AND_SLOWLY_MORE = (0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in SEEDS[1:]))
 
 
-def compute(time_s: Any, *rules: dict[str, Any]) -> ComputeSettings:
+def compute(time_s, *rules):
     return ComputeSettings.model_validate({"time_s": time_s, "stragglers": list(rules)})
 
 
-def drawn(settings: ComputeSettings, seed: int, count: int = 4000, worker: int = 0, workers: int = 4) -> np.ndarray:
+def drawn(settings, seed, count=4000, worker=0, workers=4):
     """Compute times of gradients that follow each other."""
     pace, now_s, times = settings.pace(seed, worker, workers), 0.0, []
     for _ in range(count):
@@ -73,8 +76,9 @@ def test_unusable_measurements_are_refused(tmp_path: Path, content: str, column:
         compute({"distribution": "empirical", "file": str(path), "column": column})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", ONE_AND_SLOWLY_MORE)
-@pytest.mark.parametrize("workers", [4, pytest.param(16, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("workers", [4, 16])
 def test_synchronous_rounds_of_shifted_exponentials_and_paretos_have_their_mean(workers: int, seed: int) -> None:
     """E[max of M] = Δ + H_M/μ, and the Gamma functions of Pareto."""
     rounds = 3000
@@ -129,6 +133,7 @@ def test_random_slowdown_hits_its_share_of_gradients(seed: int) -> None:
     assert abs(np.corrcoef(slow[1:], slow[:-1])[0, 1]) < 5 / math.sqrt(len(times))
 
 
+@pytest.mark.sample("2")
 @pytest.mark.parametrize("seed", SEEDS)
 def test_bursty_is_slow_for_its_stationary_share(seed: int) -> None:
     """Σ work = fast time + slow time / f, so the slow share of the time follows from steps and seconds."""
@@ -145,9 +150,9 @@ def test_bursty_is_slow_for_its_stationary_share(seed: int) -> None:
     assert ((times > 0.051) & (times < 0.199)).any(), "a spell may begin in the middle of a gradient"
 
 
-def test_a_gradient_across_slow_spells_takes_the_time_computed_by_hand(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_gradient_across_slow_spells_takes_the_time_computed_by_hand(pretend):
     """Fast until 1 s, slow (4 times) until 3 s, then fast: 2 s of work from 0.5 s on are 0.5 + 2 (of 0.5) + 1."""
-    monkeypatch.setattr(Bursty, "spells", lambda *_: iter([(False, 1.0), (True, 3.0), (False, 99.0)]))
+    pretend.spells((False, 1.0), (True, 3.0), (False, 99.0))
     rule = {"name": "bursty", "mean_between_s": 1, "mean_length_s": 1, "factor": 4.0}
     assert compute(2.0, rule).pace(0, 0, 1)(0.5) == pytest.approx(0.5 + 2.0 + 1.0)
 
@@ -207,9 +212,9 @@ def test_every_rule_is_documented_and_named(name: str) -> None:
     assert STRAGGLERS[name].__doc__
 
 
-def test_a_spell_is_still_there_for_work_that_begins_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_spell_is_still_there_for_work_that_begins_again(pretend):
     """Slow (10 times) until 1 s: 0.2 s of work from 0 on take 1.1 s; dropped and begun again at 0.2 s, 0.92 s."""
-    monkeypatch.setattr(Bursty, "spells", lambda *_: iter([(True, 1.0), (False, 50.0), (True, 99.0)]))
+    pretend.spells((True, 1.0), (False, 50.0), (True, 99.0))
     pace = compute(0.2, {"name": "bursty", "mean_between_s": 1, "mean_length_s": 1, "factor": 10.0}).pace(0, 0, 1)
     assert pace(0.0) == pytest.approx(1.1)
     assert pace(0.2) == pytest.approx(0.8 + 0.12)
@@ -235,3 +240,9 @@ def test_a_gradient_through_endless_spells_is_refused() -> None:
     assert finish(100.0, 0.0) == pytest.approx(400 / 3, rel=0.15)  # half of the time at half the pace
     with pytest.raises(RunError, match="passes through more than 300,000 spells"):
         finish(1e200, 0.0)
+
+
+@given(thousandths=st.integers(0, 1000), workers=st.integers(1, 10**7))
+def test_halves_round_up(thousandths: int, workers: int) -> None:
+    exact = (Decimal(thousandths) / 1000 * workers).quantize(Decimal(1), ROUND_HALF_UP)
+    assert share(thousandths / 1000, workers) == exact

@@ -9,31 +9,26 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import scipy.stats
 
 import gossim
-from gossim.algorithms._base import built_in_parameter
-from gossim.algorithms.gosgd_push import GoSGDPush
-from gossim.cluster.collectives import COLLECTIVES
-from gossim.cluster.durations import LAWS, Distribution
-from gossim.cluster.scipy_laws import SIMPLE_QUANTILES, SIMPLE_SHAPES
-from gossim.cluster.topology import TOPOLOGIES
-from gossim.errors import InputError
+from gossim import InputError
 from gossim.estimates import limits
 from gossim.estimates.events import events
 from gossim.estimates.limits import cost, machine_bytes, refuse_the_impossible
 from gossim.estimates.paces import Paces, mean_s
 from gossim.estimates.survivors import Departure, reached
-from gossim.files.trust import Trust, trusting
-from gossim.problems.build import build
-from gossim.scenario.without_effect import without_effect
 from support.algorithms import ALGORITHMS
 from support.cases import in_turn
 from support.commands import ROOT
+from support.engine import gradients_of
 from support.present import present
 from support.problems import PROBLEMS
 from support.processes import ran
-from support.scenarios import CPU, only_arm, scenario, world_of
+from support.registry import ALGORITHMS as REGISTRY
+from support.registry import COLLECTIVES, LAWS, TOPOLOGIES
+from support.runs import untrusted
+from support.scenarios import only_arm, scenario, world_of
+from support.speed import UNIT_S
 
 SOME_TIME: dict[str, Any] = {"until": {"time_s": 30}, "workers": 8, "probe": {"every_s": 1.0}}
 CLUSTERS: dict[str, dict[str, Any]] = {
@@ -45,6 +40,9 @@ CLUSTERS: dict[str, dict[str, Any]] = {
 }
 
 
+@pytest.mark.sample(
+    "diloco-exponential", "eager_sgd-slow_links", "gosgd_push-heavy_tail", "hop-heavy_tail", "ssp-straggler"
+)
 @pytest.mark.parametrize(("name", "cluster"), in_turn(sorted(ALGORITHMS), CLUSTERS))
 def test_steps_messages_and_rows_are_estimated_within_a_factor_of_two(name: str, cluster: str) -> None:
     algorithm = ALGORITHMS[name]
@@ -65,6 +63,7 @@ def test_steps_messages_and_rows_are_estimated_within_a_factor_of_two(name: str,
 IMPATIENT = ("acid", "adpsgd", "async_local_sgd", "downpour", "easgd", "fedasync", "fedbuff", "rennala", "ringmaster")
 
 
+@pytest.mark.sample("fedasync")
 @pytest.mark.parametrize("name", IMPATIENT)
 def test_a_timeout_decides_how_often_workers_send_over_slow_links(name: str) -> None:
     """An answer takes at least 3 s, and workers wait for 0.05 s. Their steps and messages are those of fast links."""
@@ -77,6 +76,7 @@ def test_a_timeout_decides_how_often_workers_send_over_slow_links(name: str) -> 
     assert sent / 2 < told.messages < 3 * sent
 
 
+@pytest.mark.sample("20000.0-downpour-1000")
 @pytest.mark.parametrize(("name", "steps"), [("rennala", 60), ("ringmaster", 60), ("downpour", 1000)])
 @pytest.mark.parametrize("bytes_per_s", [2e4, 1e9])
 def test_steps_that_a_server_takes_without_workers_that_wait_take_their_time(
@@ -109,6 +109,7 @@ def test_links_that_carry_next_to_nothing_can_be_estimated(name: str, bytes_per_
     assert cost(only_arm(algorithm={**ALGORITHMS[name], "timeout_s": 0.05}, **asked)).events.steps >= 10**6
 
 
+@pytest.mark.sample("20.0-fair")
 @pytest.mark.parametrize("sharing", ["fifo", "fair"])
 @pytest.mark.parametrize("load", [0.3, 1.5, 20.0])
 def test_messages_pile_up_on_links_that_are_too_slow(sharing: str, load: float) -> None:
@@ -148,21 +149,21 @@ def test_parameters_of_your_own_algorithm_may_mean_anything() -> None:
     """Before it is imported, a command knows only their names, which built-in algorithms may have too."""
     words = ("compression", "timeout_s", "peers", "push_probability", "batch_gradients", "fragments", "group_size")
     own = {"name": "somewhere:Own"} | dict.fromkeys(words, "a text")
-    with trusting(Trust(imports=False)):
+    with untrusted(files=True):
         arm = only_arm(algorithm=own, **SOME_TIME)
         assert cost(arm).events.steps > 0
-        assert not list(without_effect(arm))
+        assert not scenario(algorithm=own, **SOME_TIME).warnings
 
-    class Own(gossim.Algorithm):
+    class OwnGossip(REGISTRY["gosgd_push"]):
         peers: str = "all"
 
-    class OwnGossip(GoSGDPush):
-        pace: str = "fast"
+    built_in = only_arm(**SOME_TIME)
+    assert (
+        cost(built_in.model_copy(update={"algorithm": OwnGossip(push_probability=0.5)})).events == cost(built_in).events
+    )
 
-    assert built_in_parameter(Own(), "peers", 1.0) == 1.0
-    assert built_in_parameter(OwnGossip(push_probability=0.5), "push_probability", 1.0) == 0.5
 
-
+@pytest.mark.sample("gosgd_push-20.0", "allreduce-20.0")
 @pytest.mark.parametrize("factor", [0.02, 0.5, 20.0])
 @pytest.mark.parametrize("algorithm", ["gosgd_push", "allreduce"])
 def test_spells_change_the_number_of_steps_by_the_time_that_they_last(factor: float, algorithm: str) -> None:
@@ -191,18 +192,10 @@ def test_failures_and_spells_are_counted() -> None:
     assert told.spells == 4 * 2 * 30 / 3
 
 
-@pytest.mark.parametrize("name", SIMPLE_QUANTILES)
-def test_quantiles_that_need_no_scipy_are_scipys(name: str) -> None:
-    given = dict.fromkeys(SIMPLE_SHAPES[name], 1.7) | {"scale": 0.3, "loc": 0.1}
-    law = Distribution.model_validate({"distribution": name, **given})
-    for share in (0.01, 0.5, 0.99):
-        assert law.quantile(share) == pytest.approx(getattr(scipy.stats, name).ppf(share, **given), rel=1e-9)
-
-
 def test_the_mean_of_a_law_is_that_of_what_the_run_can_see() -> None:
     shifted = LAWS["shifted_exponential"].model_validate({"shift_s": 1.0, "rate_per_s": 2.0})
     gamma, pareto = (
-        Distribution.model_validate({"distribution": name, **shapes})
+        only_arm(compute={"time_s": {"distribution": name, **shapes}}).compute.time_s
         for name, shapes in (("gamma", {"a": 2.0, "scale": 0.5}), ("pareto", {"b": 0.5}))
     )
     assert mean_s(shifted) == pytest.approx(1.5, rel=0.02)
@@ -265,29 +258,28 @@ def test_impossible_runs_are_refused_within_a_second_with_the_key(key: str) -> N
     begun_s = time.process_time()
     with pytest.raises(InputError, match=r"--no-limits") as refused:
         gossim.run(settings)
-    assert time.process_time() - begun_s < 1
+    assert time.process_time() - begun_s < UNIT_S
     if "." in key or key in ("workers", "faults", "repeats"):
         assert key in str(refused.value)
 
 
-def test_a_machine_with_less_memory_refuses_more(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_machine_with_less_memory_refuses_more(pretend):
     settings = scenario(workers=1000)
     refuse_the_impossible(settings)
-    monkeypatch.setattr(limits, "machine_bytes", lambda: 4e8)
+    pretend.memory(4e8)
     with pytest.raises(InputError, match=r"arm 'arm': would take about 5\d\d.\d MB of memory, .* has 400.0 MB"):
         refuse_the_impossible(settings)
     gossim.run(scenario(), gradients=False, limits=False)
 
 
-def test_a_users_model_is_included_in_the_estimate_once_it_is_built(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
+@pytest.mark.system
+def test_a_users_model_is_included_in_the_estimate_once_it_is_built(tmp_path, pretend):
     """How many parameters it has is not known before."""
     own = scenario(problem=PROBLEMS["conv"], workers=2)
     arm, dim = own.arms["arm"], 310  # 3 (9 + 1) of the convolution, 10 (27 + 1) of the other layer
     without, known = cost(arm).memory, cost(arm, dim=dim).memory
     assert known.parts["for parameters"][0] > without.parts["for parameters"][0] == 0
-    monkeypatch.setattr(limits, "machine_bytes", lambda: (without.total + known.total) / 2)
+    pretend.memory((without.total + known.total) / 2)
     with pytest.raises(InputError, match="arm 'arm': would take about .* of memory"):
         gossim.run(own, out=tmp_path / "run")
     assert not (tmp_path / "run").exists()
@@ -377,7 +369,7 @@ def test_memory_is_estimated_within_a_factor_of_three(kind: str, tmp_path: Path)
 def test_minibatches_take_what_is_said() -> None:
     settings = {"model": {"name": "logistic"}, "data": {"name": "digits"}, "batch_size": 50}
     arm = only_arm(problem=settings, workers=100)
-    problem: Any = build(present(arm.problem), 100, 0, "float32", CPU)
+    problem: Any = gradients_of(arm, workers=100, dtype="float32")
     drawn = problem.minibatches._drawn.nbytes
     assert drawn <= cost(arm).memory.parts["for data and minibatches"][0] < 3 * drawn + 5e6
 
@@ -411,3 +403,15 @@ def test_steps_are_estimated_when_workers_leave() -> None:
     assert reached(17, 8.0, lost, 10.0) == (16, 10.0)
     assert reached(12, 8.0, lost, 1.5) == (10, 1.5)
     assert reached(12, 8.0, [], math.inf) == (12, 1.5)
+
+
+def test_no_more_jobs_than_there_is_memory_for(pretend):
+    arms = {
+        **{name: {"algorithm": {"name": name}} for name in ("allreduce", "dpsgd")},
+        "large": {"algorithm": {"name": "dpsgd"}, "workers": 200_000},
+    }
+    described = scenario(arms=arms, repeats=2, topology="ring")
+    small, large = (limits.cost(described.arms[name]).memory.total for name in ("dpsgd", "large"))
+    for has, jobs in ((2 * large + 4 * small + 1, 6), (2 * large + small + 1, 3), (1.5 * large, 1), (1, 1)):
+        pretend.memory(has)
+        assert limits.affordable_jobs(described, True, 6) == jobs

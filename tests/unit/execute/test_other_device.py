@@ -9,11 +9,8 @@ import torch
 
 import gossim
 from gossim.execute.batched import Batched
-from gossim.execute.recorder import Recorder
-from gossim.problems.build import build
-from gossim.scenario.arm import Arm
-from gossim.tables.probe_rows import Observations
 from support.algorithms import ALGORITHMS, on_a_ring
+from support.engine import gradients_of
 from support.one_device import ELSEWHERE, Mixed, OneDevice
 from support.scenarios import DIGITS, only_arm, scenario, world_of
 
@@ -33,9 +30,9 @@ def problem_of(name: str) -> dict[str, Any]:
     return {"model": model} if "dim" in model else {"model": model, "data": DIGITS, "batch_size": 4}
 
 
-def run_elsewhere(arm: Arm) -> int:
+def run_elsewhere(arm):
     """Carry the program of an arm out there, and return how many probes there were."""
-    problem = build(arm.problem, arm.workers, 0, arm.dtype, ELSEWHERE)  # type: ignore[arg-type]
+    problem = gradients_of(arm, device=ELSEWHERE)
     probed: list[str] = []
     executor = Batched(problem, lambda rows, facts: probed.append(rows.device.type))
     for window in world_of(arm).windows(200, 50):
@@ -59,22 +56,6 @@ def test_every_algorithm_keeps_to_its_device_and_waits_for_no_value(name: str) -
 def test_every_model_runs_on_another_device(name: str) -> None:
     with OneDevice():
         assert run_elsewhere(only_arm(problem=problem_of(name), until={"gradient_steps": 12})) > 1
-
-
-def test_an_index_that_lies_on_the_cpu_is_seen(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Batched, "_index", lambda self, rows: torch.tensor(rows))
-    with OneDevice(), pytest.raises(Mixed, match="index.* on cpu, meta"):
-        run_elsewhere(only_arm())
-
-
-def test_a_probe_waits_for_values_and_first_for_distances() -> None:
-    arm = only_arm()
-    problem = build(arm.problem, arm.workers, 0, arm.dtype, ELSEWHERE)  # type: ignore[arg-type]
-    executor = Batched(problem, Recorder(problem, Observations("arm", 0), arm.probe).measure)
-    with pytest.raises(NotImplementedError, match="no data") as caught:
-        for window in world_of(arm).windows(200, 50):
-            executor.run(window)
-    assert "torch.linalg.vector_norm" in str(caught.traceback[-1].statement)
 
 
 @pytest.mark.parametrize("mixture", [

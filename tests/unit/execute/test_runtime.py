@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 import torch
 
-from gossim.errors import InputError, ScenarioError
+import gossim
+from gossim import InputError, ScenarioError
 from gossim.execute.runtime import repeatable
-from gossim.runner.experiment import Experiment
-from gossim.scenario.derived import parameter_bytes
+from support.engine import bytes_of_a_message
 from support.scenarios import only_arm, scenario
 
 
@@ -50,9 +50,9 @@ def test_tf32_is_refused_where_there_is_none() -> None:
     if torch.cuda.is_available():
         return
     with pytest.raises(InputError, match=r"dtype = tf32: .*cpu.*float32"):
-        Experiment(scenario(dtype="tf32", device="auto"))
+        gossim.run(scenario(dtype="tf32", device="auto"))
 
 
 def test_parameters_of_tf32_take_four_bytes() -> None:
     one, other = (only_arm(dtype=dtype, device="auto") for dtype in ("float32", "tf32"))
-    assert parameter_bytes(one) == parameter_bytes(other)
+    assert bytes_of_a_message(one) == bytes_of_a_message(other)

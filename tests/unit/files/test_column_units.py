@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from gossim.errors import ScenarioError
+from gossim import ScenarioError
 from gossim.files.column_units import UNITS, named, refusal
 from support.present import present
 from support.scenarios import only_arm, scenario, world_of

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -13,9 +14,8 @@ import pytest
 import torch
 
 import gossim
-from gossim.algorithms import _by_path
-from gossim.files.process_state import UNSEEDED, module_named
-from gossim.problems.data import DataFactory
+from gossim.files.process_state import UNSEEDED, module_named, seeded
+from support.problems import samples_of
 from support.scenarios import scenario
 
 MODULE = """
@@ -85,7 +85,7 @@ def test_random_numbers_at_import_are_the_same_in_every_process(module: str, by:
         if by == "module":
             module_named(module)
         else:
-            _by_path.found(f"{module}:Own")
+            scenario(algorithm={"name": f"{module}:Own"})
         assert states() == before
         layer, *numbers = sys.modules.pop(module).DRAWN
         found.append((layer.weight.tolist(), layer.bias.tolist(), *numbers))
@@ -114,7 +114,21 @@ def test_data_that_a_factory_draws_are_the_same_everywhere(module: str) -> None:
     for seed in (1, 2):
         stir(seed)
         before = states()
-        drawn.append(DataFactory.model_validate({"name": f"{module}:data"}).load())
+        drawn.append(samples_of({"name": f"{module}:data"}))
         assert states() == before
     assert np.array_equal(drawn[0].train_x, drawn[1].train_x)
     assert np.array_equal(drawn[0].test_x, drawn[1].test_x)
+
+
+def test_layers_are_drawn_under_one_lock() -> None:
+    """Many short draws at the same time: without the lock nearly every run of this fails."""
+
+    def drawn(key: int) -> list[torch.Tensor]:
+        with seeded(key):
+            return [torch.randn(50) for _ in range(20)]
+
+    keys = list(range(8)) * 6
+    serial = [torch.cat(drawn(key)) for key in keys]
+    with ThreadPoolExecutor(4) as pool:
+        together = [torch.cat(each) for each in pool.map(drawn, keys)]
+    assert all(map(torch.equal, serial, together))

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 import gossim
-from gossim.errors import InputError
-from gossim.files.atomic import write_text
+from gossim import InputError
+from gossim.files.atomic import whole, write_text
 from support.commands import command
 from support.scenarios import scenario
 
@@ -31,6 +31,7 @@ def test_a_command_does_not_replace_a_pipe(run: Path, tmp_path: Path, name: str,
     status, told = command(name, run, "--out", tmp_path / file.replace("_sums", ""))
     assert (status, f"{tmp_path / file}: is not a regular file" in told) == (2, True)
     assert stat.S_ISFIFO((tmp_path / file).stat().st_mode)
+    assert [path.name for path in tmp_path.iterdir()] == [file]
 
 
 def test_nothing_that_gossim_writes_replaces_a_pipe(tmp_path: Path) -> None:
@@ -41,3 +42,21 @@ def test_nothing_that_gossim_writes_replaces_a_pipe(tmp_path: Path) -> None:
             write_text(tmp_path / name, "text")
     assert stat.S_ISFIFO((tmp_path / "pipe").stat().st_mode)
     assert sorted(path.name for path in tmp_path.iterdir()) == ["link", "pipe"]
+
+
+def test_a_file_is_written_whole_or_not_at_all(tmp_path: Path) -> None:
+    path = tmp_path / "file.txt"
+    path.write_text("before")
+    with pytest.raises(KeyboardInterrupt), whole(path) as draft:
+        draft.write_text("hal")
+        raise KeyboardInterrupt
+    assert path.read_text() == "before"
+    assert list(tmp_path.iterdir()) == [path]
+
+
+@pytest.mark.parametrize("kind", ["kineto", "nsys"])
+def test_a_profile_that_is_a_device_is_refused(kind, tmp_path):
+    status, told = command(
+        "import", kind, os.devnull, "--out", tmp_path / "steps.csv", *["--range", "step"] * (kind == "nsys")
+    )
+    assert (status, "is not a regular file" in told) == (2, True), told

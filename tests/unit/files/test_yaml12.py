@@ -20,10 +20,10 @@ def outcome(text: str) -> Any:
         return None
 
 
-def test_the_parser_in_c_changes_no_value(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_parser_in_c_changes_no_value(pretend):
     texts = [f"k: {''.join(pieces)}" for pieces in itertools.product(PIECES, repeat=3)]
     quick = [outcome(text) for text in texts]
-    monkeypatch.setattr(yaml12, "CParser", None)
+    pretend.no_libyaml()
     assert [text for text, found in zip(texts, quick, strict=True) if found != outcome(text)] == []
 
 
@@ -47,3 +47,11 @@ def test_merged_mappings_may_have_the_same_keys() -> None:
     text = "a: &a {x: 1}\nb: &b {<<: *a, x: 2}\nc: {<<: *b, y: !!float 1}\nd: {<<: [*a, *b]}\ne: *b"
     expected = {"a": {"x": 1}, "b": {"x": 2}, "c": {"x": 2, "y": 1.0}, "d": {"x": 1}, "e": {"x": 2}}
     assert yaml12.read(text) == expected
+
+
+@pytest.mark.skipif(not yaml.__with_libyaml__, reason="PyYAML was built without its parser in C")
+def test_ordinary_and_overlong_texts_do_not_wait_for_the_parser_in_python(monkeypatch):
+    monkeypatch.setattr(yaml.scanner.Scanner, "fetch_more_tokens", lambda _: pytest.fail("it is six times as slow"))
+    assert yaml12.read("a: &x [1]\nb: *x") == {"a": [1], "b": [1]}
+    with pytest.raises(yaml.YAMLError, match="has more than .* values"):
+        yaml12.read("[" + "[], " * 100_001 + "]")

@@ -6,6 +6,8 @@ import nbformat
 import pytest
 from nbclient import NotebookClient
 
+from support.speed import LONGEST_S
+
 pytest.importorskip("panel", reason="the extra lab is not installed")
 
 pytestmark = pytest.mark.slow
@@ -26,7 +28,7 @@ loss.object != before""",
 def test_a_notebook_shows_sliders_that_change_the_figures() -> None:
     cells = [nbformat.v4.new_code_cell(source) for source in CELLS]
     notebook = nbformat.v4.new_notebook(cells=cells)
-    NotebookClient(notebook, timeout=300).execute()
+    NotebookClient(notebook, timeout=LONGEST_S).execute()
     first, second = (cell.outputs[-1].data for cell in notebook.cells)
     assert "application/vnd.holoviews_exec.v0+json" in first
     assert "slow factor" in first["text/html"]

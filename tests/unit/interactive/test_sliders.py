@@ -7,13 +7,12 @@ from typing import Any
 
 import pytest
 
-from gossim.errors import InputError, ScenarioError
-from gossim.estimates.limits import cost, work_s
+from gossim import InputError, Scenario, ScenarioError
 from gossim.interactive.outcome import outcome, pictures
 from gossim.interactive.sliders import changed, sliders
 from gossim.interactive.smaller import BUDGET_S, REFUSED, smaller
-from gossim.scenario.scenario import Scenario
 from support.reports import small_run
+from support.runs import estimate_of, estimated_s
 from support.scenarios import BASE, DIGITS
 
 SLOW = {"time_s": {"distribution": "lognorm", "s": 0.4, "scale": 0.1}, "stragglers": [{"workers": [3], "factor": 5}]}
@@ -96,8 +95,8 @@ def test_a_large_scenario_is_cut_to_what_the_budget_allows_and_says_so() -> None
     problem = {"model": {"name": "mlp", "hidden": [32]}, "data": DIGITS, "batch_size": 20}
     settings = scenario(until={"time_s": 5000.0}, repeats=3, problem=problem, dtype="float32")
     few = smaller(settings)
-    assert work_s(settings) > 10 * BUDGET_S
-    assert work_s(few.scenario) <= BUDGET_S
+    assert estimated_s(settings) > 10 * BUDGET_S
+    assert estimated_s(few.scenario) <= BUDGET_S
     end_s = few.scenario.until.time_s
     assert end_s is not None
     assert end_s < 5000
@@ -117,11 +116,12 @@ def test_a_run_is_long_enough_for_some_steps_whatever_the_budget() -> None:
 def test_arms_that_are_too_slow_take_fewer_steps() -> None:
     settings = scenario(until={"time_s": 5000.0})
     few = smaller(changed(settings, {"workers": 64.0, "network.latency_s": 1.0}, ["a.b", "ring"]))
-    assert work_s(few.scenario) <= REFUSED * BUDGET_S
-    steps = {name: cost(arm).events.steps / arm.workers for name, arm in few.scenario.arms.items()}
+    assert estimated_s(few.scenario) <= REFUSED * BUDGET_S
+    steps = {name: estimate_of(arm).events.steps / arm.workers for name, arm in few.scenario.arms.items()}
     assert steps["ring"] < 5 <= steps["a.b"]
 
 
+@pytest.mark.system
 def test_pictures_are_those_of_the_run() -> None:
     results = small_run()
     charts = {chart.key: chart.figure for chart in pictures(results)}

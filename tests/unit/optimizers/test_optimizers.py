@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -15,37 +14,25 @@ from pydantic import TypeAdapter
 from torch.optim import lr_scheduler
 
 import gossim
-from gossim.algorithms.downpour import Downpour
-from gossim.algorithms.rennala import Rennala
-from gossim.algorithms.ringmaster import Ringmaster
-from gossim.algorithms.ssp import SSP
-from gossim.errors import ScenarioError
-from gossim.execute.reference import Reference
-from gossim.files import yaml12
-from gossim.optimizers import AnyOptimizer, Optimizer, OptimizerSettings, optimizer_for
-from gossim.optimizers.schedules import AnySchedule, Schedule
-from gossim.problems.build import build
-from gossim.program import Apply, Combine, NoProgram, Program
-from gossim.scenario.scenario import Scenario
-from gossim.sim.world import World
+from gossim import Scenario, ScenarioError
+from gossim.optimizers.schedules import AnySchedule
 from gossim.testing import trajectory
 from support.algorithms import ALGORITHMS
 from support.cases import in_turn
+from support.engine import gradients_of
+from support.files import read_yaml
 from support.optimizers import OPTIMIZERS
 from support.present import present
 from support.problems import PROBLEMS
-from support.scenarios import BASE, CPU, only_arm, scenario, world_of
+from support.scenarios import BASE, only_arm, scenario, world_of
+from support.steps import Given, optimizer_settings, rates_of, reads_and_writes
 
 ALONE: dict[str, Any] = {"algorithm": {"name": "sgd"}, "workers": 1}
 RATE = 0.05
 
 
-def schedule(**written: Any) -> Schedule:
+def schedule(**written):
     return TypeAdapter(AnySchedule).validate_python(written)
-
-
-def optimizer_settings(written: dict[str, Any]) -> OptimizerSettings:
-    return TypeAdapter(AnyOptimizer).validate_python(written)
 
 
 TORCHS: list[tuple[dict[str, Any], Callable[..., torch.optim.Optimizer], dict[str, Any]]] = [
@@ -72,7 +59,7 @@ def test_optimizers_step_as_torchs(
     optimizer = {"learning_rate": RATE, **own, **decay}
     arm = only_arm(**ALONE, optimizer=optimizer, problem=PROBLEMS["logistic"])
     _, _, rows = trajectory(arm)
-    problem = build(present(arm.problem), 1, 0, "float64", CPU)
+    problem = gradients_of(arm, workers=1)
     x = problem.initial().requires_grad_()
     expected = torchs([x], lr=RATE, **theirs, **decay)
     for step in range(40):
@@ -111,7 +98,7 @@ def test_schedules_follow_torchs(own: dict[str, Any], theirs: Callable[[Any], An
     optimizer = {"learning_rate": RATE, "momentum": 0.5, "schedule": own}
     arm = only_arm(**ALONE, optimizer=optimizer, problem=PROBLEMS["logistic"], until={"gradient_steps": 30})
     _, _, rows = trajectory(arm)
-    problem = build(present(arm.problem), 1, 0, "float64", CPU)
+    problem = gradients_of(arm, workers=1)
     x = problem.initial().requires_grad_()
     sgd = torch.optim.SGD([x], lr=RATE, momentum=0.5)
     scheduler = theirs(sgd)
@@ -134,16 +121,6 @@ def test_schedules_by_time_and_beyond_their_end() -> None:
     assert [warmup.at(5, s) for s in (0.0, 0.5, 2.0, 4.0, 6.0)] == pytest.approx([0.0, 0.25, 1.0, 0.5, 0.0])
     assert schedule(name="warmup", over_s=0.3).at(5, 0.3) == 1.0
     assert schedule(name="constant").at(7, 3.0) == 1.0
-
-
-def rates_of(world: World) -> dict[int, list[float]]:
-    """Run a world without momentum, and return the learning rate of each step by the row that it moves."""
-    rates: dict[int, list[float]] = {node.row: [] for node in (*world.workers, *world.servers)}
-    for window in world.windows(10**6, 10**9):
-        for op in window:
-            if isinstance(op, Combine) and op.out in rates and len(op.terms) == 2:
-                rates[op.out].append(-op.terms[1][0])
-    return rates
 
 
 @pytest.mark.parametrize("pace", ["over_steps", "over_s"])
@@ -206,6 +183,9 @@ EACH_WITH_SOME = [
 """Each algorithm with one velocity or with two averages, and slowly with the other; one with every optimizer."""
 
 
+@pytest.mark.sample(
+    "async_local_sgd-adamw", "decoupled_diloco-adamw", "gossip_pga-momentum", "rennala-adamw", "gosgd_push-nesterov"
+)
 @pytest.mark.parametrize(("name", "optimizer"), EACH_WITH_SOME)
 def test_the_state_of_an_optimizer_stays_with_its_worker(name: str, optimizer: str) -> None:
     """Its rows are read for this worker's own rows only, and no other worker's rows are read for them."""
@@ -215,14 +195,11 @@ def test_the_state_of_an_optimizer_stays_with_its_worker(name: str, optimizer: s
     own = {row: worker.index for worker in world.workers for row in (worker.row, *present(worker.optimizer).rows)}
     state = {row for worker in world.workers for row in present(worker.optimizer).rows}
     steps = 0
-    for window in world.windows(50, 10**9):
-        for op in window:
-            if isinstance(op, Combine | Apply):
-                reads = op.rows if isinstance(op, Apply) else [row for _, row in op.terms]
-                if state & {op.out, *reads}:
-                    assert {own.get(row, own[op.out]) for row in reads} <= {own[op.out]}
-                    steps += 1
-    assert (steps > 100) == (bool(state) and not isinstance(arm.algorithm, Downpour | SSP | Ringmaster | Rennala)), (
+    for reads, out in reads_and_writes(world):
+        if state & {out, *reads}:
+            assert {own.get(row, own[out]) for row in reads} <= {own[out]}
+            steps += 1
+    assert (steps > 100) == (bool(state) and name not in ("downpour", "ssp", "ringmaster", "rennala")), (
         "there it is the server's"
     )
     assert world.network.bytes_sent == bytes_sent_by_plain_sgd(algorithm)
@@ -233,39 +210,6 @@ def bytes_sent_by_plain_sgd(algorithm: dict[str, Any]) -> int:
     for _ in world.windows(50, 10**9):
         pass
     return world.network.bytes_sent
-
-
-class Given:
-    """A problem whose gradients are given, whatever x is; the reference executor on it, and a clock to set."""
-
-    def __init__(self) -> None:
-        self.gradients = torch.randn(8, 6, dtype=torch.float64, generator=torch.Generator().manual_seed(5))
-        self.program = Program()
-        self.clock = SimpleNamespace(now_s=0.0)
-        problem: Any = self
-        self.reference = Reference(problem, lambda rows, facts: None)
-
-    def initial(self) -> torch.Tensor:
-        return torch.ones(6, dtype=torch.float64)
-
-    def gradient(self, x: torch.Tensor, worker: int, step: int) -> torch.Tensor:
-        return self.gradients[step]
-
-    def optimizer(self, name: str, **more: Any) -> Optimizer:
-        """On a row of its own, that is no worker's."""
-        described = optimizer_settings({**OPTIMIZERS[name], **more})
-        return optimizer_for(described, self.program, self.program.copy(0), self.clock)
-
-    def after(self, optimizer: Optimizer, steps: range) -> torch.Tensor:
-        """The parameters after steps along those gradients, 0.1 s apart."""
-        row = self.program.rows.allocate()
-        for step in steps:
-            self.clock.now_s = 0.1 * step
-            self.program.grad(row, optimizer.parameters, 0, step)
-            optimizer.step(row)
-        self.program.rows.release(row)
-        self.reference.run(self.program.take())
-        return self.reference.rows[optimizer.parameters]
 
 
 @pytest.mark.parametrize("name", sorted(OPTIMIZERS))
@@ -306,7 +250,7 @@ def test_the_schedule_of_a_worker_that_recovers_goes_on(
     )
     _, facts, rows = trajectory(arm)
     began = next(row for fact, row in zip(facts, rows, strict=True) if fact.time_s >= 0.7)
-    problem = build(present(arm.problem), 2, 0, "float64", CPU)
+    problem = gradients_of(arm, workers=2)
     x = problem.initial().requires_grad_()
     own = torchs([x], lr=RATE)
     for step in range(14):
@@ -331,6 +275,9 @@ def test_an_optimizer_that_takes_over_another_continues_like_it(name: str) -> No
     assert torch.equal(given_ones.after(other, range(5, 8)), given_ones.after(one, range(5, 8)))
 
 
+@pytest.mark.sample(
+    "decoupled_diloco-adamw", "eager_sgd-adamw", "gossip_pga-momentum", "rennala-adamw", "gosgd_push-sgd"
+)
 @pytest.mark.parametrize(("name", "optimizer"), EACH_WITH_SOME)
 def test_with_learning_rate_0_nothing_moves(name: str, optimizer: str) -> None:
     """Not by weight decay either: also AdamW's is times the learning rate."""
@@ -350,12 +297,6 @@ def test_the_clock_alone_with_any_optimizer(optimizer: str) -> None:
     alone, full = gossim.run(described, gradients=False).probes, gossim.run(described).probes
     assert alone["time_s"].equals(full["time_s"])
     assert alone["bytes_sent"].equals(full["bytes_sent"])
-    program = NoProgram()
-    built = optimizer_for(present(described.optimizer), program, 0, SimpleNamespace(now_s=0.0))
-    built.step(0)
-    built.take_over(built)
-    built.restart()
-    assert not program.ops
 
 
 MISTAKES = [
@@ -435,7 +376,7 @@ def test_the_resolved_scenario_is_read_back(shared: str, arms: list[str]) -> Non
     own |= {"faster": {"optimizer": {"learning_rate": 0.7}}, "same": {}}
     data = {**BASE, "optimizer": OPTIMIZERS[shared]}
     first = Scenario.parse({**data, "arms": {arm: {"algorithm": {"name": "sgd"}, **it} for arm, it in own.items()}})
-    again = Scenario.parse(yaml12.read(first.to_yaml()))
+    again = Scenario.parse(read_yaml(first.to_yaml()))
     assert again == first
     assert again.arms == first.arms
     assert again.to_data()["optimizer"]["name"] == OPTIMIZERS[shared].get("name", "sgd")

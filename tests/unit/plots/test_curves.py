@@ -10,15 +10,14 @@ import pytest
 from matplotlib.figure import Figure
 
 import gossim
+from gossim import Results, Scenario
 from gossim.plots.axes import axis_number, log_scale
 from gossim.plots.lines import by_steps, by_time
-from gossim.report.curves import charts
-from gossim.results import Results
-from gossim.scenario.scenario import Scenario
-from gossim.tables.frames import table
 from support.drawing import figure_of
 from support.learning import LEARNING, line
 from support.present import present
+from support.reports import chart_of
+from support.runs import results_with
 from support.scenarios import scenario
 
 
@@ -105,9 +104,7 @@ def made_up(losses: dict[str, list[tuple[int, int, float]]], status: dict[str, s
             for time_s, (steps, loss) in enumerate(own):
                 counts = {"gradient_steps": steps, "bytes_sent": 0, "messages_sent": 0}
                 rows.append({"arm": arm, "seed": seed, "time_s": time_s, **counts, "test_loss": loss})
-    names = ("workers", "timeline", "exchanges", "activities", "gaps", "layers")
-    empty = {name: table(name, []) for name in names}
-    return Results(scenario(arms=arms, repeats=2), {"runs": runs}, table("probes", rows), **empty)
+    return results_with(scenario(arms=arms, repeats=2), runs, probes=rows)
 
 
 def test_curves_over_steps_agree_with_hand_arithmetic() -> None:
@@ -152,7 +149,7 @@ def test_arms_that_diverged_are_named_in_figures_and_on_the_page() -> None:
     results = made_up({"high": [(0, 0, 4.0), (0, 8, 9.0)], "low": [(0, 0, 4.0), (0, 8, 2.0)]}, {"high 0": "diverged"})
     legend = present(figure_of(results, "loss").axes[0].get_legend())
     assert [text.get_text() for text in legend.get_texts()] == ["low", "high: diverged"]
-    assert {chart.note for chart in charts(results) if chart.key == "test_loss_by_time"} == {"Diverged: high."}
+    assert chart_of(results, "test_loss_by_time")[0] == "Diverged: high."
 
 
 def test_values_too_large_for_an_axis_are_not_drawn() -> None:

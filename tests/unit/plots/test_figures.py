@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import threading
 import xml.etree.ElementTree as ET
 from pathlib import Path
 from typing import Any
@@ -13,13 +14,15 @@ import pytest
 from matplotlib.figure import Figure
 
 import gossim
-from gossim.plots import FIGURES, draw, draw_pair, draw_weights
+from gossim import Results
+from gossim.plots import draw, draw_pair, draw_weights
 from gossim.plots.arm_looks import arm_colours, arm_dashes, arm_markers
 from gossim.plots.figure_files import save
 from gossim.plots.style import style
-from gossim.results import Results
 from support.layout import COLUMN, check, labels
+from support.registry import FIGURES
 from support.scenarios import scenario
+from support.speed import LONGEST_S
 
 pytestmark = pytest.mark.usefixtures("laid_out")
 
@@ -94,6 +97,7 @@ CASES = [
 ]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(("count", "figures", "width"), CASES)
 def test_texts_in_figures_cover_nothing_and_are_not_cut(
     recorded: Results, count: int, figures: list[str], width: float | None
@@ -123,6 +127,7 @@ def test_names_are_text_whatever_is_in_them(recorded: Results, width: float | No
     assert [label.replace(" ", "") for label in shown] == [name.replace(" ", "") for name in ODD]
 
 
+@pytest.mark.system
 def test_control_characters_are_no_part_of_a_file(recorded: Results, tmp_path: Path) -> None:
     names = ["nul\x00 and \x1b[31m", "\ufffe", "plain"]
     for name, figure in drawn(renamed(recorded, names, title="\x00 a \x07"), ["loss", "timeline"]).items():
@@ -132,6 +137,7 @@ def test_control_characters_are_no_part_of_a_file(recorded: Results, tmp_path: P
         assert {"nul\ufffd and \ufffd[31m", "\ufffd", "plain"} <= said
 
 
+@pytest.mark.slow
 def test_forty_arms_look_different_and_the_first_eight_keep_their_look(recorded: Results) -> None:
     looks = [
         (arm_colours(recorded)[arm], arm_dashes(recorded)[arm], arm_markers(recorded)[arm])
@@ -165,6 +171,7 @@ def test_a_picture_of_very_many_panels_has_a_bounded_size(tmp_path: Path) -> Non
     assert max(matplotlib.image.imread(tmp_path / "high.png").shape) <= 4000
 
 
+@pytest.mark.system
 def test_losses_without_a_logarithm_have_a_linear_axis(recorded: Results) -> None:
     """Negative, constant, infinite, and none at all; one probe."""
     few = renamed(recorded, ["one", "two"], target=None)
@@ -196,3 +203,20 @@ def test_nothing_is_covered_or_cut_in_figures_of_weights_and_theory(width: float
     for figure in figures.values():
         check(figure)
     assert labels(figures["gradient_weight_sums"]) == list(arms)
+
+
+def test_figures_are_drawn_by_one_thread_at_a_time() -> None:
+    began, done = threading.Event(), threading.Event()
+
+    def other() -> None:
+        began.set()
+        with style():
+            done.set()
+
+    with style():
+        thread = threading.Thread(target=other)
+        thread.start()
+        assert began.wait(LONGEST_S)
+        assert not done.wait(0.1)
+    thread.join()
+    assert done.is_set()

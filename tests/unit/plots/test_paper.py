@@ -5,29 +5,23 @@ from __future__ import annotations
 import re
 import shutil
 from pathlib import Path
-from typing import Any
 
 import matplotlib as mpl
 import numpy as np
 import pandas as pd
 import pytest
 import scipy.stats
-import yaml
 
 import gossim
-from gossim.analysis.some_arms import SomeArms, chosen_arms
-from gossim.errors import InputError
+from gossim import Results
 from gossim.plots import draw
-from gossim.plots.arm_looks import arm_colours
 from gossim.plots.bands import BANDS
 from gossim.plots.figure_files import write_figures
 from gossim.plots.style import Look, style
-from gossim.results import Results, SweepResults
-from gossim.runner.sweep_directory import SweepDirectory, points_together
-from gossim.scenario.sweep import Sweep
 from support.commands import gossim_command
 from support.drawing import only
 from support.scenarios import BASE
+from support.sweeps import curves_of_points, sweep_of
 
 
 @pytest.fixture(scope="module")
@@ -60,6 +54,7 @@ def test_bands_are_what_they_are_called() -> None:
         assert ends(pd.Series([3.0])) == (3.0, 3.0)
 
 
+@pytest.mark.sample("range")
 @pytest.mark.parametrize("band", BANDS)
 def test_the_band_is_drawn_and_named(band: str, results: Results) -> None:
     axes = draw(results, look=Look(band=band), names=["loss"])["loss"].axes[0]
@@ -73,28 +68,12 @@ def test_the_band_is_drawn_and_named(band: str, results: Results) -> None:
         assert max(at) == pytest.approx(high)
 
 
+@pytest.mark.system
 def test_a_paper_has_no_title_and_the_width_that_is_asked_for(results: Results) -> None:
     for name, figure in draw(results, width_inches=3.3, look=Look(titled=False)).items():
         assert figure.get_size_inches()[0] == pytest.approx(3.3), name
         texts = [figure.get_suptitle(), *(axes.get_title() for axes in figure.axes)]
         assert "A title" not in texts, name
-
-
-def test_arms_keep_their_colours_when_some_are_left_out(results: Results) -> None:
-    some = SomeArms.of(results, ["alone", "push"])
-    assert list(some.scenario.arms) == ["push", "alone"]
-    assert set(some.probes["arm"]) == {"push", "alone"}
-    assert {arm: arm_colours(some)[arm] for arm in ("push", "alone")} == {
-        arm: arm_colours(results)[arm] for arm in ("push", "alone")
-    }
-
-
-def test_arms_are_named_with_their_commas() -> None:
-    arms = ["a", "b (x=1, y=2)", "b (x=1", "in step, all"]
-    assert chosen_arms(["a,b (x=1, y=2)"], arms) == ["a", "b (x=1, y=2)"]
-    assert chosen_arms(["in step, all", "a"], arms) == ["in step, all", "a"]
-    with pytest.raises(InputError, match="there is no arm 'c'; valid: a, b"):
-        chosen_arms(["a,c"], arms)
 
 
 def test_the_command_writes_what_is_asked_for(run_dir: Path, tmp_path: Path) -> None:
@@ -141,6 +120,7 @@ def test_wrong_options_of_figures_are_refused_and_nothing_written(
     assert not (tmp_path / "out").exists()
 
 
+@pytest.mark.system
 def test_letters_of_latex_only_where_asked_for(results: Results, tmp_path: Path) -> None:
     figures = {}
     for latex in (False, True):
@@ -154,7 +134,8 @@ def test_letters_of_latex_only_where_asked_for(results: Results, tmp_path: Path)
         assert mpl.rcParams["mathtext.fontset"] == "dejavusans"
 
 
-def test_the_points_of_a_sweep_in_one_figure(swept: tuple[SweepResults, Path], tmp_path: Path) -> None:
+@pytest.mark.system
+def test_the_points_of_a_sweep_in_one_figure(swept, tmp_path):
     _, folder = swept
     options = ["--arms", "push (workers=2, push_probability=0.1),push (workers=4, push_probability=1.0)"]
     with only("loss", "consensus_distance"):
@@ -169,13 +150,13 @@ def test_the_points_of_a_sweep_in_one_figure(swept: tuple[SweepResults, Path], t
     assert gossim_command("plot", folder, "--theory").returncode == 2
 
 
-def test_curves_of_points_are_those_of_their_runs(swept: tuple[SweepResults, Path]) -> None:
+def test_curves_of_points_are_those_of_their_runs(swept):
     results, folder = swept
-    whole, missing = points_together(folder)
+    whole, missing = curves_of_points(folder)
     assert len(whole.scenario.arms) == 8
     assert not missing
     point = results.sweep.points[1]
-    own = Results.open(SweepDirectory(folder).run_directory(point).path)
+    own = Results.open(folder / "points" / point.name)
     label = f"push (workers={point.values['workers']}, push_probability=1.0)"
     for column in ("time_s", "test_loss", "consensus_distance"):
         mine = whole.probes.loc[whole.probes["arm"] == label, column]
@@ -184,8 +165,8 @@ def test_curves_of_points_are_those_of_their_runs(swept: tuple[SweepResults, Pat
 
 def test_missing_and_diverged_points_are_named_beside_the_figures(tmp_path: Path) -> None:
     data = {**BASE, "until": {"time_s": 0.5}, "sweep": {"optimizer.learning_rate": [0.1, 0.2, 1e300]}}
-    swept = gossim.sweep(Sweep.parse(data), out=tmp_path / "out", jobs=1)
-    shutil.rmtree(SweepDirectory(tmp_path / "out").run_directory(swept.sweep.points[0]).path)
+    swept = gossim.sweep(sweep_of(data), out=tmp_path / "out", jobs=1)
+    shutil.rmtree(tmp_path / "out" / "points" / swept.sweep.points[0].name)
     with only("loss"):
         done = gossim_command("plot", tmp_path / "out", "--format", "svg")
     assert done.returncode == 0, done.stderr
@@ -212,9 +193,3 @@ def test_names_in_latex_are_texts() -> None:
     data = {**BASE, "until": {"time_s": 0.3}, "arms": {evil: BASE["arms"]["arm"]}}
     table = gossim.run(gossim.Scenario.parse(data)).to_latex()
     assert r"a\_b \& 50\% \#1 \{x\} \textasciitilde{} " in table
-
-
-def test_scenarios_stay_as_they_are(results: Results) -> None:
-    before: Any = yaml.safe_load(results.scenario.to_yaml())
-    SomeArms.of(results, ["push"])
-    assert yaml.safe_load(results.scenario.to_yaml()) == before

@@ -10,7 +10,6 @@ import pytest
 
 import gossim
 from gossim import theory
-from gossim.execute.batched import Batched
 from gossim.plots.predicted import predict, predictions, unfit
 from gossim.plots.predicted.gosgd_push import relaxation_steps
 from gossim.testing import trajectory
@@ -146,7 +145,7 @@ def test_push_is_predicted_where_mixing_is_slow(workers: int, probability: float
         until={"time_s": 1.01 * end_s},
         probe={"every_s": end_s / 5},
     )
-    runs = [[apart(at) / DIM for at in trajectory(arm, Batched, seed, window=4000)[2][1:6]] for seed in range(seeds)]
+    runs = [[apart(at) / DIM for at in trajectory(arm, seed=seed, window=4000)[2][1:6]] for seed in range(seeds)]
     expected = predict(arm, np.arange(1, 6) * end_s / 5).distance ** 2 / DIM
     assert expected[0] < 0.7 * expected[-1]
     for predicted, found in zip(expected, np.array(runs).T, strict=True):
@@ -224,9 +223,18 @@ def test_local_sgd_asks_no_topology() -> None:
     assert predict(ring, time_s).distance == predict(only_arm(**NOISE, **ARMS["rounds"]), time_s).distance
 
 
+@pytest.mark.system
 def test_the_terminal_says_where_there_is_none(tmp_path: object) -> None:
     gossim.run(scenario(until={"time_s": 1.0}), out=f"{tmp_path}/out")
     with only("loss"):
         drawn = gossim_command("plot", f"{tmp_path}/out", "--theory")
     assert drawn.returncode == 0
     assert drawn.stderr == "no theory for arm (the problem is not 'noise')\n"
+
+
+def test_no_formula_is_drawn_for_rates_that_differ() -> None:
+    problem = {"model": {"name": "noise", "dim": 3}}
+    assert (
+        unfit(only_arm(problem=problem, optimizer={"learning_rate": [0.1, 0.2, 0.0, 0.1]}))
+        == "the learning rates differ"
+    )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import warnings
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -16,21 +17,18 @@ import gossim
 from gossim.plots.sweep import draw_sweep
 from gossim.plots.sweep_panels import MANY
 from gossim.plots.sweep_speedup import speedups
-from gossim.results import SweepResults
-from gossim.runner.sweep_directory import SweepDirectory
-from gossim.scenario.sweep import Sweep
 from support.drawing import figure_of, only
 from support.layout import COLUMN, check
 from support.present import present
 from support.scenarios import scenario
-from support.sweeps import PUSH, SWEPT
+from support.sweeps import PUSH, SWEPT, sweep_of, sweep_results_with
 
 pytestmark = pytest.mark.usefixtures("laid_out")
 
 
-def results_of(grid: dict[str, list[Any]], tmp_path: Path, measures: Any, **sections: Any) -> SweepResults:
+def results_of(grid, tmp_path, measures, **sections):
     """As if the sweep had been run: `measures(values, arm, seed)` are the columns of a row, or its `status`."""
-    described = Sweep.parse({**SWEPT, **sections, "sweep": grid})
+    described = sweep_of({**SWEPT, **sections, "sweep": grid})
     rows = {
         point.name: [
             {"arm": arm, "seed": seed, "status": "complete", "time_s": 9.0, **measures(point.values, arm, seed)}
@@ -39,7 +37,7 @@ def results_of(grid: dict[str, list[Any]], tmp_path: Path, measures: Any, **sect
         ]
         for point in described.points
     }
-    return SweepResults(described, SweepDirectory(tmp_path).write(described, rows), {})
+    return sweep_results_with(described, rows, tmp_path)
 
 
 def told(figure: Figure) -> list[str]:
@@ -58,6 +56,7 @@ def arrival(values: Any, arm: str, seed: int) -> dict[str, Any]:
     return {"time_to_target_s": slow * (1 if arm == "push" else 2) + 0.1 * seed}
 
 
+@pytest.mark.sample("keys0")
 @pytest.mark.parametrize("keys", [(LATENCY, BANDWIDTH), (BANDWIDTH, LATENCY)])
 def test_null_has_its_own_panel_in_the_figure_of_a_sweep(keys: tuple[str, str], tmp_path: Path) -> None:
     values: dict[str, list[Any]] = {LATENCY: [0.0, 0.1], BANDWIDTH: [None, 1000]}
@@ -75,6 +74,7 @@ def test_null_has_its_own_panel_in_the_figure_of_a_sweep(keys: tuple[str, str], 
     assert told(figure_of(results, "speedup")) == ["null", "1000"]
 
 
+@pytest.mark.system
 def test_null_on_the_axis_is_drawn_as_a_horizontal_line(tmp_path: Path) -> None:
     results = results_of({BANDWIDTH: [None, 1000, 100000]}, tmp_path, arrival)
     figure: Any = figure_of(results, "sweep")
@@ -97,6 +97,7 @@ def test_the_figure_says_if_not_every_seed_with_null_reached_the_target(tmp_path
     assert told(figure) == ["push", "together", "at null", "together, at null:\nnot by every seed"]
 
 
+@pytest.mark.system
 def test_a_sweep_panel_without_complete_rows_causes_no_warning(tmp_path: Path) -> None:
     def diverging(values: Any, arm: str, seed: int) -> dict[str, Any]:
         return {"status": "diverged"} if values["workers"] == 4 else {"test_loss": 1.0 + seed}
@@ -113,6 +114,7 @@ def test_a_sweep_panel_without_complete_rows_causes_no_warning(tmp_path: Path) -
                 figure.savefig(tmp_path / f"{name}.png")
 
 
+@pytest.mark.system
 def test_a_sweep_figure_shows_only_some_of_very_many_values(tmp_path: Path) -> None:
     values = [n / 100 for n in range(1, 31)]
     results = results_of({LATENCY: [0.0, 0.1], PUSH: values}, tmp_path, arrival)
@@ -127,6 +129,7 @@ def test_a_sweep_figure_shows_only_some_of_very_many_values(tmp_path: Path) -> N
     assert max(figures["sweep"].get_size_inches()) < 25
 
 
+@pytest.mark.slow
 def test_a_speedup_figure_shows_only_some_of_very_many_arms(tmp_path: Path) -> None:
     arms = {f"arm{n:02}": {"algorithm": {"name": "allreduce"}} for n in range(20)}
     grid = {LATENCY: [0.0, 0.1]}
@@ -159,7 +162,8 @@ def test_values_of_several_kinds_have_panels_of_their_own(tmp_path: Path) -> Non
     assert titles == ["time_s = 0.1", "time_s = {distribution: expon, scale: 0.1}"]
 
 
-def test_a_sweep_draws_its_means_and_speedups(swept: tuple[SweepResults, Path]) -> None:
+@pytest.mark.system
+def test_a_sweep_draws_its_means_and_speedups(swept):
     results, out = swept
     files = {f"{name}.{kind}" for name in ("sweep", "speedup") for kind in ("png", "svg")}
     assert {path.name for path in (out / "figures").iterdir()} == files
@@ -176,12 +180,12 @@ def test_a_sweep_draws_its_means_and_speedups(swept: tuple[SweepResults, Path]) 
     assert list(line.get_xdata()) == [0.01, 0.1]
 
 
-def test_no_mean_is_drawn_if_a_seed_misses_the_target(swept: tuple[SweepResults, Path]) -> None:
+def test_no_mean_is_drawn_if_a_seed_misses_the_target(swept):
     results, _ = swept
     table = results.table.assign(time_to_target_s=1.0, time_s=5.0)
     late = (table["workers"] == 4) & (table["arm"] == "together") & (table["seed"] == 1)
     table.loc[late, "time_to_target_s"] = np.nan
-    first: Any = figure_of(SweepResults(results.sweep, table, {}), "sweep").axes[0]
+    first: Any = figure_of(replace(results, table=table), "sweep").axes[0]
     scattered: list[Any] = [marks.get_offsets() for marks in first.collections if isinstance(marks, PathCollection)]
     (marks,) = [offsets for offsets in scattered if len(offsets)]
     assert marks.tolist() == [[4.0, 5.0]]
@@ -189,7 +193,7 @@ def test_no_mean_is_drawn_if_a_seed_misses_the_target(swept: tuple[SweepResults,
     assert lengths == {1, 2}
 
 
-def test_the_speedup_is_of_the_first_arm_seed_by_seed(swept: tuple[SweepResults, Path]) -> None:
+def test_the_speedup_is_of_the_first_arm_seed_by_seed(swept):
     results, _ = swept
     table = results.table.copy()
     place = {"push": 2.0, "together": 5.0}
@@ -197,7 +201,7 @@ def test_the_speedup_is_of_the_first_arm_seed_by_seed(swept: tuple[SweepResults,
         table["arm"].map(place) * table["workers"] ** (table["arm"] == "together") + table["seed"]
     )
     table.loc[(table["workers"] == 4) & (table[PUSH] == 1.0) & (table["seed"] == 0), "time_to_target_s"] = np.nan
-    changed_results = SweepResults(results.sweep, table, {})
+    changed_results = replace(results, table=table)
     found = speedups(changed_results)
     assert set(found["arm"]) == {"together"}
     assert [tuple(row) for row in found[["workers", PUSH, "seed"]].to_numpy()] == [
@@ -211,7 +215,7 @@ def test_the_speedup_is_of_the_first_arm_seed_by_seed(swept: tuple[SweepResults,
     assert one == pytest.approx([math.sqrt(5 * 11 / 3), math.nan], nan_ok=True)
     table["time_to_target_s"] = np.nan
     with only("speedup"):
-        assert SweepResults(results.sweep, table, {}).plot() == {}
+        assert replace(results, table=table).plot() == {}
 
 
 def test_a_run_that_diverged_after_it_met_the_target_has_no_speedup(tmp_path: Path) -> None:
@@ -222,6 +226,7 @@ def test_a_run_that_diverged_after_it_met_the_target_has_no_speedup(tmp_path: Pa
     assert set(speedups(results_of({LATENCY: [0.0, 0.1, 0.2]}, tmp_path, diverging))[LATENCY]) == {0.0, 0.2}
 
 
+@pytest.mark.system
 def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value(tmp_path: Path) -> None:
     def told_at(values: Any, arm: str, seed: int) -> dict[str, Any]:
         late, lost = (values[LATENCY], arm) == (0.1, "together"), (values[LATENCY], arm, seed) == (0.3, "push", 1)
@@ -245,6 +250,7 @@ def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value(tmp_path: Pa
         ]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("arms", "width"), [(2, COLUMN), *(pytest.param(*case, marks=pytest.mark.slow) for case in [(24, None), *MORE])]
 )

@@ -12,10 +12,10 @@ from support.scenarios import scenario
 
 
 @pytest.mark.parametrize("workers", [4, 17])
-def test_a_long_run_is_drawn_by_evenly_spaced_probes(workers: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_long_run_is_drawn_by_evenly_spaced_probes(workers, pretend):
     run = gossim.run(scenario(workers=workers, until={"time_s": 3.1}, probe={"every_s": 0.1}, repeats=2))
     assert thinned(run) is run
-    monkeypatch.setattr("gossim.plots.thinning.MOST_PROBES", 8)
+    pretend.limits(drawn_probes=8)
     for _, probes in thinned(run).probes.groupby(["arm", "seed"]):
         assert probes["time_s"].tolist() == pytest.approx([0.0, 0.4, 0.8, 1.2, 1.6, 2.0, 2.4, 2.8, 3.1])
     (total,) = figure_of(run, "alpha").axes[0].get_lines()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -12,16 +13,14 @@ from sklearn.metrics import accuracy_score, mean_squared_error, r2_score, roc_au
 from torch.nn.functional import cross_entropy, huber_loss
 
 import gossim
-from gossim.analysis.summary import time_to_target
-from gossim.errors import InputError, ScenarioError
-from gossim.files import trust
-from gossim.problems.build import build, check_gradients
-from gossim.problems.data import loaded
+from gossim import InputError, ScenarioError
 from gossim.problems.meters import R2
-from gossim.runner.input_hashes import inputs
 from support.drawing import figure_of
+from support.engine import gradients_of
 from support.present import present
-from support.scenarios import CPU, scenario
+from support.problems import check_network, samples_of
+from support.runs import hashes_of, untrusted
+from support.scenarios import scenario
 
 HERE = __name__
 
@@ -141,7 +140,7 @@ DIABETES = {"model": {"name": "linear"}, "data": {"name": "diabetes", "standardi
 
 
 def problem_of(own: dict[str, Any]) -> Any:
-    return build(present(scenario(problem=own, dtype="float64").arms["arm"].problem), 3, 0, "float64", CPU)
+    return gradients_of(scenario(problem=own, dtype="float64").arms["arm"], workers=3)
 
 
 def outputs_of(problem: Any, x: torch.Tensor) -> np.ndarray:
@@ -179,6 +178,7 @@ def test_r2_of_equal_targets_is_not_a_number() -> None:
     assert np.isnan(meter.value())
 
 
+@pytest.mark.sample("own0-huber")
 @pytest.mark.parametrize(
     ("own", "loss"),
     [
@@ -189,7 +189,7 @@ def test_r2_of_equal_targets_is_not_a_number() -> None:
 )
 def test_a_users_loss_is_trained_as_by_torch(own: dict[str, Any], loss: str) -> None:
     problem = problem_of({**own, "loss": f"{HERE}:{loss}"})
-    check_gradients(problem)
+    check_network(problem)
     assert problem.dense is None
     workers, steps = [0, 2], [3, 1]
     x = problem.initial() + torch.randn(2, problem.dim, dtype=torch.float64, generator=torch.Generator().manual_seed(1))
@@ -203,7 +203,7 @@ def test_a_users_loss_is_trained_as_by_torch(own: dict[str, Any], loss: str) -> 
         globals()[loss](network(samples[place]), targets[place]).mean().backward()
         expected = torch.cat([p.grad.flatten() for p in network.parameters()])
         assert torch.allclose(together[place], expected, rtol=1e-10, atol=1e-13)
-    data = loaded(present(present(scenario(problem=own).arms["arm"].problem).data))
+    data = samples_of(present(present(scenario(problem=own).arms["arm"].problem).data))
     y = torch.tensor(data.test_y)
     outputs = torch.tensor(outputs_of(problem, x[0]))
     assert problem.losses(x[0]).test_loss == pytest.approx(globals()[loss](outputs, y).mean().item())
@@ -237,12 +237,12 @@ def test_functions_that_take_targets_first_are_refused(key: str) -> None:
 def test_a_weight_that_depends_on_the_other_labels_is_refused(loss: str) -> None:
     """Else the test loss would depend on how many samples are evaluated at a time. Two samples do not show it."""
     with pytest.raises(InputError, match="the loss of a sample depends on the other samples of its minibatch"):
-        check_gradients(problem_of({**DIGITS, "loss": f"{HERE}:{loss}"}))
+        check_network(problem_of({**DIGITS, "loss": f"{HERE}:{loss}"}))
 
 
 def test_a_weight_that_depends_on_the_label_alone_is_accepted() -> None:
     problem = problem_of({**DIGITS, "loss": f"{HERE}:weighted"})
-    check_gradients(problem)
+    check_network(problem)
     expected = problem.losses(problem.initial()).test_loss
     problem.chunk = 7
     assert problem.losses(problem.initial()).test_loss == pytest.approx(expected, rel=1e-12)
@@ -262,11 +262,12 @@ def test_a_loss_may_write_into_what_it_evaluates() -> None:
     """Metrics, and every later evaluation, see outputs and targets as they are."""
     plain, writing = problem_of(DIGITS), problem_of({**DIGITS, "loss": f"{HERE}:overwrites"})
     x = plain.initial()
-    check_gradients(writing)
+    check_network(writing)
     for _ in range(2):
         assert writing.losses(x) == plain.losses(x)
 
 
+@pytest.mark.sample(1, 2, 5, 6)
 @pytest.mark.parametrize(
     ("key", "name", "said"),
     [
@@ -284,10 +285,10 @@ def test_what_depends_on_earlier_calls_is_refused(key: str, name: str, said: str
     state, numpys = torch.get_rng_state(), np.random.get_state()  # noqa: NPY002
     own = f"{HERE}:{name}"
     with pytest.raises(InputError, match=said):
-        check_gradients(problem_of({**DIGITS, key: own if key == "loss" else [own]}))
+        check_network(problem_of({**DIGITS, key: own if key == "loss" else [own]}))
     if name != "enormous":
         assert torch.equal(torch.get_rng_state(), state)
-    assert np.array_equal(np.random.get_state()[1], numpys[1])  # type: ignore[index] # noqa: NPY002
+    assert np.array_equal(np.random.get_state()[1], numpys[1])  # noqa: NPY002
 
 
 @pytest.mark.parametrize(
@@ -349,9 +350,8 @@ def test_the_direction_is_that_of_the_metric() -> None:
     results = gossim.run(own)
     probes = results.probes.assign(time_s=[float(n) for n in range(len(results.probes))])
     probes["test_perplexity"] = np.linspace(10, 1, len(probes))
-    assert own.target is not None
-    assert time_to_target(probes, own.target, False) == probes.loc[probes.test_perplexity <= 3, "time_s"].min() > 0
-    assert time_to_target(probes, own.target, True) == 0
+    (reached_s,) = replace(results, probes=probes).summary()["time_to_target_s"]
+    assert reached_s == probes.loc[probes.test_perplexity <= 3, "time_s"].min() > 0
 
 
 def test_a_target_whose_direction_nobody_says_is_refused() -> None:
@@ -389,8 +389,8 @@ def test_the_clock_alone_has_the_columns_and_they_are_empty(tmp_path: Path) -> N
 def test_what_is_the_users_is_named_and_not_imported_unasked(tmp_path: Path) -> None:
     own = scenario(problem={**DIGITS, "loss": f"{HERE}:label_smoothed", "metrics": [f"{HERE}:auc"]})
     assert own.own_code() == [f"{HERE}:auc", f"{HERE}:label_smoothed"]
-    assert any(name.endswith("test_metrics.py") for name in inputs(own))
-    with trust.trusting(trust.Trust(imports=False)):
+    assert any(name.endswith("test_metrics.py") for name in hashes_of(own))
+    with untrusted(files=True):
         with pytest.raises(InputError, match="problem.loss = .*: must be imported"):
             problem_of({**DIGITS, "loss": f"{HERE}:label_smoothed"})
         with pytest.raises(InputError, match="problem.metrics = .*: must be imported"):

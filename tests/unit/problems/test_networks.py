@@ -12,16 +12,12 @@ from torch import nn
 from torch.nn import functional
 from torch.nn.functional import cross_entropy
 
-from gossim.errors import InputError, ScenarioError
-from gossim.execute.reference import Reference
-from gossim.problems.build import build, check_gradients
-from gossim.problems.dropout import drawing
-from gossim.problems.network_problem import initialised
+from gossim import InputError, ScenarioError
 from gossim.problems.supervised import SupervisedProblem
-from gossim.scenario.derived import message_bytes
 from gossim.testing import trajectory
-from support.present import present
-from support.scenarios import CPU, DIGITS, only_arm, scenario
+from support.engine import by_the_reference, bytes_of_a_message, gradients_of
+from support.problems import check_network, initial_network, same_dropout
+from support.scenarios import DIGITS, only_arm, scenario
 
 TOKENS = {"name": "text", "file": "a.txt", "context": 6}
 GPT = {"name": "gpt", "layers": 2, "width": 8, "heads": 2}
@@ -34,10 +30,9 @@ def _text(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     Path("a.txt").write_text("the quick brown fox jumps over the lazy dog; " * 8)
 
 
-def problem_of(model: dict[str, Any], data: dict[str, Any] = DIGITS, workers: int = 3) -> SupervisedProblem:
+def problem_of(model, data=DIGITS, workers=3):
     arm = only_arm(problem={"model": model, "data": data, "batch_size": 4}, workers=workers)
-    problem = build(present(arm.problem), workers, 0, "float64", CPU)
-    assert isinstance(problem, SupervisedProblem)
+    problem = gradients_of(arm, workers=workers)
     return problem
 
 
@@ -61,17 +56,18 @@ CASES: dict[str, tuple[dict[str, Any], dict[str, Any], bool]] = {
 """Model, data, and whether gradients of several workers go together."""
 
 
-def by_torch(problem: SupervisedProblem, x: torch.Tensor, worker: int, step: int) -> torch.Tensor:
+def by_torch(problem, x, worker, step):
     network, draws = problem.fresh()
     learned = [parameter for parameter in network.parameters() if parameter.requires_grad]
     nn.utils.vector_to_parameters(x, learned)
     inputs, targets, keys = problem.batch([worker], [step])
-    with drawing(draws, keys[0]):
+    with same_dropout(draws, keys[0]):
         outputs = network.train()(inputs[0])
         cross_entropy(outputs.flatten(0, -2), targets[0].flatten()).backward()
     return torch.cat([p.grad.flatten() for p in learned if p.grad is not None])
 
 
+@pytest.mark.sample("lstm of tokens", "resnet", "linear layers, one frozen")
 @pytest.mark.parametrize("case", CASES)
 def test_every_network_on_every_way_is_torchs_own(case: str) -> None:
     model, data, together = CASES[case]
@@ -93,6 +89,7 @@ def test_every_network_on_every_way_is_torchs_own(case: str) -> None:
     torch.testing.assert_close(problem.gradients(x[:1], [0], [4]), expected[:1], **close)
 
 
+@pytest.mark.sample("lstm of tokens", "linear layers, one frozen", "frozen and lazy")
 @pytest.mark.parametrize("case", CASES)
 def test_both_executors_give_the_same_run(case: str) -> None:
     model, data, _ = CASES[case]
@@ -102,7 +99,7 @@ def test_both_executors_give_the_same_run(case: str) -> None:
         until={"gradient_steps": 9},
         optimizer={"name": "adamw", "learning_rate": 0.01},
     )
-    rows = [trajectory(arm, executor)[2][-1] for executor in (None, Reference)]
+    rows = [run(arm)[2][-1] for run in (trajectory, by_the_reference)]
     torch.testing.assert_close(rows[0], rows[1], rtol=1e-8, atol=1e-10)
 
 
@@ -110,12 +107,12 @@ def test_both_executors_give_the_same_run(case: str) -> None:
 def test_bytes_are_those_of_the_parameters_that_are_learned(case: str) -> None:
     model, data, _ = CASES[case]
     arm = scenario(problem={"model": model, "data": data, "batch_size": 4}).arms["arm"]
-    assert message_bytes(arm) == problem_of(model, data).dim * 8
+    assert bytes_of_a_message(arm) == problem_of(model, data).dim * 8
 
 
 def test_networks_have_their_published_numbers_of_parameters() -> None:
     """ResNet-20 with shortcuts of option A (He et al., table 6: 0.27 million), and GPT-2 small (124,439,808)."""
-    from gossim.problems import MODELS
+    from support.registry import MODELS
 
     resnet = MODELS["resnet"].model_validate({"name": "resnet", "depth": 20, "norm": "batch"})
     assert resnet.parameters((3, 32, 32), 10) == 269_722
@@ -151,7 +148,7 @@ def test_gpt_is_torchs_own_encoder_with_a_causal_mask() -> None:
 def test_frozen_parameters_are_no_part_of_rows_and_stay() -> None:
     keys = own("drawn", parts=["linear"], frozen=[0])
     problem = problem_of(keys)
-    whole = initialised(problem.spec, (1, 8, 8), 10, 0)
+    whole = initial_network(problem.spec, (1, 8, 8), 10, 0)
     assert problem.dim == sum(p.numel() for p in whole.parameters()) - 4 * 4 - 4
     assert not any("parts" in name for name in problem.layers)
     frozen = problem.network.get_parameter("parts.0.inner.weight").clone()
@@ -183,7 +180,7 @@ def test_draws_follow_from_seed_worker_and_step_and_leave_the_generator_alone() 
     keys = own("drawn", parts=["attention", "functional_dropout", "checkpoint"])
     first, second = problem_of(keys), problem_of(keys)
     assert first.from_torch
-    check_gradients(first)
+    check_network(first)
     x = first.initial()
     torch.manual_seed(5)
     state = torch.get_rng_state()
@@ -204,13 +201,13 @@ def test_draws_follow_from_seed_worker_and_step_and_leave_the_generator_alone() 
 
 def test_what_draws_in_eval_mode_too_is_refused() -> None:
     with pytest.raises(InputError, match="layer 'noise', Noise, draws random numbers from torch's global generator"):
-        check_gradients(problem_of({"name": "support.drawn_networks:noisy"}))
+        check_network(problem_of({"name": "support.drawn_networks:noisy"}))
 
 
 def test_how_gradients_are_batched_does_not_depend_on_the_machine() -> None:
     """Activations of one gradient are counted, not timed: twice the batch keeps twice as much."""
     arms = [only_arm(problem={"model": GPT, "data": TOKENS, "batch_size": size}) for size in (10, 20)]
-    few, many = (build(present(arm.problem), 4, 0, "float32", CPU) for arm in arms)
+    few, many = (gradients_of(arm, workers=4, dtype="float32") for arm in arms)
     assert isinstance(few, SupervisedProblem)
     assert isinstance(many, SupervisedProblem)
     assert abs(few.at_once - 2 * many.at_once) <= 1
@@ -249,7 +246,7 @@ def test_samples_that_do_not_fit_are_refused(name: str, message: str) -> None:
     with pytest.raises(InputError, match=message):
         problem_of({"name": name}, data)
     with pytest.raises(InputError, match=message):
-        message_bytes(only_arm(problem={"model": {"name": name}, "data": data, "batch_size": 4}))
+        bytes_of_a_message(only_arm(problem={"model": {"name": name}, "data": data, "batch_size": 4}))
 
 
 @pytest.mark.parametrize("name", ["lstm", "resnet", "gosgd_cnn"])

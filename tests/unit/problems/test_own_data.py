@@ -22,29 +22,31 @@ from sklearn.model_selection import train_test_split
 from torch.utils.data import TensorDataset
 
 import gossim
-from gossim.cli.catalogue import catalogue
-from gossim.errors import InputError
-from gossim.files import trust
-from gossim.problems import DATA, DataSpec
+from gossim import InputError
 from gossim.problems.build import build
-from gossim.problems.data import DataFactory, Dataset, loaded
+from gossim.problems.data import DataFactory, Dataset
 from gossim.problems.data._precision import refuse_rounded
 from gossim.problems.data.fashion_mnist import DEBIAN, read_idx
 from gossim.problems.models._factory import Factory
 from gossim.problems.partition import Classes, Shards
+from support.engine import gradients_of
 from support.present import present
+from support.problems import samples_of
+from support.registry import DATA
+from support.runs import untrusted
 from support.scenarios import CPU, scenario
+from support.shown import listed_columns
 
 RANDOM = np.random.default_rng(3)
 X, Y = RANDOM.normal(size=(60, 5)), np.arange(60) % 3
 
 
-def npz(file: Path, **arrays: Any) -> DataSpec:
+def npz(file, **arrays):
     np.savez(file, **arrays)
     return DATA["npz"].model_validate({"name": "npz", "file": str(file)})
 
 
-def table(file: Path, text: str, **more: Any) -> DataSpec:
+def table(file, text, **more):
     file.write_text(text)
     keys = {"name": "csv", "file": str(file), "target": "kind", "task": "classification", **more}
     return DATA["csv"].model_validate(keys)
@@ -84,14 +86,14 @@ def of_dictionaries() -> tuple[Any, None]:
 
 
 def test_arrays_are_taken_as_they_are(tmp_path: Path) -> None:
-    data = loaded(npz(tmp_path / "a.npz", train_x=X[:40], train_y=Y[:40], test_x=X[40:], test_y=Y[40:]))
+    data = samples_of(npz(tmp_path / "a.npz", train_x=X[:40], train_y=Y[:40], test_x=X[40:], test_y=Y[40:]))
     assert np.array_equal(data.train_x, X[:40])
     assert np.array_equal(data.test_y, Y[40:])
     assert (data.classes, data.shape) == (3, (5,))
 
 
 def test_a_fifth_is_held_out_by_the_stated_rule(tmp_path: Path) -> None:
-    data = loaded(npz(tmp_path / "a.npz", train_x=X, train_y=Y))
+    data = samples_of(npz(tmp_path / "a.npz", train_x=X, train_y=Y))
     train_x, test_x, train_y, test_y = train_test_split(X, Y, test_size=0.2, random_state=0)
     for found, expected in zip(
         (data.train_x, data.test_x, data.train_y, data.test_y), (train_x, test_x, train_y, test_y), strict=True
@@ -101,10 +103,10 @@ def test_a_fifth_is_held_out_by_the_stated_rule(tmp_path: Path) -> None:
 
 def test_a_file_that_changed_is_read_again(tmp_path: Path) -> None:
     spec = npz(tmp_path / "a.npz", train_x=X, train_y=Y)
-    assert loaded(spec) is loaded(spec)
-    assert loaded(spec).shape == (5,)
+    assert samples_of(spec) is samples_of(spec)
+    assert samples_of(spec).shape == (5,)
     npz(tmp_path / "a.npz", train_x=X[:, :4], train_y=Y)
-    assert loaded(spec).shape == (4,)
+    assert samples_of(spec).shape == (4,)
 
 
 @pytest.mark.parametrize(
@@ -125,13 +127,13 @@ def test_a_file_that_changed_is_read_again(tmp_path: Path) -> None:
 )
 def test_arrays_that_are_no_samples_are_refused(tmp_path: Path, arrays: dict[str, Any], said: str) -> None:
     with pytest.raises(InputError, match=said) as refusal:
-        loaded(npz(tmp_path / "bad.npz", **arrays))
+        samples_of(npz(tmp_path / "bad.npz", **arrays))
     assert "bad.npz" in str(refusal.value)
 
 
 def test_a_test_part_with_another_name_is_refused(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="the array 'x_test' has samples like those of train_x.*call it test_x and"):
-        loaded(npz(tmp_path / "a.npz", train_x=X[:40], train_y=Y[:40], x_test=X[40:], y_test=Y[40:]))
+        samples_of(npz(tmp_path / "a.npz", train_x=X[:40], train_y=Y[:40], x_test=X[40:], y_test=Y[40:]))
 
 
 def test_arrays_that_no_arm_reads_cause_a_warning(tmp_path: Path) -> None:
@@ -154,22 +156,22 @@ def test_missing_and_invalid_data_files_are_refused(tmp_path: Path) -> None:
         (".", "not a regular file"),
     ):
         with pytest.raises(InputError, match=said):
-            loaded(DATA["npz"].model_validate({"name": "npz", "file": str(tmp_path / file)}))
+            samples_of({"name": "npz", "file": str(tmp_path / file)})
 
 
 def test_what_is_somebody_elses_is_not_opened(tmp_path: Path) -> None:
     spec = npz(tmp_path / "a.npz", train_x=X, train_y=Y)
-    with trust.trusting(trust.Trust(imports=False, files=False)):
+    with untrusted():
         with pytest.raises(InputError, match="must be opened; if you trust it, use --import"):
-            loaded(spec)
+            samples_of(spec)
         with pytest.raises(InputError, match="must be imported; if you trust it, use --import"):
-            loaded(DataFactory.model_validate({"name": "test_own_data:tensors"}))
+            samples_of({"name": "test_own_data:tensors"})
 
 
 def test_a_table_is_read_and_standardized(tmp_path: Path) -> None:
     rows = "".join(f"{a:.6f},{label},{b:.6f}\n" for (a, b), label in zip(X[:, :2] * 9 + 4, Y, strict=True))
-    plain = loaded(table(tmp_path / "t.csv", "a,kind,b\n" + rows))
-    scaled = loaded(table(tmp_path / "t.csv", "a,kind,b\n" + rows, standardize=True))
+    plain = samples_of(table(tmp_path / "t.csv", "a,kind,b\n" + rows))
+    scaled = samples_of(table(tmp_path / "t.csv", "a,kind,b\n" + rows, standardize=True))
     train_x, test_x, train_y, _ = train_test_split(np.round(X[:, :2] * 9 + 4, 6), Y, test_size=0.2, random_state=0)
     assert np.array_equal(plain.train_x, train_x)
     assert np.array_equal(plain.train_y, train_y)
@@ -180,7 +182,7 @@ def test_a_table_is_read_and_standardized(tmp_path: Path) -> None:
 
 def test_columns_may_be_numbered_as_by_pandas(tmp_path: Path) -> None:
     text = "0,1,2\n" + "".join(f"{a:.3f},{b:.3f},{label}\n" for (a, b), label in zip(X[:, :2], Y, strict=True))
-    data = loaded(table(tmp_path / "t.csv", text, target="2"))
+    data = samples_of(table(tmp_path / "t.csv", text, target="2"))
     assert (len(data.train_y) + len(data.test_y), data.shape) == (60, (2,))
 
 
@@ -197,10 +199,10 @@ def test_columns_may_be_numbered_as_by_pandas(tmp_path: Path) -> None:
 )
 def test_a_table_is_the_same_however_a_spreadsheet_saves_it(tmp_path: Path, saved: Callable[[str], bytes]) -> None:
     text = "höhe,kind,b\n" + "".join(f"{a:.3f},{label},{b:.3f}\n" for (a, b), label in zip(X[:, :2], Y, strict=True))
-    plain = loaded(table(tmp_path / "plain.csv", text))
+    plain = samples_of(table(tmp_path / "plain.csv", text))
     spec = table(tmp_path / "saved.csv", "")
     (tmp_path / "saved.csv").write_bytes(saved(text))
-    found = loaded(spec)
+    found = samples_of(spec)
     assert np.array_equal(found.train_x, plain.train_x)
     assert np.array_equal(found.test_y, plain.test_y)
 
@@ -208,7 +210,7 @@ def test_a_table_is_the_same_however_a_spreadsheet_saves_it(tmp_path: Path, save
 def test_a_text_in_utf_16_is_refused(tmp_path: Path) -> None:
     (tmp_path / "a.txt").write_text("Of its bytes every second one is 0. " * 9, encoding="utf-16")
     with pytest.raises(InputError, match="is in UTF-16"):
-        loaded(DATA["text"].model_validate({"file": str(tmp_path / "a.txt"), "context": 4}))
+        samples_of(DATA["text"].model_validate({"file": str(tmp_path / "a.txt"), "context": 4}))
 
 
 @pytest.mark.parametrize(
@@ -237,22 +239,22 @@ def test_a_text_in_utf_16_is_refused(tmp_path: Path) -> None:
 )
 def test_tables_that_are_no_samples_are_refused(tmp_path: Path, text: str, more: dict[str, Any], said: str) -> None:
     with pytest.raises(InputError, match=said) as refusal:
-        loaded(table(tmp_path / "t.csv", text, **more))
+        samples_of(table(tmp_path / "t.csv", text, **more))
     assert "t.csv" in str(refusal.value)
 
 
 def test_a_factory_gives_a_torch_dataset_or_arrays() -> None:
-    data = loaded(DataFactory.model_validate({"name": f"{__name__}:tensors"}))
+    data = samples_of({"name": f"{__name__}:tensors"})
     assert data.train_x == pytest.approx(X[:40].astype(np.float32))
     assert np.array_equal(data.test_y, Y[40:])
-    wide = loaded(DataFactory.model_validate({"name": f"{__name__}:tensors", "wide": True}))
+    wide = samples_of({"name": f"{__name__}:tensors", "wide": True})
     assert wide.shape == (10,)
     with pytest.raises(InputError, match=r"returned a int, not \(train, test\)"):
-        loaded(DataFactory.model_validate({"name": f"{__name__}:not_a_pair"}))
+        samples_of({"name": f"{__name__}:not_a_pair"})
     with pytest.raises(InputError, match=r"a sample is a dict, not \(input, label\)"):
-        loaded(DataFactory.model_validate({"name": f"{__name__}:of_dictionaries"}))
+        samples_of({"name": f"{__name__}:of_dictionaries"})
     with pytest.raises(InputError, match="cannot be called"):
-        loaded(DataFactory.model_validate({"name": f"{__name__}:tensors", "deep": True}))
+        samples_of({"name": f"{__name__}:tensors", "deep": True})
 
 
 def made(kind: str) -> tuple[Any, Any]:
@@ -278,7 +280,7 @@ def made(kind: str) -> tuple[Any, Any]:
 
 @pytest.mark.parametrize("kind", ["two samples", "two columns", "lists", "unmasked"])
 def test_two_samples_may_be_given_as_lists(kind: str) -> None:
-    data = loaded(DataFactory.model_validate({"name": f"{__name__}:made", "kind": kind}))
+    data = samples_of({"name": f"{__name__}:made", "kind": kind})
     assert np.array_equal(data.train_x, X)
     assert np.array_equal(data.test_x, X[:2])
     assert np.array_equal(data.test_y, Y[:2])
@@ -296,7 +298,7 @@ def test_two_samples_may_be_given_as_lists(kind: str) -> None:
 )
 def test_parts_that_are_no_arrays_are_refused(kind: str, said: str) -> None:
     with pytest.raises(InputError, match=said):
-        loaded(DataFactory.model_validate({"name": f"{__name__}:made", "kind": kind}))
+        samples_of({"name": f"{__name__}:made", "kind": kind})
 
 
 def popping(widths: list[int]) -> tuple[Any, None]:
@@ -317,7 +319,7 @@ def test_a_factory_that_changes_its_lists_gets_them_again() -> None:
 
 def test_samples_that_change_as_they_are_read_are_refused() -> None:
     with pytest.raises(InputError, match="is another when it is read again, as by a random transform"):
-        loaded(DataFactory.model_validate({"name": f"{__name__}:augmented"}))
+        samples_of({"name": f"{__name__}:augmented"})
 
 
 def test_a_factory_draws_the_same_numbers_in_every_process() -> None:
@@ -356,7 +358,7 @@ def test_pixels_as_whole_numbers_are_refused_with_what_to_do(tmp_path: Path) -> 
     npz(tmp_path / "a.npz", train_x=(99 * abs(X)).astype(np.uint8), train_y=Y)
     own = {"model": {"name": "logistic"}, "data": {"name": "npz", "file": str(tmp_path / "a.npz")}, "batch_size": 4}
     with pytest.raises(InputError, match="store pixels and measurements as float32"):
-        build(present(scenario(problem=own).arms["arm"].problem), 2, 0, "float64", CPU)
+        gradients_of(scenario(problem=own).arms["arm"], workers=2)
 
 
 @pytest.mark.parametrize("model", [{"name": "logistic"}, {"name": "mlp", "hidden": [4]}], ids=str)
@@ -364,7 +366,7 @@ def test_training_on_arrays_is_torchs_own(tmp_path: Path, model: dict[str, Any])
     npz(tmp_path / "a.npz", train_x=X[:40], train_y=Y[:40], test_x=X[40:], test_y=Y[40:])
     own = {"model": model, "data": {"name": "npz", "file": str(tmp_path / "a.npz")}, "batch_size": 4}
     arm = scenario(problem=own, dtype="float64").arms["arm"]
-    problem: Any = build(present(arm.problem), 2, 0, "float64", CPU)
+    problem: Any = gradients_of(arm, workers=2)
     network, _ = problem.fresh()
     inputs, labels, _ = problem.batch([1], [7])
     chosen, _ = problem.minibatches.indices([1], [7])
@@ -419,11 +421,11 @@ def test_files_that_are_not_idx_are_refused(tmp_path: Path, content: bytes, said
 def test_a_directory_without_fashion_mnist_is_refused(tmp_path: Path) -> None:
     spec = DATA["fashion_mnist"].model_validate({"name": "fashion_mnist", "directory": str(tmp_path)})
     with pytest.raises(InputError, match="does not hold train-images-idx3-ubyte"):
-        loaded(spec)
-    for name, array in zip(spec.FILES, (np.zeros((2, 28, 28)), np.zeros(2)) * 2, strict=True):  # type: ignore[attr-defined]
+        samples_of(spec)
+    for name, array in zip(spec.FILES, (np.zeros((2, 28, 28)), np.zeros(2)) * 2, strict=True):
         idx(tmp_path / name, array)
     with pytest.raises(InputError, match="2 and 2 images, and the set has 60,000"):
-        loaded(spec)
+        samples_of(spec)
 
 
 @contextmanager
@@ -539,20 +541,18 @@ def test_cifar100_is_read_by_its_fine_labels(tmp_path: Path) -> None:
         records[:, 0], records[:, 1] = np.arange(count) % 20, np.arange(count) % 100
         records.tofile(tmp_path / name)
         written[name] = records
-    data = loaded(DATA["cifar100"].model_validate({"name": "cifar100", "directory": str(tmp_path)}))
+    data = samples_of({"name": "cifar100", "directory": str(tmp_path)})
     assert (data.classes, data.shape) == (100, (3, 32, 32))
     assert np.array_equal(data.train_y, np.arange(200) % 100)
     train, test = (written[name][:, 2:].reshape(-1, 3, 32, 32) / 255 for name in ("train.bin", "test.bin"))
     mean, deviation = (statistic(train, axis=(0, 2, 3), keepdims=True) for statistic in (np.mean, np.std))
     np.testing.assert_allclose(data.test_x, (test - mean) / deviation, rtol=0, atol=1e-4)
     with pytest.raises(InputError, match="does not hold CIFAR-100's train.bin and test.bin; unpack https"):
-        loaded(DATA["cifar100"].model_validate({"name": "cifar100", "directory": str(tmp_path / "none")}))
+        samples_of({"name": "cifar100", "directory": str(tmp_path / "none")})
 
 
 def test_the_list_of_data_says_task_outputs_and_shape() -> None:
-    table = catalogue("data")
-    cells: list[list[Any]] = [list(column.cells) for column in table.columns]
-    names, *_, tasks = cells
+    names, *_, tasks = listed_columns("data")
     shown = dict(zip(names, tasks, strict=True))
     assert shown["digits"] == "classification\n10 classes\n(1, 8, 8)\n1,437 samples"
     assert shown["autompg"] == "regression\n1 number\n(7,)\n313 samples"

@@ -12,23 +12,23 @@ import scipy.stats
 import torch
 from torch import nn
 
-from gossim.errors import InputError, RunError
-from gossim.problems import MODELS
-from gossim.problems.build import build, check_gradients, device_named
-from gossim.problems.data import DATA, Dataset, loaded
+from gossim import InputError, RunError
+from gossim.problems.build import device_named
+from gossim.problems.data import Dataset
 from gossim.problems.data.cifar10 import CIFAR10, read_cifar_binary
 from gossim.problems.dropout import make_reproducible
 from gossim.problems.partition import IID, Dirichlet
 from gossim.problems.views import Samples
-from gossim.rng import Purpose, stream
+from support.engine import gradients_of, random_stream
 from support.present import present
-from support.problems import PROBLEMS
+from support.problems import PROBLEMS, check_network, samples_of
+from support.registry import DATA, MODELS
 from support.scenarios import CPU, only_arm
 
 
 def problem_of(name: str, workers: int = 3, seed: int = 0, **changes: Any) -> Any:
     arm = only_arm(problem={**PROBLEMS[name], **changes}, workers=workers)
-    return build(present(arm.problem), workers, seed, "float64", CPU)
+    return gradients_of(arm, seed, workers=workers)
 
 
 @pytest.mark.parametrize("name", sorted(PROBLEMS))
@@ -50,7 +50,7 @@ def test_gradients_agree_one_at_a_time_and_many_at_once(name: str) -> None:
 @pytest.mark.parametrize("dtype", ["float32", "float64"])
 def test_a_gradient_has_the_same_bytes_in_any_company(name: str, dtype: str) -> None:
     """Windows, probes and processes decide which gradients are taken together; numbers must not depend on them."""
-    problem: Any = build(present(only_arm(problem=PROBLEMS[name]).problem), 8, 0, dtype, CPU)
+    problem: Any = gradients_of(only_arm(problem=PROBLEMS[name]), workers=8, dtype=dtype)
     drawn = torch.randn(8, problem.dim, dtype=torch.float64, generator=torch.Generator().manual_seed(1)) / 3
     x, numbers = drawn.to(problem.initial().dtype), list(range(8))
     together, moved = problem.gradients(x, numbers, numbers), x.clone()
@@ -85,6 +85,7 @@ def test_the_cnn_has_286154_parameters() -> None:
     assert network(torch.zeros(2, 3, 28, 28)).shape == (2, 10)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("channels", "parameters"), [pytest.param(1, 282_954, marks=pytest.mark.slow), (3, 286_154)])
 def test_the_cnn_fits_mnist5k_in_one_and_three_channels(channels: int, parameters: int) -> None:
     data = {"name": "mnist5k", "channels": channels}
@@ -167,7 +168,7 @@ def test_images_too_small_for_the_cnn_are_refused() -> None:
     ("name", "train", "test"), [("digits", 1437, 360), pytest.param("mnist5k", 4000, 1000, marks=pytest.mark.slow)]
 )
 def test_data_sets_have_their_sizes_classes_and_types(name: str, train: int, test: int) -> None:
-    data = loaded(DATA[name].model_validate({}))
+    data = samples_of(DATA[name].model_validate({}))
     assert (len(data.train_x), len(data.test_x)) == (train, test)
     assert data.classes == 10
     assert data.train_x.dtype == np.float32
@@ -263,7 +264,7 @@ def test_every_worker_samples_the_whole_set_under_iid() -> None:
 
 @pytest.mark.parametrize("alpha", [0.1, 1.0, 100.0])
 def test_dirichlet_gives_each_sample_to_one_worker(alpha: float) -> None:
-    labels = loaded(DATA["digits"].model_validate({})).train_y
+    labels = samples_of(DATA["digits"].model_validate({})).train_y
     shares = Dirichlet(alpha=alpha).assign(labels, 8, seed=4)
     assert sorted(np.concatenate(shares).tolist()) == list(range(len(labels)))
     assert all(len(share) for share in shares)
@@ -293,7 +294,7 @@ def test_small_alpha_makes_workers_unlike() -> None:
 
 def published_partition(labels: np.ndarray, workers: int, alpha: float, seed: int) -> list[list[int]]:
     """The cited source's: proportions of those with N/M samples or more are zeroed, until each has 10 samples."""
-    draws, least = stream(seed, Purpose.PARTITION), 0
+    draws, least = random_stream(seed, "partition"), 0
     while least < 10:
         held: list[list[int]] = [[] for _ in range(workers)]
         for label in range(10):
@@ -308,7 +309,7 @@ def published_partition(labels: np.ndarray, workers: int, alpha: float, seed: in
 
 @pytest.mark.parametrize(("alpha", "workers"), [(0.1, 8), (0.5, 16), (0.05, 5)])
 def test_balanced_shares_are_those_of_the_source(alpha: float, workers: int) -> None:
-    labels = loaded(DATA["digits"].model_validate({})).train_y
+    labels = samples_of(DATA["digits"].model_validate({})).train_y
     for seed in range(5):
         shares = Dirichlet(alpha=alpha, balance=True, least=10).assign(labels, workers, seed)
         assert [share.tolist() for share in shares] == published_partition(labels, workers, alpha, seed)
@@ -346,7 +347,7 @@ def test_losses_are_those_of_the_whole_sets_without_dropout() -> None:
     problem = problem_of("mlp", model={"name": "mlp", "hidden": [6], "dropout": 0.5})
     x = torch.randn(problem.dim, dtype=torch.float64, generator=torch.Generator().manual_seed(5))
     first, bias, second, last = (part.numpy() for part in x.split([64 * 6, 6, 60, 10]))
-    data = loaded(DATA["digits"].model_validate({}))
+    data = samples_of(DATA["digits"].model_validate({}))
     expected = []
     for images, labels in ((data.train_x, data.train_y), (data.test_x, data.test_y)):
         hidden = np.maximum(images.reshape(-1, 64).astype(float) @ first.reshape(6, 64).T + bias, 0)
@@ -376,7 +377,7 @@ def test_gradient_noise_falls_with_the_root_of_the_batch(batch_size: int) -> Non
 )
 def test_networks_without_reproducible_gradients_are_refused(factory: str, message: str) -> None:
     with pytest.raises(InputError, match=message):
-        check_gradients(problem_of("conv", model={"name": f"support.networks:{factory}"}))
+        check_network(problem_of("conv", model={"name": f"support.networks:{factory}"}))
 
 
 def test_minibatches_that_reach_other_parameters_end_the_run() -> None:
@@ -387,10 +388,11 @@ def test_minibatches_that_reach_other_parameters_end_the_run() -> None:
         problem.gradients(x, [0] * 40, range(40))
 
 
+@pytest.mark.sample("unused_layer")
 @pytest.mark.parametrize("factory", ["shared_dropout", "subclassed_dropout", "small_cnn", "scaled", "unused_layer"])
 def test_unusual_networks_with_reproducible_gradients_are_accepted(factory: str) -> None:
     problem = problem_of("conv", model={"name": f"support.networks:{factory}"})
-    check_gradients(problem)
+    check_network(problem)
     together = problem.gradients(problem.initial().expand(2, -1), [0, 1], [0, 0])
     assert together.shape == (2, problem.dim)
 

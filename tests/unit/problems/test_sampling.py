@@ -10,24 +10,24 @@ import pytest
 from sklearn.model_selection import train_test_split
 
 import gossim
-from gossim.errors import InputError, ScenarioError
-from gossim.problems.build import build
-from gossim.problems.data import DataSpec, loaded
+from gossim import InputError, ScenarioError
 from gossim.problems.data import assigned as assigned_of
 from gossim.problems.data._groups import by_value
 from gossim.problems.minibatches import Shuffled
 from gossim.problems.partition import ByColumn, GivenIndices
+from support.engine import gradients_of
 from support.present import present
-from support.scenarios import CPU, scenario
+from support.problems import samples_of
+from support.scenarios import scenario
 
 DIGITS = {"model": {"name": "logistic"}, "data": {"name": "digits"}, "batch_size": 5}
 
 
 def problem_of(own: dict[str, Any], workers: int = 3) -> Any:
-    return build(present(scenario(problem=own, workers=workers).arms["arm"].problem), workers, 0, "float64", CPU)
+    return gradients_of(scenario(problem=own, workers=workers).arms["arm"], workers=workers)
 
 
-def data_of(own: dict[str, Any], workers: int = 3) -> DataSpec:
+def data_of(own, workers=3):
     return present(present(scenario(problem=own, workers=workers).arms["arm"].problem).data)
 
 
@@ -77,7 +77,7 @@ def test_probes_measure_on_evenly_spaced_samples() -> None:
     whole, part = problem_of(DIGITS), problem_of({**DIGITS, "evaluate": {"train_samples": 37, "test_samples": 1}})
     x = whole.initial()
     losses = whole.losses(x)
-    data = loaded(data_of(DIGITS))
+    data = samples_of(data_of(DIGITS))
     chosen = [round(k * (len(data.train_y) - 1) / 36) for k in range(37)]
     outputs = np.concatenate([part.numpy() for part in whole.outputs(x, (), whole.samples.train_x[chosen], 1000)])
     expected = np.mean(np.log(np.exp(outputs).sum(axis=1)) - outputs[np.arange(37), data.train_y[chosen]])
@@ -130,7 +130,7 @@ def test_samples_of_a_user_stay_together(tmp_path: Path, workers: int) -> None:
     assert {len(own) for own in held} == ({1} if workers == 7 else {2, 3})
     if workers == 7:
         assert [min(own) for own in held] == sorted(set(users))
-    assert loaded(spec).shape == (1,)
+    assert samples_of(spec).shape == (1,)
 
 
 def test_samples_are_shared_out_by_a_column_of_an_npz(tmp_path: Path) -> None:
@@ -168,7 +168,7 @@ def test_worker_m_has_user_m_however_the_numbers_are_stored(tmp_path: Path, stor
         np.savez(tmp_path / "a.npz", train_x=places[:, None] * 1.0, train_y=places % 2, user=column)
         data["file"] = str(tmp_path / "a.npz")
     spec = data_of({"model": {"name": "logistic"}, "data": data, "batch_size": 2}, 12)
-    places = loaded(spec).train_x[:, 0].astype(int)
+    places = samples_of(spec).train_x[:, 0].astype(int)
     assert [set(user[places[own]]) for own in assigned_of(spec, 12, 0)] == [{number} for number in range(12)]
 
 
@@ -184,7 +184,7 @@ def test_a_column_without_a_value_for_each_sample_is_refused(tmp_path: Path, cel
     data = natural(tmp_path)
     (tmp_path / "a.csv").write_text("x,user,kind\n" + "".join(f"{n},{cell},0\n" for n, cell in enumerate(cells)))
     with pytest.raises(InputError, match=f"a.csv, {said}"):
-        loaded(data_of({"model": {"name": "logistic"}, "data": data, "batch_size": 2}, 1))
+        samples_of(data_of({"model": {"name": "logistic"}, "data": data, "batch_size": 2}, 1))
 
 
 def test_na_may_be_a_name_among_names() -> None:

@@ -9,9 +9,9 @@ import pytest
 from sklearn.datasets import load_digits
 from sklearn.model_selection import train_test_split
 
-from gossim.problems.data import DATA
 from gossim.problems.stratified import stratified_split
 from support.processes import ran
+from support.registry import DATA
 
 
 @pytest.mark.parametrize("seed", range(5))

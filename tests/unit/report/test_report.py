@@ -15,12 +15,12 @@ import pytest
 import yaml
 
 import gossim
-from gossim.errors import InputError
+from gossim import InputError, Results
 from gossim.report import film as films
 from gossim.report.curves import tick_marks
 from gossim.report.page import LARGEST_PAGE, page
 from gossim.report.places import places
-from gossim.results import Results
+from support.algorithms import OWN_PUSH
 from support.commands import gossim_command
 from support.reports import EVIL, data_of, small_run
 from support.scenarios import BASE, only_arm
@@ -79,6 +79,7 @@ def test_a_logarithmic_axis_has_a_few_round_marks(low: float, high: float, marks
     assert tick_marks(low, high) == (marks and pytest.approx(marks))
 
 
+@pytest.mark.sample("1e+308")
 @pytest.mark.parametrize("loss", [np.inf, 1e308])
 def test_losses_too_large_to_average_are_reported_without_a_warning(results: Results, loss: float) -> None:
     endless = replace(results, probes=results.probes.assign(test_loss=loss))
@@ -111,10 +112,11 @@ def test_the_film_shows_what_the_tables_say(results: Results, text: str) -> None
     assert film["end_s"] == pytest.approx(results.timeline["end_s"].max())
 
 
-def test_a_long_film_ends_earlier_and_the_page_is_small(results: Results, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.system
+def test_a_long_film_ends_earlier_and_the_page_is_small(results, pretend):
     whole = films.film(results)
     assert whole
-    monkeypatch.setattr(films, "MOST_CHARACTERS", len(films.written(whole)) // 2)
+    pretend.limits(film_characters=len(films.written(whole)) // 2)
     cut = films.film(results)
     assert cut
     assert cut["end_s"] < whole["end_s"]
@@ -150,6 +152,7 @@ def test_places_are_apart_and_inside(topology: str) -> None:
     assert bool(links) == (topology not in ("complete", "one_peer_exponential"))
 
 
+@pytest.mark.system
 def test_the_command_writes_beside_the_tables_and_where_it_says(tmp_path: Path) -> None:
     out = tmp_path / "run"
     gossim.run(gossim.Scenario.parse({**BASE, "until": {"time_s": 0.5}}), out=out)
@@ -161,6 +164,7 @@ def test_the_command_writes_beside_the_tables_and_where_it_says(tmp_path: Path) 
     assert oct((out / "report.html").stat().st_mode)[-3:] == oct((out / "manifest.json").stat().st_mode)[-3:]
 
 
+@pytest.mark.sample(0, 1, 2)
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
@@ -203,7 +207,7 @@ def test_a_run_without_records_has_no_report(results: Results, tmp_path: Path) -
 
 
 def test_an_algorithm_of_somebody_else_is_shown_and_not_imported(folder: Path) -> None:
-    code = "from gossim.algorithms.gosgd_push import GoSGDPush\nclass Mine(GoSGDPush):\n    name: str = 'theirs:Mine'\n"
+    code = OWN_PUSH + "    name: str = 'theirs:Mine'\n"
     (folder / "theirs.py").write_text(code)
     arm = {"algorithm": {"name": "theirs:Mine", "push_probability": 0.5}}
     gossim.run(gossim.Scenario.parse({**BASE, "until": {"time_s": 0.5}, "arms": {"arm": arm}}), out=folder / "run")

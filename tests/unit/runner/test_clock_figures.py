@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 import gossim
-from gossim.plots import draw
-from gossim.plots.figure_files import save
-from gossim.results import Results
+from gossim import Results
 from gossim.runner.clock_figures import CLOCK_FIGURES, ClockFigures
 from support.algorithms import ALGORITHMS
+from support.drawing import figure_of, pixels_of
+from support.processes import ran
 from support.scenarios import scenario
 
 ARMS = {name: {"algorithm": ALGORITHMS[name]} for name in ("gosgd_push", "allreduce")}
 
 
 @pytest.fixture(scope="module")
-def ahead() -> ClockFigures:
+def ahead():
     figures = ClockFigures(scenario(arms=ARMS, repeats=2).to_data())
     figures.draw(lambda: False)
     return figures
@@ -32,19 +33,18 @@ def recorded(folder: Path, **sections: Any) -> Results:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("laid_out")
-def test_they_have_the_same_pixels(ahead: ClockFigures, tmp_path: Path) -> None:
+def test_they_have_the_same_pixels(ahead, tmp_path):
     run = recorded(tmp_path / "run")
     assert run.probes["train_loss"].notna().all(), "it has learned"
-    ready, later = ahead.of(run), draw(run, names=CLOCK_FIGURES)
+    ready, later = ahead.of(run), {name: figure_of(run, name) for name in CLOCK_FIGURES}
     assert ready.keys() == later.keys() == CLOCK_FIGURES.keys()
     for name in ready:
-        save(ready[name], tmp_path / "ready.png")
-        save(later[name], tmp_path / "later.png")
-        assert (tmp_path / "ready.png").read_bytes() == (tmp_path / "later.png").read_bytes()
+        assert pixels_of(ready[name], tmp_path) == pixels_of(later[name], tmp_path)
 
 
+@pytest.mark.sample(0)
 @pytest.mark.parametrize("other", [{"title": "another"}, {"seed": 1}, {"workers": 5}], ids=str)
-def test_they_are_not_used_for_another_run(other: dict[str, Any], ahead: ClockFigures, tmp_path: Path) -> None:
+def test_they_are_not_used_for_another_run(other, ahead, tmp_path):
     assert not ahead.of(recorded(tmp_path, **other))
 
 
@@ -61,3 +61,13 @@ def test_drawing_stops_as_soon_as_figures_are_requested() -> None:
     figures = ClockFigures(scenario(arms=ARMS).to_data())
     figures.draw(lambda: len(figures.figures) == 1)
     assert len(figures.figures) == 1
+
+
+@pytest.mark.slow
+def test_loading_the_packages_for_drawing_does_not_load_scipy() -> None:
+    code = (
+        "import sys; from gossim.runner.figure_server import load; load(); "
+        "print('seaborn' in sys.modules, 'scipy' in sys.modules); from scipy import stats; print(stats.norm.cdf(0.0))"
+    )
+    done = ran([sys.executable, "-c", code])
+    assert done.stdout.split() == ["True", "False", "0.5"], done.stderr

@@ -10,13 +10,11 @@ from typing import Any
 import pytest
 from jsonschema import Draft202012Validator
 
-from gossim.errors import ScenarioError
-from gossim.files import yaml12
+from gossim import Scenario, ScenarioError
 from gossim.scenario.json_schema import json_schema
-from gossim.scenario.overrides import put
-from gossim.scenario.scenario import Scenario
 from support.commands import ROOT
-from support.scenarios import BASE, DIGITS
+from support.files import read_yaml
+from support.scenarios import BASE, DIGITS, set_at
 
 SCHEMA = json_schema()
 VALIDATOR = Draft202012Validator(SCHEMA)
@@ -33,26 +31,28 @@ FULL: dict[str, Any] = {
 
 def changed(path: str, value: Any) -> dict[str, Any]:
     data = copy.deepcopy(FULL)
-    put(data, path, value, "test")
+    set_at(data, path, value, "test")
     return data
 
 
+@pytest.mark.slow
 def test_the_schema_is_a_valid_json_schema() -> None:
     Draft202012Validator.check_schema(SCHEMA)
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
 def test_every_scenario_of_the_project_is_valid(path: Path) -> None:
-    VALIDATOR.validate(yaml12.read(path.read_text(encoding="utf-8")))
+    VALIDATOR.validate(read_yaml(path.read_text(encoding="utf-8")))
 
 
+@pytest.mark.sample("million")
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
 def test_an_unknown_key_or_a_wrong_bound_in_any_of_them_is_invalid(path: Path) -> None:
-    data = yaml12.read(path.read_text(encoding="utf-8"))
+    data = read_yaml(path.read_text(encoding="utf-8"))
     arm = next(iter(data["arms"]))
     for place, value in (("steps", 4), ("probe.evry_s", 1), (f"arms.{arm}.algoritm", {}), ("workers", 0)):
         mutated = copy.deepcopy(data)
-        put(mutated, place, value, "test")
+        set_at(mutated, place, value, "test")
         assert not VALIDATOR.is_valid(mutated), place
 
 

@@ -10,8 +10,7 @@ import pytest
 import yaml
 
 import gossim
-from gossim.errors import ScenarioError
-from gossim.scenario.scenario import Scenario
+from gossim import Scenario, ScenarioError
 from gossim.scenario.vary import varied
 from support.commands import gossim_command
 from support.present import present

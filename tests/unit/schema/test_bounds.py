@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from typing import Annotated, Any
 
 import pytest
@@ -9,7 +10,8 @@ from pydantic import Field, Tag
 
 from gossim.schema.bounds import Bounds
 from gossim.schema.fields import AS_TUPLE, AS_WHOLE, Count, Counts, Frozen, Probability, Quantity, Timeout, tagged
-from gossim.schema.violations import violations
+from gossim.schema.violations import short, violations
+from support.speed import UNIT_S
 
 
 class Inner(Frozen):
@@ -61,3 +63,12 @@ def test_bounds_hold_where_pydantic_takes_the_number(number: float) -> None:
         bounds = Bounds("a number", **limits)
         model = type("Model", (Frozen,), {"__annotations__": {"x": Annotated[float, bounds]}})
         assert bounds.hold(number) == (not violations(model, {"x": number}))
+
+
+def test_what_is_shown_of_a_value_is_short_however_large_it_is() -> None:
+    itself: list[Any] = []
+    itself.append(itself)
+    for value in (10**5000, "x" * 10**7, [1] * 10**6, {"a": [itself]}, {n: n for n in range(10**5)}):
+        begun_s = time.process_time()
+        assert len(short(value)) <= 80
+        assert time.process_time() - begun_s < 0.5 * UNIT_S

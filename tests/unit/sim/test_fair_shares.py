@@ -18,7 +18,7 @@ class Flow:
         self.shares: list[Share[Flow]] = []
 
 
-def settled(shares: list[Share[Flow]]) -> set[int]:
+def settled(shares):
     """Give flows their new rates; return the numbers of those that have one."""
     found = set()
     for flow, rate in settle(shares):

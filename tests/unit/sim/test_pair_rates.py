@@ -10,11 +10,10 @@ import numpy as np
 import pytest
 
 import gossim
-from gossim.errors import ScenarioError
+from gossim import ScenarioError
 from gossim.sim.reservations import Reservations, reserve
 from gossim.testing import check_executors
 from support.algorithms import ALGORITHMS
-from support.cases import one_in
 from support.ledger import ledger
 from support.max_min import max_min_rates
 from support.scenarios import only_arm, scenario, world_of
@@ -157,8 +156,9 @@ def test_unusable_matrices_are_refused(tmp_path: Path) -> None:
         scenario(network={"latency_s": 0.0, "bandwidth_bytes_per_s": REGIONS})
 
 
+@pytest.mark.sample("gosgd_push-fifo", "local_sgd-fifo", "rennala-fair")
 @pytest.mark.parametrize("sharing", ["fifo", "fair"])
-@pytest.mark.parametrize("name", one_in(6, sorted(ALGORITHMS), first=1))
+@pytest.mark.parametrize("name", sorted(ALGORITHMS))
 def test_both_executors_agree_and_the_clock_alone_is_the_clock(name: str, sharing: str) -> None:
     regions = {
         "regions": [[0, 1], [2, 3, 4]], "within": 1e4, "between": 2e3, "uplink": 3e3, "up": 9e3, "down": None,
@@ -191,3 +191,10 @@ def test_links_between_regions_that_are_too_full_are_named(caplog: pytest.LogCap
     links = results.exchanges.set_index(["sender", "receiver"])
     assert links.loc[(1, 2), "utilisation"] == pytest.approx(links.loc[(1, 2), "bytes_carried"] / 5e3)
     assert links.loc[(0, 1), "utilisation"] < 0.01
+
+
+def test_a_worker_alone_in_its_region_has_the_rate_between_regions():
+    """No other worker is within its region, so its two transfers of 100 bytes share 100 bytes a second."""
+    rates = {"regions": [[0], [1], [2]], "within": 1e6, "between": 100.0}
+    ended = arrivals({"bandwidth_bytes_per_s": rates, "sharing": "fair"}, [(0, 1, 100, 0.0), (0, 2, 100, 0.0)])
+    assert ended == pytest.approx([2.0, 2.0])

@@ -11,9 +11,8 @@ import numpy as np
 import pytest
 
 import gossim
-from gossim.rng import Purpose, stream
 from gossim.sim.ties import Ties
-from gossim.sim.world import World
+from support.engine import random_stream
 from support.scenarios import only_arm, scenario, world_of
 from support.transfers import arrivals
 
@@ -22,7 +21,7 @@ IN_A_QUEUE = {"latency_s": 0.005, "bandwidth_bytes_per_s": 1e4, "sharing": "fifo
 SLOW_LINKS = {"network": {"latency_s": 0.25, "bandwidth_bytes_per_s": None}}
 
 
-def run(world: World) -> World:
+def run(world):
     for _ in world.windows(1000, 10**9):
         pass
     return world
@@ -34,6 +33,7 @@ def within_five_errors(counts: list[int], rounds: int, share: float) -> bool:
     return all(abs(count - rounds * share) < 5 * error for count in counts)
 
 
+@pytest.mark.sample("0.0-2-1", "0.005-2-1")
 @pytest.mark.parametrize(("workers", "backup"), [(4, 1), (4, 3), (9, 4), (2, 1)])
 @pytest.mark.parametrize("latency_s", [0.0, 0.005])
 def test_if_all_workers_tie_each_counts_equally_often(workers: int, backup: int, latency_s: float) -> None:
@@ -80,9 +80,10 @@ def test_every_set_of_those_that_tie_is_as_likely() -> None:
 def test_without_a_tie_nothing_is_drawn() -> None:
     for algorithm in ({"name": "allreduce", "backup": 1, "timeout_s": 0.2}, {"name": "downpour"}):
         world = run(world_of(only_arm(algorithm=algorithm, until={"gradient_steps": 200})))
-        assert world.context.ties._random.bit_generator.state == stream(0, Purpose.TIES).bit_generator.state
+        assert world.context.ties._random.bit_generator.state == random_stream(0, "ties").bit_generator.state
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "algorithm",
     [
@@ -165,6 +166,7 @@ def test_timeouts_at_one_tick_do_not_depend_on_their_order(algorithm: str) -> No
     assert min(steps[0][1:]) > 0
 
 
+@pytest.mark.sample("0.01")
 @pytest.mark.parametrize("latency_s", [0.0, 0.01])
 def test_requests_of_one_tick_are_served_in_every_order(latency_s: float, monkeypatch: pytest.MonkeyPatch) -> None:
     """The last one moves the centre most, and each worker is last equally often."""
@@ -187,6 +189,7 @@ def test_requests_of_one_tick_are_served_in_every_order(latency_s: float, monkey
     assert within_five_errors([orders[order] for order in itertools.permutations(range(3))], len(rounds), 1 / 6)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("latency_s", [0.0, 0.01])
 def test_simultaneous_pulls_favour_nobody(latency_s: float) -> None:
     """Of two that ask one worker at one tick the first gets half of its weight, the second a quarter."""
@@ -202,6 +205,7 @@ def test_simultaneous_pulls_favour_nobody(latency_s: float) -> None:
     assert abs(shares - 0.25).max() < 0.05
 
 
+@pytest.mark.sample("1-0.25-one", "3-0.0-many", "3-0.25-one")
 @pytest.mark.parametrize("outstanding", ["one", "many"])
 @pytest.mark.parametrize("latency_s", [0.0, 0.1, 0.25])
 @pytest.mark.parametrize("overlap", [1, 3])
@@ -221,6 +225,7 @@ def test_equal_workers_of_osgp_stay_equal(outstanding: str, latency_s: float, ov
     assert results.workers.groupby("time_s")["alpha"].nunique().max() == 1
 
 
+@pytest.mark.sample("3-one-0.1-0.3333333333333333")
 @pytest.mark.parametrize(
     ("overlap", "outstanding", "step_s", "messages"),
     [(1, "one", 0.25, 1), (3, "one", 0.1, 1 / 3), (1, "many", 0.175, 1), (3, "many", 0.1, 1)],
@@ -262,7 +267,7 @@ def test_in_a_queue_the_messages_of_all_workers_count_equally_often() -> None:
     assert min(merged) > 0.8 * max(merged)
 
 
-def back_together(algorithm: dict[str, Any], parameters: str, seed: int) -> World:
+def back_together(algorithm, parameters, seed):
     """Three workers, of which the first fails early and the others late; all come back at one instant."""
     faults = [
         {"name": "crash", "workers": [m], "at_s": at_s, "back_after_s": 2.05 - at_s, "parameters": parameters}

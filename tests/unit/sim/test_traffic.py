@@ -12,34 +12,28 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import gossim
-from gossim.algorithms import ALGORITHMS as REGISTRY
-from gossim.algorithms._families import WithCollective
-from gossim.analysis.summary import staleness
-from gossim.errors import InputError
-from gossim.plots import FIGURES
+from gossim import InputError
 from gossim.sim.traffic import Direction, Exchange, by_pair, exchange_of, total
-from gossim.tables.columns import LATER, TABLES
-from support.algorithms import ALGORITHMS
+from support.algorithms import ALGORITHMS, WITH_COLLECTIVE
 from support.drawing import figure_of
 from support.files import of_earlier_version
+from support.registry import FIGURES, LATER, TABLES
+from support.runs import staleness_by
 from support.scenarios import only_arm, scenario, world_of
-
-FORMULAS = {name for name, cls in REGISTRY.items() if issubclass(cls, WithCollective)}
-"""What their collectives send is counted, but not by whom to whom."""
 
 
 @pytest.fixture(scope="module")
 def every() -> gossim.Results:
     """Each algorithm for a while, with two seeds."""
     arms = {name: {"algorithm": algorithm} for name, algorithm in ALGORITHMS.items()}
-    return gossim.run(scenario(arms=arms, repeats=2, until={"time_s": 3.0}))
+    return gossim.run(scenario(arms=arms, repeats=2, until={"time_s": 1.5}), gradients=False)
 
 
 def test_sent_messages_and_bytes_add_up(every: gossim.Results) -> None:
     last = every.probes.groupby(["arm", "seed"])[["messages_sent", "bytes_sent", "gradient_steps"]].last()
     sums = every.exchanges.groupby(["arm", "seed"])[["messages", "size_bytes", "merged"]].sum()
     sums = sums.reindex(last.index, fill_value=0)
-    plain = ~last.index.get_level_values("arm").isin(FORMULAS)
+    plain = ~last.index.get_level_values("arm").isin(WITH_COLLECTIVE)
     assert (sums["messages"][plain] == last["messages_sent"][plain]).all()
     assert (sums["size_bytes"][plain] == last["bytes_sent"][plain]).all()
     assert (sums["messages"] <= last["messages_sent"]).all()
@@ -59,7 +53,7 @@ def test_only_pairs_that_occurred_and_nobody_with_itself(every: gossim.Results) 
 
 
 def test_staleness_overall_is_the_manifests(every: gossim.Results) -> None:
-    overall = staleness(every.exchanges, ["arm", "seed"])
+    overall = staleness_by(every.exchanges, ["arm", "seed"])
     for entry in every.manifest["runs"]:
         if entry["staleness_steps"] is None:
             assert (entry["arm"], entry["seed"]) not in overall.index
@@ -67,7 +61,7 @@ def test_staleness_overall_is_the_manifests(every: gossim.Results) -> None:
             own = overall.loc[entry["arm"], entry["seed"]]
             assert own["staleness_steps"] == pytest.approx(entry["staleness_steps"])
             assert own["staleness_s"] == pytest.approx(entry["staleness_s"])
-    assert len(staleness(every.exchanges).loc["gosgd_push", 0]) == 4
+    assert len(staleness_by(every.exchanges).loc["gosgd_push", 0]) == 4
 
 
 def test_the_shares_of_time_add_up_to_the_run(every: gossim.Results) -> None:
@@ -166,18 +160,17 @@ def test_counting_needs_no_more_than_the_limit(sends: list[tuple[int, int]], lim
     assert list(by_pair(few, limit).items()) == list(by_pair(all_of_them, limit).items())
 
 
-def test_traffic_of_many_pairs_is_counted_by_sender(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_traffic_of_many_pairs_is_counted_by_sender(tmp_path, pretend):
     small = scenario(until={"time_s": 3.0})
     apart = gossim.run(small)
-    for function in (by_pair, exchange_of):
-        monkeypatch.setattr(function, "__defaults__", (3,))
+    pretend.pairs_are_counted_up_to(3)
     folded = gossim.run(small, out=tmp_path / "out")
     assert folded.exchanges["receiver"].isna().all()
     pd.testing.assert_series_equal(
         folded.exchanges.groupby("sender")["messages"].sum(), apart.exchanges.groupby("sender")["messages"].sum()
     )
     assert folded.manifest["runs"][0]["staleness_s"] == apart.manifest["runs"][0]["staleness_s"]
-    (together,) = staleness(folded.exchanges).to_dict("records")  # of a receiver that is not known
+    (together,) = staleness_by(folded.exchanges).to_dict("records")  # of a receiver that is not known
     assert together["merged"] == apart.exchanges["merged"].sum()
     assert together["staleness_s"] == pytest.approx(folded.manifest["runs"][0]["staleness_s"])
     pd.testing.assert_frame_equal(gossim.Results.open(tmp_path / "out").exchanges, folded.exchanges)
@@ -225,6 +218,7 @@ def test_many_workers_are_shown_as_one() -> None:
     assert [label.get_text() for label in axes.get_yticklabels()] == ["all 40"]
 
 
+@pytest.mark.sample("0.002-gosgd_push", "0.3-adpsgd", "0.3-gosgd_pull", "0.3-dpsgd", "0.3-easgd")
 @pytest.mark.parametrize(
     "own",
     [
@@ -262,3 +256,8 @@ def test_staleness_counts_the_steps_between_sending_and_merging(
     steps, _ = world.staleness()
     assert len(ages) > 50
     assert steps == pytest.approx(sum(ages) / len(ages), abs=1e-9)
+
+
+def test_links_that_carry_nothing_have_a_utilisation_of_0():
+    activities = gossim.run(scenario(algorithm={"name": "sgd"}), gradients=False).activities
+    assert (activities[["up_utilisation", "down_utilisation"]] == 0).all(axis=None)

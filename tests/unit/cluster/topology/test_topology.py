@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -11,27 +10,23 @@ import networkx as nx
 import numpy as np
 import pytest
 import scipy.stats
-import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
 import gossim
-from gossim import theory
-from gossim.cli.catalogue import catalogue
-from gossim.cluster.topology import TOPOLOGIES, Complete
+from gossim import RunError, Scenario, ScenarioError, theory
+from gossim.cluster.topology import Complete
 from gossim.cluster.topology.matchings import SYMMETRIC_MIXING, edge_matchings
-from gossim.cluster.topology.mixing import MIXING, column_stochastic, doubly_stochastic, row_stochastic, symmetric
+from gossim.cluster.topology.mixing import column_stochastic, doubly_stochastic, row_stochastic, symmetric
 from gossim.cluster.topology.spectral import DENSE, second_modulus
-from gossim.errors import RunError, ScenarioError
-from gossim.execute.reference import Reference
-from gossim.files import yaml12
-from gossim.scenario.scenario import Scenario
-from gossim.testing import trajectory
 from support.cases import one_in
 from support.commands import gossim_command
+from support.engine import by_the_reference
+from support.files import read_yaml
 from support.present import present
-from support.processes import ran
+from support.registry import MIXING, TOPOLOGIES
 from support.scenarios import BASE, only_arm, scenario, world_of
+from support.shown import listed_columns
 
 WORKERS = 16
 TREE = "".join(f"{(worker - 1) // 2},{worker}\n" for worker in range(1, WORKERS))
@@ -86,17 +81,19 @@ def test_one_worker_has_nobody_under_any_topology(written: dict[str, Any]) -> No
     assert topology.spectral_gap() == 1
 
 
+@pytest.mark.sample("base_k-gosgd_pull", "edge_list-gosgd_push", "matchings-gosgd_push")
 @pytest.mark.parametrize("name", ["gosgd_push", "gosgd_pull"])
 def test_gossip_runs_on_every_topology_along_its_links(written: dict[str, Any], name: str) -> None:
     algorithm = {"name": name, f"{name.removeprefix('gosgd_')}_probability": 0.8}
     arm = only_arm(topology=written, algorithm=algorithm, workers=WORKERS, until={"gradient_steps": 200})
-    world, facts, _ = trajectory(arm, Reference, timeline_limit=10**6)
+    world, facts, _ = by_the_reference(arm, timeline_limit=10**6)
     assert world.gradient_steps == 200
     assert 50 < facts[-1].messages_sent <= 200
     total = sum(worker.alpha for worker in world.workers) + world.alpha_in_flight()
     assert total == pytest.approx(1)
 
 
+@pytest.mark.sample("base_k", "complete", "edge_list")
 def test_a_push_goes_to_a_neighbour_of_that_round(written: dict[str, Any]) -> None:
     world = world_of(only_arm(topology=written, workers=WORKERS))
     for worker in world.workers:
@@ -161,12 +158,14 @@ def test_a_grid_is_shaped_as_asked() -> None:
     assert nx.is_isomorphic(made(7, name="torus").graph(), nx.cycle_graph(7))
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("degree", one_in(3, [4, 3, 8]))
 def test_random_regular_graphs_come_near_the_best(degree: int) -> None:
     topology = made(3000, seed=5, name="k_regular", degree=degree)
     assert 1 - topology.spectral_gap() == pytest.approx(theory.random_regular_second_eigenvalue(degree), abs=0.02)
 
 
+@pytest.mark.sample("3-2", "14-3")
 @pytest.mark.parametrize(("workers", "degree"), [(2, 1), (3, 2), (14, 3), (14, 7), (14, 12), (14, 13), (60, 40)])
 def test_degrees_are_as_asked(workers: int, degree: int) -> None:
     for seed in range(3):
@@ -195,6 +194,7 @@ def test_metropolis_hastings_is_doubly_stochastic_on_any_graph(data: st.DataObje
     assert doubly_stochastic(weights["uniform"]) == doubly_stochastic(weights["push_sum"]) == regular
 
 
+@pytest.mark.slow
 @given(data=st.data(), workers=st.integers(2, 9))
 def test_push_sum_is_column_stochastic_on_any_directed_graph(data: st.DataObject, workers: int) -> None:
     pairs = st.tuples(st.integers(0, workers - 1), st.integers(0, workers - 1)).filter(lambda pair: pair[0] != pair[1])
@@ -208,13 +208,13 @@ def test_push_sum_is_column_stochastic_on_any_directed_graph(data: st.DataObject
         assert uniform[j, i] == pytest.approx(1 / (graph.in_degree(j) + 1))
 
 
-def test_arpack_agrees_with_all_eigenvalues(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_arpack_agrees_with_all_eigenvalues(pretend):
     for name in ("ring", "small_world", "static_exponential", "star"):
         matrix = made(60, name=name, **TOPOLOGIES[name].example).mixing()
         exact = second_modulus(matrix)
-        with monkeypatch.context() as patched:
-            patched.setattr("gossim.cluster.topology.spectral.DENSE", 10)
-            assert second_modulus(matrix) == pytest.approx(exact, abs=1e-9)
+        pretend.limits(dense_eigenvalues=10)
+        assert second_modulus(matrix) == pytest.approx(exact, abs=1e-9)
+        pretend.undo()
 
 
 @pytest.mark.parametrize("workers", [2, 4, 16, 64])
@@ -279,9 +279,10 @@ def test_pairwise_averaging_on_the_complete_graph_has_its_closed_form(workers: i
     assert eigenvalues[-1] == pytest.approx(1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
-    one_in(4, ["static_exponential", "complete", "ring", "star"]),
+    ["static_exponential", "complete", "ring", "star"],
 )
 def test_pairwise_averaging_with_random_peers_has_the_predicted_variance(name: str) -> None:
     """E[x after n contacts] and E Σ (x_i − x̄)² after one: of peers that `random_peer` draws, against E[W]."""
@@ -455,7 +456,7 @@ def test_the_resolved_topology_is_read_back(written: dict[str, Any]) -> None:
     for shared in ("complete", "torus", written):
         arms = {"own": {**sgd, "topology": written}, "alone": {**sgd, "workers": 1}}
         parsed = Scenario.parse({**BASE, "workers": WORKERS, "topology": shared, "arms": arms})
-        again = Scenario.parse(yaml12.read(parsed.to_yaml()))
+        again = Scenario.parse(read_yaml(parsed.to_yaml()))
         assert again == parsed
         assert again.arms["own"].topology == parsed.arms["own"].topology
         assert again.arms["own"].topology == only_arm(topology=written, workers=WORKERS).topology
@@ -491,8 +492,7 @@ def test_topologies_are_fast_enough_for_many_workers() -> None:
 
 def test_lists_show_gaps_and_why_there_is_none() -> None:
     def gaps(workers: int) -> dict[str, str]:
-        cells: list[list[Any]] = [list(column.cells) for column in catalogue("topologies", workers).columns]
-        names, *_, shown = cells
+        names, *_, shown = listed_columns("topologies", workers)
         return dict(zip(names, shown, strict=True))
 
     sixteen, twelve = gaps(16), gaps(12)
@@ -509,14 +509,3 @@ def test_lists_show_gaps_and_why_there_is_none() -> None:
     assert f"{1 - theory.ring_second_eigenvalue(12):.3g}" in listed.stdout
     assert gossim_command("list", "topologies", "--workers", "0").returncode == 2
     assert gossim_command("list", "models", "--workers", "12").returncode == 2
-
-
-def test_networkx_is_imported_only_where_there_is_a_graph(tmp_path: Path) -> None:
-    code = "import sys; from gossim.cli.main import main\n"
-    for topology in ("complete", "ring"):
-        path = tmp_path / f"{topology}.yaml"
-        path.write_text(yaml.safe_dump({**BASE, "compute": {"time_s": 0.1}, "topology": topology}))
-        for command in (["--help"], ["validate", str(path)]):
-            code += f"sys.argv = ['gossim', *{command}]\ntry: main()\nexcept SystemExit as end: assert not end.code\n"
-    done = ran([sys.executable, "-c", code + "sys.exit('networkx' in sys.modules or 'scipy' in sys.modules)"])
-    assert done.returncode == 0, done.stderr

@@ -1,0 +1,159 @@
+"""An arm that continues from a checkpoint gives the same bytes, with every algorithm and optimizer."""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+import zipfile
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+
+import gossim
+from gossim import InputError, Scenario
+from support.algorithms import ALGORITHMS
+from support.interrupted import NEVER, Stopped, checkpoint_times, table_bytes
+from support.optimizers import OPTIMIZERS
+from support.scenarios import scenario
+
+CHECKPOINT = Path("unfinished", "0-0-under-way.part")
+
+
+@pytest.fixture(autouse=True)
+def many_windows(pretend):
+    """Some five windows in a short run, and a checkpoint after each."""
+    pretend.checkpoints_after(gradients=20)
+
+
+def asked(**sections: Any) -> Scenario:
+    return scenario(**{"until": {"gradient_steps": 100}, "probe": {"every_s": 0.1, "layers": True}, **sections})
+
+
+def cut_off(described: Scenario, out: Path, time_s: float, **options: Any) -> None:
+    """Interrupt a run as soon as its clock has come to `time_s`."""
+    with pytest.raises(KeyboardInterrupt):
+        gossim.run(described, out=out, progress=Stopped(0, time_s), checkpoint_every_s=0.0, **options)
+
+
+def require_the_same(described: Scenario, folder: Path, **options: Any) -> None:
+    """Cut a run off twice, and go on: nothing is computed twice, and the tables are those of a run in one go."""
+    gossim.run(described, out=folder / "whole", **options)
+    out = folder / "cut"
+    cut_off(described, out, 0.8, **options)
+    first = windows(out / CHECKPOINT)
+    cut_off(described, out, 1.6, **options)
+    assert windows(out / CHECKPOINT) > first > 0
+    gossim.run(described, out=out, checkpoint_every_s=0.0, **options)
+    assert table_bytes(out) == table_bytes(folder / "whole")
+    assert not (out / "unfinished").exists()
+
+
+def windows(checkpoint: Path) -> int:
+    with zipfile.ZipFile(checkpoint) as archive:
+        return int(json.loads(archive.read("about.json"))["windows"])
+
+
+def test_the_progress_of_a_resumed_run_starts_at_its_checkpoint(tmp_path: Path) -> None:
+    begun_s = time.monotonic()
+    cut_off(asked(), tmp_path, 2.0)
+    took_s = time.monotonic() - begun_s
+    watching = Stopped(1)
+    gossim.run(asked(), out=tmp_path, progress=watching)
+    ((time_s, steps, seconds),) = watching.resumed_after
+    assert 0 < seconds < took_s
+    assert 1.5 < time_s <= 2.0
+    assert 0 < steps < 100
+    assert min(watching.came) > time_s, "the clock that runs again is no progress"
+
+
+@pytest.mark.sample("diloco")
+@pytest.mark.parametrize("name", sorted(ALGORITHMS))
+def test_every_algorithm_continues_from_a_checkpoint(name: str, tmp_path: Path) -> None:
+    algorithm = ALGORITHMS[name]
+    require_the_same(asked(algorithm=algorithm), tmp_path)
+
+
+@pytest.mark.sample("adam")
+@pytest.mark.parametrize("name", sorted(OPTIMIZERS))
+def test_every_optimizer_continues_from_a_checkpoint(name: str, tmp_path: Path) -> None:
+    require_the_same(asked(optimizer=OPTIMIZERS[name]), tmp_path)
+
+
+@pytest.mark.system
+def test_the_reference_executor_continues_from_a_checkpoint(tmp_path: Path) -> None:
+    require_the_same(asked(), tmp_path, executor="reference")
+
+
+def test_a_network_with_faults_and_losses_continues_from_a_checkpoint(tmp_path: Path) -> None:
+    model, loss = {"name": "mlp", "hidden": [8], "dropout": 0.2}, {"name": "independent", "probability": 0.2}
+    sections = {
+        "problem": {"model": model, "data": {"name": "digits"}, "batch_size": 4},
+        "faults": [{"name": "crash", "workers": [1], "at_s": 0.7, "back_after_s": 0.8, "parameters": "fetched"}],
+        "network": {"latency_s": 0.01, "bandwidth_bytes_per_s": 1e6, "sharing": "fair", "loss": loss},
+        "dtype": "float32",
+    }  # fmt: skip
+    require_the_same(asked(**sections), tmp_path)
+
+
+def test_a_resumed_arm_does_not_repeat_gradients(tmp_path, pretend):
+    described, counts = asked(until={"gradient_steps": 400}, probe={"every_s": 100.0}), pretend.gradients_are_counted()
+    cut_off(described, tmp_path, 7.0)
+    gossim.run(described, out=tmp_path)
+    assert 400 <= sum(counts) < 1.2 * 400
+
+
+def test_an_arm_begins_again_if_its_clock_does_not_repeat(tmp_path, pretend):
+    """Another gossim may give other events. What had ended is kept."""
+
+    cut_off(asked(), tmp_path / "cut", 2.0)
+    pretend.a_push_keeps_a_quarter()
+    (entry,) = gossim.run(asked(), out=tmp_path / "cut").manifest["runs"]
+    gossim.run(asked(), out=tmp_path / "whole")
+    assert table_bytes(tmp_path / "cut") == table_bytes(tmp_path / "whole")
+    assert entry["warnings"][0].startswith("began again, because the clock does not repeat the run of its checkpoint")
+
+
+@pytest.mark.sample("gone")
+@pytest.mark.parametrize("damage", [
+    lambda path: path.write_bytes(path.read_bytes()[:-200]), lambda path: path.unlink(),
+    lambda path: path.write_bytes(b""),
+], ids=["cut", "gone", "empty"])  # fmt: skip
+def test_a_run_with_an_unusable_checkpoint_starts_again(damage: Any, tmp_path: Path) -> None:
+    cut_off(asked(), tmp_path / "run", 2.0)
+    damage(tmp_path / "run" / CHECKPOINT)
+    gossim.run(asked(), out=tmp_path / "run")
+    gossim.run(asked(), out=tmp_path / "whole")
+    assert table_bytes(tmp_path / "run") == table_bytes(tmp_path / "whole")
+
+
+class Trap:
+    def __reduce__(self):
+        return os.mkdir, ("unpickled",)
+
+
+def test_nothing_in_a_checkpoint_is_executed(folder):
+    cut_off(asked(), folder / "run", 2.0)
+    before = (folder / "run" / CHECKPOINT).rename("before")
+    with zipfile.ZipFile(before) as old, zipfile.ZipFile(folder / "run" / CHECKPOINT, "w") as new:
+        for name in set(old.namelist()) - {"values.npy"}:
+            new.writestr(name, old.read(name))
+        with new.open("values.npy", "w") as file:
+            np.save(file, np.array([Trap()]), allow_pickle=True)
+    again = Stopped(NEVER)
+    gossim.run(asked(), out="run", progress=again)
+    assert (again.resumed_after, Path("unpickled").exists()) == ([], False)
+
+
+def test_slow_checkpoints_are_written_less_often(tmp_path, pretend):
+    """One that takes 3 s is 2 % of 150 s."""
+    pretend.undo()
+    assert checkpoint_times(tmp_path, every_s=60.0, takes_s=3.0, until_s=500) == [60, 213, 366]
+
+
+def test_the_interval_of_checkpoints_must_be_a_time(tmp_path: Path) -> None:
+    for wrong in (-1.0, float("nan")):
+        with pytest.raises(InputError, match="checkpoint_every_s = .*: must be a number of seconds >= 0"):
+            gossim.run(asked(), out=tmp_path, checkpoint_every_s=wrong)

@@ -1,0 +1,60 @@
+"""The memory of a run does not grow with its length."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import Any
+
+import pyarrow.parquet
+import pytest
+import torch
+import yaml
+
+import gossim
+from support.commands import ROOT
+from support.processes import ran
+from support.scenarios import scenario
+
+WORKERS = 512
+LONG: dict[str, Any] = {
+    "title": "long",
+    "workers": WORKERS,
+    "problem": "none",
+    "compute": {"time_s": {"distribution": "expon", "scale": 8.0}},
+    "network": {"latency_s": 0.01, "bandwidth_bytes_per_s": None, "message_bytes": 100},
+    "probe": {"every_s": 0.4},
+    "device": "cpu",
+    "arms": {"push": {"algorithm": {"name": "gosgd_push", "push_probability": 0.1}}},
+}
+LEARNING = {"problem": {"model": {"name": "noise", "dim": 4}}, "optimizer": {"learning_rate": 0.1}}
+
+
+def test_an_arm_without_enough_memory_fails_in_words(pretend):
+    """torch says so by an error of no kind of its own."""
+    pretend.arithmetic_is(lambda: torch.empty(2**60, dtype=torch.uint8))
+    with pytest.raises(gossim.RunError, match="arm 'arm', seed 0: there is not enough memory: .*allocate"):
+        gossim.run(scenario())
+    pretend.arithmetic_is(lambda: torch.zeros(2) @ torch.zeros(3))
+    with pytest.raises(RuntimeError, match="size"):  # another mistake is not taken for it
+        gossim.run(scenario())
+
+
+def peaks_mb(folder: Path, time_s: float, jobs: int, more: dict[str, Any]) -> list[float]:
+    """Peaks of the first process and of the largest of the others, of a run that ends at `time_s`."""
+    path, out = folder / "long.yaml", folder / f"{time_s:g}-{jobs}"
+    path.write_text(yaml.safe_dump({**LONG, **more, "until": {"time_s": time_s}}))
+    command = [sys.executable, str(ROOT / "tests" / "support" / "measured.py"), "run", str(path)]
+    done = ran([*command, "--out", str(out), "--jobs", str(jobs), "--quiet"], folder)
+    assert done.returncode == 0, done.stderr
+    rows = pyarrow.parquet.read_metadata(out / "workers.parquet").num_rows
+    assert rows == WORKERS * more.get("repeats", 1) * (round(time_s / LONG["probe"]["every_s"]) + 1)
+    return [float(each) for each in done.stdout.split()[-2:]]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("jobs", "more"), [(1, {}), (2, {"repeats": 2}), (1, LEARNING)], ids=["1", "2", "learning"])
+def test_ten_times_as_long_takes_no_more_memory(jobs: int, more: dict[str, Any], tmp_path: Path) -> None:
+    """From 128,000 rows to 1.3 million, of each seed; its tables and figures included."""
+    short, long = (peaks_mb(tmp_path, time_s, jobs, more) for time_s in (100.0, 1000.0))
+    assert all(many <= 1.1 * few for few, many in zip(short, long, strict=True)), (short, long)

@@ -1,0 +1,164 @@
+"""Nothing in a scenario, in its files or on the command line is silently ignored."""
+
+from __future__ import annotations
+
+import copy
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from gossim import Scenario, ScenarioError
+from support.files import read_yaml
+from support.present import present
+from support.scenarios import BASE, scenario, set_at
+from support.sweeps import sweep_of
+
+SGD = {"algorithm": {"name": "sgd"}}
+ALL_PINNED = {"one": {**SGD, "optimizer": {"learning_rate": 0.1}}, "two": {**SGD, "optimizer": {"learning_rate": 0.2}}}
+
+
+def test_a_whole_number_may_have_an_exponent() -> None:
+    text = """
+    {workers: 4e0, seed: 2.0, repeats: 1e1, until: {gradient_steps: 1e3},
+     network: {latency_s: 0, bandwidth_bytes_per_s: null, message_bytes: 1.4e10},
+     compute: {time_s: 1, stragglers: [{workers: [3.0], factor: 2}]},
+     arms: {local: {algorithm: {name: local_sgd, period: 1e1}, workers: 2.0}, all: {algorithm: {name: sgd}}}}
+    """
+    parsed = scenario(**read_yaml(text))
+    assert (parsed.workers, parsed.seed, parsed.repeats, parsed.until.gradient_steps) == (4, 2, 10, 1000)
+    assert present(parsed.arms["local"].network).message_bytes == 14_000_000_000
+    assert parsed.arms["local"].algorithm.model_dump()["period"] == 10
+    assert [arm.compute.stragglers[0].workers for arm in parsed.arms.values()] == [(), (3,)]
+    assert type(parsed.workers) is int
+
+
+@pytest.mark.parametrize("value", [1.5, 1e17, float("inf"), float("nan"), "3", True, "1_0"])
+@pytest.mark.parametrize("key", ["workers", "repeats", "seed", "until.gradient_steps"])
+def test_numbers_that_are_not_whole_are_refused(key: str, value: Any) -> None:
+    sections = {"until": {"gradient_steps": value}} if "." in key else {key: value}
+    with pytest.raises(ScenarioError, match=f"{key} = .*: must be a whole number"):
+        scenario(**sections)
+
+
+CELLS = [
+    ("seconds\n1,5\n", "line 2: has 2 cells, and the header has 1"),
+    ("seconds,worker\n1,2\n1,2,3\n", "line 3: has 3 cells, and the header has 2"),
+    ("seconds,seconds\n1,2\n", "has 2 columns 'seconds'; which one do you mean?"),
+    ('seconds\n"1,5"\n', "line 2: seconds = '1,5': must be a number > 0"),
+    ('seconds\n"1"5\n', "line 2: is no CSV"),
+    ('seconds\n"1\n2\n', "is no CSV"),
+    ("seconds\n1_000\n", "line 2: seconds = '1_000': must be a number > 0"),
+    ("seconds\n1e400\n", "line 2: seconds = '1e400': must be a number > 0"),
+    ("seconds\nnan\n", "line 2: seconds = 'nan': must be a number > 0"),
+    ("seconds\n1 s\n", "line 2: seconds = '1 s': must be a number > 0"),
+    ("worker,seconds\n\n\n1,\n", "line 4: seconds = '': must be a number > 0"),
+    ("time;worker\n1;2\n", "has no column 'seconds'"),
+    ("0.102\n0.11\n", "line 1: has only numbers (0.102), and must be a header that names the columns"),
+]
+
+
+@pytest.mark.parametrize(("content", "message"), CELLS)
+def test_bad_cells_of_a_file_are_refused_with_their_line(content: str, message: str, tmp_path: Path) -> None:
+    path = tmp_path / "times.csv"
+    path.write_text(content)
+    with pytest.raises(ScenarioError) as caught:
+        scenario(compute={"time_s": {"distribution": "empirical", "file": str(path), "column": "seconds"}})
+    assert message in str(caught.value)
+
+
+def test_an_incomplete_row_is_not_read_as_a_permanent_outage(tmp_path: Path) -> None:
+    path = tmp_path / "outages.csv"
+    fault = {"name": "availability", "file": str(path), "parameters": "kept"}
+    path.write_text("worker,down_s,up_s\n1,5,\n")
+    assert scenario(faults=[fault]).faults
+    path.write_text("worker,down_s,up_s\n1,5\n")
+    with pytest.raises(ScenarioError, match="line 2: has 2 cells, and the header has 3"):
+        scenario(faults=[fault])
+
+
+def test_lines_are_counted_as_editors_do(tmp_path: Path) -> None:
+    path = tmp_path / "latency.csv"
+    path.write_text("\n0,1\n\n-1,0\n")
+    with pytest.raises(ScenarioError, match="line 4, column 1: '-1': must be a number of seconds"):
+        scenario(workers=2, network={"latency_s": {"matrix": str(path)}, "bandwidth_bytes_per_s": None})
+
+
+def test_a_change_that_every_arm_keeps_out_is_refused() -> None:
+    base = scenario(arms=ALL_PINNED)
+    for path, value in [("optimizer.learning_rate", 0.7), ("optimizer", {"learning_rate": 0.7})]:
+        with pytest.raises(ScenarioError, match=f"{path} = .*: has no effect: every arm has its own"):
+            base.override({path: value, "workers": 2})
+    assert base.override({"optimizer.learning_rate": 0.05}) == base  # it is that already
+    assert present(base.override({"arms.one.optimizer.learning_rate": 0.7}).arms["one"].optimizer).learning_rate == 0.7
+    optimizer: Any = base.override({"optimizer.momentum": 0.7}).arms["two"].optimizer
+    assert optimizer.momentum == 0.7
+    assert scenario(arms={**ALL_PINNED, "free": SGD}).override({"optimizer.learning_rate": 0.7})
+    assert base.override({"title": "other", "seed": 7, "dtype": "float32"}).arms["one"].dtype == "float32"
+
+
+def test_a_part_of_a_value_without_parts_cannot_be_set() -> None:
+    base = scenario(topology="ring")
+    for path, rule in [("topology.degree", "'topology' is ring"), ("network.latency_s.scale", "'latency_s' is 0.01")]:
+        with pytest.raises(ScenarioError, match=f"{path} = 3: {rule}, which has no parts; set it as a whole"):
+            base.override({path: 3})
+    assert base.override({"compute.time_s.scale": 3}).compute.model_dump()["time_s"]["scale"] == 3
+    assert present(base.override({"target.test_loss": 2}).target).test_loss == 2
+
+
+@pytest.mark.parametrize("item", ["churn", 3, None, 0.5, True])
+def test_an_item_of_a_list_that_has_no_parts_is_set_as_a_whole(item: object) -> None:
+    with pytest.raises(ScenarioError, match=r"faults\.0\.at_s = 3: '0' is .*, which has no parts; set it as a whole"):
+        set_at({"faults": [item]}, "faults.0.at_s", 3, "a.yaml")
+
+
+def test_points_of_a_sweep_that_are_the_same_run_are_refused() -> None:
+    data = {**copy.deepcopy(BASE), "arms": ALL_PINNED}
+    rule = (
+        "sweep: optimizer.learning_rate = 0.3 and optimizer.learning_rate = 0.4 are the same run: every arm has its own"
+    )
+    with pytest.raises(ScenarioError, match=rule):
+        sweep_of({**data, "sweep": {"optimizer.learning_rate": [0.3, 0.4]}})
+    with pytest.raises(ScenarioError, match="title = b and title = c are the same run"):
+        sweep_of({**data, "sweep": {"title": ["b", "c"]}})
+    with pytest.raises(ScenarioError, match="workers = 4 and workers = 4.0 are the same run"):
+        sweep_of({**copy.deepcopy(BASE), "sweep": {"workers": [4, 4.0]}})
+
+
+def test_a_target_that_some_arms_do_not_measure_causes_a_warning() -> None:
+    blind = {"other": SGD, "blind": {**SGD, "problem": {"model": {"name": "noise", "dim": 3}}}}
+    parsed = scenario(arms=blind, target={"test_loss": 0.5})
+    assert parsed.warnings == ["target.test_loss = 0.5: is not measured in arm blind"]
+    assert Scenario.parse(parsed.to_data()).warnings == parsed.warnings
+
+
+LEARNED = {"model": {"name": "logistic"}, "data": {"name": "digits"}, "batch_size": 8}
+OTHERS: list[tuple[dict[str, Any], tuple[str, ...]]] = [
+    ({"loss": "own:smoothed"}, ("test_loss",)),
+    ({"data": {"name": "mnist5k"}}, ("test_loss", "test_accuracy")),
+    ({"loss": "cross_entropy", "data": {"partition": {"name": "shards", "per_worker": 2}}}, ()),
+]
+
+
+@pytest.mark.parametrize(("other", "unlike"), OTHERS)
+def test_measures_of_different_losses_or_data_are_not_compared(other: dict[str, Any], unlike: tuple[str, ...]) -> None:
+    data = {**BASE, "problem": LEARNED, "arms": {"plain": SGD, "other": {**SGD, "problem": other}}}
+    told = Scenario.parse(data).warnings
+    assert [warning.partition(" (")[0] for warning in told] == [
+        "problem: the loss does not mean the same in all arms"
+    ] * bool(unlike)
+    for measure in ("test_loss", "test_accuracy"):
+        if measure not in unlike:
+            assert Scenario.parse({**data, "target": {measure: 0.5}}).target
+            continue
+        with pytest.raises(
+            ScenarioError, match=f"target.{measure} = 0.5: does not mean the same in all arms .arm plain: "
+        ):
+            Scenario.parse({**data, "target": {measure: 0.5}})
+
+
+def test_a_sweep_over_losses_causes_a_warning() -> None:
+    data = {**BASE, "problem": LEARNED, "arms": {"plain": SGD}}
+    assert not sweep_of({**data, "sweep": {"problem.batch_size": [4, 8]}}).warnings
+    (told,) = sweep_of({**data, "sweep": {"problem.loss": ["cross_entropy", "own:smoothed"]}}).warnings
+    assert told.startswith("problem: the loss does not mean the same at all points (problem.loss = cross_entropy: {")

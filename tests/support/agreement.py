@@ -1,0 +1,110 @@
+"""Carries out an arm in every way that gossim has, and checks that they agree."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+import torch
+
+from gossim import RunError
+from gossim.execute.batched import Batched
+from gossim.execute.reference import Reference
+from gossim.program import Probe
+from gossim.scenario.derived import message_bytes, steps_limit
+from gossim.sim.world import World
+from support.engine import gradients_of
+from support.ledger import recorded
+
+
+class Outcome(NamedTuple):
+    """What a run gives: the error in which it ends, if it does, all that the timing plane records, and the rows of each
+    probe."""
+
+    error: str | None
+    facts: list[Any]
+    recorded: tuple[Any, ...]
+    intervals: list[Any]
+    rows: list[torch.Tensor]
+
+
+def event_by_event(arm, seed):
+    """Event by event, each step an event of its own. Rows are poisoned the moment they are freed or handed out afresh.
+
+    Checks besides that time does not decrease and that no message on its way has lost its rows.
+    """
+    assert arm.problem is not None
+    facts: list[Any] = []
+    probed: list[torch.Tensor] = []
+
+    def measure(rows: torch.Tensor, known: Any) -> None:
+        facts.append(known)
+        probed.append(rows.clone())
+
+    problem = gradients_of(arm, seed)
+    world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), stepwise=True, timeline_limit=10**6)
+    reference, rows = Reference(problem, measure), world.program.rows
+    nothing = torch.full((problem.dim,), torch.nan, dtype=torch.float64)
+    error, before = None, world.clock.now
+    while not world.finished:
+        try:
+            world.clock.step()
+        except RunError as broken:
+            error = str(broken)
+            break
+        assert world.clock.now >= before
+        before = world.clock.now
+        assert all(rows.holders[row] for message in world.network.in_flight for row in message.rows)
+        reference.run(world.program.take())
+        for row in reference.rows:
+            if not (rows.holders[row] and rows.written[row]):
+                reference.rows[row] = nothing
+    reference.run(world.program.take())
+    return Outcome(error, facts, recorded(world), world.timeline.intervals, probed)
+
+
+def by_the_batched(arm, seed, window, timeline_limit):
+    """Run in windows. Steps after the recorded timeline are planned together."""
+    assert arm.problem is not None
+    outcome = Outcome(None, [], (), [], [])
+
+    def measure(rows: torch.Tensor, known: Any) -> None:
+        outcome.facts.append(known)
+        outcome.rows.append(rows.clone())
+
+    world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), timeline_limit=timeline_limit)
+    batched = Batched(gradients_of(arm, seed), measure)
+    error = None
+    try:
+        for ops in world.windows(window, 10**9):
+            batched.run(ops)
+    except RunError as broken:
+        error = str(broken)
+    return outcome._replace(error=error, recorded=recorded(world), intervals=world.timeline.intervals)
+
+
+def by_the_clock(arm, seed, timeline_limit):
+    """Run the clock alone, without gradients and rows."""
+    options: dict[str, Any] = {"learns": False, "timeline_limit": timeline_limit}
+    world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), **options)
+    facts: list[Any] = []
+    error = None
+    try:
+        for ops in world.windows(10**9, 10**9):
+            facts += [op.facts for op in ops if isinstance(op, Probe)]
+    except RunError as broken:
+        error = str(broken)
+    return Outcome(error, facts, recorded(world), world.timeline.intervals, [])
+
+
+def agree(arm, seed, window, timeline_limit=0):
+    """Check that all ways to run an arm agree, the clock's part to the byte. Returns the result of the reference."""
+    plain = event_by_event(arm, seed)
+    fast = by_the_batched(arm, seed, window, timeline_limit)
+    clock = by_the_clock(arm, seed, timeline_limit)
+    assert clock[:-1] == fast[:-1]
+    assert (fast.error, fast.facts, fast.recorded) == (plain.error, plain.facts, plain.recorded)
+    assert len(fast.rows) == len(plain.rows) == len(plain.facts)
+    assert plain.error or len(plain.rows) >= 2
+    for one, other in zip(fast.rows, plain.rows, strict=True):
+        torch.testing.assert_close(one, other, rtol=1e-10, atol=1e-12)
+    return plain

@@ -1,0 +1,165 @@
+"""Circumstances that a test cannot bring about cheaply: another machine, a full disk, a very long run."""
+
+from __future__ import annotations
+
+import errno
+import itertools
+import math
+import multiprocessing
+import os
+from pathlib import Path
+from pkgutil import resolve_name
+
+import pytest
+
+from gossim.runner import manifest
+from support.commands import FLUSH
+
+LIMITS = {
+    "timeline_intervals": ["runner.pair.TIMELINE_INTERVALS"],
+    "drawn_probes": ["plots.thinning.MOST_PROBES"],
+    "film_characters": ["report.film.MOST_CHARACTERS"],
+    "dense_eigenvalues": ["cluster.topology.spectral.DENSE"],
+    "random_numbers_at_once": ["problems.keyed.AT_ONCE"],
+    "looks_at_a_run": ["tables.run_directory.LOOKS"],
+    "checkpoint_share": ["runner.checkpoint.SHARE"],
+    "near_the_end_s": ["runner.run_files.NEAR_S"],
+    "rows_in_memory": ["runner.recording.IN_MEMORY_ROWS"],
+    "rows_of_a_piece": [
+        f"{module}.PIECE_ROWS"
+        for module in ("tables.pieces", "tables.parquet", "tables.stored_table", "runner.recording")
+    ],
+}
+"""Where each limit stands that only large runs reach."""
+
+WRITERS = {
+    "figures": "gossim.plots.figure_files.write_figures",
+    "a figure": "gossim.plots.figure_files.save",
+    "tables": "gossim.tables.parquet.write_pieces",
+    "texts": "gossim.tables.run_directory.write_text",
+}
+
+
+class Pretend:
+    """What the fixture `pretend` gives. Everything lasts until `undo`, or the end of the test."""
+
+    def __init__(self):
+        self._patch = pytest.MonkeyPatch()
+        self.undo, self._set = self._patch.undo, self._patch.setattr
+
+    def limits(self, **values):
+        """Set some of the LIMITS."""
+        for name, value in values.items():
+            for place in LIMITS[name]:
+                self._set(f"gossim.{place}", value)
+
+    def checkpoints_after(self, gradients):
+        """Let runs with `checkpoint_every_s=0` save their state each time that they have computed these gradients."""
+        self._set("gossim.runner.pair.window_size", lambda *_: (gradients, 10**6))
+        self.limits(checkpoint_share=math.inf)
+
+    def pairs_are_counted_up_to(self, workers):
+        for function in ("by_pair", "exchange_of"):
+            self._set(f"gossim.sim.traffic.{function}.__defaults__", (workers,))
+
+    def memory(self, size_bytes):
+        self._set("gossim.estimates.limits.machine_bytes", lambda: size_bytes)
+
+    def cores(self, count, control_groups):
+        """Let the machine have these cores, and its control groups in this folder. The file `own` there names ours."""
+        self._set(os, "sched_getaffinity", lambda _: range(count), raising=False)
+        self._set("gossim.runner.cores.CGROUP", control_groups)
+        self._set("gossim.runner.cores.OWN_CGROUP", control_groups / "own")
+
+    def versions(self, **versions):
+        others = {**manifest.versions(), **versions}
+        self._set(manifest, "_versions", lambda: others)
+
+    def no_extras_are_installed(self):
+        for module in ("ray_cluster", "trackers"):
+            self._set(f"gossim.runner.{module}.find_spec", lambda _: None)
+
+    def no_libyaml(self):
+        self._set("gossim.files.yaml12.CParser", None)
+
+    def writing_fails(self, what, error=None, after=0):
+        """Let one of the WRITERS raise an error, by default that of a full disk, after it has written some files."""
+        real, calls = resolve_name(WRITERS[what]), itertools.count()
+
+        def write(*arguments, **options):
+            if next(calls) >= after:
+                raise error or OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+            return real(*arguments, **options)
+
+        self._set(WRITERS[what], write)
+
+    def flushes_are_watched(self):
+        """Flush files to the disk, as outside of tests. Returns a list that gets the bytes of each."""
+        flushed = []
+
+        def flush(path):
+            FLUSH(path)
+            flushed.append(path.read_bytes() if path.is_file() else None)
+
+        self._set("gossim.files.atomic.to_disk", flush)
+        return flushed
+
+    def arithmetic_is(self, work):
+        """Call `work()` in place of the arithmetic of a run."""
+        self._set("gossim.execute.batched.Batched.run", lambda *_: work())
+
+    def a_push_keeps_a_quarter(self):
+        """Change what the clock does, as another version of gossim may."""
+        real = resolve_name("gossim.sim.messaging.Messaging.halved")
+        self._set("gossim.sim.messaging.Messaging.halved", lambda worker: real(worker) and real(worker))
+
+    def spells(self, *spells):
+        """Give each bursty straggler these spells: whether it is slow, and until when."""
+        self._set("gossim.cluster.stragglers.Bursty.spells", lambda *_: iter(spells))
+
+    def processes_are_forked(self, then=lambda: None):
+        """Let jobs be copies of this process, which saves the seconds of their imports. Each first calls `then`."""
+        begin = resolve_name("gossim.runner.process_pool._begin")
+        for module in ("process_pool", "pair_processes"):
+            self._set(f"gossim.runner.{module}.context", lambda: multiprocessing.get_context("fork"))
+        self._set("gossim.runner.process_pool._begin", lambda *arguments: (then(), begin(*arguments)))
+
+    def torchrun_has_started(self, processes):
+        """Let a command be the first of these processes, none of which answers."""
+        from torch.distributed import HashStore
+
+        from gossim.runner.ranks import Ranks
+
+        self._set(Ranks, "of_torchrun", lambda: Ranks(HashStore(), 0, processes))
+
+    def the_cluster_was_called_from(self, device, **versions):
+        """Let the machine of the command differ from those of the cluster."""
+        from gossim.runner.elsewhere import Home
+
+        def home(identity, _):
+            return Home(identity._replace(versions={**identity.versions, **versions}), device, os.getcwd(), [], [])
+
+        self._set(Home, "of", home)
+
+    def after_each_point(self, act):
+        """Call `act(directory)` when a point of a sweep has ended, before the sweep reads it."""
+        real = resolve_name("gossim.runner.sweep_points.run_point")
+
+        def run_point(task):
+            error = real(task)
+            act(Path(task.directory))
+            return error
+
+        self._set("gossim.runner.sweep_points.run_point", run_point)
+
+    def gradients_are_counted(self):
+        """Return a list that gets the number of gradients of a quadratic whenever some are computed."""
+        kind, counts = resolve_name("gossim.problems.problem.QuadraticProblem"), []
+        real = kind.gradients
+
+        def gradients(problem, x, workers, steps):
+            counts.append(len(x))
+            return real(problem, x, workers, steps)
+
+        self._set(kind, "gradients", gradients)
+        return counts

@@ -1,0 +1,52 @@
+"""How the command line reads `--set` and `--vary`, and names a run directory after them."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from gossim import InputError
+from gossim.cli.changes import default_name
+from gossim.cli.options import set_values, varied_values
+from support.files import sha256
+
+
+def test_one_value_for_each_key_on_the_command_line() -> None:
+    assert set_values(["optimizer={learning_rate: 1}", "optimizer.momentum=0.5"]) == {
+        "optimizer": {"learning_rate": 1},
+        "optimizer.momentum": 0.5,
+    }
+    for changes in (["workers=4", "workers=8"], ["optimizer.momentum=0.5", "optimizer={learning_rate: 1}"]):
+        with pytest.raises(InputError, match="--set .*: overwrites the earlier --set .*=…"):
+            set_values(changes)
+
+
+@pytest.mark.parametrize("text", ["run #3", "# 3", "0.5 # half", "{a: 1} #"])
+def test_a_value_with_a_yaml_comment_is_refused(text: str) -> None:
+    with pytest.raises(InputError, match=f"--set title={re.escape(text)}: YAML reads # as the start of a comment"):
+        set_values([f"title={text}"])
+    assert set_values([f"title='{text}'", "name=a#b"]) == {"title": text, "name": "a#b"}
+
+
+def test_an_empty_value_in_vary_is_refused() -> None:
+    assert varied_values(["workers=2,3"]) == {"workers": [2, 3]}
+    for values in ("2,", "2, ", "2,,3", ",2"):
+        with pytest.raises(InputError, match="--vary workers="):
+            varied_values([f"workers={values}"])
+
+
+@pytest.mark.parametrize(
+    ("changes", "name"),
+    [
+        ([], "s"),
+        (["workers=16"], "s,workers=16"),
+        (["optimizer.learning_rate=1e-3", "seed=1"], "s,optimizer.learning_rate=1e-3,seed=1"),
+        (["title=a/b"], f"s,title=a-b-{sha256('title=a/b')[:8]}"),
+        (["title=a:b"], f"s,title=a-b-{sha256('title=a:b')[:8]}"),
+        (["title=" + 200 * "x"], f"s,title={94 * 'x'}-{sha256('title=' + 200 * 'x')[:8]}"),
+    ],
+)
+def test_a_run_directory_is_named_after_its_scenario_and_changes(changes: list[str], name: str) -> None:
+    assert default_name(Path("folder", "s.yaml"), changes) == name

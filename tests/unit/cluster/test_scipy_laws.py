@@ -1,0 +1,93 @@
+"""Common distributions are checked and drawn without scipy, and agree with scipy's."""
+
+from __future__ import annotations
+
+import math
+from unittest.mock import patch
+
+import numpy as np
+import pytest
+import scipy.stats
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from gossim.cluster import durations as delays
+from gossim.cluster.durations import Distribution
+from gossim.cluster.scipy_laws import LARGE, SIMPLE_QUANTILES, SIMPLE_SHAPES, continuous_distributions, surely_valid
+
+
+@pytest.mark.parametrize("name", SIMPLE_SHAPES)
+def test_shapes_are_scipys(name: str) -> None:
+    assert ", ".join(SIMPLE_SHAPES[name]) == (getattr(scipy.stats, name).shapes or "")
+
+
+VALUES = st.one_of(
+    st.floats(-1, 3),
+    st.floats(0, LARGE),
+    st.floats(allow_nan=False, allow_infinity=False),
+    st.sampled_from([0.0, -0.0, 1.0, 5e-324, 1e-300, math.nextafter(LARGE, 0), LARGE, 1e308]),
+)
+
+
+@pytest.mark.sample("invgauss", "uniform")
+@pytest.mark.parametrize("name", SIMPLE_SHAPES)
+@settings(max_examples=40)
+@given(data=st.data())
+def test_what_is_surely_valid_is_so_for_scipy(name: str, data: st.DataObject) -> None:
+    keys = st.sampled_from([*SIMPLE_SHAPES[name], "loc", "scale"])
+    parameters = data.draw(st.dictionaries(keys, VALUES)) | {
+        shape: data.draw(VALUES) for shape in SIMPLE_SHAPES[name] if data.draw(st.integers(0, 9))
+    }
+    described = {"distribution": name, **parameters}
+    told = refusal_of(described)
+    with patch.object(delays, "surely_valid", return_value=False):
+        by_scipy = refusal_of(described)
+    assert str(told) == str(by_scipy)
+    assert not (surely_valid(name, parameters) and by_scipy)
+
+
+@pytest.mark.parametrize("name", SIMPLE_SHAPES)
+def test_plain_parameters_need_no_scipy(name: str) -> None:
+    shapes = dict.fromkeys(SIMPLE_SHAPES[name], 0.25)
+    with patch.object(delays, "continuous_distributions", side_effect=AssertionError):
+        assert not refusal_of({"distribution": name, **shapes})
+        assert not refusal_of({"distribution": name, **shapes, "loc": 0, "scale": 0.1})
+
+
+@pytest.mark.parametrize("name", SIMPLE_SHAPES)
+@pytest.mark.parametrize("more", [{}, {"loc": 0.3, "scale": 0.07}])
+def test_draws_are_scipys_to_the_bit(name: str, more: dict[str, float]) -> None:
+    parameters = {**dict.fromkeys(SIMPLE_SHAPES[name], 1.7), **more}
+    mine, theirs = np.random.default_rng(3), np.random.default_rng(3)
+    law = Distribution.model_validate({"distribution": name, **parameters})
+    for count in (32, 128):
+        drawn = getattr(scipy.stats, name).rvs(**parameters, size=count, random_state=theirs)
+        np.testing.assert_array_equal(law.draw(mine, count), drawn)
+
+
+@pytest.mark.parametrize("name", SIMPLE_QUANTILES)
+def test_quantiles_that_need_no_scipy_are_scipys(name: str) -> None:
+    given = dict.fromkeys(SIMPLE_SHAPES[name], 1.7) | {"scale": 0.3, "loc": 0.1}
+    law = Distribution.model_validate({"distribution": name, **given})
+    for share in (0.01, 0.5, 0.99):
+        assert law.quantile(share) == pytest.approx(getattr(scipy.stats, name).ppf(share, **given), rel=1e-9)
+
+
+def test_every_continuous_distribution_is_taken_or_refused_with_a_reason() -> None:
+    """The whole of scipy's registry: what is on the non-negative numbers without shapes is a delay."""
+    for name, law in continuous_distributions().items():
+        shapes = {shape.strip(): 0.5 for shape in (law.shapes or "").split(",") if shape.strip()}
+        try:
+            Distribution.model_validate({"distribution": name, **shapes})
+        except ValueError as error:
+            assert any(reason in str(error) for reason in ("reaches down to", "scipy refuses")), name
+        else:
+            assert law.support(**shapes)[0] >= 0
+
+
+def refusal_of(described):
+    try:
+        Distribution.model_validate(described)
+    except ValueError as error:
+        return str(error)
+    return None

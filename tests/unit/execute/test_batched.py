@@ -1,0 +1,110 @@
+"""The batched executor computes any program as the reference does, in few calls."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+import torch
+from hypothesis import HealthCheck, given, settings
+
+from gossim.execute.batched import Batched
+from gossim.execute.functions import FUNCTIONS
+from gossim.execute.reference import Reference
+from gossim.program import Program
+from gossim.testing import trajectory
+from support.engine import gradients_of
+from support.optimizers import OPTIMIZERS
+from support.programs import OTHER_FUNCTIONS, Curved, programs
+from support.scenarios import only_arm
+
+
+def test_workers_at_different_steps_share_the_calls_of_adam() -> None:
+    """Their bias corrections then differ."""
+    arm = only_arm(until={"gradient_steps": 400}, workers=8, optimizer=OPTIMIZERS["adamw"])
+    sizes: list[int] = []
+    mixed: list[bool] = []
+
+    class Counting(Batched):
+        def _applies(self, batch: list[Any]) -> None:
+            sizes.append(len(batch))
+            mixed.append(len({op.function for op in batch}) > 1)
+            super()._applies(batch)
+
+    trajectory(arm, Counting, window=10**9)
+    assert sum(sizes) >= 800
+    assert sum(sizes) / len(sizes) > 4
+    assert any(mixed)
+
+
+@pytest.mark.parametrize("stepwise", [True, False])
+def test_gradients_meet_in_waves(stepwise: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Whatever merges come between: a window of the slowest worker's few gradients is not cut into tiny batches."""
+    arm = only_arm(until={"gradient_steps": 400}, workers=8, compute={"time_s": 0.1}, probe={"every_s": 1000.0})
+    sizes: list[int] = []
+    problem = gradients_of(arm)
+    counted = problem.gradients
+
+    def counting(x: torch.Tensor, *which: Any) -> torch.Tensor:
+        sizes.append(len(x))
+        return counted(x, *which)
+
+    monkeypatch.setattr(problem, "gradients", counting)
+    trajectory(arm, window=10**9, problem=problem, stepwise=stepwise)
+    assert sum(sizes) >= 400
+    assert sum(sizes) / len(sizes) > 7
+
+
+@pytest.mark.parametrize("executor", [Reference, Batched])
+def test_combinations_of_any_length_are_computed(executor: type) -> None:
+    program = Program()
+    rows = [0]
+    for number in range(1, 9):
+        row = program.rows.allocate()
+        program.combine(row, [(number + other, rows[other]) for other in range(number)])
+        rows.append(row)
+    empty = program.rows.allocate()
+    program.combine(empty, [])
+    program.combine(rows[3], [(2.0, rows[3]), (1.0, rows[2])])
+    program.probe([*rows, empty], None)
+    seen: list[torch.Tensor] = []
+
+    class OneProblem:
+        def initial(self) -> torch.Tensor:
+            return torch.tensor([1.0, -3.0], dtype=torch.float64)
+
+    executor(OneProblem(), lambda probed, _: seen.append(probed)).run(program.take())
+    expected = [1.0]
+    for number in range(1, 9):
+        expected.append(sum((number + other) * expected[other] for other in range(number)))
+    expected[3] = 2 * expected[3] + expected[2]
+    expected.append(0.0)
+    assert seen[0][:, 0].tolist() == expected
+    assert seen[0][:, 1].tolist() == [-3 * value for value in expected]
+
+
+@pytest.fixture
+def functions(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Add another function, which needs only these few lines."""
+    for kind, computes in OTHER_FUNCTIONS.items():
+        monkeypatch.setitem(FUNCTIONS, kind, computes)
+
+
+@pytest.mark.usefixtures("functions")
+@settings(max_examples=100, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@given(windows=programs())
+def test_any_program_in_any_windows_gives_the_same_rows(windows: list[list[Any]]) -> None:
+    seen: dict[type, list[Any]] = {}
+    for executor in (Reference, Batched):
+        kept = seen[executor] = []
+
+        def measure(rows: torch.Tensor, facts: Any, kept: list[Any] = kept) -> None:
+            kept.append((facts, rows.clone()))
+
+        curved: Any = Curved()
+        numeric = executor(curved, measure)
+        for ops in windows:
+            numeric.run(ops)
+    assert [facts for facts, _ in seen[Batched]] == [facts for facts, _ in seen[Reference]]
+    for (_, fast), (_, plain) in zip(seen[Batched], seen[Reference], strict=True):
+        torch.testing.assert_close(fast, plain, rtol=1e-12, atol=1e-12)

@@ -1,0 +1,34 @@
+"""Processes that gossim starts get no Ctrl-C of their own, and end when nobody listens."""
+
+from __future__ import annotations
+
+import signal
+import subprocess
+import sys
+import time
+
+import pytest
+
+from gossim.runner.process_pool import beginning, ended
+from support.processes import usual_signals
+from support.speed import LONGEST_S
+
+
+def test_processes_started_while_ctrl_c_is_deferred_do_not_receive_it() -> None:
+    """A terminal sends it to all processes. SIGTERM still ends the process."""
+    with usual_signals(), beginning():
+        child = subprocess.Popen([sys.executable, "-c", "import signal; signal.pause()"])
+    child.send_signal(signal.SIGINT)
+    with pytest.raises(subprocess.TimeoutExpired):
+        child.wait(0.2)
+    child.terminate()
+    assert child.wait(LONGEST_S) == -signal.SIGTERM
+
+
+def test_forked_processes_end_when_nobody_listens_any_more() -> None:
+    """They begin with the handlers of `undisturbed`, which defer what ends them."""
+    begun_s = time.monotonic()
+    working = ended(time.sleep, {"long": LONGEST_S, "longer": 2 * LONGEST_S}, 2, method="fork")
+    assert next(working) == {}
+    working.close()
+    assert time.monotonic() - begun_s < LONGEST_S

@@ -1,0 +1,27 @@
+"""The garbage collector rests while any run is under way."""
+
+from __future__ import annotations
+
+import gc
+import threading
+
+from gossim.collector import collector_resting
+from support.speed import LONGEST_S
+
+
+def test_the_collector_rests_until_the_last_run_ends() -> None:
+    inside, leave = threading.Event(), threading.Event()
+
+    def other() -> None:
+        with collector_resting():
+            inside.set()
+            leave.wait(LONGEST_S)
+
+    thread = threading.Thread(target=other)
+    with collector_resting():
+        thread.start()
+        assert inside.wait(LONGEST_S)
+    assert not gc.isenabled()
+    leave.set()
+    thread.join()
+    assert gc.isenabled()
