@@ -137,7 +137,7 @@ def _buckets(timeline: pd.DataFrame, process: int) -> Iterator[Event]:
     """
     under_way = (timeline["activity"] == "message") & timeline["receiver"].isna() & timeline["size_bytes"].notna()
     for number, row in enumerate(timeline[under_way].itertuples()):
-        bucket = {"name": "bucket", "cat": "collective", "id": f"{process}.{number}", "tid": row.worker + 1}
+        bucket = {"name": "bucket", "cat": "collective", "id": _id(process, number), "tid": row.worker + 1}
         yield {**bucket, "ph": "b", "ts": _ns(row.start_s), "args": {"size_bytes": int(row.size_bytes)}}
         yield {**bucket, "ph": "e", "ts": _ns(row.end_s)}
 
@@ -147,7 +147,7 @@ def _arrows(timeline: pd.DataFrame, until: dict[int, int], process: int) -> Iter
     for number, row in enumerate(messages.itertuples()):
         start, end, sender, receiver = _ns(row.start_s), _ns(row.end_s), row.worker + 1, int(row.receiver) + 1
         if start < until.get(sender, 0) and end < until.get(receiver, 0):
-            arrow = {"name": "message", "cat": "message", "id": f"{process}.{number}"}
+            arrow = {"name": "message", "cat": "message", "id": _id(process, number)}
             args = {"receiver": int(row.receiver), "size_bytes": int(row.size_bytes)}
             yield {**arrow, "ph": "s", "tid": sender, "ts": start, "args": args}
             yield {**arrow, "ph": "f", "bp": "e", "tid": receiver, "ts": end}
@@ -164,6 +164,11 @@ def _counters(probes: pd.DataFrame, workers: pd.DataFrame) -> Iterator[Event]:
     for time_s, held in weights.groupby("time_s"):
         args = {f"worker {m}": alpha for m, alpha in zip(held["worker"], held["alpha"], strict=True)}
         yield {"ph": "C", "name": "α", "tid": 0, "ts": _ns(time_s), "args": args}
+
+
+def _id(process: int, number: int) -> str:
+    """Return an id that is unique in the file. Perfetto drops a flow unless its id is a whole, hexadecimal number."""
+    return f"{process << 32 | number:#x}"
 
 
 def _ns(seconds: float) -> int:

@@ -89,6 +89,7 @@ def test_activities_follow_each_other_and_do_not_overlap(events: list[dict[str, 
 def test_every_arrow_has_two_ends_inside_activities(events: list[dict[str, Any]], results: gossim.Results) -> None:
     begins = {event["id"]: event for event in events if event["ph"] == "s"}
     ends = {event["id"]: event for event in events if event["ph"] == "f"}
+    assert len({int(name, 16) for name in begins}) == len(begins)  # as Perfetto reads them
     assert set(begins) == set(ends)
     assert len(begins) == sum(event["ph"] == "s" for event in events) == sum(event["ph"] == "f" for event in events)
     slices = tracks(events, "X")
