@@ -6,6 +6,7 @@ import os
 import re
 import signal
 import socket
+from collections import Counter
 from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import contextmanager
 from importlib.util import find_spec
@@ -18,7 +19,7 @@ from .elsewhere import Elsewhere
 from .process_pool import HEARTBEAT_S, Given, Name, Outcome
 
 RETRIES = 3
-"""How often a task is repeated if its process or machine is lost."""
+"""How often a task is repeated if its process or machine is lost, or it is killed for its memory."""
 
 ANSWER_S = 10.0
 """How long to wait for an answer from an address, in seconds."""
@@ -91,12 +92,22 @@ class RayCluster:
         if on_gpu and not self.gpus:
             raise InputError("device = cuda: the cluster has no GPU; use --device cpu")
         remote: Any = ray.remote(work)
-        task = remote.options(num_cpus=1, num_gpus=int(on_gpu), max_retries=RETRIES)
+        # With any retries of its own, Ray repeats without end a task that it has killed for its memory.
+        task, lost = remote.options(num_cpus=1, num_gpus=int(on_gpu), max_retries=0), Counter[Name]()
         running = {task.remote(each): name for name, each in given.items()}
         try:
             while running:
                 over, _ = ray.wait(list(running), num_returns=len(running), timeout=HEARTBEAT_S)
-                yield {running.pop(each): ray.get(each) for each in over}
+                yield {}
+                for each in over:
+                    name = running.pop(each)
+                    try:
+                        yield {name: ray.get(each)}
+                    except ray.exceptions.RayError as error:
+                        lost[name] += 1
+                        if isinstance(error, ray.exceptions.RayTaskError) or lost[name] > RETRIES:
+                            raise
+                        running[task.remote(given[name])] = name
         except ray.exceptions.RayError as error:
             raise RunError(
                 f"the cluster lost a task {RETRIES + 1} times, or was lost itself: {told(error)}. What has ended is "

@@ -123,7 +123,7 @@ def test_more_parts_than_points_leave_some_empty(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_the_page_s_slurm_script_runs_as_a_shell_script(tmp_path: Path) -> None:
-    """As Slurm runs it: once for each number of the array, then the command that joins the parts."""
+    """As Slurm runs it: each number of the array as a submission of its own, then the command that joins the parts."""
     blocks = re.findall(r"```bash\n(.*?)```", (ROOT / "docs" / "scaling.md").read_text(), re.DOTALL)
     script, joined = next(block for block in blocks if "#SBATCH" in block), next(b for b in blocks if "merge" in b)
     (tmp_path / "straggler_sweep.yaml").write_text(yaml.safe_dump(SWEPT))
@@ -131,7 +131,7 @@ def test_the_page_s_slurm_script_runs_as_a_shell_script(tmp_path: Path) -> None:
     env = {**ENVIRONMENT, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     count = int(present(re.search(r"--array=1-(\d+)", script))[1])
     for number in range(1, count + 1):
-        task = {"SLURM_ARRAY_TASK_ID": str(number), "SLURM_ARRAY_TASK_COUNT": str(count), "SLURM_CPUS_PER_TASK": "1"}
+        task = {"SLURM_ARRAY_TASK_ID": str(number), "SLURM_ARRAY_TASK_COUNT": "1", "SLURM_CPUS_PER_TASK": "1"}
         assert ran(["bash", "sweep.sbatch"], tmp_path, env | task).returncode == 0
     assert ran(["bash", "-c", joined], tmp_path, env).returncode == 0
     assert (tmp_path / "runs" / "straggler_sweep" / "sweep.parquet").exists()
