@@ -39,6 +39,7 @@ nav:
   - First run: first_run.md
   - Use:
       - Scenario reference: scenario.md
+      - Files and units: files.md
       - Your own data and network: your_own_problem.md
       - Algorithms: algorithms.md
       - Commands and Python: commands.md

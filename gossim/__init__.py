@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from .scenario.sweep import Sweep
 
 __all__ = ["Algorithm", "InputError", "Results", "RunError", "Scenario", "ScenarioError", "lab", "load", "run", "sweep"]
-__version__ = "0.1.0"
+__version__ = "0.2.0.dev0"
 
 os.environ.setdefault("MKL_CBWR", "AUTO")
 """Makes the rounding of MKL independent of where matrices lie in memory; otherwise one more probe could change a last

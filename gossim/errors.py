@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import re
 from collections.abc import Iterable
 
 
@@ -66,9 +67,43 @@ def numbered(workers: Iterable[int]) -> str:
     return f"workers {', '.join(map(str, numbers[:8]))}{' and others' if len(numbers) > 8 else ''}"
 
 
+SYNONYMS = {
+    "fp32": "float32",
+    "f32": "float32",
+    "fp64": "float64",
+    "f64": "float64",
+    "double": "float64",
+    "gpu": "cuda",
+    "lr": "learning_rate",
+}
+"""What other programs call it."""
+
+OPPOSITES = (
+    {"x", "y"}, {"train", "test", "val", "valid", "validation"}, {"push", "pull"}, {"min", "max"}, {"good", "bad"},
+    {"up", "down"}, {"upload", "download"}, {"uplink", "downlink"}, {"sync", "async"}, {"mae", "mse", "rmse"},
+    {"steps", "epochs", "s"},
+)  # fmt: skip
+"""Words by which names that look alike mean different things."""
+
+
 def closest(name: object, valid: Iterable[str]) -> str | None:
-    """Return the valid name that was probably meant, or None."""
-    return next(iter(difflib.get_close_matches(str(name)[:100], sorted(valid), n=1, cutoff=0.6)), None)
+    """Return the valid name that was probably meant, or None. One with other digits or an opposite word never is."""
+    text, names = str(name)[:100], sorted(valid)
+    if SYNONYMS.get(text.lower()) in names:
+        return SYNONYMS[text.lower()]
+    own = _words(text)
+    alike = [other for other in names if not _contradict(own, _words(other))]
+    return next(iter(difflib.get_close_matches(text, alike, n=1, cutoff=0.6)), None)
+
+
+def _words(name: str) -> set[str]:
+    """Return the words and numbers in a name. Digits are sorted, because two that are swapped are a typo."""
+    return {*re.findall("[a-z]+", name.lower()), *("".join(sorted(number)) for number in re.findall(r"\d+", name))}
+
+
+def _contradict(one: set[str], other: set[str]) -> bool:
+    digits = {word for word in one | other if word.isdecimal()}
+    return any(kind & (one - other) and kind & (other - one) for kind in (digits, *OPPOSITES))
 
 
 def nearest(name: object, valid: Iterable[str]) -> str:

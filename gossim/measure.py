@@ -23,6 +23,7 @@ import torch.distributed as dist
 from .errors import InputError
 from .files.atomic import write_text
 from .files.guards import refuse_other_ending, refuse_special
+from .schema.quantities import in_unit
 
 SIZES = (1_000, 10_000, 100_000, 1_000_000, 10_000_000)
 IDLE_S = 0.5
@@ -148,10 +149,20 @@ def _check(options: argparse.Namespace) -> None:
     refuse_special(options.out)
 
 
+def size_bytes(text: str) -> int:
+    """Return the bytes in `1000`, `1e3` or `1kB`. Raises ValueError."""
+    size = float(in_unit(text, "B"))
+    if not size.is_integer():
+        raise ValueError(text)
+    return int(size)
+
+
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m gossim.measure", description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("--out", type=Path, required=True, metavar="FILE", help="a CSV file for gossim calibrate")
-    parser.add_argument("--sizes", type=int, nargs="+", default=list(SIZES), metavar="BYTES", help="of the vectors")
+    parser.add_argument(
+        "--sizes", type=size_bytes, nargs="+", default=list(SIZES), metavar="BYTES", help="of the vectors"
+    )
     parser.add_argument("--repeats", type=int, default=20, metavar="N", help="of each measurement")
     parser.add_argument("--backend", choices=["gloo", "nccl"], default="gloo", help="of torch.distributed")
     return parser

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Sequence
 from typing import Annotated, Any, Literal, Self
@@ -234,6 +235,24 @@ class Settings(Frozen):
     def batch_sizes(self) -> list[int]:
         """The number of samples in a gradient of each worker; 1 without a problem."""
         return self.problem.batch_sizes(self.workers) if self.problem else [1] * self.workers
+
+    def gradients_in_epochs(self) -> int | None:
+        """Return how many gradients have the samples of `until.epochs`, or None without that limit."""
+        problem = self.problem
+        if self.until.epochs is None or problem is None or not (problem.data and problem.batch_size):
+            return None
+        # Different batch sizes are refused here.
+        return math.ceil(min(self.until.epochs * problem.data.train_samples / self.batch_sizes[0], 2.0**62))
+
+    @property
+    def sends_a_network(self) -> bool:
+        """Whether a message is the parameters of a network, and not a number of bytes that the scenario states."""
+        return bool(self.problem and self.problem.data) and not (self.network and self.network.message_bytes)
+
+    def tensor_bytes(self) -> list[int]:
+        """Return the size of each tensor in a message, in the order of their definition; empty if it is not known."""
+        sizes = self.problem.tensor_sizes() if self.problem and self.sends_a_network else []
+        return [size * self.number_bits // 8 for size in sizes]
 
     def samples_per_gradient(self, worker: int) -> int | None:
         """Return the samples per gradient of a worker of the trace, or None if unknown."""

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 
 from rich.console import Console
 
-from . import closed_forms, diloco, flows, processes, recorded
+from . import closed_forms, diloco, flows, gloo, processes, recorded
 from .figure import drawn
 from .page import summary, written
 from .row import Row
@@ -16,6 +16,7 @@ from .row import Row
 PARTS: dict[str, Callable[[], Iterator[Row]]] = {
     "recorded": recorded.rows,
     "diloco": diloco.rows,
+    "gloo": gloo.rows,
     "processes": processes.rows,
     "simgrid": flows.rows,
     "neighbours": closed_forms.neighbour_rows,

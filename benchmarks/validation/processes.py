@@ -18,8 +18,9 @@ from pathlib import Path
 from statistics import mean, median
 from typing import Any
 
-from gossim.cluster.calibration import fit, network_section, read_times
+from gossim.cluster.calibration import fit, network_section
 from gossim.cluster.collectives import COLLECTIVES
+from gossim.files.message_times import read_times
 
 from .cases import CASES, ROUNDS, SEEDS, UNTIL_S, WORKERS, arm_for
 from .recorded import ROOT
@@ -36,7 +37,7 @@ def rows() -> Iterator[Row]:
     with tempfile.TemporaryDirectory() as folder:
         run_workers(Path(folder))
         ranks = [json.loads((Path(folder) / f"{rank}.json").read_text()) for rank in range(WORKERS)]
-        times = read_times(str(Path(folder) / "times.csv"))
+        times = read_times(str(Path(folder) / "times.csv")).content
     of_messages = {case: seconds for case, seconds in times.items() if case.operation != "allreduce"}
     of_collectives = {case: seconds for case, seconds in times.items() if case.operation == "allreduce"}
     messages = network_section(fit(of_messages))

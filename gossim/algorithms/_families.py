@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from ..cluster.buckets import NumberOrBytes, Overlap
+from ..cluster.buckets import Buckets, Overlap
 from ..cluster.collective_presets import Measured
 from ..cluster.collectives import AnyCollective, Collective, RingCollective, RingGather
 from ..schema.fields import SomeProbability, Timeout
+from ..schema.violations import short
 from ..settings import Settings
 from ..sim.averaging import Averaging
 from ..sim.worker import Worker
@@ -103,17 +104,18 @@ class Overlapping(WithCollective):
     """Averages in `buckets` during the last gradient before the average, as DDP does. This changes times, but no other
     numbers.
 
-    `buckets` is a whole number of buckets, or, written with a point or an exponent, the bytes of each. A bucket begins
+    `buckets` is a whole number of buckets, or, written with a point or an exponent, the bytes of each. `ddp` cuts
+    as torch's DistributedDataParallel does: whole tensors, until a bucket has 25 MiB, the first 1 MiB. A bucket begins
     when all workers have computed it and the one before is done. The backward pass is the last `backward_share` of a
     gradient's time.
     """
 
-    buckets: NumberOrBytes | None = None
+    buckets: Buckets | None = None
     backward_share: SomeProbability = 0.67
 
     def check_size(self, settings: Settings, size_bytes: int) -> None:
         if self.overlap is not None and settings.workers > 1:
-            size_bytes = max(part.size_bytes for part in self.overlap.parts(size_bytes))
+            size_bytes = max(part.size_bytes for part in self.overlap.parts(size_bytes, settings.tensor_bytes))
         super().check_size(settings, size_bytes)
 
     def without_effect(self) -> dict[str, str]:
@@ -143,9 +145,9 @@ class Overlapping(WithCollective):
     def unfit(self, settings: Settings) -> str | None:
         if self.buckets is not None and self.compresses:
             rule = "cannot be combined with compression, which needs the whole vector at once"
-            return f"buckets = {self.buckets:g}: {rule}"
+            return f"buckets = {short(self.buckets)}: {rule}"
         if self.buckets is not None and self.goes_on_without(settings):
-            return f"buckets = {self.buckets:g}: {WAITS_FOR_ALL}"
+            return f"buckets = {short(self.buckets)}: {WAITS_FOR_ALL}"
         return super().unfit(settings)
 
 

@@ -24,8 +24,8 @@ class FedBuff(WithErrorFeedback, LocalStepsWithServer):
     is SGD.
     Cost: one parameter vector each way every Q steps, all through the server's link.
     Source: Nguyen et al. 2021, arXiv:2106.06639, algorithm 1, implemented from memory and tested against a second
-    implementation. The public code in facebookresearch/FLSim, which was read, also collects weighted changes and steps
-    after every K of them.
+    implementation. facebookresearch/FLSim adds the K changes where gossim averages them, so for its rate `lr` set
+    `server_rate` to K · lr.
     """
 
     name: Literal["fedbuff"] = "fedbuff"

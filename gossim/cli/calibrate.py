@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from ..errors import InputError, nearest
-from .options import new_console
+from .options import new_console, number_in, show_warnings
 
 FAR_OFF = 0.5
 """Relative residual from which a warning says that the fit does not explain a measurement."""
@@ -18,7 +18,11 @@ def calibrate(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="A CSV file, as `python -m gossim.measure` writes it.")],
     bandwidth: Annotated[
         float | None,
-        typer.Option(metavar="BYTES_PER_S", help="Nominal bandwidth of the link, e.g. 1.25e8, to fit efficiency."),
+        typer.Option(
+            metavar="RATE",
+            parser=number_in("B/s"),
+            help="Nominal bandwidth of the link, e.g. 1Gbit/s, to fit efficiency.",
+        ),
     ] = None,
     collective: Annotated[str, typer.Option(metavar="NAME", help="The collective whose times were measured.")] = "ring",
 ) -> None:
@@ -30,8 +34,9 @@ def calibrate(
     import yaml
     from rich.table import Table
 
-    from ..cluster.calibration import fit, network_section, predicted, read_times
+    from ..cluster.calibration import fit, network_section, predicted
     from ..cluster.collectives import COLLECTIVES
+    from ..files.message_times import read_times
 
     if bandwidth is not None and not 0 < bandwidth <= 1e100:
         raise InputError(f"--bandwidth {bandwidth}: must be > 0, at most 1e100")
@@ -39,7 +44,8 @@ def calibrate(
     if collective not in alone:
         raise InputError(f"--collective {collective}: unknown collective{nearest(collective, alone)}")
     chosen = COLLECTIVES[collective](name=collective)
-    times = read_times(str(file))
+    times, assumed = read_times(str(file))
+    show_warnings(list(assumed))
     own = fit(times, chosen, str(file))
     section = network_section(own, bandwidth)
     fitted = predicted(own, list(times), chosen)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from enum import StrEnum
 from pathlib import Path
 from typing import Annotated
@@ -10,6 +9,7 @@ from typing import Annotated
 import typer
 
 from ..errors import InputError
+from .options import show_warnings
 
 
 class Profiler(StrEnum):
@@ -19,7 +19,7 @@ class Profiler(StrEnum):
 
 def import_(
     profiler: Annotated[Profiler, typer.Argument(help="The profiler: kineto (PyTorch) or nsys (nsys stats).")],
-    files: Annotated[list[Path], typer.Argument(metavar="FILE…", help="The profiler's files, one per rank.")],
+    files: Annotated[list[Path], typer.Argument(metavar="FILE…", help="The profiler's files, of any ranks.")],
     out: Annotated[Path, typer.Option(metavar="CSV", help="The file to write, with columns rank, step and seconds.")],
     name: Annotated[
         str | None, typer.Option("--range", metavar="NAME", help="The NVTX range that encloses a step; nsys only.")
@@ -31,7 +31,9 @@ def import_(
     """
     from ..files.atomic import write_text
     from ..files.guards import refuse_other_ending
-    from ..files.profiler_steps import by_rank, read_kineto, read_nsys, steps_csv
+    from ..files.kineto import read_kineto
+    from ..files.nsys import read_nsys
+    from ..files.profiler_steps import by_rank, steps_csv
 
     if (name is None) == (profiler is Profiler.NSYS):
         raise InputError("--range NAME: is required for nsys" if name is None else f"--range {name}: is only for nsys")
@@ -51,7 +53,8 @@ def import_(
         steps = profile.steps
         mean_s = sum(step.seconds for step in steps) / len(steps)
         print(f"rank {profile.rank}: {len(steps)} steps of {mean_s:.4g} s on average, {profile.file}")
-        if profile.communicates:
-            told = f"{profile.file}: steps include communication ({profile.communicates})"
-            print(f"warning: {told}; compute.time_s should not", file=sys.stderr)
+        show_warnings(list(profile.warnings))
+    if len(found) < (ranks := max(profile.world_size or 0 for profile in found)):
+        law = f"{{distribution: empirical, file: {out}, column: seconds}}"
+        show_warnings([f"these are {len(found)} of {ranks} ranks: too few for `replay`; use compute.time_s: {law}"])
     print(out)

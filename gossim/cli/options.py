@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -44,7 +45,7 @@ def set_values(changes: list[str]) -> dict[str, Any]:
 
     wanted: dict[str, Any] = {}
     for change in changes:
-        key, equals, value = change.partition("=")
+        key, equals, value = map(str.strip, change.partition("="))
         if not equals or not all(key.split(".")):
             raise InputError(f"--set {_cut(change)}: must be KEY=VALUE, as in --set workers=16")
         for earlier in wanted:
@@ -55,6 +56,10 @@ def set_values(changes: list[str]) -> dict[str, Any]:
         except yaml.YAMLError:
             raise InputError(f"--set {_cut(change)}: the value is not valid YAML") from None
         _refuse_comment(f"--set {_cut(change)}", value)
+        if not value or any(yaml12.empty_values(value)):
+            raise InputError(
+                f"--set {_cut(change)}: a value is empty, as when a variable is not set; for none, write null"
+            )
     return wanted
 
 
@@ -72,7 +77,7 @@ def varied_values(options: list[str], flag: str = "--vary") -> dict[str, list[An
 
     wanted: dict[str, list[Any]] = {}
     for option in options:
-        key, equals, values = option.partition("=")
+        key, equals, values = map(str.strip, option.partition("="))
         if not equals or not all(key.split(".")):
             raise InputError(f"{flag} {_cut(option)}: must be KEY=V1,V2, as in {flag} workers=8,16")
         if key in wanted:
@@ -81,6 +86,8 @@ def varied_values(options: list[str], flag: str = "--vary") -> dict[str, list[An
             wanted[key] = yaml12.read(f"[{values}]")
         except yaml.YAMLError:
             raise InputError(f"{flag} {_cut(option)}: the values must be valid YAML, separated by commas") from None
+        if any(yaml12.empty_values(f"[{values}]")):
+            raise InputError(f"{flag} {_cut(option)}: a value is empty; for none, write null")
         if values.rstrip().endswith(","):
             raise InputError(f"{flag} {_cut(option)}: ends with a comma, and no value is after it")
         if not isinstance(wanted[key], list) or not wanted[key] or not values.strip():
@@ -97,6 +104,23 @@ def _refuse_comment(place: str, text: str) -> None:
         if "#" in text[end : token.start_mark.index]:
             raise InputError(f"{place}: YAML reads # as the start of a comment; put the text in quotes")
         end = token.end_mark.index
+
+
+def number_in(unit: str) -> Callable[[str], float]:
+    """Return the parser of an option that takes a number >= 0 in this unit, or with one of its own, such as `2min`."""
+
+    def parse(text: str) -> float:
+        from ..schema.quantities import in_unit
+
+        try:
+            number = float(in_unit(text, unit))
+        except InputError as error:
+            raise typer.BadParameter(f"{text}: {error}") from None
+        if not number >= 0:
+            raise typer.BadParameter(f"{text}: must be >= 0")
+        return number
+
+    return parse
 
 
 def _cut(text: str) -> str:

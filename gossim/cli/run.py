@@ -23,6 +23,7 @@ from .options import (
     ScenarioFile,
     Varied,
     new_console,
+    number_in,
     permit_imports,
     say_what_is_read,
     show_warnings,
@@ -67,7 +68,11 @@ def run(
     force: Annotated[bool, typer.Option("--force", help="Replace the run in that directory, if there is one.")] = False,
     checkpoint_every: Annotated[
         float,
-        typer.Option(metavar="SECONDS", min=0, help="Time between checkpoints, from which a killed run continues."),
+        typer.Option(
+            metavar="SECONDS",
+            parser=number_in("s"),
+            help="Time between checkpoints, from which a killed run continues.",
+        ),
     ] = 60.0,
     report: Annotated[
         bool, typer.Option("--report", help="Also write report.html, a page with curves and an animation.")

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import math
-from typing import Annotated, NamedTuple
+from collections.abc import Callable, Sequence
+from itertools import accumulate
+from typing import Annotated, Literal, NamedTuple
 
-from pydantic import WithJsonSchema
+from pydantic import Discriminator, Tag, WithJsonSchema
 
 from ..errors import InputError
 from ..schema.fields import must
+from ..schema.violations import short
 
 MOST_BUCKETS = 10_000
+DDP_FIRST_BYTES, DDP_BYTES = 2**20, 25 * 2**20
 
 NumberOrBytes = Annotated[
     int | float,
@@ -30,6 +34,12 @@ NumberOrBytes = Annotated[
 """A whole number is the number of buckets. A number with a point or an exponent is the size of a bucket, in bytes."""
 
 
+Buckets = Annotated[
+    Annotated[NumberOrBytes, Tag("a number")] | Annotated[Literal["ddp"], Tag("a word")],
+    Discriminator(lambda value: "a word" if isinstance(value, str) else "a number"),
+]
+
+
 class Bucket(NamedTuple):
     """One bucket. `ready_at` is the share of the gradient's time after which it is ready."""
 
@@ -41,19 +51,22 @@ class Overlap(NamedTuple):
     """How an average overlaps with the backward pass, which is the last `backward_share` of a gradient's time.
 
     Gradients become ready at an even pace and fill the buckets in this order. If the number of buckets is given, all
-    have the same size. If their size is given, the last one has the rest.
+    have the same size. If their size is given, the last one has the rest. `ddp` cuts as torch does.
     """
 
-    buckets: int | float
+    buckets: int | float | str
     backward_share: float
 
-    def parts(self, size_bytes: int) -> list[Bucket]:
-        """Return the buckets of a vector of `size_bytes`, in order.
+    def parts(self, size_bytes: int, tensors: Callable[[], Sequence[int]] = tuple) -> list[Bucket]:
+        """Return the buckets of a vector of `size_bytes`, in order. `tensors` returns the bytes of its tensors.
 
         Raises:
             InputError: If there are more than 10,000 of them, or more than bytes.
         """
-        if isinstance(self.buckets, int):
+        if isinstance(self.buckets, str):
+            ends = _ends_by_ddp(size_bytes, tensors())
+            count = len(ends)
+        elif isinstance(self.buckets, int):
             count = self.buckets
             ends = [size_bytes * number // count for number in range(1, count + 1)]
         else:
@@ -63,7 +76,7 @@ class Overlap(NamedTuple):
             ]
         if count > min(MOST_BUCKETS, size_bytes):
             raise InputError(
-                f"algorithm.buckets = {self.buckets:g}: {count:,} buckets of {size_bytes:,} bytes are more than "
+                f"algorithm.buckets = {short(self.buckets)}: {count:,} buckets of {size_bytes:,} bytes are more than "
                 f"{min(MOST_BUCKETS, size_bytes):,}"
             )
         begins = [0, *ends[:-1]]
@@ -72,3 +85,18 @@ class Overlap(NamedTuple):
             Bucket(end - begin, forward + self.backward_share * end / size_bytes)
             for begin, end in zip(begins, ends, strict=True)
         ]
+
+
+def _ends_by_ddp(size_bytes: int, tensors: Sequence[int]) -> list[int]:
+    """Return where the buckets of DistributedDataParallel end, from its second step on.
+
+    Whole tensors fill a bucket until it has at least 1 MiB, if it is the first, and otherwise 25 MiB. Their gradients
+    are taken to be ready from the last to the first. Without tensors, the cuts are at exactly these sizes.
+    """
+    if not tensors:
+        return [*range(DDP_FIRST_BYTES, size_bytes, DDP_BYTES), size_bytes]
+    ends: list[int] = []
+    for end in accumulate(reversed(tensors)):
+        if end < size_bytes and end >= (ends[-1] + DDP_BYTES if ends else DDP_FIRST_BYTES):
+            ends.append(end)
+    return [*ends, size_bytes]

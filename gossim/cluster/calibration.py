@@ -7,31 +7,17 @@ for a latency of a + o, b and g.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from statistics import median
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 import numpy as np
 
-from ..errors import InputError, nearest
-from ..files.csv_columns import POSITIVE, Rule, number, read_columns
+from ..errors import InputError
+from ..files.message_times import MeasuredCase
 from .collectives import Collective, Link, RingCollective
-
-OPERATIONS = ("request", "point_to_point", "after_idle", "allreduce")
 
 ROUNDING = 1e-9
 """A number is 0 if its part of the measured times is below this share. Measurements are never that exact."""
-
-BYTES = Rule("a whole number of bytes >= 1", lambda x: x >= 1 and x.is_integer() and x < 2**53)
-WORKERS = Rule("a whole number >= 2", lambda x: x >= 2 and x.is_integer() and x < 2**31)
-
-
-class MeasuredCase(NamedTuple):
-    """An `operation` on `size_bytes` bytes among `workers` workers."""
-
-    operation: str
-    workers: int
-    size_bytes: int
 
 
 class Fit(NamedTuple):
@@ -52,24 +38,6 @@ class Fit(NamedTuple):
     reduction_s_per_byte: float | None = None
 
 
-def read_times(file: str) -> dict[MeasuredCase, float]:
-    """Return the median time of each case in a CSV file with the columns operation, workers, size_bytes and seconds.
-
-    Raises:
-        InputError: If the file has another form. The message names file and line.
-    """
-    times: dict[MeasuredCase, list[float]] = {}
-    for line, row in read_columns(file, ("operation", "workers", "size_bytes", "seconds")):
-        where = f"{file}, line {line}: "
-        if row[0] not in OPERATIONS:
-            raise InputError(f"{where}operation = {row[0]!r}: unknown operation{nearest(row[0], OPERATIONS)}")
-        workers = int(number(row[1], WORKERS, f"{where}workers = "))
-        size_bytes = int(number(row[2], BYTES, f"{where}size_bytes = "))
-        seconds = number(row[3], POSITIVE, f"{where}seconds = ")
-        times.setdefault(MeasuredCase(row[0], workers, size_bytes), []).append(seconds)
-    return {case: median(seconds) for case, seconds in sorted(times.items())}
-
-
 def fit(times: dict[MeasuredCase, float], collective: Collective | None = None, file: str = "the file") -> Fit:
     """Fit by least squares of the relative differences. No fitted number is below 0.
 
@@ -79,8 +47,6 @@ def fit(times: dict[MeasuredCase, float], collective: Collective | None = None, 
     Raises:
         InputError: If there are fewer than two sizes of messages or all-reduces, which determine no bandwidth.
     """
-    from scipy.optimize import nnls
-
     collective, cases = collective or RingCollective(), list(times)
     present = {case.operation for case in cases}
     sizes = {case.size_bytes for case in cases if case.operation in ("point_to_point", "allreduce")}
@@ -92,12 +58,33 @@ def fit(times: dict[MeasuredCase, float], collective: Collective | None = None, 
     largest = max(cases, key=lambda case: case.size_bytes)
     least_s, per_byte = measured.min(), times[largest] / largest.size_bytes
     scale = np.array([least_s, least_s, per_byte, least_s, per_byte])
-    # Every predicted time is a sum of the five numbers, each times a constant of the case.
-    columns = [predicted(Fit(*alone), cases, collective) / measured for alone in np.diag(scale).tolist()]
-    found, _ = nnls(np.stack(columns, axis=1)[:, free], np.ones(len(cases)))
+
+    def ratios(scaled: np.ndarray) -> np.ndarray:
+        numbers = np.zeros(len(free))
+        numbers[free] = scaled * scale[free]
+        return predicted(Fit(*numbers.tolist()), cases, collective) / measured
+
+    starts = [np.array([a, a, b, 1.0, b / 10])[free] for a in (1.0, 0.1, 0.01, 0.001) for b in (1.0, 0.3, 0.03)]
+    found = min(
+        (each for start in starts for each in _fits_from(start, ratios)),
+        key=lambda each: np.sum((ratios(each) - 1) ** 2),
+    )
     found[found < ROUNDING] = 0
     fitted = iter((found * scale[free]).tolist())
     return Fit(*(next(fitted) if known else None for known in free))  # type: ignore[arg-type]
+
+
+def _fits_from(start: np.ndarray, ratios: Callable[[np.ndarray], np.ndarray]) -> list[np.ndarray]:
+    """Return numbers >= 0 near `start` for which the `ratios` are closest to 1.
+
+    The formulas of gloo and NCCL are linear only piece by piece, so the piece has to be searched for. The first
+    answer is the exact one for that piece, in which a number can be exactly 0.
+    """
+    from scipy.optimize import least_squares, nnls
+
+    near = least_squares(lambda numbers: ratios(numbers) - 1, start, bounds=(0, np.inf), gtol=1e-12).x
+    slopes = np.stack([ratios(near + step) - ratios(near) for step in 1e-6 * np.eye(len(near))], axis=1) / 1e-6
+    return [nnls(slopes, 1 - ratios(near) + slopes @ near)[0], near]
 
 
 def predicted(own: Fit, cases: Sequence[MeasuredCase], collective: Collective) -> np.ndarray:

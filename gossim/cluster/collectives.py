@@ -15,8 +15,9 @@ from typing import Annotated, Literal
 from ..schema.chosen import ChosenBy
 from ..schema.fields import Count
 from .collective import NOTHING, Collective, CollectiveCost, Link, MessageCollective, ring_cost
-from .collective_presets import Gloo, Measured, Nccl
+from .collective_presets import Gloo, Measured
 from .message_rounds import Load, Round, Sending, broadcast, exchange, folded, reduction, ring, side_by_side
+from .nccl import Nccl
 
 __all__ = [
     "COLLECTIVES",

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Annotated, NamedTuple
 
-from pydantic import model_validator
-
 from ..errors import InputError
-from ..files import trust
-from ..files.column_units import RATE, TIME, UNITS, refusal, unit_of
-from ..files.csv_columns import POSITIVE, number_or_nan, read_columns, read_lines, read_numbers, remembered
-from ..schema.fields import Count, Frozen
-from ..schema.violations import broken, broken_at
+from ..files.column_units import SAMPLES, unit_of
+from ..files.from_file import FromFile, Reading, remembered
+from ..files.header import Wanted
+from ..files.numerals import POSITIVE
+from ..files.table import Table
+from ..schema.fields import Count, FileName, Frozen
+from ..schema.unit_names import RATE, TIME
 
 
 class Device(NamedTuple):
@@ -23,7 +23,7 @@ class Device(NamedTuple):
 
 
 class TraceUnits(Frozen):
-    """The units of a trace's columns, if they differ from those in the keys' names.
+    """The units of a trace's columns, if their names do not state them.
 
     One is a unit of time, such as `us`; two are rates, such as `Mbit/s` or `kB/s`.
     """
@@ -37,7 +37,7 @@ COLUMNS = {"ms_per_sample": "ms", "upload_bits_per_s": "bit/s", "download_bits_p
 """The keys that name a column, and the unit of each."""
 
 
-class Trace(Frozen):
+class Trace(FromFile):
     """A CSV file with a header and one row per worker, with the speed and bandwidths of each.
 
     The units are those of published device traces: milliseconds per sample and bits per second. Row m, from 0, is
@@ -54,37 +54,19 @@ class Trace(Frozen):
         samples_per_gradient: The number of samples per gradient; null means the problem's batch_size.
     """
 
-    file: str
+    file: FileName
     ms_per_sample: str = "ms_per_sample"
     upload_bits_per_s: str = "upload_bits_per_s"
     download_bits_per_s: str = "download_bits_per_s"
     units: TraceUnits = TraceUnits()
     samples_per_gradient: Count | None = None
 
-    @model_validator(mode="after")
-    def _in_these_units(self) -> Trace:
-        for key, wanted in COLUMNS.items():
-            column, unit = getattr(self, key), getattr(self.units, key)
-            wrong = refusal(column, self.file, wanted, unit, f"units: {{{{{key}: {{}}}}}}")
-            if wrong:
-                raise broken_at((key,), column, wrong)
-        return self
-
-    @model_validator(mode="after")
-    def _can_be_read(self) -> Trace:
-        if not trust.present().files:
-            return self
-        try:
-            self.devices()
-        except InputError as error:
-            raise broken(str(error)) from None
-        return self
+    def read(self) -> Reading[tuple[Device, ...]]:
+        return _read(self.file, tuple(getattr(self, key) for key in COLUMNS), self.units)
 
     def devices(self) -> tuple[Device, ...]:
         """Return all rows of the file."""
-        columns = tuple(getattr(self, key) for key in COLUMNS)
-        factors = tuple(UNITS[getattr(self.units, key) or wanted].factor for key, wanted in COLUMNS.items())
-        return _read(self.file, columns, factors)
+        return self.read().content
 
     def unfit(self, workers: int, servers: int = 0) -> str | None:
         count = len(self.devices())
@@ -94,23 +76,26 @@ class Trace(Frozen):
         return f"{self.file} has {count} rows, and there are {workers} workers{more}"
 
 
+STEMS = {"ms_per_sample": ("",), "upload_bits_per_s": ("upload",), "download_bits_per_s": ("download",)}
+"""The usual names of the columns without their units, so that `us_per_sample` and `upload (Mbit/s)` are found."""
+
 NUMBERS = ("worker", "rank")
 """Names of columns with the numbers of the workers."""
 
 
-def _refuse_another_order(file: str, column: str) -> None:
-    for worker, (line, (text,)) in enumerate(read_columns(file, (column,))):
-        if number_or_nan(text) != worker:
-            raise InputError(
-                f"{file}, line {line}: {column} = {text!r}: must be {worker}, because the rows belong to workers 0, 1, "
-                "2, … in this order"
-            )
-
-
 @remembered
-def _read(file: str, columns: tuple[str, ...], factors: tuple[float, ...]) -> tuple[Device, ...]:
-    rows = read_numbers(file, columns, POSITIVE)
-    for name in read_lines(file)[0][1]:
-        if name.strip().lower() in NUMBERS:
-            _refuse_another_order(file, name.strip())
-    return tuple(Device(*(number * factor for number, factor in zip(row, factors, strict=True))) for row in rows)
+def _read(file: str, columns: tuple[str, ...], units: TraceUnits) -> Reading[tuple[Device, ...]]:
+    table, values = Table(file, *(Wanted(column, STEMS.get(column, ())) for column in columns)), []
+    for column, (key, usual) in zip(columns, COLUMNS.items(), strict=True):
+        factor = table.factor(column, usual, getattr(units, key), f"units: {{{{{key}: {{}}}}}}", SAMPLES)
+        values.append([number * factor for number in table.numbers(column, POSITIVE)])
+    if columns[0] in STEMS and not SAMPLES.search((name := table.header[table.place(columns[0])]).lower()):
+        table.notes.append(f"column {name}: is read as the time of one sample, in {file}")
+    for column in filter(table.has, NUMBERS):
+        for worker, number in enumerate(table.numbers(column)):
+            if number != worker:
+                raise InputError(
+                    f"{table.where(column, worker)}{table.texts(column)[worker]!r}: must be {worker}, because the rows "
+                    "belong to workers 0, 1, 2, … in this order"
+                )
+    return Reading(tuple(map(Device, *values)), table.notes)

@@ -8,22 +8,18 @@ from collections.abc import Iterator
 from typing import Annotated, Literal
 
 import numpy as np
-from pydantic import AfterValidator, ConfigDict, model_validator
+from pydantic import AfterValidator, ConfigDict, PrivateAttr, model_validator
 
-from ..errors import InputError, RunError, nearest
-from ..files import trust
-from ..files.column_units import (
-    GRADIENTS,
-    UNITS,
-    refusal,
-    says_nothing,
-    stated,
-    unit_of,
-)
-from ..files.csv_columns import POSITIVE, read_numbers, remembered
+from ..errors import RunError, nearest
+from ..files.column_units import stated, unit_of
+from ..files.from_file import Reading, remembered, try_reading
+from ..files.numerals import POSITIVE
+from ..files.step_logs import doubts
+from ..files.table import Table
 from ..rng import Purpose, in_blocks
 from ..schema.chosen import ChosenBy
-from ..schema.fields import Frozen, PositiveQuantity, Quantity
+from ..schema.fields import FileName, Frozen, PositiveQuantity, Quantity
+from ..schema.unit_names import RATE, TIME, UNITS
 from ..schema.violations import broken, broken_at
 from .scipy_laws import SIMPLE_DRAWS, SIMPLE_QUANTILES, SIMPLE_SHAPES, continuous_distributions, surely_valid
 
@@ -146,50 +142,38 @@ class ShiftedExponential(Law):
 class Empirical(Law):
     """Measured durations: the numbers in one column of a CSV file, drawn with replacement.
 
-    They are in seconds (bandwidths in bytes per second), unless `unit` names another unit; then they are converted. If
-    the name of the column states another unit, `unit` is required.
+    They are in seconds (bandwidths in bytes per second), unless the name of the column or `unit` states another unit.
     """
 
     distribution: Literal["empirical"] = "empirical"
-    file: str
+    file: FileName
     column: str
-    unit: Annotated[str, unit_of()] | None = None
+    unit: Annotated[str, unit_of(TIME, RATE)] | None = None
+    _usual: str | None = PrivateAttr("s")  # the unit of its key, which `measured_in` sets
 
-    @model_validator(mode="after")
-    def _holds_durations(self) -> Empirical:
-        if not trust.present().files:
-            return self
-        try:
-            read_column(self.file, self.column)
-        except InputError as error:
-            raise broken(str(error)) from None
-        return self
+    def read(self) -> Reading[tuple[float, ...]]:
+        """Return the numbers in the unit of its key. Raises InputError, which names file and line."""
+        return _column(self.file, self.column, self._usual, self.unit)
 
     def quantile(self, share: float) -> float:
-        ordered = _sorted_column(self.file, self.column, self._factor)
+        ordered = _sorted_column(self.file, self.column, self._usual, self.unit)
         return ordered[int(share * len(ordered))]
 
     def draw(self, generator: np.random.Generator, count: int) -> np.ndarray:
-        return generator.choice(read_column(self.file, self.column, self._factor), size=count)
-
-    @property
-    def _factor(self) -> float:
-        """Return the factor from the file's unit to gossim's."""
-        return UNITS[self.unit].factor if self.unit else 1.0
+        return generator.choice(self.read().content, size=count)
 
 
 @remembered
-def read_column(file: str, column: str, factor: float = 1.0) -> tuple[float, ...]:
-    """Return the positive numbers in a column of a CSV file with a header, times `factor`.
-
-    Raises InputError, which names file and line.
-    """
-    return tuple(value * factor for (value,) in read_numbers(file, (column,), POSITIVE))
+def _column(file: str, column: str, usual: str | None, unit: str | None) -> Reading[tuple[float, ...]]:
+    table = Table(file, column)
+    factor = table.factor(column, usual, unit, assume=True) if usual else 1.0
+    numbers = tuple(number * factor for number in table.numbers(column, POSITIVE))
+    return Reading(numbers, [*table.notes, *(doubts(table, column) if usual == "s" else ())])
 
 
 @remembered
-def _sorted_column(file: str, column: str, factor: float) -> list[float]:
-    return sorted(read_column(file, column, factor))
+def _sorted_column(file: str, column: str, usual: str | None, unit: str | None) -> list[float]:
+    return sorted(_column(file, column, usual, unit).content)
 
 
 LAWS: dict[str, type[Law]] = {"shifted_exponential": ShiftedExponential, "empirical": Empirical}
@@ -202,17 +186,14 @@ def measured_in(wanted: str | None) -> AfterValidator:
     def check(law: Law) -> Law:
         if not isinstance(law, Empirical):
             return law
-        if wanted is None:
-            says = law.unit or next(iter(stated(law.column).units), None)
-            wrong = f"says {says}, in {law.file}, and a factor has no unit" if says else None
-        elif law.unit and UNITS[law.unit].quantity != UNITS[wanted].quantity:
+        if wanted is None and (says := law.unit or next(iter(stated(law.column).units), None)):
+            raise broken_at(
+                ("unit" if law.unit else "column",), law.column, f"says {says}, in {law.file}, and a factor has no unit"
+            )
+        if wanted and law.unit and UNITS[law.unit].quantity != UNITS[wanted].quantity:
             raise broken_at(("unit",), law.unit, f"is no unit of {UNITS[wanted].quantity}")
-        elif law.unit is None and says_nothing(law.column):
-            wrong = None  # the documented default applies, and the scenario warns of it
-        else:
-            wrong = refusal(law.column, law.file, wanted, law.unit, "unit: {}", GRADIENTS)
-        if wrong:
-            raise broken_at(("unit",) if law.unit and wanted is None else ("column",), law.column, wrong)
+        law._usual = wanted
+        try_reading(law, law.read)
         return law
 
     return AfterValidator(check)

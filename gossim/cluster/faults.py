@@ -11,11 +11,15 @@ from typing import Annotated, ClassVar, Literal, NamedTuple
 from pydantic import model_validator
 
 from ..errors import InputError, RunError
-from ..files import trust
-from ..files.csv_columns import SECONDS, number, read_columns, remembered
+from ..files.column_units import unit_of
+from ..files.from_file import FromFile, Reading, remembered
+from ..files.header import Wanted
+from ..files.numerals import RANK, SECONDS
+from ..files.table import Table
 from ..rng import Purpose, stream
 from ..schema.chosen import ChosenBy
-from ..schema.fields import Lasting, Quantity, named
+from ..schema.fields import FileName, Lasting, Quantity, named
+from ..schema.unit_names import TIME
 from ..schema.violations import broken
 from .selection import Chosen, from_one
 
@@ -94,27 +98,21 @@ class Churn(Fault):
             yield Outage(down_s, time_s, self.parameters)
 
 
-class Availability(Fault):
+class Availability(Fault, FromFile):
     """Outages from a CSV file with the columns `worker`, `down_s` and `up_s`, one per row. An empty `up_s` means for
-    good, and must be the worker's last.
+    good, and must be the worker's last. The names may state another unit, as `down_ms` does, or leave it to `unit`.
     """
 
     name: Literal["availability"] = "availability"
-    file: str
+    file: FileName
+    unit: Annotated[str, unit_of(TIME)] | None = None
     parameters: Returns
 
-    @model_validator(mode="after")
-    def _can_be_read(self) -> Availability:
-        if not trust.present().files:
-            return self
-        try:
-            read_outages(self.file)
-        except InputError as error:
-            raise broken(str(error)) from None
-        return self
+    def read(self) -> Reading[tuple[_Row, ...]]:
+        return _rows(self.file, self.unit)
 
     def beyond(self, workers: int) -> str | None:
-        rows = _rows(self.file)
+        rows = self.read().content
         row = next((row for row in rows if row.worker >= workers), None)
         if row is None:
             return super().beyond(workers)
@@ -123,10 +121,10 @@ class Availability(Fault):
     def first_s(self, workers: int) -> float:
         """Return when the first of the chosen workers goes down, of `workers` workers; infinity if none does."""
         chosen = range(workers) if self.workers is None else self.workers
-        return min((row.down_s for row in _rows(self.file) if row.worker in chosen), default=math.inf)
+        return min((row.down_s for row in self.read().content if row.worker in chosen), default=math.inf)
 
     def outages(self, seed: int, number: int, worker: int) -> Iterator[Outage]:
-        for down_s, up_s in sorted(read_outages(self.file).get(worker, ())):
+        for down_s, up_s in sorted(read_outages(self.file, self.unit).get(worker, ())):
             yield Outage(down_s, up_s, self.parameters)
 
 
@@ -138,32 +136,36 @@ class _Row(NamedTuple):
 
 
 @remembered
-def read_outages(file: str) -> dict[int, list[tuple[float, float]]]:
+def read_outages(file: str, unit: str | None) -> dict[int, list[tuple[float, float]]]:
     """Return the outages `(down_s, up_s)` of each worker in a file.
 
     Raises:
         InputError: If a row is not an outage. The message names file and line.
     """
     outages: dict[int, list[tuple[float, float]]] = {}
-    for row in _rows(file):
+    for row in _rows(file, unit).content:
         outages.setdefault(row.worker, []).append((row.down_s, row.up_s))
     return outages
 
 
 @remembered
-def _rows(file: str) -> tuple[_Row, ...]:
-    rows = []
-    for line, (worker, down, up) in read_columns(file, ("worker", "down_s", "up_s"), may_be_empty=("up_s",)):
-        place = f"{file}, line {line}"
-        if not (worker.isdecimal() and len(worker) < 10):
-            raise InputError(f"{place}: worker = {worker!r}: must be a whole number >= 0")
-        down_s = number(down, SECONDS, f"{place}: down_s = ")
-        up_s = number(up, SECONDS, f"{place}: up_s = ") if up else math.inf
-        if up_s <= down_s:
-            raise InputError(f"{place}: up_s = {up!r}: must be above down_s, {down!r}")
-        rows.append(_Row(line, int(worker), down_s, up_s))
+def _rows(file: str, unit: str | None) -> Reading[tuple[_Row, ...]]:
+    table = Table(
+        file, Wanted("worker", ("rank",)), Wanted("down_s", ("down",)), Wanted("up_s", ("up",), may_be_empty=True)
+    )
+    workers, downs, ups = (
+        table.whole_numbers("worker", RANK),
+        table.numbers("down_s", SECONDS),
+        table.numbers("up_s", SECONDS),
+    )
+    down_to_s, up_to_s, rows = table.factor("down_s", "s", unit), table.factor("up_s", "s", unit), []
+    for at, (worker, down, up) in enumerate(zip(workers, downs, ups, strict=True)):
+        row = _Row(table.rows[at].number, worker, down * down_to_s, math.inf if math.isnan(up) else up * up_to_s)
+        if row.up_s <= row.down_s:
+            raise InputError(f"{table.where('up_s', at)}'{up:.15g}': must be above down_s, '{down:.15g}'")
+        rows.append(row)
     _refuse_after_the_last(file, rows)
-    return tuple(rows)
+    return Reading(tuple(rows), table.notes)
 
 
 def _refuse_after_the_last(file: str, rows: Sequence[_Row]) -> None:

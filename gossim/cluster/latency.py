@@ -8,44 +8,40 @@ from typing import Annotated, Any
 
 from pydantic import Discriminator, Tag, model_validator
 
-from ..errors import InputError
-from ..files import trust
-from ..files.csv_columns import SECONDS, Rule, number, read_lines, remembered
+from ..files.column_units import unit_of
+from ..files.from_file import FromFile, Reading
+from ..files.matrix import Matrix, read_matrix
 from ..rng import Purpose
-from ..schema.fields import AS_TUPLE, Frozen, Indices, Quantity
+from ..schema.fields import AS_TUPLE, FileName, Frozen, Indices, Quantity
+from ..schema.unit_names import TIME
 from ..schema.violations import broken
 from .durations import AnyLaw, Law
 from .over_time import LatencyOverTime
 
 
-class LatencyMatrix(Frozen):
-    """Latencies from a CSV file without a header: row s, column r has the seconds from worker s to worker r.
+class LatencyMatrix(FromFile):
+    """Latencies from a CSV file: row s, column r has the time from worker s to worker r, one way.
 
-    The diagonal is ignored. An arm with fewer workers uses the first rows and columns.
+    It is in seconds, unless `unit` or the heading of the file names another unit. Labels and the diagonal are ignored.
+    An arm with fewer workers uses the first rows and columns.
     """
 
-    matrix: str
+    matrix: FileName
+    unit: Annotated[str, unit_of(TIME)] | None = None
 
-    @model_validator(mode="after")
-    def _is_a_matrix(self) -> LatencyMatrix:
-        if not trust.present().files:
-            return self
-        try:
-            read_matrix(self.matrix)
-        except InputError as error:
-            raise broken(str(error)) from None
-        return self
+    def read(self) -> Reading[Matrix]:
+        return read_matrix(self.matrix, "s", self.unit)
 
     def between(self, sender: int, receiver: int, seed: int) -> float:
-        return read_matrix(self.matrix)[sender][receiver]
+        return self.read().content.values[sender][receiver]
 
     def beyond(self, workers: int) -> str | None:
         """Return which setting names a worker outside 0 … workers − 1, in words, or None."""
-        rows = read_lines(self.matrix)
-        return f"{self.matrix}, line {rows[workers][0]}: is a row of worker {workers}" if len(rows) > workers else None
+        rows = self.read().content.lines
+        return f"{self.matrix}, line {rows[workers]}: is a row of worker {workers}" if len(rows) > workers else None
 
     def unfit(self, workers: int) -> str | None:
-        size = len(read_matrix(self.matrix))
+        size = len(self.read().content.values)
         return f"has {size} rows, and there are {workers} workers" if size < workers else None
 
 
@@ -106,28 +102,6 @@ def latency_s(model: float | Law | LatencyMatrix | Regions, sender: int, receive
     if isinstance(model, Law):
         return next(model.draws(seed, Purpose.NETWORK, sender, receiver))
     return model
-
-
-@remembered
-def read_matrix(file: str, rule: Rule = SECONDS) -> tuple[tuple[float, ...], ...]:
-    """Return a square matrix `(workers, workers)` of numbers that obey the rule. Its diagonal is 0, whatever the file
-    has.
-
-    Raises InputError, which names file, line and column.
-    """
-    rows, matrix = read_lines(file), []
-    if not rows:
-        raise InputError(f"{file}: is empty")
-    for own, (line, row) in enumerate(rows, start=1):
-        if len(row) != len(rows):
-            raise InputError(f"{file}, line {line}: has {len(row)} columns, and the file has {len(rows)} rows")
-        matrix.append(
-            tuple(
-                0.0 if n == own else number(text, rule, f"{file}, line {line}, column {n}: ")
-                for n, text in enumerate(row, start=1)
-            )
-        )
-    return tuple(matrix)
 
 
 def _kind(value: Any) -> str:

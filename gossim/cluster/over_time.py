@@ -8,48 +8,50 @@ from pydantic import model_validator
 
 from ..errors import InputError
 from ..files import trust
-from ..files.column_units import RATE, TIME, UNITS, refusal, unit_of
-from ..files.csv_columns import POSITIVE, SECONDS, Rule, number, read_columns, remembered
-from ..schema.fields import Frozen, Lasting
-from ..schema.violations import broken, broken_at
+from ..files.column_units import SAMPLES, unit_of
+from ..files.from_file import FromFile, Reading, remembered
+from ..files.header import Wanted
+from ..files.numerals import POSITIVE, RANK, SECONDS, Rule
+from ..files.table import Table
+from ..schema.fields import FileName, Lasting
+from ..schema.unit_names import RATE, TIME
+from ..schema.violations import broken_at
 from ..units import PER_SECOND, ticks
-from .replay import RANK
 from .selection import from_one
 from .step_function import StepFunction
 
 
-class OverTime(Frozen):
+class OverTime(FromFile):
     """A CSV file of measurements. Each row holds from its `time_s` until that of the next row.
 
     Attributes:
         replay: The file.
         column: The column with the measurements. Its name or `unit` states the unit.
+        time_unit: The unit of a column `time` in place of `time_s`, if its name states none.
         worker: The column with the number of the worker, from 0. Without it, all rows apply to all workers.
         repeat_every_s: The time after which the file starts again. If null, the last row holds until the run ends.
     """
 
     wanted: ClassVar[str]
     rule: ClassVar[Rule]
-    replay: str
+    replay: FileName
     column: str
     unit: str | None = None
+    time_unit: Annotated[str, unit_of(TIME)] | None = None
     worker: str | None = None
     repeat_every_s: Lasting | None = None
 
     @model_validator(mode="after")
-    def _can_be_read(self) -> OverTime:
-        wrong = refusal(self.column, self.replay, self.wanted, self.unit, "unit: {}")
-        if wrong:
-            raise broken_at(("column",), self.column, wrong)
+    def _repeats_after_its_end(self) -> OverTime:
         if not trust.present().files:
             return self
-        try:
-            last_s = max(rows.since[-1] for rows in self._rows().values()) / PER_SECOND
-        except InputError as error:
-            raise broken(str(error)) from None
+        last_s = max(rows.since[-1] for rows in self._rows().values()) / PER_SECOND
         if self.repeat_every_s is not None and self.repeat_every_s <= last_s:
             raise broken_at(("repeat_every_s",), self.repeat_every_s, f"must be above the last time_s, {last_s:g}")
         return self
+
+    def read(self) -> Reading[dict[int | None, _Rows]]:
+        return _read(self.replay, self)
 
     def of_worker(self, worker: int) -> StepFunction:
         """Return the measurements for a worker, in gossim's unit."""
@@ -85,15 +87,14 @@ class OverTime(Frozen):
         return from_one({rank for rank in self._rows() if rank is not None}, workers)
 
     def _rows(self) -> dict[int | None, _Rows]:
-        factor = UNITS[self.unit or self.wanted].factor
-        return _read(self.replay, self.column, self.worker, factor, self.rule)
+        return self.read().content
 
 
 class LatencyOverTime(OverTime):
-    """Latency over time, from a CSV file with a column `time_s`: `{replay: wan.csv, column: latency_ms, unit: ms}`.
+    """Latency over time, from a CSV file with a column `time_s`: `{replay: wan.csv, column: latency_ms}`.
 
     Each row applies to messages that are sent from its `time_s` until that of the next row. `column` has the latency,
-    in seconds unless `unit` names another unit. `worker` is the column with the number of the sender, from 0; without
+    in the unit that its name or `unit` states. `worker` is the column with the number of the sender, from 0; without
     it, all rows apply to all workers. After `repeat_every_s`, the file starts again; if null, the last row holds until
     the run ends.
     """
@@ -104,10 +105,10 @@ class LatencyOverTime(OverTime):
 
 
 class RateOverTime(OverTime):
-    """Bandwidth over time, from a CSV file with a column `time_s`: `{replay: wan.csv, column: Mbps, unit: Mbit/s}`.
+    """Bandwidth over time, from a CSV file with a column `time_s`: `{replay: wan.csv, column: Mbps}`.
 
-    Each row holds from its `time_s` until that of the next row. `column` has the bandwidth, in bytes per second unless
-    `unit` names another unit. `worker` is the column with the number of the worker, from 0; without it, all rows apply
+    Each row holds from its `time_s` until that of the next row. `column` has the bandwidth, in the unit that its name
+    or `unit` states. `worker` is the column with the number of the worker, from 0; without it, all rows apply
     to all workers. After `repeat_every_s`, the file starts again; if null, the last row holds until the run ends.
     """
 
@@ -125,30 +126,31 @@ class _Rows(NamedTuple):
 
 
 @remembered
-def _read(file: str, column: str, worker: str | None, factor: float, rule: Rule) -> dict[int | None, _Rows]:
-    """Return the rows of each worker. Rows that apply to all workers have the key None.
-
-    Raises:
-        InputError: If a row is wrong. The message names file and line.
-    """
+def _read(file: str, section: OverTime) -> Reading[dict[int | None, _Rows]]:
+    """Return the rows of each worker. Rows that apply to all workers have the key None."""
+    column, worker = section.column, section.worker
+    table = Table(file, Wanted("time_s", ("time", "t")), column, *([worker] if worker else []))
+    factor, to_s = (
+        table.factor(column, section.wanted, section.unit, per=SAMPLES),
+        table.factor("time_s", "s", section.time_unit, "time_unit: {}"),
+    )
+    times, measured = table.numbers("time_s", SECONDS), table.numbers(column, section.rule)
+    ranks = table.whole_numbers(worker, RANK) if worker else [None for _ in times]
+    hint = "" if worker else "; if each row is for one worker, set `worker` to the name of the column with its number"
     found: dict[int | None, tuple[int, list[int], list[float]]] = {}
-    for line, (time, value, *rank) in read_columns(file, ("time_s", column, *([worker] if worker else []))):
-        place = f"{file}, line {line}: "
-        whose = int(number(rank[0], RANK, f"{place}{worker} = ")) if worker else None
-        _, since, values = found.setdefault(whose, (line, [], []))
-        now_s = number(time, SECONDS, f"{place}time_s = ")
-        if not since and now_s:
-            raise InputError(f"{place}time_s = {time}: the first row{_of(whose)} must be at 0")
-        if since and ticks(now_s) <= since[-1]:
-            hint = (
-                ""
-                if worker
-                else "; if each row is for one worker, set `worker` to the name of the column with its number"
+    for row, (whose, time) in enumerate(zip(ranks, times, strict=True)):
+        _, since, values = found.setdefault(whose, (table.rows[row].number, [], []))
+        if not since and time:
+            raise InputError(f"{table.where('time_s', row)}{time:.15g}: the first row{_of(whose)} must be at 0")
+        if since and ticks(time * to_s) <= since[-1]:
+            raise InputError(
+                f"{table.where('time_s', row)}{time:.15g}: must be above that of the previous row{_of(whose)}{hint}"
             )
-            raise InputError(f"{place}time_s = {time}: must be above that of the previous row{_of(whose)}{hint}")
-        since.append(ticks(now_s))
-        values.append(number(value, rule, f"{place}{column} = ") * factor)
-    return {whose: _Rows(line, tuple(since), tuple(values)) for whose, (line, since, values) in found.items()}
+        since.append(ticks(time * to_s))
+        values.append(measured[row] * factor)
+    return Reading(
+        {whose: _Rows(line, tuple(since), tuple(values)) for whose, (line, since, values) in found.items()}, table.notes
+    )
 
 
 def _of(worker: int | None) -> str:

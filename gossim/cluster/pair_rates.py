@@ -6,14 +6,15 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Discriminator, Tag, model_validator
 
-from ..errors import InputError
-from ..files import trust
-from ..files.csv_columns import POSITIVE, read_lines
-from ..schema.fields import AS_TUPLE, Frozen, Indices, PositiveQuantity
-from ..schema.violations import broken, broken_at
+from ..files.column_units import unit_of
+from ..files.from_file import FromFile, Reading
+from ..files.matrix import Matrix, read_matrix
+from ..schema.fields import AS_TUPLE, FileName, Frozen, Indices, PositiveQuantity
+from ..schema.unit_names import RATE
+from ..schema.violations import broken_at
 from .bandwidth import too_few, too_many
 from .durations import Law, LawOfRates
-from .latency import beyond_regions, check_regions, in_no_region, read_matrix
+from .latency import beyond_regions, check_regions, in_no_region
 
 FASTEST = "fastest"
 """The value of `up` and `down` that means the rate of the worker's fastest pair."""
@@ -42,47 +43,42 @@ Uplink = Annotated[
 ]
 
 
-class BandwidthMatrix(Frozen):
-    """Bandwidths from a CSV file without a header: row s, column r has the bytes per second from worker s to worker r.
+class BandwidthMatrix(FromFile):
+    """Bandwidths from a CSV file: row s, column r has the rate from worker s to worker r.
 
-    The diagonal is ignored. An arm with fewer workers uses the first rows and columns. `up` and `down` limit what a
+    It is in bytes per second, unless `unit` or the heading of the file names another unit. Labels and
+    the diagonal are ignored. An arm with fewer workers uses the first rows and columns. `up` and `down` limit what a
     worker can send and receive in total; `fastest` is the highest rate in its row or column of the file.
     """
 
-    matrix: str
+    matrix: FileName
+    unit: Annotated[str, unit_of(RATE)] | None = None
     up: OwnRate = "fastest"
     down: OwnRate = "fastest"
 
-    @model_validator(mode="after")
-    def _is_a_matrix(self) -> BandwidthMatrix:
-        if not trust.present().files:
-            return self
-        try:
-            read_matrix(self.matrix, POSITIVE)
-        except InputError as error:
-            raise broken(str(error)) from None
-        return self
+    def read(self) -> Reading[Matrix]:
+        return read_matrix(self.matrix, "B/s", self.unit)
 
     def between(self, sender: int, receiver: int) -> float:
         """Return the rate of a pair, in bytes per second."""
-        return read_matrix(self.matrix, POSITIVE)[sender][receiver]
+        return self.read().content.values[sender][receiver]
 
     def fastest(self, worker: int) -> tuple[float, float]:
         """Return the highest rates at which a worker sends to, and receives from, any other."""
-        rows = read_matrix(self.matrix, POSITIVE)
+        rows = self.read().content.values
         others = [other for other in range(len(rows)) if other != worker]
         own = rows[worker]
         return max((own[o] for o in others), default=0.0), max((rows[o][worker] for o in others), default=0.0)
 
     def beyond(self, workers: int) -> str | None:
         """Return which setting names a worker outside 0 … workers − 1, in words, or None."""
-        rows = read_lines(self.matrix)
+        rows = self.read().content.lines
         if len(rows) > workers:
-            return f"{self.matrix}, line {rows[workers][0]}: is a row of worker {workers}"
+            return f"{self.matrix}, line {rows[workers]}: is a row of worker {workers}"
         return too_many(self, workers)
 
     def unfit(self, workers: int) -> str | None:
-        size = len(read_matrix(self.matrix, POSITIVE))
+        size = len(self.read().content.values)
         return f"has {size} rows, and there are {workers} workers" if size < workers else too_few(self, workers)
 
 

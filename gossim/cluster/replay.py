@@ -5,19 +5,17 @@ from __future__ import annotations
 from typing import Annotated, NamedTuple
 
 import numpy as np
-from pydantic import model_validator
 
-from ..errors import InputError
-from ..files import trust
-from ..files.column_units import GRADIENTS, TIME, UNITS, refusal, says_nothing, unit_of
-from ..files.csv_columns import POSITIVE, Rule, number, read_columns, remembered
-from ..schema.fields import Frozen, named
-from ..schema.violations import broken, broken_at
+from ..files.column_units import unit_of
+from ..files.from_file import FromFile, Reading, remembered
+from ..files.numerals import POSITIVE, RANK
+from ..files.step_logs import doubts
+from ..files.table import Table
+from ..schema.fields import FileName, named
+from ..schema.unit_names import TIME
 from .selection import from_one
 
 AT_END = ("wrap", "stop")
-
-RANK = Rule("a whole number >= 0", lambda x: x >= 0 and x.is_integer() and x < 2**53)
 
 
 class Recorded(NamedTuple):
@@ -27,7 +25,7 @@ class Recorded(NamedTuple):
     wraps: bool
 
 
-class Replay(Frozen):
+class Replay(FromFile):
     """Recorded step times: worker m's gradients take the times of rank m, in the order of a CSV file.
 
     An arm with fewer workers ignores the other ranks.
@@ -35,12 +33,12 @@ class Replay(Frozen):
     Attributes:
         replay: The CSV file, with one step per row.
         worker: The column with the rank, from 0.
-        column: The column with the time, in seconds unless `unit` names another unit.
+        column: The column with the time, in seconds unless its name or `unit` states another unit.
         at_end: What happens after a worker's last time. `wrap`: it begins again with the first. `stop`: the run ends
             when the worker would begin another gradient.
     """
 
-    replay: str
+    replay: FileName
     worker: str
     column: str
     unit: Annotated[str, unit_of(TIME)] | None = None
@@ -51,29 +49,12 @@ class Replay(Frozen):
         """The file, under the name that other sections use."""
         return self.replay
 
-    @model_validator(mode="after")
-    def _is_in_seconds(self) -> Replay:
-        if self.unit is None and says_nothing(self.column):  # assumed to be seconds; the scenario warns of this
-            return self
-        wrong = refusal(self.column, self.file, "s", self.unit, "unit: {}", GRADIENTS)
-        if wrong:
-            raise broken_at(("column",), self.column, wrong)
-        return self
-
-    @model_validator(mode="after")
-    def _can_be_read(self) -> Replay:
-        if not trust.present().files:
-            return self
-        try:
-            self.recorded()
-        except InputError as error:
-            raise broken(str(error)) from None
-        return self
+    def read(self) -> Reading[dict[int, _Rows]]:
+        return _read(self.replay, self.worker, self.column, self.unit)
 
     def recorded(self) -> dict[int, np.ndarray]:
         """Return the times of each rank in the file, in seconds."""
-        factor = UNITS[self.unit].factor if self.unit else 1.0
-        return {rank: rows.times for rank, rows in _read(self.replay, self.worker, self.column, factor).items()}
+        return {rank: rows.times for rank, rows in self.read().content.items()}
 
     def of_worker(self, worker: int) -> Recorded:
         """Return the times of a worker that is in the file."""
@@ -90,7 +71,7 @@ class Replay(Frozen):
 
     def beyond(self, workers: int) -> str | None:
         """Return a row for a worker outside 0 … workers − 1, in words, or None."""
-        ranks = _read(self.replay, self.worker, self.column, 1.0)
+        ranks = self.read().content
         rank = min((rank for rank in ranks if rank >= workers), default=None)
         if rank is None:
             return None
@@ -105,16 +86,16 @@ class _Rows(NamedTuple):
 
 
 @remembered
-def _read(file: str, worker: str, column: str, factor: float) -> dict[int, _Rows]:
-    """Return the rows of each rank.
-
-    Raises:
-        InputError: If a row is wrong. The message names file and line.
-    """
+def _read(file: str, worker: str, column: str, unit: str | None) -> Reading[dict[int, _Rows]]:
+    """Return the rows of each rank."""
+    table = Table(file, worker, column)
+    factor = table.factor(column, "s", unit, assume=True)
     times: dict[int, list[float]] = {}
     lines: dict[int, int] = {}
-    for line, (rank, time) in read_columns(file, (worker, column)):
-        where = int(number(rank, RANK, f"{file}, line {line}: {worker} = "))
-        lines.setdefault(where, line)
-        times.setdefault(where, []).append(number(time, POSITIVE, f"{file}, line {line}: {column} = ") * factor)
-    return {rank: _Rows(lines[rank], np.array(each)) for rank, each in times.items()}
+    for row, rank, time in zip(
+        table.rows, table.whole_numbers(worker, RANK), table.numbers(column, POSITIVE), strict=True
+    ):
+        lines.setdefault(rank, row.number)
+        times.setdefault(rank, []).append(time * factor)
+    rows = {rank: _Rows(lines[rank], np.array(each)) for rank, each in times.items()}
+    return Reading(rows, [*table.notes, *doubts(table, column, worker)])

@@ -11,7 +11,7 @@ from ..algorithms._base import built_in_parameter
 from ..cluster.bandwidth import UpDown
 from ..cluster.collectives import Link
 from ..cluster.durations import Law
-from ..cluster.latency import LatencyMatrix, Regions, read_matrix
+from ..cluster.latency import LatencyMatrix, Regions
 from ..cluster.over_time import OverTime, RateOverTime
 from ..cluster.pair_rates import BandwidthMatrix, RegionBandwidth
 from ..scenario.arm import Arm
@@ -77,7 +77,7 @@ def mean_latency_s(latency: float | Law | LatencyMatrix | Regions | OverTime, wo
     if isinstance(latency, OverTime):
         return fmean(latency.rows(workers))
     if isinstance(latency, LatencyMatrix):
-        rows = [row[:SAMPLED] for row in read_matrix(latency.matrix)[: min(workers, SAMPLED)]]
+        rows = [row[:SAMPLED] for row in latency.read().content.values[: min(workers, SAMPLED)]]
         return sum(map(sum, rows)) / max(1, sum(map(len, rows)))
     if isinstance(latency, Regions):
         inside = _inside(latency.regions)

@@ -1,7 +1,8 @@
-"""Refuse paths before anything is written to them."""
+"""Refuse paths before anything is read from them or written to them."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -53,3 +54,9 @@ def usable(path: Path) -> Iterator[None]:
         yield
     except OSError as error:
         raise InputError(f"{path}: cannot be used: {error.strerror or error}") from None
+
+
+def refuse_pipes(file: str) -> None:
+    """Raise InputError if `file` exists and is not a regular file, because reading it might never end."""
+    if os.path.exists(file) and not os.path.isfile(file):
+        raise InputError(f"{file}: cannot be read: it is not a regular file")

@@ -6,7 +6,7 @@ PyYAML follows YAML 1.1, and silently uses the last of two equal keys, which is 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any
 
@@ -194,6 +194,18 @@ def read(text: str) -> Any:
     except (ValueError, RecursionError, OverflowError, KeyError, AttributeError) as error:
         # For scalars with an explicit tag and for endless nesting, PyYAML raises Python's own errors.
         raise yaml.YAMLError(f"{type(error).__name__}: {error}") from None
+
+
+def empty_values(text: str) -> Iterator[tuple[str, int]]:
+    """Yield each key of a valid text that has nothing after it, with its line. YAML reads that as null."""
+    if re.search(r":[ \t]*($|[,}#])", text, re.MULTILINE):
+        key = None
+        with suppress(yaml.YAMLError):  # the parser in C refuses a few texts that `read` takes
+            for event in yaml.parse(text, getattr(yaml, "CLoader", yaml.SafeLoader)):
+                own = event if isinstance(event, yaml.ScalarEvent) else None
+                if key and own and not (own.value or own.style) and key.start_mark:
+                    yield key.value, key.start_mark.line + 1
+                key = own
 
 
 def write(value: Any) -> str:

@@ -9,7 +9,9 @@ from pydantic import model_validator
 from ..errors import InputError
 from ..schema.fields import AS_TUPLE, Count, Frozen, must, one_or_each
 from ..schema.violations import MISSING, broken_at
-from .data import AnyData, assigned, outputs_of, task_of
+from .data import AnyData, assigned, loaded, outputs_of, task_of
+from .data._base import ReadSpec
+from .data._targets import UNREAD
 from .metrics import METRICS, METRICS_OF, AnyMetric, Measure, Metric
 from .models import AnyModel
 from .task import Task
@@ -68,6 +70,27 @@ class ProblemSettings(Frozen):
     weighting: Literal["equal", "samples"] = "equal"
     loss: Annotated[str, must(LOSS_RULE, _is_loss)] | None = None
     metrics: Annotated[tuple[AnyMetric, ...], AS_TUPLE] | None = None
+
+    @model_validator(mode="after")
+    def _task_is_inferred(self) -> ProblemSettings:
+        """Give your own data the task that their targets, and then model, loss and metrics, leave."""
+        data = self.data
+        if not isinstance(data, ReadSpec) or "task" not in type(data).model_fields or "task" in data.model_fields_set:
+            return self
+        try:
+            possible, usual = data.tasks()
+        except InputError:  # the run says why
+            possible, usual = UNREAD
+        left = [task for task in possible if self._can_learn(task)] or possible[:1]
+        if len(left) > 1 and usual not in left:
+            rule = f"is required, because the targets are whole numbers that may be of {' or of '.join(left)}"
+            raise broken_at(("data", "task"), None, rule, MISSING)
+        return self.model_copy(update={"data": data.model_copy(update={"task": usual if usual in left else left[0]})})
+
+    def _can_learn(self, task: Task) -> bool:
+        known = [METRICS[metric.name] for metric in self.metrics or () if metric.name in METRICS]
+        other_losses = set(LOSS_OF.values()) - {LOSS_OF[task]}
+        return task in self.model.tasks and self.loss not in other_losses and all(task in each.tasks for each in known)
 
     @model_validator(mode="after")
     def _what_the_task_wants(self) -> ProblemSettings:
@@ -181,13 +204,20 @@ class ProblemSettings(Frozen):
 
     def built(self) -> nn.Module:
         """Build the model as with the seed 0."""
-        from .data import loaded
         from .network_problem import initialised
 
         assert self.data is not None
         data = self.data
         return initialised(self.model, data.shape, outputs_of(data), 0, lambda: loaded(data).train_x.dtype.kind in "iu")
 
+    def tensor_sizes(self) -> list[int]:
+        """Build the model and return the size of each tensor that it learns, in the order of their definition."""
+        return [p.numel() for p in self.built().parameters() if p.requires_grad]
+
+    def class_names(self) -> list[str]:
+        """Return what your own data call each class; empty if that is its number."""
+        return list(loaded(self.data).class_names) if isinstance(self.data, ReadSpec) else []
+
     def built_parameters(self) -> int:
         """Build the model and return its number of parameters."""
-        return sum(p.numel() for p in self.built().parameters() if p.requires_grad)
+        return sum(self.tensor_sizes())

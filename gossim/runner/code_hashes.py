@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 from uuid import uuid4
 
-from ..files.csv_columns import remembered
+from ..files.from_file import remembered
 
 IN_NO_FILE = "in no file: "
 """Begins the digest of code that nobody can compare, such as that of a notebook's cells. It equals no other digest."""

@@ -81,6 +81,9 @@ class Experiment:
             self.scenario.repeats,
             self.identity.inputs,
         ) | {"executor": executor}
+        classes = {name: arm.problem.class_names() for name, arm in arms.items() if arm.problem and gradients}
+        if any(classes.values()):
+            self.manifest["classes"] = {name: names for name, names in classes.items() if names}
 
     def run(
         self,

@@ -80,7 +80,8 @@ def stored_digest(store: RunDirectory, manifest: Mapping[str, Any]) -> str:
     later version may have more keys. Whether it would compute the same is for `changes` to say: a new key has its
     default in both scenarios, and a default that has changed is a difference.
     """
-    written = Identity.stored(store, manifest)._replace(scenario=read(store.own("scenario.yaml")))
+    with trusting(Trust(imports=False, files=False)):
+        written = Identity.stored(store, manifest)._replace(scenario=read(store.own("scenario.yaml")))
     return written.digest(manifest.get("device", "none"))
 
 

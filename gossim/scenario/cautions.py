@@ -8,11 +8,14 @@ from typing import Any
 
 from pydantic import BaseModel
 
+from ..algorithms._base import built_in_parameter
 from ..cluster.durations import Empirical
 from ..cluster.replay import Replay
 from ..cluster.topology import Complete
 from ..errors import MANY
-from ..files.column_units import says_nothing
+from ..files import trust
+from ..files.from_file import FromFile
+from ..problems.data._base import ReadSpec
 from ..schema.violations import Violation
 from .arm import Arm
 from .compared import Compared
@@ -27,8 +30,9 @@ def cautions(scenario: Compared) -> list[Violation]:
         *unused([scenario]),
         *choosing_nobody(scenario),
         *_numbers(scenario),
-        *_in_arms(scenario, _unit),
+        *(_in_arms(scenario, _files) if trust.present().files else ()),
         *_in_arms(scenario, without_effect),
+        *_in_arms(scenario, _buckets),
         *_topologies(scenario),
         *_replays(scenario),
         *_arrays(scenario),
@@ -69,12 +73,26 @@ def _in_arms(scenario: Compared, found_in: Callable[[Arm], Iterator[Violation]])
         yield Violation(path, value, rule + where)
 
 
-def _unit(arm: Arm) -> Iterator[Violation]:
-    for path, law in _empirical(arm):
-        is_rate = path[:2] == ("network", "bandwidth_bytes_per_s")
-        if law.unit is None and "factor" not in path and says_nothing(law.column):
-            rule = f"states no unit, in {law.file}, and is read as {'bytes per second' if is_rate else 'seconds'}"
-            yield Violation((*path, "column"), law.column, f"{rule}; `unit` says which it is")
+def _files(section: Any, path: tuple[str, ...] = ()) -> Iterator[Violation]:
+    """Return what was assumed, or is doubtful, in the files that a section and those in it name."""
+    if isinstance(section, FromFile | Empirical):
+        yield from (Violation(path, None, note) for note in dict.fromkeys(section.read().notes))
+    if isinstance(section, ReadSpec):
+        yield from (Violation(path, None, note) for note in section.notes())
+    elif isinstance(section, BaseModel):
+        for key, inner in section:
+            yield from _files(inner, (*path, key))
+    elif isinstance(section, tuple) and section and isinstance(section[0], BaseModel):
+        for number, inner in enumerate(section):
+            yield from _files(inner, (*path, str(number)))
+
+
+def _buckets(arm: Arm) -> Iterator[Violation]:
+    if built_in_parameter(arm.algorithm, "buckets", None) == "ddp" and not arm.sends_a_network:
+        rule = (
+            "no model says which tensors a message has, so equal parts are assumed: 25 MiB each, after a first of 1 MiB"
+        )
+        yield Violation(("algorithm", "buckets"), "ddp", rule)
 
 
 def _topologies(scenario: Compared) -> Iterator[Violation]:
@@ -100,17 +118,6 @@ def _replays(scenario: Compared) -> Iterator[Violation]:
         if together[rank] < until.time_s:
             rule = f"has {together[rank]:g} s of worker {rank}, and the run may last {until.time_s:g} s"
             yield Violation(("compute", "time_s", "replay"), own.file, f"{rule}; its times are repeated")
-
-
-def _empirical(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Empirical | Replay]]:
-    if isinstance(value, Empirical | Replay):
-        yield path, value
-    elif isinstance(value, BaseModel):
-        for key, inner in value:
-            yield from _empirical(inner, (*path, key))
-    elif isinstance(value, tuple) and value and isinstance(value[0], BaseModel):
-        for number, inner in enumerate(value):
-            yield from _empirical(inner, (*path, str(number)))
 
 
 def _arrays(scenario: Compared) -> Iterator[Violation]:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import math
-
 from ..errors import InputError
 from .arm import Arm
 
@@ -62,10 +60,4 @@ def parameter_bytes(arm: Arm) -> int:
 
 def steps_limit(settings: Arm) -> int | None:
     """Return the number of gradient steps of all workers that ends a run, or None if only time ends it."""
-    limits = [settings.until.gradient_steps] if settings.until.gradient_steps else []
-    problem = settings.problem
-    if settings.until.epochs is not None and problem is not None and problem.data and problem.batch_size:
-        # Different batch sizes are refused here.
-        steps = settings.until.epochs * problem.data.train_samples / problem.batch_sizes(settings.workers)[0]
-        limits.append(math.ceil(min(steps, 2.0**62)))
-    return min(limits, default=None)
+    return min(filter(None, (settings.until.gradient_steps, settings.gradients_in_epochs())), default=None)

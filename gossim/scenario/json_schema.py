@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from ..schema.quantities import INHERITING, WITH_UNIT, unit_of_key
 from .scenario import Scenario
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
@@ -18,7 +19,7 @@ def json_schema() -> dict[str, Any]:
     A section of an arm may be incomplete, because the shared section completes it. So may every section of a file with
     a `sweep`, whose points complete it.
     """
-    model = Scenario.model_json_schema()
+    model = _with_units(Scenario.model_json_schema())
     definitions: dict[str, Any] = model["$defs"]
     arm = definitions.pop("Arm")
     sections: dict[str, Any] = model["properties"]
@@ -43,6 +44,20 @@ def json_schema() -> dict[str, Any]:
         "if": {"not": {"required": ["sweep"]}},
         "then": {"properties": {**sections, "arms": _mapping_of({"$ref": "#/$defs/Arm"})}, "required": required},
         "$defs": {**definitions, **in_parts, "Arm": whole_arm},
+    }
+
+
+def _with_units(schema: Any, has_unit: bool = False) -> Any:
+    """Return the same schema in which a number that has a unit may also be a text such as `5 ms`."""
+    if isinstance(schema, list):
+        return [_with_units(each, has_unit) for each in schema]
+    if not isinstance(schema, dict):
+        return schema
+    if has_unit and schema.get("type") in ("number", "integer"):
+        return {**schema, "type": [schema["type"], "string"], "pattern": WITH_UNIT}
+    return {
+        key: _with_units(value, has_unit or key in INHERITING or bool(unit_of_key(key)))
+        for key, value in schema.items()
     }
 
 

@@ -44,7 +44,8 @@ class Scenario(Compared):
     @property
     def warnings(self) -> list[str]:
         """Settings that are valid but probably not intended, as `path = value: what follows from it`."""
-        return [str(caution) for caution in cautions(self)]
+        with trusting(self._trust):
+            return [str(caution) for caution in cautions(self)]
 
     @classmethod
     @one_call()

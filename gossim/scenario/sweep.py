@@ -14,6 +14,7 @@ from typing import Any
 
 from ..errors import ScenarioError, nearest
 from ..files.one_call import one_call
+from ..schema.quantities import tried_values
 from ..schema.violations import Violation, short
 from .compared import unlike
 from .overrides import overlapping, plain, put
@@ -89,6 +90,7 @@ class Sweep:
         wrong = _wrong(grid, base)
         if wrong:
             raise ScenarioError(source, [str(problem) for problem in wrong])
+        grid = {key: tried_values(key, values) for key, values in grid.items()}
         every = [dict(zip(grid, values, strict=True)) for values in itertools.product(*grid.values())]
         points: list[Point] = []
         failing: dict[str, list[dict[str, Any]]] = {}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import logging
 import os
 import stat
 from pathlib import Path
@@ -11,19 +12,30 @@ from typing import Any
 import yaml
 
 from ..errors import ScenarioError
-from ..files import yaml12
+from ..files import trust, yaml12
+
+FILE_KEYS = ("file", "matrix", "replay", "directory")
+
+LIMITS = ("bandwidth_bytes_per_s", "up", "down", "uplink")
+"""Keys whose null lifts a limit."""
 
 
 def read(path: str | Path) -> Any:
     """Read a YAML file, without checking that it is a scenario.
 
+    A file that it names is looked for from the working directory, and then beside it.
+
     Raises:
         ScenarioError: If it cannot be read or is not YAML.
     """
+    path = os.path.expanduser(path)
     try:
-        return yaml12.read(_text(Path(path)))
+        text = _text(Path(path))
+        data = yaml12.read(text)
     except OSError as error:
-        raise ScenarioError(str(path), [f"cannot be read: {error.strerror}"]) from None
+        meant = [name for stem in (path, os.path.splitext(path)[0]) for name in (f"{stem}.yaml", f"{stem}.yml")]
+        hint = next((f"; did you mean {name}?" for name in meant if name != str(path) and os.path.isfile(name)), "")
+        raise ScenarioError(str(path), [f"cannot be read: {error.strerror}{hint}"]) from None
     except UnicodeDecodeError:  # refers to the content; a path may have any encoding
         raise ScenarioError(str(path), ["is not a text in UTF-8"]) from None
     except yaml.MarkedYAMLError as error:
@@ -32,6 +44,23 @@ def read(path: str | Path) -> Any:
         raise ScenarioError(str(path), [f"{place}not valid YAML: {error.problem}"]) from None
     except yaml.YAMLError as error:
         raise ScenarioError(str(path), [f"not valid YAML: {' '.join(str(error).split())}"]) from None
+    for key, line in yaml12.empty_values(text):
+        if key in LIMITS:
+            raise ScenarioError(str(path), [f"line {line}: {key} is empty; for no limit, write null"])
+        if not key.isdecimal():  # half of a number with a decimal comma, which the scenario refuses
+            logging.getLogger("gossim").warning("%s, line %d: %r is empty, and is read as null", path, line, key)
+    return _beside(data, os.path.dirname(path)) if trust.present().files else data
+
+
+def _beside(data: Any, folder: str, key: object = "") -> Any:
+    """Return `data` with the path of each file that is only in `folder`. Parameters of your own code stay."""
+    if isinstance(data, dict) and ":" not in str(data.get("name")):
+        return {inner: _beside(value, folder, inner) for inner, value in data.items()}
+    if isinstance(data, list):
+        return [_beside(value, folder, key) for value in data]
+    if isinstance(data, str) and data and str(key).rpartition(".")[2] in FILE_KEYS and not os.path.exists(data):
+        return there if os.path.exists(there := os.path.join(folder, data)) else data
+    return data
 
 
 def _text(path: Path) -> str:

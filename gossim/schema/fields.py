@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Collection
-from typing import Annotated, Any, ClassVar, Self, Union
+from functools import cache
+from typing import Annotated, Any, ClassVar, Self, Union, get_args
 
 from pydantic import (
+    AfterValidator,
     BaseModel,
     BeforeValidator,
     ConfigDict,
@@ -19,9 +22,10 @@ from pydantic import (
 )
 from pydantic_core import core_schema
 
-from ..errors import nearest
+from ..errors import InputError, nearest
 from .bounds import Bounds
-from .violations import broken, in_words
+from .quantities import in_unit, unit_of_key
+from .violations import broken, broken_at, in_words
 
 
 class Frozen(BaseModel):
@@ -43,9 +47,29 @@ class Frozen(BaseModel):
     @classmethod
     def _tell_in_words(cls, data: Any, handler: ModelWrapValidatorHandler[Self]) -> Self:
         try:
-            return handler(data)
+            return handler(_without_units(cls, data))
         except ValidationError as error:
             raise in_words(error, cls.model_fields, cls.read_apart) from None
+
+
+def _without_units(section: type[Frozen], data: Any) -> Any:
+    """Return the data of a section with numbers in place of values such as `5 ms`."""
+    for key, unit in _units(section).items() if isinstance(data, dict) else ():
+        if isinstance(data.get(key), str | list | dict):
+            try:
+                data = {**data, key: in_unit(data[key], unit)}
+            except InputError as error:
+                raise broken_at((key,), data[key], str(error)) from None
+    return data
+
+
+@cache
+def _units(section: type[Frozen]) -> dict[str, str]:
+    """Return the units of a section's keys, except those that take any text, as one of your own algorithm may."""
+    kinds = {key: (field.annotation, *get_args(field.annotation)) for key, field in section.model_fields.items()}
+    return {
+        key: unit for key in kinds if (unit := unit_of_key(key)) and str not in kinds[key] and Any not in kinds[key]
+    }
 
 
 class Must:
@@ -102,6 +126,8 @@ def tagged(word: str | None = None) -> Discriminator:
 
     return Discriminator(tag)
 
+
+FileName = Annotated[str, AfterValidator(os.path.expanduser)]
 
 Probability = Annotated[float, Bounds("in [0, 1]", ge=0, le=1)]
 SomeProbability = Annotated[float, Bounds("in (0, 1]", gt=0, le=1)]

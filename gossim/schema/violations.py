@@ -12,8 +12,8 @@ from pydantic import BaseModel, ValidationError
 from pydantic.fields import FieldInfo
 from pydantic_core import InitErrorDetails, PydanticCustomError
 
-from ..errors import nearest
 from .bounds import BOUND_ERRORS, broken_bound
+from .quantities import nearest_key
 
 MISSING = "missing"
 """The error type for a missing key; all other errors have the type RULE."""
@@ -58,7 +58,9 @@ def in_words(
     lines = []
     for details in error.errors(include_url=False):
         kind, path, value = details["type"], details["loc"], details["input"]
-        unknown = f"unknown key{nearest(path[-1], [*fields, *read_apart])}" if kind == "extra_forbidden" else None
+        unknown = (
+            f"unknown key{nearest_key(path[-1], value, [*fields, *read_apart])}" if kind == "extra_forbidden" else None
+        )
         rule = unknown or _rule(kind, details, fields)
         lines.append(
             InitErrorDetails(
@@ -73,6 +75,8 @@ def in_words(
 def _rule(kind: str, details: Any, fields: Mapping[str, FieldInfo]) -> str:
     if kind == MISSING:
         return "is required" if details["msg"] == "Field required" else details["msg"]
+    if kind == "invalid_key" and type(details["input"]) in (int, float):
+        return "is a number where a key belongs; a comma ends a value, so write 0.25 for 0,25, and 1000 for 1,000"
     if kind == "literal_error":
         return f"must be {details['ctx']['expected']}"
     if kind in BOUND_ERRORS:

@@ -60,6 +60,10 @@ class Context:
         links = settings.network or NetworkSettings(latency_s=0.0, bandwidth_bytes_per_s=None)
         devices = settings.trace.devices() if settings.trace else ()
         self.network = Network(self.clock, links, seed, self.timeline, self.program.rows.release, devices)
+        # Your own algorithm may step along several gradients at once. Then the epochs have fewer steps, as it goes.
+        own = not algorithm.worker.__module__.startswith("gossim.")
+        self.steps_in_epochs = settings.gradients_in_epochs() if own else None
+        stepwise = stepwise or self.steps_in_epochs is not None
         self.steps = Steps(self.clock, self.network, self.timeline, gradient_steps, stepwise, finish)
         self.watches = Watches(self.clock)
         self.ties = Ties(seed)

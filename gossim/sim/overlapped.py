@@ -26,7 +26,7 @@ class OverlappedMean(AllReduceMean):
 
     def __init__(self, *args: Any, overlap: Overlap, **more: Any):
         super().__init__(*args, **more)
-        self.parts = overlap.parts(self.context.message_bytes)
+        self.parts = overlap.parts(self.context.message_bytes, self.context.settings.tensor_bytes)
         self._spans: dict[Member, tuple[int, int]] = {}
         self._under_way: dict[int, int] = {}  # the start of each running bucket, by its number
         self._done: simpy.Event = self.context.clock.event()  # occurs when the next bucket is done

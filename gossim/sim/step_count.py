@@ -76,6 +76,10 @@ class Steps:
         self.ages.stepped(self.clock, worker)
         self._count(1)
 
+    def end_sooner(self, steps: int) -> None:
+        """Let the run end after at most these steps, but not before the next one."""
+        self.limit = min(self.limit, max(steps, self.taken + 1))
+
     def stepped_at(self, ends: np.ndarray, origin: int) -> None:
         """Record that planned steps have ended at these ticks after the `origin`."""
         self.ages.stepped_at(ends, origin)

@@ -61,7 +61,7 @@ class UnbarredMean(Averaging):
         self.numbers = [member.index for member in members]
         self.collective = CollectiveRun(context, collective, reduction_s_per_byte)
         size = context.message_bytes
-        self.parts = overlap.parts(size) if overlap else [Bucket(size, 1.0)]
+        self.parts = overlap.parts(size, context.settings.tensor_bytes) if overlap else [Bucket(size, 1.0)]
         self.overlaps = overlap is not None
         self._entered = dict.fromkeys(self.members, 0)
         self._rounds: dict[int, UnbarredRound] = {}

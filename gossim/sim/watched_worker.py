@@ -1,7 +1,7 @@
-"""The worker of your own algorithms, which notices a forgotten `yield`.
+"""The worker of your own algorithms, which notices a forgotten `yield` and steps along several gradients.
 
-Without it, a worker goes on at the same instant, with wrong results or forever. Only sure mistakes are refused:
-an event may be kept and yielded later, as in `yield computed | w.wait(0.1)`.
+Without `yield`, a worker goes on at the same instant, with wrong results or forever. Only sure mistakes are
+refused: an event may be kept and yielded later, as in `yield computed | w.wait(0.1)`.
 """
 
 from __future__ import annotations
@@ -39,6 +39,16 @@ class WatchedWorker(Worker):
     """A worker whose verbs raise RunError if their event is dropped, or if simulated time stands still."""
 
     _instant, _calls = -1, 0
+    _surplus = 0  # gradients beyond one for each step
+
+    def count_step(self) -> None:
+        """Count a step, and for `until.epochs` the samples of all gradients since the last one."""
+        context, more = self.context, self.gradients - (self.taken + 1) - self._surplus
+        if context.steps_in_epochs is not None and more > 0:
+            self._surplus += more
+            context.steps_in_epochs -= more
+            context.steps.end_sooner(context.steps_in_epochs)
+        super().count_step()
 
     def _is_stuck(self) -> bool:
         """Count a call, and return whether there were too many at this instant."""

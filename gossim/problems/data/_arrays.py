@@ -12,9 +12,11 @@ import numpy as np
 
 from ...errors import InputError
 from ...files import trust
+from ...schema.violations import short
 from ..task import Task
 from ._base import TEST_SHARE, Dataset
 from ._groups import by_value
+from ._targets import labels, numbered
 
 Pair = tuple[Any, Any]
 """Inputs, `(n, ...)`, and labels, `(n,)`, real targets, `(n,)` or `(n, outputs)`, or tokens, `(n, length)`."""
@@ -75,8 +77,7 @@ def from_arrays(
         columns: Further columns with a value for each training sample, `(n,)`.
 
     Raises:
-        InputError: If the arrays are not samples with labels from 0 to C − 1, each of which occurs, with real targets,
-            or with tokens.
+        InputError: If the arrays are not samples with labels, with real targets, or with tokens.
     """
     train_x, train_y = _checked(place, "train", *train, task)
     columns = {name: _column(place, name, values, len(train_y)) for name, values in columns.items()}
@@ -102,11 +103,13 @@ def from_arrays(
         return Dataset(train_x, train_y, test_x, test_y, columns=columns)
     if task == "tokens":
         return _tokens(place, Dataset(train_x, train_y, test_x, test_y, columns=columns))
-    found = np.unique(np.concatenate([train_y, test_y]))
-    if len(found) != found[-1] + 1:
-        missing = int(np.setdiff1d(np.arange(found[-1]), found)[0])
-        raise InputError(f"{place}: labels are up to {found[-1]}, and no sample has {missing}; labels are 0 to C - 1")
-    return Dataset(train_x, train_y, test_x, test_y, int(found[-1]) + 1, columns)
+    train_y, test_y, names = numbered(place, train_y, test_y)
+    renamed = names != tuple(map(str, range(len(names))))
+    note = f"{place}: the targets are read as {len(names)} classes, {short(list(names))}, numbered from 0 in this order"
+    doubtful = renamed and len(names) > 2 and any(name.isdecimal() for name in names)  # ratings, or −1 for "unknown"
+    return Dataset(
+        train_x, train_y, test_x, test_y, len(names), columns, names if renamed else (), (note,) if doubtful else ()
+    )
 
 
 def _checked(place: str, part: str, inputs: Any, targets: Any, task: Task) -> tuple[np.ndarray, np.ndarray]:
@@ -128,7 +131,7 @@ def _checked(place: str, part: str, inputs: Any, targets: Any, task: Task) -> tu
         raise InputError(f"{place}: {part}_x has the number {x.max()}, and torch has whole numbers up to 2**63 - 1")
     if not is_mapped(x):
         x = x.astype(native(x.dtype), copy=False)
-    check = {"regression": _real, "classification": _labels, "tokens": _positions}[task]
+    check = {"regression": _real, "classification": labels, "tokens": _positions}[task]
     return x, check(place, part, y)
 
 
@@ -172,17 +175,6 @@ def _real(place: str, part: str, y: np.ndarray) -> np.ndarray:
     _refuse_not_finite(place, f"{part}_y", y)
     y = y.reshape(len(y), -1)
     return y.astype(native(y.dtype) if y.dtype.kind == "f" else np.float64, copy=False)
-
-
-def _labels(place: str, part: str, y: np.ndarray) -> np.ndarray:
-    if y.dtype.kind not in "iu" or y.ndim != 1:
-        raise InputError(
-            f"{place}: {part}_y is {y.dtype} of shape {y.shape}; it must hold the labels, whole numbers from 0, of "
-            "shape (samples,); real numbers are for task: regression, a label at each position for task: tokens"
-        )
-    if y.min() < 0:
-        raise InputError(f"{place}: {part}_y has the label {y.min()}; labels are 0 to C - 1")
-    return y.astype(np.int64)
 
 
 def _positions(place: str, part: str, y: np.ndarray) -> np.ndarray:

@@ -18,6 +18,7 @@ from ...schema.fields import Frozen
 from ..partition import IID, AnyPartition
 from ..stratified import stratified_split
 from ..task import Task
+from ._targets import Tasks
 
 TEST_SHARE = 0.2
 """Share of the samples to test on, for data sets without a split. The split is part of the data set: the same for every
@@ -44,6 +45,10 @@ class Dataset:
     classes: int = 0
     columns: Mapping[str, np.ndarray] = field(default_factory=dict)
     """Further columns by name, with a value for each training sample, `(n,)`."""
+    class_names: tuple[str, ...] = ()
+    """What your own data call each class, unless that is its number."""
+    notes: tuple[str, ...] = ()
+    """What was assumed in reading it, where that can change a number."""
 
     def __post_init__(self) -> None:
         if self.task == "regression":
@@ -141,6 +146,17 @@ class DataSpec(Frozen):
 
 class ReadSpec(DataSpec):
     """Your own data. Its classes, samples and shape are known only after reading."""
+
+    def tasks(self) -> Tasks:
+        """Return the tasks that its targets allow. Raises InputError."""
+        return Tasks((task_of(self),))
+
+    def notes(self) -> tuple[str, ...]:
+        """Return what was assumed in reading it. If it cannot be read, the run says why."""
+        try:
+            return loaded(self).notes
+        except InputError:
+            return ()
 
     @property
     def classes(self) -> int:  # type: ignore[override]

@@ -9,11 +9,13 @@ import numpy as np
 from pydantic import ConfigDict
 
 from ...errors import InputError, told
+from ...files.one_call import kept
 from ...files.process_state import UNSEEDED, seeded
 from ..imported import imported
 from ..task import Task
 from ._arrays import Pair, from_arrays, is_mapped
 from ._base import Dataset, ReadSpec
+from ._targets import Tasks, tasks_of
 
 READ_AGAIN = 20
 """Samples of a Dataset that are read a second time, to find random transforms."""
@@ -39,9 +41,24 @@ class DataFactory(ReadSpec):
         return imported(self.KEY, self.name)
 
     def load(self) -> Dataset:
-        with seeded(UNSEEDED):  # the factory may draw random numbers; every process must get the same data
-            train, test = self._parts()
+        train, test = kept().pop(("parts", self._call), None) or self._seeded_parts()
         return from_arrays(self._place, train, test, self.task)
+
+    def tasks(self) -> Tasks:
+        if ("tasks", self._call) not in kept():
+            train, test = kept()["parts", self._call] = self._seeded_parts()
+            are_tokens = train[0].dtype.kind in "iu" and train[0].shape == train[1].shape
+            kept()["tasks", self._call] = tasks_of([part[1] for part in (train, test) if part], are_tokens)
+        found: Tasks = kept()["tasks", self._call]
+        return found
+
+    def _seeded_parts(self) -> tuple[Pair, Pair | None]:
+        with seeded(UNSEEDED):  # the factory may draw random numbers; every process must get the same data
+            return self._parts()
+
+    @property
+    def _call(self) -> str:
+        return f"{self.name}({self.__pydantic_extra__!r})"
 
     @property
     def _place(self) -> str:

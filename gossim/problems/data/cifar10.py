@@ -8,6 +8,7 @@ from typing import ClassVar, Literal
 import numpy as np
 
 from ...errors import InputError
+from ...schema.fields import FileName
 from ._base import Dataset, DataSpec
 
 
@@ -32,7 +33,7 @@ class CIFAR10(DataSpec):
     classes: ClassVar[int] = 10
     train_samples: ClassVar[int] = 50_000
     name: Literal["cifar10"] = "cifar10"
-    directory: str | None = None
+    directory: FileName | None = None
 
     @property
     def shape(self) -> tuple[int, ...]:

@@ -2,107 +2,130 @@
 
 from __future__ import annotations
 
+import re
+from dataclasses import replace
 from typing import Literal
 
 import numpy as np
 
-from ...errors import InputError, nearest
-from ...files.csv_columns import comma_hint, number_or_nan, read_lines, refuse_numbers_as_names
+from ...errors import InputError
+from ...files.from_file import remembered
+from ...files.numerals import number_or_nan, readings
+from ...files.table import Table
+from ...schema.fields import FileName
 from ._arrays import file_version, from_arrays, refuse_unreadable, standardized
 from ._base import Dataset, ReadSpec
 from ._groups import MISSING, by_value
+from ._targets import Tasks, are_whole, tasks_of
+
+NAMELESS = re.compile(r"|unnamed: \d+(\.\d+)?", re.IGNORECASE)
+"""What pandas calls the numbers of the rows, when it has saved them and read them again."""
+
+IDENTIFIER = re.compile(r"(.*[_ ])?(id|idx|index|row|no|nr)\.?|#|level_0", re.IGNORECASE)
 
 
 class CSV(ReadSpec):
-    """A CSV file with a header, one sample per line. The column `target` has a label 0 to C − 1, or any number.
+    """A table with a header, one sample per line. The column `target` has the name or number of a class, or any number.
 
-    The other columns are the inputs, which must be numbers. `task` is classification or regression.
+    The other columns are the inputs, which must be numbers. `task` is classification or regression; without it, the
+    targets decide.
 
     A fifth of the lines is held out by scikit-learn's `train_test_split` with `random_state=0`. With `standardize`,
     each column is shifted and scaled by its mean and standard deviation over the training lines.
     """
 
     name: Literal["csv"] = "csv"
-    file: str
+    file: FileName
     target: str
-    task: Literal["classification", "regression"]
+    task: Literal["classification", "regression"] = "classification"
     standardize: bool = False
 
     def version(self) -> object:
         return file_version(self.file)
 
+    def tasks(self) -> Tasks:
+        refuse_unreadable(self.file)
+        return _tasks(self.file, self.target)
+
     def load(self) -> Dataset:
         refuse_unreadable(self.file)
-        header, numbers, columns = self._numbers()
-        place = header.index(self.target)
-        targets, inputs = numbers[:, place], np.delete(numbers, place, axis=1)
-        targets = targets if self.task == "regression" else targets.astype(np.int64)
-        data = from_arrays(self.file, (inputs, targets), None, self.task, columns)
-        if not self.standardize:
-            return data
-        return standardized(self.file, data, [column for column in header if column != self.target])
-
-    def _numbers(self) -> tuple[list[str], np.ndarray, dict[str, np.ndarray]]:
-        """Return the names of the numeric columns, their numbers `(lines, columns)` in float64, and the partition
-        column.
-
-        The partition column, if there is one, has a whole number for each value, in the order of the values.
-        """
-        lines = _without_empty_end(read_lines(self.file))
-        if len(lines) < 2:
-            raise InputError(f"{self.file}: has no lines after its header")
-        header, groups = [cell.strip() for cell in lines[0][1]], self.partition.groups
-        refuse_numbers_as_names(self.file, [column for column in header if column != groups])
-        if "" in header:
+        groups = self.partition.groups
+        if groups == self.target:
+            raise InputError(f"{self.file}: has no column '{groups}' beside the target")
+        named = [self.target, *([groups] if groups else [])]
+        table = Table(self.file, *named)
+        inputs = _inputs(table, [table.place(name) for name in named])
+        targets = _numbers(table, self.target) if self.task == "regression" else _targets(table, self.target)
+        if self.task == "classification" and targets.dtype.kind == "f":
+            row = int(np.argmax(targets != np.round(targets)))
             raise InputError(
-                f"{self.file}: column {header.index('') + 1} has no name; name it, or remove it if it only numbers the "
-                "lines (pandas: to_csv with index=False)"
+                f"{_where(table, self.target, row)}: {targets[row]:g} is no label, but one of task: regression"
             )
-        for column in header:
-            if header.count(column) > 1:
-                raise InputError(f"{self.file}: has two columns '{column}'")
-        if self.target not in header:
-            raise InputError(f"{self.file}: has no column '{self.target}'{nearest(self.target, header)}")
-        if groups is not None and (groups not in header or groups == self.target):
-            others = [column for column in header if column != self.target]
-            raise InputError(f"{self.file}: has no column '{groups}' beside the target{nearest(groups, others)}")
-        if len(header) < 2 + (groups is not None):
-            raise InputError(f"{self.file}: has no column besides '{self.target}'")
-        numbers = [self._line(number, cells, header) for number, cells in lines[1:]]
-        if groups is None:
-            return header, np.array(numbers), {}
-        place = header.index(groups)
-        texts = [cells[place].strip() for _, cells in lines[1:]]
-        values = by_value(texts, lambda sample: f"{self.file}, line {lines[1 + sample][0]}, column '{groups}'")
-        return [column for column in header if column != groups], np.array(numbers), {groups: values}
-
-    def _line(self, number: int, cells: list[str], header: list[str]) -> list[float]:
-        where = f"{self.file}, line {number}"
-        if len(cells) != len(header):
-            raise InputError(f"{where}: has {len(cells)} values, and the header {len(header)} columns")
-        named = [(cell, name) for cell, name in zip(cells, header, strict=True) if name != self.partition.groups]
-        found = [_number(cell, f"{where}, column '{name}'") for cell, name in named]
-        label = found[[name for _, name in named].index(self.target)]
-        if self.task != "regression" and (label < 0 or label != int(label) or label > 2**31):
-            raise InputError(f"{where}, column '{self.target}': {label:g} is no label; labels are 0 to C - 1")
-        return found
+        columns = {groups: by_value(table.texts(groups), lambda row: _where(table, groups, row))} if groups else {}
+        data = from_arrays(self.file, (np.column_stack([*inputs.values()]), targets), None, self.task, columns)
+        data = replace(data, notes=(*table.notes, *data.notes))
+        return standardized(self.file, data, list(inputs)) if self.standardize else data
 
 
-def _number(text: str, place: str) -> float:
-    number = number_or_nan(text)
-    if np.isfinite(number):
-        return number
-    if np.isinf(number):
-        raise InputError(f"{place}: {text!r} is not finite")
-    if text.strip().lower() in MISSING:
-        raise InputError(f"{place}: a value is missing ({text.strip()!r}); fill it in, or leave the line or column out")
-    hint = comma_hint(text) or "; texts and categories must be numbered, or their column left out"
-    raise InputError(f"{place}: {text!r} is no number{hint}")
+@remembered
+def _tasks(file: str, target: str) -> Tasks:
+    return tasks_of([_targets(Table(file, target), target)], False)
 
 
-def _without_empty_end(lines: list[tuple[int, list[str]]]) -> list[tuple[int, list[str]]]:
-    """Leave out an empty last column, which is there where every line ends with a separator."""
-    ends = {(len(cells), cells[-1].strip()) for _, cells in lines}
-    if len(ends) == 1 and max(ends)[0] > 1 and max(ends)[1] == "":
-        return [(number, cells[:-1]) for number, cells in lines]
-    return lines
+def _inputs(table: Table, others: list[int]) -> dict[str, np.ndarray]:
+    """Return the numbers of each column, except those at these places."""
+    inputs = {}
+    for place, name in enumerate(table.names):
+        if place in others or not (name or any(table.texts(place))):
+            continue
+        if NAMELESS.fullmatch(name):
+            raise InputError(
+                f"{table.file}: column {place + 1} has no name{f' but {name!r}' if name else ''}; name it, or remove "
+                "it if it only numbers the lines (pandas: to_csv with index=False)"
+            )
+        if name in inputs:
+            raise InputError(f"{table.file}: has two columns '{name}'")
+        values = inputs[name] = _numbers(table, place)
+        identifies = IDENTIFIER.fullmatch(name) and len(np.unique(values)) == len(values)
+        if identifies or (len(values) > 4 and (np.diff(values) == 1).all()):
+            table.notes.append(f"{table.file}: column '{name}' seems to number the lines, and is learned from")
+    if not inputs:
+        raise InputError(f"{table.file}: has no column besides '{table.names[others[0]]}'")
+    return inputs
+
+
+def _targets(table: Table, column: str) -> np.ndarray:
+    """Return names, whole numbers or real numbers. A few texts among numbers are mistakes, not names."""
+    texts = table.texts(column)
+    numeric = {text for text in set(texts) if readings(text)}
+    if 2 * sum(text in numeric for text in texts) >= len(texts):
+        numbers = _numbers(table, column)
+        return numbers.astype(np.int64) if are_whole(numbers) else numbers
+    for text in dict.fromkeys(texts):
+        if not text or text.lower() == "nan" or re.fullmatch(r"#(N/A|.*[!?])", text):
+            raise _no_number(table, column, texts.index(text))
+        if text.lower() in MISSING:  # "NA" may be Namibia
+            table.notes.append(f"{_where(table, column, texts.index(text))}: {text!r} is read as the name of a class")
+    return np.array(texts)
+
+
+def _numbers(table: Table, column: str | int) -> np.ndarray:
+    numbers = np.array(table.numbers(column))
+    if not np.isfinite(numbers).all():
+        raise _no_number(table, column, int(np.argmin(np.isfinite(numbers))))
+    return numbers
+
+
+def _no_number(table: Table, column: str | int, row: int) -> InputError:
+    place, text = _where(table, column, row), table.texts(column)[row]
+    if np.isinf(number_or_nan(text)):
+        return InputError(f"{place}: {text!r} is not finite")
+    if text.lower() in MISSING or text.startswith("#"):
+        return InputError(f"{place}: a value is missing ({text!r}); fill it in, or leave the line or column out")
+    return InputError(
+        f"{place}: {text!r} is no number; texts and categories must be numbered, or their column left out"
+    )
+
+
+def _where(table: Table, column: str | int, row: int) -> str:
+    return f"{table.file}, line {table.rows[row].number}, column '{table.names[table.place(column)]}'"

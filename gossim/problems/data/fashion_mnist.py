@@ -10,6 +10,7 @@ from typing import ClassVar, Literal
 import numpy as np
 
 from ...errors import InputError
+from ...schema.fields import FileName
 from ._base import Dataset, DataSpec
 
 DEBIAN = Path("/usr/share/datasets/fashion-mnist")
@@ -36,7 +37,7 @@ class FashionMNIST(DataSpec):
     classes: ClassVar[int] = 10
     train_samples: ClassVar[int] = 60_000
     name: Literal["fashion_mnist"] = "fashion_mnist"
-    directory: str | None = None
+    directory: FileName | None = None
     channels: Literal[1, 3] = 1
 
     @property

@@ -7,7 +7,8 @@ from typing import ClassVar, Literal
 import numpy as np
 
 from ...errors import InputError
-from ...files.csv_columns import is_utf16
+from ...files.cells import is_utf16
+from ...schema.fields import FileName
 from ._arrays import file_version, refuse_unreadable
 from ._base import Dataset
 from ._bytes import BytesSpec, windows
@@ -22,7 +23,7 @@ class Text(BytesSpec):
     """
 
     name: Literal["text"] = "text"
-    file: str
+    file: FileName
     KEY: ClassVar[str] = "problem.data.file"
 
     def version(self) -> object:

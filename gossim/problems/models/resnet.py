@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from functools import partial
 from typing import TYPE_CHECKING, Literal
 
@@ -24,9 +25,9 @@ class ResNet(ModelSpec):
     20, ….
 
     It has a 3 × 3 convolution, then three stages of n blocks of two convolutions with `width`, 2 `width` and 4 `width`
-    channels, shortcuts without parameters, the mean over pixels, and a linear layer. `norm` is `group` (GroupNorm; 8
-    groups, or `groups`) or `batch` (BatchNorm). ResNet-20 with width 16 has 269,722 parameters for 3-channel images of
-    ten classes.
+    channels, shortcuts without parameters, the mean over pixels, and a linear layer. `norm` is `group` (GroupNorm;
+    `groups`, by default the most of 8, 4, 2 and 1 that divide `width`) or `batch` (BatchNorm). ResNet-20 with width 16
+    has 269,722 parameters for 3-channel images of ten classes.
     """
 
     name: Literal["resnet"] = "resnet"
@@ -42,14 +43,13 @@ class ResNet(ModelSpec):
         if self.norm == "batch" and self.groups is not None:
             raise broken_at(("groups",), self.groups, "is of norm: group; leave it out")
         if self.norm == "group" and self.width % self._groups:
-            key = "width" if self.groups is None else "groups"
             rule = f"groups must divide width, and they are {self._groups} and {self.width}"
-            raise broken_at((key,), getattr(self, key), rule)
+            raise broken_at(("groups",), self.groups, rule)
         return self
 
     @property
     def _groups(self) -> int:
-        return self.groups or GROUPS
+        return self.groups or math.gcd(GROUPS, self.width)
 
     def unfit(self, shape: tuple[int, ...], task: Task) -> str | None:
         if len(shape) == 3:

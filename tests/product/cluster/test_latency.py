@@ -36,7 +36,6 @@ def test_a_matrix_gives_each_directed_link_its_latency(tmp_path: Path) -> None:
         ("0,1\n1\n", "line 2: has 1 columns, and the file has 2 rows"),
         ("0,-1\n1,0\n", "line 1, column 2: '-1': must be a number of seconds >= 0"),
         ("0,x\n1,0\n", "line 1, column 2: 'x'"),
-        ("0;0,5\n0,5;0\n", "line 1, column 2: '0,5': must be a number of seconds >= 0, at most 1e100; write it with a"),
         ("", "is empty"),
     ],
 )

@@ -16,6 +16,7 @@ from torch.profiler import ProfilerActivity, profile, schedule
 from torch.testing._internal.distributed.fake_pg import FakeStore
 
 from support.commands import gossim_command
+from support.files import written
 
 
 def profiled(file: Path, pause_s: float, rank: int | None = None, ranks: int = 2) -> list[float]:
@@ -60,7 +61,7 @@ def test_profiles_of_several_ranks_become_one_table(tmp_path: Path) -> None:
     assert all(seconds >= 0.01 for rank, _, seconds in found if rank == 0)
     shown_s = float(re.search(r"rank 0: 3 steps of ([\d.]+)", done.stdout)[1])
     assert 0.99 * min(own[:3]) <= shown_s <= 1.01 * max(own[:3])
-    assert not done.stderr
+    assert "fast.json: has the process and the steps of slow.json, and is taken for another worker" in done.stderr
 
 
 @pytest.mark.filterwarnings("ignore:.*Profiler clears events:UserWarning")
@@ -70,9 +71,10 @@ def test_ranks_are_those_that_torch_distributed_has_written(tmp_path: Path) -> N
     assert done.returncode == 0, done.stderr
     assert [seconds for *_, seconds in rows(tmp_path / "steps.csv")] == pytest.approx(times[0] + times[1], abs=2e-9)
     assert "1.json.gz: steps include communication (c10d::allreduce_)" in done.stderr
-    gossim_command("import", "kineto", "0.json.gz", "--out", "one.csv", cwd=tmp_path)
+    done = gossim_command("import", "kineto", "1.json.gz", "--out", "steps.csv", cwd=tmp_path)
+    assert "1 of 2 ranks: too few for `replay`; use compute.time_s: {distribution: empirical" in done.stderr
+    assert [rank for rank, *_ in rows(tmp_path / "steps.csv")] == [1, 1, 1]
     wrong = {
-        ("0.json.gz",): "no file is of rank 1, and there are 2 ranks",
         ("0.json.gz", "./0.json.gz"): "0.json.gz: is given twice",
         ("0.json.gz", "again.json.gz"): "again.json.gz: is of rank 0, and so is 0.json.gz",
     }
@@ -124,7 +126,7 @@ def test_wrong_profiles_are_refused_in_words(tmp_path: Path, content: str | byte
     assert not (tmp_path / "steps.csv").exists()
 
 
-def test_steps_stand_in_their_order_and_copies_on_the_gpu_do_not_count(tmp_path: Path) -> None:
+def test_steps_stand_in_their_order_and_are_the_cpus_unless_the_device_shows_all(tmp_path: Path) -> None:
     on_gpu = event(9, 11.0, 3.0, cat="gpu_user_annotation")
     (tmp_path / "a.json").write_text(trace(event(10, 20.0, 6.0), on_gpu, event(9, 10.0, 5.0), {"ph": "M"}))
     assert gossim_command("import", "kineto", "a.json", "--out", "steps.csv", cwd=tmp_path).returncode == 0
@@ -192,3 +194,54 @@ def test_the_range_is_for_nsys(tmp_path: Path) -> None:
     for arguments, message in [(["nsys"], "is required for nsys"), (["kineto", "--range", "x"], "is only for nsys")]:
         done = gossim_command("import", *arguments, "a", "--out", "steps.csv", cwd=tmp_path)
         assert (done.returncode, message in done.stderr) == (2, True), done.stderr
+
+
+def imported(folder, *contents, profiler=("kineto",)):
+    """Return the rank, number and microseconds of each step in files with these contents, and the warnings."""
+    files = written(folder, {f"{place}.txt": text for place, text in enumerate(contents)})
+    done = gossim_command("import", *profiler, *files, "--out", "steps.csv", cwd=folder)
+    assert done.returncode == 0, done.stderr
+    return [(rank, step, round(seconds * 1e6, 6)) for rank, step, seconds in rows(folder / "steps.csv")], done.stderr
+
+
+@pytest.mark.parametrize("shown_by", ["annotations", "kernels"])
+def test_steps_take_the_time_of_the_device_if_the_cpu_is_ahead(shown_by, tmp_path):
+    """The CPU launches a step in 65 µs, and the device needs 95 for it."""
+    events = [event(step, 65.0 * step, 65.0) for step in range(3)]
+    for step in range(3):
+        own = {"name": "work", "args": {"correlation": step}}
+        if shown_by == "kernels":
+            events += [
+                event(0, 65.0 * step + 1, cat="cuda_runtime", **own),
+                event(0, 9 + 95.0 * step, 95.0, cat="kernel", **own),
+            ]
+        else:
+            events.append(event(step, 9 + 95.0 * step, 95.0, cat="gpu_user_annotation"))
+    assert imported(tmp_path, trace(*events)) == ([(0, 0, 95), (0, 1, 95), (0, 2, 95)], "")
+    steps, warnings = imported(tmp_path, trace(*events[:3], deviceProperties=[{"id": 0}]))
+    assert (steps[0], "the times are the CPU's" in warnings) == ((0, 0, 65), True)
+
+
+@pytest.mark.filterwarnings("ignore:.*Profiler clears events:UserWarning")
+def test_the_step_that_the_profiler_opens_after_the_loop_is_left_out(tmp_path):
+    with profile(activities=[ProfilerActivity.CPU], schedule=schedule(wait=0, warmup=1, active=9)) as own:
+        for _ in range(3):
+            torch.ones(3).sum()
+            own.step()
+    own.export_chrome_trace(str(tmp_path / "a.json"))
+    steps, warnings = imported(tmp_path, (tmp_path / "a.json").read_text())
+    assert ([step for _, step, _ in steps], "step 3 is left out" in warnings) == ([1, 2], True)
+
+
+def test_two_cycles_of_one_process_are_one_worker(tmp_path):
+    files = trace(event(7, 70.0, pid=1)), trace(event(2, 0.0, pid=2)), trace(event(2, 0.0, 6.0, pid=1))
+    assert imported(tmp_path, *files) == ([(0, 2, 6), (0, 7, 5), (1, 2, 5)], "")
+
+
+def test_nsys_gives_the_times_of_the_device_below_the_lines_that_it_logs(tmp_path):
+    report = (
+        "Generating SQLite file a.sqlite from a.nsys-rep\nProcessing [a.sqlite] with [nvtx_gpu_proj_trace.py]...\n\n"
+        "Name,Projected Start (ns),Projected Duration (ns),Orig Start (ns),Orig Duration (ns),PID,TID\n"
+        ":step,9000,90000,0,65000,5,5\n:step,104000,90000,65000,65000,5,5\n"
+    )
+    assert imported(tmp_path, report, profiler=("nsys", "--range", "step")) == ([(0, 0, 90), (0, 1, 95)], "")

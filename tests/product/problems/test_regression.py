@@ -15,7 +15,7 @@ from torch import nn
 from torch.nn.functional import mse_loss
 
 import gossim
-from gossim import InputError, ScenarioError
+from gossim import ScenarioError
 from support.engine import gradients_of
 from support.problems import check_network, samples_of
 from support.registry import DATA
@@ -127,8 +127,6 @@ def test_whole_numbers_may_be_targets(tmp_path: Path) -> None:
     data = samples_of({"name": "npz", "file": str(tmp_path / "a.npz"), "task": "regression"})
     assert (data.task, data.outputs) == ("regression", 1)
     assert sorted([*data.train_y[:, 0], *data.test_y[:, 0]]) == list(range(-7, 43))
-    with pytest.raises(InputError, match="train_y has the label -7"):
-        samples_of({"name": "npz", "file": str(tmp_path / "a.npz")})
 
 
 @pytest.mark.parametrize(

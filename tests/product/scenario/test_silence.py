@@ -42,10 +42,10 @@ def test_numbers_that_are_not_whole_are_refused(key: str, value: Any) -> None:
 
 
 CELLS = [
-    ("seconds\n1,5\n", "line 2: has 2 cells, and the header has 1"),
+    ("worker,seconds\n0,1,5\n", "line 2: has 3 cells, and the header has 2; 1,5 may be the number 1.5"),
     ("seconds,worker\n1,2\n1,2,3\n", "line 3: has 3 cells, and the header has 2"),
     ("seconds,seconds\n1,2\n", "has 2 columns 'seconds'; which one do you mean?"),
-    ('seconds\n"1,5"\n', "line 2: seconds = '1,5': must be a number > 0"),
+    ('worker,seconds\n0,"1,500"\n', "line 2: seconds = '1,500': may be 1.5 or 1500"),
     ('seconds\n"1"5\n', "line 2: is no CSV"),
     ('seconds\n"1\n2\n', "is no CSV"),
     ("seconds\n1_000\n", "line 2: seconds = '1_000': must be a number > 0"),

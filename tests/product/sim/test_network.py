@@ -290,7 +290,7 @@ NETWORK = {"latency_s": 0.01, "bandwidth_bytes_per_s": 1e5, "sharing": "none"}
         ({"resend": "yes"}, "network.resend = 'yes'|network.resend = yes"),
         ({"jitter_s": 0.1}, "network.jitter_s = 0.1: must be a mapping"),
         ({"bandwidth_bytes_per_s": -1}, "network.bandwidth_bytes_per_s = -1.*: must be > 0"),
-        ({"bandwidth_bytes_per_s": "1 Gbit/s"}, "network.bandwidth_bytes_per_s = 1 Gbit/s: must be a number"),
+        ({"bandwidth_bytes_per_s": "1 Gbit"}, "bandwidth_bytes_per_s = 1 Gbit: 'Gbit' is no unit of rate"),
         ({"bandwidth_bytes_per_s": {"up": 1e6}, "sharing": "none"}, "network.bandwidth_bytes_per_s.down: is required"),
         (
             {"bandwidth_bytes_per_s": {"up": 0, "down": 1}, "sharing": "none"},
@@ -367,13 +367,11 @@ def test_a_trace_sets_compute_times_and_bandwidths(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("content", "more", "message"),
     [
-        (TRACE.replace("upload_bits_per_s", "upload"), {}, "has no column 'upload_bits_per_s'; did you mean"),
+        (TRACE.replace("upload_bits_per_s", "upload"), {}, "column upload: states no unit"),
         (TRACE.replace("\nd1,2,", "\nd1,-2,"), {}, r"line 3: ms_per_sample = '-2': must be a number > 0"),
         (TRACE.replace("\nd1,2,", "\nd1,2 ms,"), {}, r"line 3: ms_per_sample = '2 ms': must be a number > 0"),
         (TRACE.split("d3")[0], {}, "has 3 rows, and there are 4 workers"),
-        (TRACE, {"upload_bits_per_s": "up_kbps"}, "trace.upload_bits_per_s = up_kbps: states another unit than bits"),
-        (TRACE, {"download_bits_per_s": "down_bytes_per_s"}, "states another unit than bits per second"),
-        (TRACE, {"ms_per_sample": "seconds_per_sample"}, "states another unit than milliseconds"),
+        (TRACE, {"upload_bits_per_s": "up_kbps"}, "has no column 'up_kbps'; it has device"),
         (TRACE, {"samples_per_gradient": None}, "trace.samples_per_gradient: is required if there is no batch_size"),
         (TRACE, {"sample": 3}, "trace.sample = 3: unknown key; did you mean"),
         (

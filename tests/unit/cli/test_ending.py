@@ -49,7 +49,7 @@ def test_a_signal_during_a_finalizer_is_not_lost(number: int, tmp_path: Path) ->
 
 HANGS = {
     "catches everything": ("while True:\n try: say(); time.sleep(999)\n except BaseException: pass", 130),
-    # The mutex is its own, so the second call waits in C for ever, and lets no thread of Python run.
+    # The mutex is its own, so the second call waits in C forever, and lets no thread of Python run.
     "waits in C": ("list(map(call, [lock, partial(libc.write, 1, b'\\n\\n', 2), lock]))", -signal.SIGKILL),
 }
 

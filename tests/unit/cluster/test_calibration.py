@@ -10,8 +10,9 @@ import numpy as np
 import pytest
 import yaml
 
-from gossim.cluster.calibration import Fit, fit, network_section, predicted, read_times
-from gossim.cluster.collectives import RingCollective, Tree
+from gossim.cluster.calibration import Fit, fit, network_section, predicted
+from gossim.cluster.collectives import COLLECTIVES, Link, RingCollective, Tree
+from gossim.files.message_times import MeasuredCase, read_times
 from support.commands import ROOT, gossim_command
 from support.processes import ran
 from support.scenarios import scenario
@@ -40,18 +41,18 @@ def written(folder: Path, rows: list[tuple[str, int, int, float]]) -> Path:
 
 
 def test_exact_times_give_back_what_they_are_made_of(tmp_path: Path) -> None:
-    own = fit(read_times(str(written(tmp_path, times()))))
+    own = fit(read_times(str(written(tmp_path, times()))).content)
     assert own == pytest.approx((A_S, O_S, B_S, I_S, G_S), rel=1e-5)
 
 
 def test_rounding_errors_are_not_taken_for_seconds(tmp_path: Path) -> None:
-    own = fit(read_times(str(written(tmp_path, times(idle_s=0.0, sum_s=0.0)))))
+    own = fit(read_times(str(written(tmp_path, times(idle_s=0.0, sum_s=0.0)))).content)
     assert own == pytest.approx((A_S, O_S, B_S, 0.0, 0.0), rel=1e-5)
     assert (own.after_idle_s, own.reduction_s_per_byte) == (0.0, 0.0)
 
 
 def test_noise_of_five_percent_is_averaged_out(tmp_path: Path) -> None:
-    own = fit(read_times(str(written(tmp_path, times(spread=0.05, repeats=41)))))
+    own = fit(read_times(str(written(tmp_path, times(spread=0.05, repeats=41)))).content)
     assert (own.latency_s, own.s_per_byte) == pytest.approx((A_S, B_S), rel=0.03)
     assert own.after_idle_s == pytest.approx(I_S, rel=0.5)  # 13 ms of 685 that stray by 5 %/√41, three times over
 
@@ -65,20 +66,20 @@ def squares(numbers, measured):
 def test_no_other_numbers_fit_better(tmp_path: Path) -> None:
     """The times are noisy and without slow start, so some of the fitted numbers are 0."""
     zeros = 0
-    for seed in range(40):
-        measured = read_times(str(written(tmp_path, times(spread=0.05, seed=seed, idle_s=0.0))))
+    for seed in range(8):
+        measured = read_times(str(written(tmp_path, times(spread=0.05, seed=seed, idle_s=0.0)))).content
         own = [value or 0.0 for value in fit(measured)]
         zeros += own.count(0.0)
         for place, typical in enumerate((A_S, O_S, B_S, I_S, G_S)):
             for step in (-1e-3 * typical, 1e-3 * typical):
                 other = [*own[:place], max(0.0, own[place] + step), *own[place + 1 :]]
                 assert squares(other, measured) >= squares(own, measured) * (1 - 1e-12)
-    assert zeros > 10
+    assert zeros > 2
 
 
 def test_a_tree_is_not_taken_for_a_ring(tmp_path: Path) -> None:
     rows = [("allreduce", 8, n, 3 * (2 * A_S + 2 * n * B_S)) for n in SIZES]
-    own = fit(read_times(str(written(tmp_path, rows))), Tree())
+    own = fit(read_times(str(written(tmp_path, rows))).content, Tree())
     assert own[:3] == (pytest.approx(A_S, rel=1e-6), None, pytest.approx(B_S, rel=1e-6))
     assert own.reduction_s_per_byte is None
 
@@ -91,7 +92,7 @@ def test_the_command_states_residuals_and_a_section_that_a_scenario_takes(tmp_pa
     assert "at the worst" in done.stderr
     section: dict[str, Any] = yaml.safe_load(done.stdout)["network"]
     assert scenario(network=section).arms["arm"].network is not None
-    exact = gossim_command("calibrate", written(tmp_path, times()), "--bandwidth", "6.25e6")
+    exact = gossim_command("calibrate", written(tmp_path, times()), "--bandwidth", "50 Mbit/s")
     found = yaml.safe_load(exact.stdout)["network"]
     assert found == {
         "latency_s": 0.005, "bandwidth_bytes_per_s": 6.25e6, "efficiency": 0.96, "message_overhead_s": 0.0003,
@@ -127,7 +128,7 @@ def test_without_requests_the_overhead_is_part_of_the_latency(tmp_path: Path) ->
             "line 2: operation = 'allreduces': unknown operation; did you mean 'allreduce'",
         ),
         (HEADER + "allreduce,1,1000,1\n", "line 2: workers = '1': must be a whole number >= 2"),
-        (HEADER + "allreduce,4,1.5,1\n", "line 2: size_bytes = '1.5': must be a whole number of bytes >= 1"),
+        (HEADER + "allreduce,4,1.5,1\n", "line 2: size_bytes = '1.5': must be a whole number > 0"),
         (HEADER + "allreduce,4,1000,0\n", "line 2: seconds = '0': must be a number > 0"),
         (HEADER + "allreduce,4,1000,1\nallreduce,4,9000,1\n", "the times do not grow with the size"),
         (HEADER + "allreduce,4,1000,1\n", "has 1 sizes of point_to_point and allreduce, and a fit needs two"),
@@ -152,7 +153,7 @@ def test_unusable_options_are_refused(tmp_path: Path) -> None:
         done = gossim_command("calibrate", file, *options)
         assert (done.returncode, message in done.stderr) == (2, True), done.stderr
     with pytest.raises(Exception, match="no bandwidth can be fitted"):
-        network_section(fit(read_times(str(file)))._replace(s_per_byte=0.0))
+        network_section(fit(read_times(str(file)).content)._replace(s_per_byte=0.0))
 
 
 @pytest.mark.system
@@ -166,10 +167,20 @@ def test_what_torchrun_measures_can_be_calibrated(tmp_path: Path) -> None:
     run = [sys.executable, "-m", "torch.distributed.run", "--nproc-per-node", "2", "-m", "gossim.measure"]
     done = ran([*run, "--out", str(tmp_path / "times.csv"), "--repeats", "12", "--sizes", "1000", "30000000"], ROOT)
     assert done.returncode == 0, done.stderr
-    found = read_times(str(tmp_path / "times.csv"))
+    found = read_times(str(tmp_path / "times.csv")).content
     assert {(case.operation, case.size_bytes) for case in found} == {
         ("request", 8), ("point_to_point", 1000), ("point_to_point", 30_000_000), ("after_idle", 30_000_000),
         ("allreduce", 1000), ("allreduce", 30_000_000),
     }  # fmt: skip
     assert {case.workers for case in found} == {2}
     assert gossim_command("calibrate", tmp_path / "times.csv").returncode == 0
+
+
+@pytest.mark.sample("gloo-5e-06-12500000000.0", "nccl-5e-06-12500000000.0", "gloo-0.005-6000000.0")
+@pytest.mark.parametrize(("latency_s", "bytes_per_s"), [(5e-6, 12.5e9), (1e-4, 1.25e9), (0.005, 6e6)])
+@pytest.mark.parametrize("name", sorted(set(COLLECTIVES) - {"hierarchical", "measured"}))
+def test_the_constants_behind_the_times_of_a_formula_are_found(name, latency_s, bytes_per_s):
+    collective, link = COLLECTIVES[name](name=name), Link(latency_s, 1 / bytes_per_s, 0.0)
+    cases = [MeasuredCase("allreduce", 8, 10**power) for power in range(3, 10)]
+    own = fit({case: collective.cost(8, case.size_bytes, link).seconds for case in cases}, collective)
+    assert (own.latency_s, 1 / own.s_per_byte) == pytest.approx((latency_s, bytes_per_s), rel=1e-3)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import math
+import sys
 from pathlib import Path
 
 import pytest
 from pydantic import TypeAdapter
 
 import gossim
+from benchmarks.validation import gloo
 from gossim import InputError, ScenarioError
 from gossim.cluster.collectives import AnyCollective, Link
 from gossim.testing import check_executors
@@ -26,11 +28,11 @@ def gloo_by_events(p, n, link):
     before has come and gone, is sent when the receiver's notice has crossed and the link is free."""
     size = min(math.ceil(n / (2 * p)), 2**20)
     per_rank = max(2, math.ceil(math.ceil(n / size) / p))
-    sent = min(n / (2 * p), 2**20)
+    sent = n / (p * per_rank)
     posted: list[float] = []
     out: list[float] = []
     came: list[float] = []
-    for number in range(p * per_rank - 2):
+    for number in range((p - 1) * per_rank):
         posted.append(max(came[number - 2], out[number - 2], posted[-1]) if number >= 2 else 0.0)
         begins = max(posted[number] + link.latency_s, out[-1] if out else 0.0)  # all ranks are alike
         out.append(begins + sent * link.s_per_byte)
@@ -65,13 +67,14 @@ def test_the_gloo_formula_agrees_with_hand_arithmetic() -> None:
     ("workers", "per_node", "size_bytes", "expected_s"),
     [
         # Two nodes of 8 with 12.5 GB/s and 5 µs between them. 4 bytes: LL, 28 steps inside and 2 between.
-        (16, 8, 4, 6.6e-6 + 28 * 0.6e-6 + 2 * 7.7e-6 + 15 / 16 * 4 * 2 / 6.25e9),
+        # A step inside takes the overhead of 1 µs, not 0.6.
+        (16, 8, 4, 6.6e-6 + 28 * 1e-6 + 2 * 7.7e-6 + 15 / 16 * 4 * 2 / 6.25e9),
         # 1 MB: LL128, at 0.92 of the bandwidth.
         (16, 8, 10**6, 14e-6 + 28 * 1.9e-6 + 2 * 9e-6 + 15 / 16 * 1e6 * 2 / 11.5e9),
         # 1 GB: Simple, at all of it, and twice the latency.
-        (16, 8, 10**9, 8.4e-6 + 28 * 3.4e-6 + 2 * 24e-6 + 15 / 16 * 1e9 * 2 / 12.5e9),
+        (16, 8, 10**9, 1.4 * (8.4e-6 + 28 * 3.4e-6 + 2 * 24e-6) + 15 / 16 * 1e9 * 2 / 12.5e9),
         # Four nodes with one worker each: 14 µs and twice the latency in each of 6 steps.
-        (4, 1, 10**9, 8.4e-6 + 6 * 24e-6 + 3 / 4 * 1e9 * 2 / 12.5e9),
+        (4, 1, 10**9, 1.4 * (8.4e-6 + 6 * 24e-6) + 3 / 4 * 1e9 * 2 / 12.5e9),
         # One node: no step between.
         (8, 8, 10**9, 8.4e-6 + 14 * 3.4e-6 + 7 / 8 * 1e9 * 2 / 12.5e9),
     ],
@@ -125,7 +128,7 @@ def test_measured_times_lie_on_straight_lines(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("content", "message"),
     [
-        ("size_bytes,second\n1,1\n", "has no column 'seconds'; did you mean 'second'"),
+        ("size_bytes,time\n1,1\n", "column time: states no unit"),
         ("size_bytes,seconds\n1.5,1\n", "line 2: size_bytes = '1.5': must be a whole number > 0"),
         ("size_bytes,seconds\n1,0\n", "line 2: seconds = '0': must be a number > 0"),
         ("operation,size_bytes,seconds\npoint_to_point,1,1\n", "has no all-reduces"),
@@ -144,3 +147,30 @@ def test_unusable_tables_of_times_are_refused(content: str, message: str, tmp_pa
 @pytest.mark.parametrize("name", ["gloo", "nccl"])
 def test_both_executors_agree_with_the_collectives_of_libraries(name: str) -> None:
     check_executors(only_arm(algorithm={"name": "local_sgd", "period": 2, "collective": name, "buckets": 3}))
+
+
+@pytest.mark.parametrize(
+    ("machine", "size_bytes", "expected_us"),
+    [
+        ({"cpu": "amd"}, 1, 78.0),  # LL: 6.6 + 28 · 2 + 2 · 7.7
+        ({"gpu": "volta"}, 10**9, 150_000 + 1.9 * 151.6),
+        ({"cpu": "amd"}, 10**9, 150_000 + 1.4 * (8.4 + 28 * 6 + 48)),
+        ({"channels": 10**6}, 10**9, 150_000 + 151.6),  # 62.5 bytes for each channel and worker
+    ],
+)
+def test_the_latency_of_nccl_depends_on_the_machine(machine, size_bytes, expected_us):
+    made = {"name": "nccl", "workers_per_node": 8, **machine}
+    assert seconds(made, 16, size_bytes, Link(5e-6, 1 / 12.5e9, 0.0)) * 1e6 == pytest.approx(expected_us, abs=1e-3)
+
+
+def test_gloo_has_the_bytes_and_times_that_were_recorded_of_real_processes():
+    assert [row.met for row in gloo.rows()] == [True] * 18
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux counts the bytes of a connection")
+@pytest.mark.parametrize("workers", [2, 3])
+def test_gloo_sends_what_the_installed_torch_sends(workers):
+    made, sizes = TypeAdapter(AnyCollective).validate_python("gloo"), (10**6, 2**26)
+    for size, (each_bytes, _) in zip(sizes, gloo.measured(workers, sizes), strict=True):
+        assert made.cost(workers, size, Link(0.0, 0.0, 0.0))[2] == pytest.approx(workers * each_bytes, rel=0.01)

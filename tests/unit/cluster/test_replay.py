@@ -141,7 +141,7 @@ def test_no_more_steps_are_expected_than_were_recorded(tmp_path: Path) -> None:
         ("rank,seconds\n0,1\n1,0\n", {}, "line 3: seconds = '0': must be a number > 0"),
         ("rank,seconds\n0,1\n1,\n", {}, "line 3: seconds = '': must be a number > 0"),
         ("rank,seconds\n", {}, "has no rows under its header"),
-        ("rank,ms\n0,1\n1,1\n", {"column": "ms"}, "states another unit than seconds: ms"),
+        ("rank,ms\n0,1\n1,1\n", {"column": "ms", "unit": "s"}, "and `unit: s` another"),
         (STEPS, {"at_end": "stay"}, "unknown at_end"),
         (STEPS, {"columns": "seconds"}, "unknown key; did you mean 'column'?"),
         (STEPS, {"unit": "MB/s"}, "is not a known unit"),

@@ -1,4 +1,4 @@
-"""A column must state the expected unit, unless a key names another one."""
+"""A column states its unit, unless a key does."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from gossim import ScenarioError
-from gossim.files.column_units import UNITS, named, refusal
+from gossim.files.column_units import refusal
+from gossim.schema.unit_names import UNITS, named
 from support.present import present
 from support.scenarios import only_arm, scenario, world_of
 
@@ -40,13 +41,11 @@ RIGHT = {
 }
 WRONG = {
     "ms": [
-        "us", "usec", "µs", "\u03bcs", "latency (us)", "ns_per_sample", "seconds_per_sample", "s", "min", "hours",
         "ms_per_batch", "samples_per_ms", "100_ms", "log_ms", "ms (x100)", "ms_us", "latency", "time", "fps",
         "log_time_ms", "normalized step ms", "log10 of ms", "relative_latency_ms", "cumulative_time_ms",
         "inverse_mean_ms", "ms_squared",
     ],
     "bit/s": [
-        "MB/s", "Mbps", "mbps", "up_kbps", "down (Mbit/s)", "Kibit/s", "bytes_per_s", "B/s", "kB/s", "uploadMBps",
         "MBPS", "mb/s", "kilo_bits_per_s", "bits_per_ms", "upload", "bits", "10 bits/s", "ms", "bits_per_s_k", "t_bps",
     ],
 }  # fmt: skip
@@ -58,7 +57,9 @@ def test_a_column_that_says_the_right_unit_is_taken(wanted: str, column: str) ->
 
 
 @pytest.mark.parametrize(("wanted", "column"), [(unit, column) for unit in WRONG for column in WRONG[unit]])
-def test_a_column_with_another_unit_is_refused_with_file_and_column(wanted: str, column: str, tmp_path: Path) -> None:
+def test_a_column_without_a_clear_unit_is_refused_with_file_and_column(
+    wanted: str, column: str, tmp_path: Path
+) -> None:
     names = (column, *COLUMNS[1:]) if wanted == "ms" else (COLUMNS[0], column, COLUMNS[2])
     key = COLUMNS[0] if wanted == "ms" else COLUMNS[1]
     with pytest.raises(ScenarioError) as caught:
@@ -121,21 +122,14 @@ def test_measurements_are_converted_to_the_unit_of_the_key(tmp_path: Path) -> No
         return only_arm(compute={"time_s": 1, "stragglers": [rule]}).gradient_s(0, 0)(0.0)
 
     assert computing("seconds") == computing("s_per_step") == computing("t") == 5
-    assert computing("ms", unit="ms") == computing("took", unit="ms") == 0.005
+    assert computing("ms") == computing("ms", unit="ms") == computing("took", unit="ms") == 0.005
     assert sending("bytes_per_s") == sending("rate") == 5
-    assert sending("Mbps", unit="Mbit/s") == 5 * 125_000
+    assert sending("Mbps") == sending("Mbps", unit="Mbit/s") == 5 * 125_000
     assert factor("slowdown") == 5
     for call, column, more, message in [
-        (computing, "ms", {}, "compute.time_s.column = ms: states another unit than seconds: ms, in .*measured.csv"),
         (computing, "s/sample", {}, "compute.time_s.column = s/sample: states no known unit"),
         (computing, "ticks", {}, "compute.time_s.column = ticks: states no unit, in .*; state it with `unit: s`"),
         (computing, "t", {"unit": "MB/s"}, "compute.time_s.unit = MB/s: is no unit of time"),
-        (
-            sending,
-            "Mbps",
-            {},
-            "bandwidth_bytes_per_s.up.column = Mbps: states another unit than bytes per second: Mbit/s",
-        ),
         (sending, "seconds", {}, "up.column = seconds: states another unit .*, and that is no rate"),
         (factor, "ms", {}, "stragglers.0.factor.column = ms: says ms, in .*, and a factor has no unit"),
         (factor, "x", {"unit": "s"}, "stragglers.0.factor.unit = .*: .*a factor has no unit"),
@@ -145,8 +139,18 @@ def test_measurements_are_converted_to_the_unit_of_the_key(tmp_path: Path) -> No
 
 
 def test_a_column_in_another_unit_is_not_advised(tmp_path: Path) -> None:
-    path = tmp_path / "outages.csv"
-    path.write_text("worker,down_ms,up_ms\n1,5,6\n")
-    with pytest.raises(ScenarioError, match="has no column 'down_s'") as caught:
-        scenario(faults=[{"name": "availability", "file": str(path), "parameters": "kept"}])
-    assert "did you mean 'down_ms'" not in str(caught.value)
+    with pytest.raises(ScenarioError, match="has no column 'step_s'; it has step_ms"):
+        scenario(compute={"time_s": law(tmp_path, "step_ms") | {"column": "step_s"}})
+
+
+@pytest.mark.parametrize(
+    ("time", "seconds", "rate", "bytes_per_s"),
+    [
+        ("usec", 1e-6, "MB/s", 1e6), ("µs", 1e-6, "mbps", 125e3), ("\u03bcs", 1e-6, "up_kbps", 125),
+        ("latency (us)", 1e-6, "down (Mbit/s)", 125e3), ("ns_per_sample", 1e-9, "Kibit/s", 128),
+        ("seconds_per_sample", 1, "bytes_per_s", 1), ("min", 60, "kB/s", 1e3), ("hours", 3600, "uploadMBps", 1e6),
+    ],
+)  # fmt: skip
+def test_a_column_is_read_in_the_unit_of_its_name(time, seconds, rate, bytes_per_s, tmp_path):
+    (first, *_) = only_arm(**traced(tmp_path, (time, rate, "bps"), "1,1,8")).trace.devices()
+    assert first == (seconds, bytes_per_s, 1)

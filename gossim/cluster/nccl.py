@@ -1,0 +1,118 @@
+"""NCCL's ring, by the model with which NCCL itself chooses a protocol.
+
+Source of all numbers: `src/graph/tuning.cc` of NCCL 2.30.7 (commit 5067397).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Literal, NamedTuple
+
+from ..schema.fields import Count
+from .collective import Collective, CollectiveCost, Link, ring_cost
+
+
+class Protocol(NamedTuple):
+    """A protocol of NCCL.
+
+    Attributes:
+        base_s: The start of a ring.
+        inside_s: A step over NVLink.
+        alone_s: A step over the network, with one worker per node.
+        between_s: The same with several.
+        latencies: How often the network's latency counts in such a step.
+        overheads: How often the processor's overhead for the network counts in a step inside a node.
+        payload: The share of the bandwidth that is payload.
+    """
+
+    base_s: float
+    inside_s: float
+    alone_s: float
+    between_s: float
+    latencies: int
+    overheads: int
+    payload: float
+
+
+LL = Protocol(6.6e-6, 0.6e-6, 5.0e-6, 2.7e-6, 1, 1, 0.5)
+LL128 = Protocol(14.0e-6, 1.9e-6, 8.5e-6, 4.0e-6, 1, 1, 0.92)
+SIMPLE = Protocol(8.4e-6, 3.4e-6, 14.0e-6, 14.0e-6, 2, 3, 1.0)
+
+
+class Generation(NamedTuple):
+    """GPUs of one kind: the factor of Simple's latency, the highest rates of LL in a node and LL128 in a channel."""
+
+    plateau: float
+    ll_bytes_per_s: float
+    ll128_bytes_per_s: float
+
+
+GENERATIONS = {
+    "volta": Generation(1.9, 39e9, 20e9),
+    "ampere": Generation(1.4, 87.7e9, 20e9),
+    "hopper": Generation(1.4, 141e9, 36.7e9),
+    "blackwell": Generation(1.4, 282e9, 40e9),
+}
+
+OVERHEAD_S = {"intel": 1e-6, "amd": 2e-6}
+LL_BYTES_PER_S = {"intel": (39e9, 20.4e9), "amd": (22.5e9, 19e9)}
+"""The highest rate of LL between two nodes, and among more."""
+
+PLATEAU_BYTES = 64
+"""Bytes per channel and worker from which Simple's latency has its factor."""
+
+
+class Nccl(Collective):
+    """NCCL's ring, for GPUs: f (base + 2(p−k)·inside + 2(k−1)·between) + 2((p−1)/p)nb / payload + ((p−1)/p)ng.
+
+    This is the model with which NCCL itself chooses. The fastest of its three protocols counts. There are k nodes with
+    `workers_per_node` workers each, which NVLink connects.
+
+    | | LL | LL128 | Simple |
+    |---|---|---|---|
+    | base [µs] | 6.6 | 14 | 8.4 |
+    | inside, a step within a node [µs] | 0.6 | 1.9 | 3.4 |
+    | with several nodes, at least | o | o | 3o |
+    | between, a step between nodes [µs] | 2.7 + a | 4.0 + a | 14 + 2a |
+    | the same with one worker per node [µs] | 5.0 + a | 8.5 + a | 14 + 2a |
+    | payload | 0.5 | 0.92 | 1 |
+
+    Here, a is the latency between nodes plus `message_overhead_s`, and o is 1 µs if the `cpu` is `intel` (or
+    Arm), and 2 µs if it is `amd`. f is 1, except for Simple among several nodes, from 64 bytes for each worker and each
+    of the `channels`: then it is 1.9 if the `gpu` is `volta` (or any before Ampere), and else 1.4. The payload of LL is
+    at most 19 to 282 GB/s, and that of LL128 20 to 40 GB/s per channel, depending on `gpu`, `cpu` and k.
+
+    NCCL's tree, which it uses for small vectors among many nodes, is not modelled.
+    Source: `src/graph/tuning.cc` of NCCL 2.30.7 (commit 5067397).
+    """
+
+    name: Literal["nccl"] = "nccl"
+    workers_per_node: Count = 1
+    gpu: Literal["volta", "ampere", "hopper", "blackwell"] = "ampere"
+    cpu: Literal["intel", "amd"] = "intel"
+    channels: Count = 16
+
+    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+        seconds = min(self._seconds(protocol, p, n, link) for protocol in (LL, LL128, SIMPLE))
+        return ring_cost(p, n, link)._replace(seconds=seconds)
+
+    def latency_s(self, ring: Sequence[float]) -> float:
+        """Return the mean latency between nodes. That within a node is part of `inside`."""
+        each = [place // self.workers_per_node for place in range(len(ring))]
+        between = [s for s, own, following in zip(ring, each, (*each[1:], 0), strict=True) if own != following]
+        return sum(between) / len(between) if between else 0.0
+
+    def _seconds(self, protocol: Protocol, p: int, n: int, link: Link) -> float:
+        a, b, g = link
+        nodes = -(-p // self.workers_per_node)
+        between_s = (protocol.alone_s if nodes == p else protocol.between_s) + protocol.latencies * a
+        inside_s = max(protocol.inside_s, protocol.overheads * OVERHEAD_S[self.cpu] if nodes > 1 else 0.0)
+        latency_s = protocol.base_s + 2 * (p - nodes) * inside_s + 2 * (nodes - 1) * between_s
+        gpu, s_per_byte = GENERATIONS[self.gpu], b / protocol.payload
+        if protocol is LL:
+            s_per_byte = max(s_per_byte, 1 / (LL_BYTES_PER_S[self.cpu][nodes > 2] if nodes > 1 else gpu.ll_bytes_per_s))
+        elif protocol is LL128:
+            s_per_byte = max(s_per_byte, 1 / (self.channels * gpu.ll128_bytes_per_s))
+        elif nodes > 1 and n >= PLATEAU_BYTES * self.channels * p:
+            latency_s *= gpu.plateau
+        return latency_s + (p - 1) / p * n * (2 * s_per_byte + g)

@@ -1,0 +1,92 @@
+"""The lines of a table as texts, in whatever encoding and with whatever separator it was saved."""
+
+from __future__ import annotations
+
+import codecs
+import csv
+import io
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from ..errors import InputError
+from .guards import refuse_pipes
+
+SEPARATORS = ";\t,| "
+"""In the order in which they are tried. Between semicolons or tabs, a comma is part of a number."""
+
+COMMENT = re.compile(r"\s*(#(?!N/A|NV|[A-Z/0]+[!?])|%|//)")
+"""The beginning of a comment. `#N/A` and `#DIV/0!` are values that a spreadsheet could not compute."""
+
+DECORATION = re.compile(r"\s*(```\w*|[ |:+]*[-=]{3,}[-=|:+ ]*)\s*")
+"""A line that only frames a table."""
+
+
+class Line(NamedTuple):
+    """The cells of a line, without spaces around them. Lines are numbered from 1."""
+
+    number: int
+    cells: list[str]
+
+    @property
+    def is_comment(self) -> bool:
+        return COMMENT.match(self.cells[0]) is not None
+
+
+class TableText:
+    """The text of a file, and the `separators` that it may have. Raises InputError if it cannot be read."""
+
+    def __init__(self, file: str):
+        self.file, self.separators = file, SEPARATORS
+        lines = io.StringIO(_decoded(file), newline=None)
+        self._lines = ["\n" if DECORATION.fullmatch(line) else line for line in lines]
+        if self._lines and (stated := re.fullmatch(r'"?sep=([^"\n])"?[;,\s]*', self._lines[0], re.IGNORECASE)):
+            self.separators, self._lines[0] = stated[1], "\n"
+
+    def likely_separator(self) -> str:
+        """Return the separator of the last line that has one, since the first may be a title."""
+        for line in reversed(self._lines):
+            unquoted = "" if COMMENT.match(line) else re.sub(r'"[^"]*"|\{.*\}|\s#.*', "", line).strip()
+            if mark := next((mark for mark in self.separators if mark in unquoted), None):
+                return mark
+        return self.separators[-1]
+
+    def lines(self, separator: str, strict: bool = True) -> Iterator[Line]:
+        """Yield the lines that have any text. With `strict`, a quote that is out of place raises InputError."""
+        texts = (line.strip().replace("\t", " ") for line in self._lines) if separator == " " else self._lines
+        # A quote in a comment must not swallow the lines after it.
+        texts = (line.replace('"', "") if re.match(r"\s*[#%]\s", line) else line for line in texts)
+        reader = csv.reader(texts, delimiter=separator, skipinitialspace=True, strict=strict)
+        try:
+            for row in reader:
+                if any(cells := [cell.strip() for cell in row]):
+                    yield Line(reader.line_num, cells)
+        except csv.Error as error:
+            if strict:
+                raise InputError(f"{self.file}, line {reader.line_num}: is no CSV: {error}") from None
+
+
+def _decoded(file: str) -> str:
+    """Return the text of a file in UTF-8 or UTF-16, or else in Windows-1252, which can misspell only names."""
+    refuse_pipes(file)
+    try:
+        content = Path(file).read_bytes()
+        if is_utf16(content):
+            text = content.decode("utf-32" if content.startswith(codecs.BOM_UTF32_LE) else "utf-16")
+        elif content[:4].count(0) == 2:  # without the mark
+            text = content.decode("utf-16-le" if content[0] else "utf-16-be")
+        else:
+            text = content.decode("utf-8-sig")
+    except UnicodeError:
+        text = content.decode("cp1252", errors="backslashreplace")
+    except (OSError, ValueError) as error:
+        raise InputError(f"{file}: cannot be read: {getattr(error, 'strerror', None) or error}") from None
+    if "\0" in text:
+        raise InputError(f"{file}: is no text; save a workbook as CSV, and unpack an archive")
+    return text
+
+
+def is_utf16(first: bytes) -> bool:
+    """Whether a file that begins with these bytes is marked as UTF-16."""
+    return first.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))

@@ -1,0 +1,98 @@
+"""Lists of the links of a graph, as networkx, KONECT, SNAP, pandas and spreadsheets write them."""
+
+from __future__ import annotations
+
+import re
+from typing import NamedTuple
+
+from ..errors import InputError
+from .cells import Line, TableText
+from .from_file import Reading, remembered
+from .numerals import RANK, number_or_nan, readings
+
+ENDS = (("source", "src", "from", "sender"), ("target", "dst", "destination", "to", "receiver"))
+"""The names of the columns with the two ends of a link."""
+
+NUMBERING = ("", "id", "index", "edge", "unnamed: 0")
+"""The names of a first column that numbers the links."""
+
+
+class Edge(NamedTuple):
+    line: int
+    i: int
+    j: int
+
+
+@remembered
+def read_edges(file: str) -> Reading[tuple[Edge, ...]]:
+    """Return the links in a file. networkx reads such files too, but ignores lines that it does not understand.
+
+    Raises:
+        InputError: If a line is not a link. The message names file and line.
+    """
+    text, notes = TableText(file), list[str]()
+    lines = list(text.lines(text.likely_separator()))
+    rows, header = [_split(line) for line in lines if not line.is_comment], list[str]()
+    while len(rows) > 1 and _is_heading(rows[0].cells, header):
+        number, cells = rows.pop(0)
+        header = [cell.lower() for cell in cells]
+        if len(cells) == len(rows[-1].cells) and cells[0] and readings(cells[-1]):
+            notes.append(f"{file}, line {number}: is read as a title, not as a link")
+    if not rows:
+        raise InputError(f"{file}: lists no links")
+    ends = _ends(header, len(rows[0].cells))
+    edges = tuple(_edge(file, row, ends) for row in rows)
+    if longer := [row for row in rows if any(cell not in ("", "{}") for cell in row.cells[max(ends) + 1 :])]:
+        announced = any("weight" in " ".join(line.cells).lower() for line in lines if line.is_comment)
+        if not announced and len(header) < len(longer[0].cells):
+            _refuse_neighbours(file, rows, longer)
+        notes.append(
+            f"{file}, line {longer[0].number}: what follows the two workers is not used; `mixing` sets the weights"
+        )
+    return Reading(edges, notes)
+
+
+def _split(line: Line) -> Line:
+    """Return a line without its comment. A line of two numbers may have another separator than the file."""
+    text = "\n".join(line.cells).partition("#")[0].rstrip()
+    pair = re.fullmatch(r"(\d+)[,;\s]+(\d+)[,;]*", text)
+    return Line(line.number, list(pair.groups()) if pair else text.split("\n"))
+
+
+def _is_heading(cells: list[str], header: list[str]) -> bool:
+    """Return whether a line is no link, given the line above it. pandas writes `,0,1` for columns without names."""
+    if all(set(names) & set(header) for names in ENDS):
+        return False
+    return cells[:3] == ["", "0", "1"] or not readings(next(filter(None, cells), ""))
+
+
+def _ends(header: list[str], width: int) -> tuple[int, int]:
+    """Return the places of the two workers in a row."""
+    first, second = (next((at for at, name in enumerate(header) if name in names), None) for names in ENDS)
+    if first is not None and second is not None and len(header) >= width > max(first, second):
+        return first, second
+    return (1, 2) if len(header) == width > 2 and header[0] in NUMBERING else (0, 1)
+
+
+def _edge(file: str, row: Line, ends: tuple[int, int]) -> Edge:
+    numbers = [number_or_nan(row.cells[at]) for at in ends if at < len(row.cells)]
+    if len(numbers) < 2 or not all(map(RANK.holds, numbers)):
+        raise InputError(
+            f"{file}, line {row.number}: {' '.join(row.cells)!r}: must be the numbers of two workers, as in 0,1"
+        )
+    i, j = map(int, numbers)
+    if i == j:
+        raise InputError(f"{file}, line {row.number}: links worker {i} to itself")
+    return Edge(row.number, i, j)
+
+
+def _refuse_neighbours(file: str, rows: list[Line], longer: list[Line]) -> None:
+    """Raise InputError if the third numbers may be workers too. Then no two lines begin with the same worker."""
+    thirds = {row.cells[2] for row in longer}
+    are_weights = len(longer) == len(rows) > 1 and (len(thirds) == 1 or len({row.cells[0] for row in rows}) < len(rows))
+    if all(map(str.isdecimal, thirds)) and not are_weights:
+        number, cells = longer[0]
+        raise InputError(
+            f"{file}, line {number}: {' '.join(cells)!r}: may be a link and its weight, or a worker and its "
+            "neighbours; write one link in each line, or the header source,target,weight"
+        )

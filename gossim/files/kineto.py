@@ -1,0 +1,161 @@
+"""Read the times of training steps from a trace of PyTorch's profiler."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import re
+from bisect import bisect_right
+from pathlib import Path
+from typing import Any
+
+from ..errors import InputError
+from ..schema.violations import short
+from .guards import refuse_pipes
+from .numerals import Rule, number_or_nan, require
+from .profiler_steps import DURATION, INSTANT, Profile, ProfiledStep, in_order, on_device
+
+NAMED_STEP = re.compile(r"ProfilerStep#(\d+)")
+"""The events that `torch.profiler.profile.step` writes."""
+
+
+COLLECTIVES = ("c10d::", "gloo:", "nccl:", "ncclKernel", "ncclDevKernel")
+"""Prefixes of the names of communication events."""
+
+
+LAUNCHES, DEVICE_WORK = ("cuda_runtime", "cuda_driver", "runtime"), ("kernel", "gpu_memcpy", "gpu_memset")
+"""The categories of events by which the CPU gives work to a device, and of that work."""
+
+STUB_SHARE = 0.05
+"""A last step that is shorter than this share of the shortest other one has no work in it."""
+
+Event = dict[str, Any]
+
+
+def read_kineto(file: str) -> Profile:
+    """Read a file of torch.profiler's `export_chrome_trace` or `tensorboard_trace_handler`, `.json` or `.json.gz`.
+
+    Raises:
+        InputError: If the file has another format, or has no steps.
+    """
+    text = _text(file)
+    try:
+        data = json.loads(text)
+    except (ValueError, RecursionError) as error:
+        raise InputError(f"{file}: is no JSON: {error}") from None
+    found = data.get("traceEvents") if isinstance(data, dict) else None
+    if not isinstance(found, list):
+        raise InputError(f"{file}: is no trace of PyTorch's profiler: it has no list `traceEvents`")
+    events = [event for event in found if isinstance(event, dict) and isinstance(event.get("name"), str)]
+    marks = [event for event in events if _is_step(event)]
+    if not marks:
+        raise InputError(
+            f"{file}: has no ProfilerStep# event: give torch.profiler.profile a schedule, call its step() "
+            "each step, and write the file in on_trace_ready, for the events of a cycle are dropped after it"
+        )
+    rank, world_size = _place(data, file)
+    origin_us = _number(marks[0], "ts", INSTANT, file)  # seconds since 1970 would be rounded to 0.2 µs
+    steps, warnings = in_order([_step(mark, origin_us, file) for mark in marks], file), []
+    timed = [
+        {
+            **event,
+            "cat": str(event.get("cat")).lower(),
+            "ts": (event["ts"] - origin_us) * 1e-6,
+            "dur": event.get("dur", 0) * 1e-6,
+        }
+        for event in events
+        if {type(event.get("ts")), type(event.get("dur", 0))} <= {int, float}
+    ]
+    if _ends_with_a_stub(steps, timed):
+        warnings.append(f"{file}: step {steps.pop().number} is left out, because the profiler was closed as it began")
+    if talks := [event["name"] for event in timed if event["name"].startswith(COLLECTIVES) and _during(steps, event)]:
+        warnings.append(f"{file}: steps include communication ({talks[0]}); compute.time_s should not")
+    if exact := on_device(steps, _device_spans(steps, timed)):
+        steps = exact
+    elif data.get("deviceProperties") or any(event["cat"] in (*LAUNCHES, *DEVICE_WORK) for event in timed):
+        warnings.append(
+            f"{file}: does not show each step on the device, so the times are the CPU's, which may be ahead"
+        )
+    process = f"{data.get('host_name')}:{marks[0]['pid']}" if "pid" in marks[0] else None
+    return Profile(file, rank, world_size, steps, tuple(warnings), process)
+
+
+def _text(file: str) -> str:
+    refuse_pipes(file)
+    try:
+        content = Path(file).read_bytes()
+        return (gzip.decompress(content) if file.endswith(".gz") else content).decode()
+    except (OSError, EOFError, ValueError) as error:
+        raise InputError(f"{file}: cannot be read: {getattr(error, 'strerror', None) or error}") from None
+
+
+def _is_step(event: Event) -> bool:
+    """Return whether this event is a step on the CPU.
+
+    With a GPU, each step occurs a second time in another category.
+    """
+    on_gpu = str(event.get("cat", "")).lower().startswith("gpu")
+    return event.get("ph") == "X" and not on_gpu and NAMED_STEP.fullmatch(event["name"]) is not None
+
+
+def _step(event: Event, origin_us: float, file: str) -> ProfiledStep:
+    begins_us, lasts_us = _number(event, "ts", INSTANT, file) - origin_us, _number(event, "dur", DURATION, file)
+    return ProfiledStep(int(event["name"].partition("#")[2]), begins_us * 1e-6, lasts_us * 1e-6)
+
+
+def _number(event: Event, key: str, rule: Rule, file: str) -> float:
+    text = str(event.get(key))
+    require(rule, [number_or_nan(text)], [text], lambda _: f"{file}, {event['name']}: {key} = ")
+    return float(text)
+
+
+def _place(data: dict[str, Any], file: str) -> tuple[int | None, int | None]:
+    """Return the rank and the number of ranks. They are known if torch.distributed was initialised."""
+    told = data.get("distributedInfo")
+    if told is None:
+        return None, None
+    rank, size = (told.get("rank"), told.get("world_size")) if isinstance(told, dict) else (None, None)
+    if type(rank) is not int or type(size) is not int or not 0 <= rank < size:
+        raise InputError(f"{file}: distributedInfo = {short(told)}: must say a rank below its world_size")
+    return rank, size
+
+
+def _during(steps: list[ProfiledStep], event: Event) -> ProfiledStep | None:
+    """Return the step during which an event begins, if any. Here and below, its times are in seconds."""
+    step = steps[bisect_right(steps, event["ts"], key=lambda step: step.begins_s) - 1]
+    return step if step.begins_s <= event["ts"] < step.begins_s + step.seconds else None
+
+
+def _ends_with_a_stub(steps: list[ProfiledStep], events: list[Event]) -> bool:
+    """Return whether the last step is the one that `step()` opened when the loop had ended.
+
+    It has no work in it, but may be long, because the profiler waits for the device when it is closed.
+    """
+    *others, last = steps
+    work = [event for event in events if event["cat"] == "cpu_op" or "LaunchKernel" in event["name"]]
+    working = {_during(steps, event) for event in work if not _is_step(event)} - {None}
+    if working:
+        return last not in working
+    return bool(others) and last.seconds < STUB_SHARE * min(step.seconds for step in others)
+
+
+def _device_spans(steps: list[ProfiledStep], events: list[Event]) -> dict[int, tuple[float, float]]:
+    """Return when the device began and ended the work that each step launched, by the step's number."""
+
+    def correlation(event: Event) -> str:
+        return str(event["args"].get("correlation", "")) if isinstance(event.get("args"), dict) else ""
+
+    launched = {
+        correlation(event): _during(steps, event) for event in events if event["cat"] in LAUNCHES and correlation(event)
+    }
+    spans: dict[int, tuple[float, float]] = {}
+    for event in events:
+        if event["cat"] in DEVICE_WORK and (step := launched.get(correlation(event))):
+            number = step.number
+        elif event["cat"].startswith("gpu") and (match := NAMED_STEP.fullmatch(event["name"])):
+            number = int(match[1])
+        else:
+            continue
+        begins_s, ends_s = spans.get(number, (event["ts"], event["ts"]))
+        spans[number] = min(begins_s, event["ts"]), max(ends_s, event["ts"] + event["dur"])
+    return spans

@@ -1,0 +1,167 @@
+"""Square matrices of latencies or bandwidths, with or without labels above and beside them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from ..errors import InputError
+from ..schema.unit_names import UNITS, named
+from .cells import Line, TableText
+from .from_file import Reading, remembered
+from .numerals import POSITIVE, SECONDS, number_or_nan, numbers_in, readings, require
+
+LONG_S, SLOW_BYTES_PER_S = 1.0, 1e5
+"""A latency this long, or no bandwidth above this, suggests another unit."""
+
+
+class Matrix(NamedTuple):
+    """The `values` from each row to each column, with a diagonal of 0, and the number of the line of each row."""
+
+    values: tuple[tuple[float, ...], ...]
+    lines: list[int]
+
+
+@remembered
+def read_matrix(file: str, usual: str, unit: str | None) -> Reading[Matrix]:
+    """Return a matrix in the `usual` unit, `s` or `B/s`. `unit` is that of the file, if the scenario states it.
+
+    Raises:
+        InputError: If the file is no such matrix. The message names file, line and column.
+    """
+    text, notes = TableText(file), list[str]()
+    separator = text.likely_separator()
+    above, rows = _titles_and_rows(file, list(text.lines(separator)))
+    top, side, rows = _without_labels(file, above, rows)
+    size = len(rows)
+    order = _column_order(file, top, side, size, notes)
+    places = [(i, order[j]) for i in range(size) for j in range(size) if i != j]
+    texts = [rows[i].cells[j] for i, j in places]
+
+    def where(at: int) -> str:
+        return f"{file}, line {rows[places[at][0]].number}, column {places[at][1] + 1 + bool(side)}: "
+
+    numbers = numbers_in(texts, separator, where, notes)
+    require(SECONDS if usual == "s" else POSITIVE, numbers, texts, where)
+    heading = " ".join(cell for line in above for cell in line.cells if cell not in side)
+    own = _unit(file, heading, usual, unit) or _assumed(file, numbers, usual, notes)
+    if unit is None and own != usual:
+        notes.append(f"{file}: is read as {UNITS[own].words}, which its heading names; `unit: {own}` confirms it")
+    if usual == "s" and re.search(r"(?<![a-z])(rtt|round.?trip|ping)", heading.lower()):
+        notes.append(f"{file}: seems to have round trips, and is read as one way; if so, halve its numbers")
+    rest = iter(numbers)
+    values = tuple(tuple(0.0 if i == j else next(rest) * UNITS[own].factor for j in range(size)) for i in range(size))
+    return Reading(Matrix(values, [row.number for row in rows]), notes)
+
+
+def _titles_and_rows(file: str, lines: list[Line]) -> tuple[list[Line], list[Line]]:
+    """Return the lines of text above the numbers, and the rows, without empty columns at their ends."""
+    rows = [line for line in lines if not line.is_comment]
+    while len(rows) > 1 and _is_text(rows[0], rows[-1]):
+        del rows[0]
+    if not rows:
+        raise InputError(f"{file}: is empty")
+    used = [at for row in rows for at, cell in enumerate(row.cells) if cell]
+    kept = slice(min(used), max(used) + 1)
+    return lines[: lines.index(rows[0])], [Line(row.number, row.cells[kept]) for row in rows]
+
+
+def _is_text(line: Line, last: Line) -> bool:
+    """Return whether a line is a title or has names. It has no number, or begins with a word and has few."""
+    own, usual = (sum(bool(readings(cell)) for cell in each.cells) for each in (line, last))
+    return not own or (line.cells[0][:1].isalpha() and own < usual - 1)
+
+
+def _without_labels(file: str, above: list[Line], rows: list[Line]) -> tuple[list[str], list[str], list[Line]]:
+    """Return the labels of the columns, those of the rows, and the square between them.
+
+    A row of labels that are numbers is added to the lines `above`.
+    """
+    first, beside = rows[0].cells, [row.cells[0] for row in rows]
+    if (len(rows) > len(first) and _counts(first)) or _has_numbered_edges(file, rows):
+        above.append(rows[0])
+        rows, beside = rows[1:], beside[1:]
+    top = [cell for cell in above[-1].cells if cell][-len(rows) :] if above and not above[-1].is_comment else []
+    is_labelled = _counts(beside) or not any(map(readings, beside)) or sorted(beside) == sorted(top)
+    side = beside if is_labelled and len(rows[0].cells) > len(rows) else []
+    rows = [Line(row.number, row.cells[bool(side) :]) for row in rows]
+    for row in rows:
+        if len(row.cells) != len(rows):
+            raise InputError(
+                f"{file}, line {row.number}: has {len(row.cells)} columns, and the file has {len(rows)} rows"
+            )
+    return top, side, rows
+
+
+def _counts(texts: Sequence[str]) -> bool:
+    """Return whether these are 0, 1, 2, … or 1, 2, 3, …."""
+    return any([number_or_nan(text) for text in texts] == [*range(first, first + len(texts))] for first in (0, 1))
+
+
+def _has_numbered_edges(file: str, rows: list[Line]) -> bool:
+    """Return whether the first row and column are labels, although they are numbers, as pandas writes them."""
+    corner, *top = rows[0].cells
+    side = [row.cells[0] for row in rows[1:]]
+    if len(top) < 2 or len(top) != len(side):
+        return False
+    if not any(map(readings, side)):  # the rows have names
+        return _counts(top)
+    if sorted(top) != sorted(side) or len(set(top)) < len(top) or not all(number_or_nan(t).is_integer() for t in top):
+        return False
+    if number_or_nan(top[0]) == 0 and _counts(top):
+        return True
+    if readings(corner):
+        return False
+    like_the_diagonal = all(row.cells[at : at + 1] == [corner] for at, row in enumerate(rows))
+    if like_the_diagonal and _counts(top):
+        raise InputError(
+            f"{file}, line {rows[0].number}: may number {len(top)} workers, or be the first row of {len(rows)}; write "
+            "a word into its first cell if it numbers them, and otherwise 0"
+        )
+    return not like_the_diagonal
+
+
+def _column_order(file: str, top: list[str], side: list[str], size: int, notes: list[str]) -> Sequence[int]:
+    """Return the place of each worker's column. Workers are in the order of the rows."""
+    columns, rows = ([label.casefold() for label in labels] for labels in (top, side))
+    if side and all(map(readings, side)) and not _counts(side):
+        notes.append(
+            f"{file}: workers are numbered in the order of the rows, so worker 0 is that with the label {side[0]}"
+        )
+    if len(set(rows)) == size and set(rows) == set(columns):
+        return [columns.index(label) for label in rows]
+    if rows and len(columns) == size and rows != columns:
+        notes.append(f"{file}: rows and columns have different labels, and are taken to be in the same order")
+    return range(size)
+
+
+def _unit(file: str, heading: str, usual: str, unit: str | None) -> str | None:
+    """Return the unit that the scenario or the text above the matrix states, or None.
+
+    `us` and `s` count only in brackets or after "in", and `min` and `h` never, because they often mean something else.
+    """
+    marked = re.findall(r"(?:[(\[]|\bin |unit\W+|(?:latency|delay|rtt)_)([^\W\d_]+)(?=[)\],]|\s|$)", heading)
+    words = [
+        word
+        for word in re.findall(r"(?<![\w/])[^\W\d]+(?:/\w+)?", heading.replace("_per_", "/").replace("_", " "))
+        if word.lower() not in ("us", "s", "ns", "ps", "second")
+    ]
+    units = {name for word in (*words, *filter(str.islower, marked)) if (name := named(word))} - {"min", "h"}
+    says = sorted(name for name in units if UNITS[name].quantity == UNITS[usual].quantity)
+    if unit is not None and says and unit not in says:
+        raise InputError(f"{file}: says {' and '.join(says)}, and `unit: {unit}` another")
+    if unit is None and len(says) > 1:
+        raise InputError(f"{file}: may be in {' or '.join(says)}; state it with `unit`")
+    return unit or next(iter(says), None)
+
+
+def _assumed(file: str, numbers: list[float], usual: str, notes: list[str]) -> str:
+    """Return the `usual` unit, with a note if the numbers are unlikely in it."""
+    if numbers and (max(numbers) >= LONG_S if usual == "s" else max(numbers) <= SLOW_BYTES_PER_S):
+        other = "ms" if usual == "s" else "Mbit/s"
+        notes.append(
+            f"{file}: states no unit, so {max(numbers):g} is read as {UNITS[usual].words}; "
+            f"say `unit: {other}` or `unit: {usual}`"
+        )
+    return usual

@@ -1,0 +1,109 @@
+"""Units of time, size and rate, and the ways in which people write them."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from typing import NamedTuple
+
+
+class Unit(NamedTuple):
+    """A unit. `factor` converts a number in this unit to seconds, bytes or bytes per second."""
+
+    quantity: str
+    factor: float
+    words: str
+
+
+TIME, RATE, SIZE = "time", "rate", "size"
+
+_BYTE, _BIT = 1.0, 1 / 8
+_PREFIXES = {"": 1, "k": 10**3, "M": 10**6, "G": 10**9, "T": 10**12}
+_BINARY = {"Ki": 2**10, "Mi": 2**20, "Gi": 2**30, "Ti": 2**40}
+
+UNITS: dict[str, Unit] = {
+    "ps": Unit(TIME, 1e-12, "picoseconds"),
+    "ns": Unit(TIME, 1e-9, "nanoseconds"),
+    "us": Unit(TIME, 1e-6, "microseconds"),
+    "ms": Unit(TIME, 1e-3, "milliseconds"),
+    "s": Unit(TIME, 1.0, "seconds"),
+    "min": Unit(TIME, 60.0, "minutes"),
+    "h": Unit(TIME, 3600.0, "hours"),
+    "bit/s": Unit(RATE, _BIT, "bits per second"),
+    "B/s": Unit(RATE, _BYTE, "bytes per second"),
+    **{
+        f"{prefix}{base}/s": Unit(RATE, size * factor, f"{prefix}{base}/s")
+        for base, factor in (("bit", _BIT), ("B", _BYTE))
+        for prefix, size in {**_PREFIXES, **_BINARY}.items()
+        if prefix
+    },
+}
+UNITS |= {
+    name[:-2]: Unit(SIZE, unit.factor, unit.words.split()[0].removesuffix("/s"))
+    for name, unit in UNITS.items()
+    if "/" in name
+}
+"""The known units, by the names that `unit` keys and messages use."""
+
+_TIMES = {
+    "ps": r"ps|psecs?|picos|picoseconds?",
+    "ns": r"ns|nsecs?|nanos|nanosec(ond)?s?",
+    "us": r"us|usecs?|micros|microsec(ond)?s?",
+    "ms": r"ms|msecs?|millis?|millisec(ond)?s?",
+    "s": r"s|secs?|seconds?",
+    "min": r"mins?|minutes?",
+    "h": r"h|hrs?|hours?",
+}
+_WRITTEN_OUT = ("kilo", "mega", "giga", "tera", "kibi", "mebi", "gibi", "tebi")
+_RATE = re.compile(
+    rf"""(?P<prefix>[kKMGTmgt]i?|(?i:{"|".join(_WRITTEN_OUT)}))?
+    (?P<base>(?i:bits?|bytes?|octets?)|b|B)
+    (?P<per>/(?i:s|secs?|seconds?)|ps)""",
+    re.VERBOSE,
+)
+
+
+def named(text: str) -> str | None:
+    """Return the key in `UNITS` of the time or rate that `text` names, or None if it names none, or two.
+
+    Upper and lower case matter only to tell bits from bytes: `Mbps` and `mbps` are Mbit/s, and `MBps` is MB/s. People
+    write `mb/s` and `MBPS` for both, so these are neither.
+    """
+    text = normalised(text)
+    return time_named(text) or _rate(text)
+
+
+def size_named(text: str) -> str | None:
+    """Return the same for a unit of size."""
+    rate = _rate(f"{text}/s")
+    return rate and rate.removesuffix("/s")
+
+
+def time_named(text: str) -> str | None:
+    """Return the same for a unit of time."""
+    return next((name for name, spelled in _TIMES.items() if re.fullmatch(spelled, text.lower())), None)
+
+
+def _rate(text: str) -> str | None:
+    match = _RATE.fullmatch(text)
+    if match is None:
+        return None
+    prefix, base, per = match["prefix"] or "", match["base"], match["per"]
+    one_letter = len(base) == 1
+    if one_letter and prefix in ("m", "g", "t", "k", "mi", "gi", "ti", "ki") and base == "b" and per != "ps":
+        return None
+    if prefix.lower() in _WRITTEN_OUT:
+        place = _WRITTEN_OUT.index(prefix.lower())
+        prefix = "kMGT"[place] if place < 4 else "KMGT"[place - 4] + "i"
+    elif prefix:
+        binary = prefix.endswith("i")
+        prefix = prefix[0].upper() + "i" if binary else prefix[0].upper().replace("K", "k")
+    is_bit = base == "b" or base.lower().startswith("bit")
+    return f"{prefix}{'bit' if is_bit else 'B'}/s"
+
+
+def normalised(text: str) -> str:
+    """Normalise `text`, with one character for the micro sign, and `/` for `per`."""
+    text = unicodedata.normalize("NFKC", text).replace("\u03bc", "u").strip()  # the micro sign becomes a mu
+    text = re.sub(r"(?i:[\s_-]+per[\s_-]+)|(?<=[a-z])Per(?=[A-Z])", "/", text)
+    return re.sub(r"\s*/\s*", "/", text)

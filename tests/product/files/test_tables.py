@@ -1,0 +1,137 @@
+"""Every kind of table gives the same run however it was saved. What is doubtful is said, with its place."""
+
+from __future__ import annotations
+
+import re
+import tempfile
+from contextlib import chdir
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+import gossim
+from gossim import ScenarioError
+from support.files import write_yaml, written
+from support.scenarios import BASE, scenario
+
+LINKS = {"latency_s": 0.01, "bandwidth_bytes_per_s": 1e3, "sharing": "fair", "message_bytes": 100}
+FILE = {"file": "t.csv"}
+KINDS = {
+    "empirical": (
+        "step,seconds\n0,0.25\n1,0.5\n2,0.05\n",
+        {"compute": {"time_s": {"distribution": "empirical", "column": "seconds", **FILE}}},
+    ),
+    "replay": (
+        "rank,seconds\n0,0.25\n1,0.5\n2,0.05\n",
+        {"compute": {"time_s": {"replay": "t.csv", "worker": "rank", "column": "seconds", "at_end": "wrap"}}},
+    ),
+    "outages": (
+        "worker,down_s,up_s\n0,0.05,0.25\n1,0.5,\n",
+        {"faults": [{"name": "availability", "parameters": "kept", **FILE}]},
+    ),
+    "trace": (
+        "ms_per_sample,upload_bits_per_s,download_bits_per_s\n2.5,8000,8000\n1.5,4000,8000\n4,8000,2000\n",
+        {
+            "trace": {"samples_per_gradient": 50, **FILE},
+            "compute": {"time_s": "trace"},
+            "network": LINKS | {"bandwidth_bytes_per_s": "trace"},
+        },
+    ),
+    "over_time": (
+        "time_s,latency_ms\n0,2.5\n0.25,50\n",
+        {"network": LINKS | {"latency_s": {"replay": "t.csv", "column": "latency_ms"}}},
+    ),
+    "measured": (
+        "workers,size_bytes,seconds\n3,100,0.25\n2,100,0.5\n",
+        {"algorithm": {"name": "allreduce", "collective": {"name": "measured", **FILE}}},
+    ),
+    "matrix": ("0,0.01,0.02\n0.03,0,0.04\n0.05,0.06,0\n", {"network": LINKS | {"latency_s": {"matrix": "t.csv"}}}),
+    "edges": ("0,1\n1,2\n", {"topology": {"name": "edge_list", **FILE}}),
+}
+SAVED = {
+    "in_german": lambda text: text.replace(",", ";").replace(".", ","),
+    "separator_stated": lambda text: "sep=;\n" + text.replace(",", ";"),
+    "unicode_text": lambda text: text.replace(",", "\t").replace("\n", "\r\n").encode("utf-16"),
+    "marked_utf8": lambda text: text.encode("utf-8-sig"),
+    "titled": lambda text: f"Messung für Köln\n\n{text}\n\n".encode("cp1252"),
+    "commented": lambda text: f'# a 19" rack, new\n{text}# end\n',
+    "capitals": str.upper,
+    "quoted": lambda text: re.sub(r"[^,\n]+", r' "\g<0>"', text),
+    "empty_column": lambda text: text.replace("\n", ",\n"),
+}
+
+
+def described(kind, content):
+    with tempfile.TemporaryDirectory() as folder, chdir(folder):
+        Path("t.csv").write_bytes(content if isinstance(content, bytes) else content.encode())
+        found = scenario(**{"workers": 3, "problem": None, "network": LINKS, **KINDS[kind][1]})
+        return gossim.run(found).timeline.to_csv(), "\n".join(found.warnings)
+
+
+@cache
+def plain(kind):
+    return described(kind, KINDS[kind][0])
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_table_means_the_same_however_it_is_saved(kind):
+    for name, saved in SAVED.items():
+        assert described(kind, saved(KINDS[kind][0])) == plain(kind), name
+    assert described(kind, KINDS[kind][0].replace("5", "7").replace("1,2", "0,2"))[0] != plain(kind)[0]
+
+
+@pytest.mark.parametrize(("kind", "content", "said"), [
+    ("matrix", ",0,1,2\n0,0,0.01,0.02\n1,0.03,0,0.04\n2,0.05,0.06,0\n", ""),
+    ("matrix", "0,1,2\n0,0.01,0.02\n0.03,0,0.04\n0.05,0.06,0\n", ""),
+    ("matrix", "from/to,EU,NA,AS\nNA,0.01,,0.02\nEU,,0.03,0.04\nAS,0.06,0.05,\n", ""),
+    ("matrix", "Latency (ms)\n- 10 20\n30 - 40\n50 60 -\n", "is read as milliseconds"),
+    ("edges", "0 1 {}\n1 2 {}\n", ""),
+    ("edges", "% sym unweighted\n0 1\n1 2\n", ""),
+    ("edges", ",source,target\n0,0,1\n1,1,2\n", ""),
+    ("edges", "Source;Target;Weight\n0;1;2\n1.0;2.0;0\n", "line 2: what follows the two workers is not used"),
+    ("outages", "Rank,Down (ms),Up (ms)\n0.0,50,250\n1.0,500,\n", ""),
+    ("outages", "worker,down,up\n,ms,ms\n0,50,250\n1,500,\n", ""),
+    ("measured", "Operation,Workers,size (kB),time_us\nAll-Reduce,3,0.1,250000\ngather,3,0.1,7\n", "line 3: Operation"),
+    ("empirical", "step,seconds\n0,0.25\n1,0.5\n2,0.05\nTotal,0.8\n", "line 5: the row 'Total' sums up others"),
+    ("empirical", "# seconds\n0,25\n0,5\n0,05\n", ""),
+])  # fmt: skip
+def test_labels_units_and_sums_are_not_taken_for_values(kind, content, said):
+    happened, warnings = described(kind, content)
+    assert happened == plain(kind)[0]
+    assert said in warnings if said else warnings == plain(kind)[1]
+
+
+@pytest.mark.parametrize(("kind", "content", "said"), [
+    ("matrix", "0,82.3,9\n82.3,0,9\n9,9,0\n", "states no unit, so 82.3 is read as seconds; say `unit: ms`"),
+    ("matrix", "RTT in ms\n0,8,9\n8,0,9\n9,9,0\n", "seems to have round trips, and is read as one way"),
+    ("empirical", "seconds\n1\n2.1\n3\n4.2\n5\n", "seconds grows from row to row"),
+    ("empirical", "seconds\n2\n1\n2\n5\n", "line 5: seconds = 5: is the sum of the rows above it"),
+    ("empirical", "phase,seconds\nforward,1\nbackward,2\n", "phase tells forward from backward"),
+    ("empirical", "step,seconds\n0,1\n1,2\n0,1\n", "line 4: step = 0: is in line 2 too"),
+    ("empirical", "step;seconds\n0;1,250\n", "line 2: seconds = '1,250' is read as 1.25, not as 1250"),
+])  # fmt: skip
+def test_a_doubt_is_a_warning(kind, content, said):
+    assert said in described(kind, content)[1]
+
+
+@pytest.mark.parametrize(("kind", "content", "said"), [
+    ("outages", "worker,down_s,up_s\n0,1,25,\n", "line 2: .* 1,25 may be the number 1.25, or two cells"),
+    ("replay", "rank,seconds\n0,0,0.5\n1,1,0.5\n2,2,0.5\n", "line 2: has 3 cells, and the header has 2"),
+    ("empirical", "step;seconds\n0;0,5\n1;1.250\n2;0.5\n", "line 3: seconds = '1.250': may be 1.25 or 1250"),
+    ("empirical", "seconds\n1\nseconds\n2\n", "line 3: is the header again"),
+    ("empirical", b"PK\x03\x04\x00\x00", "is no text; save a workbook as CSV"),
+    ("edges", "0 1 2\n1 2\n", "line 1: '0 1 2': may be a link and its weight, or a worker and its neighbours"),
+    ("matrix", ",1,2\n1,,3\n2,3,\n", "line 1: may number 2 workers, or be the first row of 3"),
+])  # fmt: skip
+def test_what_has_two_readings_is_refused(kind, content, said):
+    with pytest.raises(ScenarioError, match=said):
+        described(kind, content)
+
+
+@pytest.mark.parametrize("name", ["t.csv", "~/t.csv"])
+def test_a_file_is_found_beside_its_scenario_and_at_home(name, tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    data = {**BASE, "workers": 2, "network": LINKS | {"latency_s": {"matrix": name, "unit": "ms"}}}
+    written(tmp_path, {"s.yaml": write_yaml(data), "t.csv": "0,80\n90,0\n"})
+    assert gossim.load(tmp_path / "s.yaml").arms["arm"].network.latency_s.between(1, 0, seed=0) == 0.09

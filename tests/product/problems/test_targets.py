@@ -1,0 +1,74 @@
+"""The targets of your own data decide the task, and classes keep their names."""
+
+from __future__ import annotations
+
+import numpy as np
+import pandas as pd
+import pytest
+
+import gossim
+from gossim import Algorithm, InputError, ScenarioError
+from support.scenarios import scenario
+
+X = np.random.default_rng(0).normal(size=(30, 2))
+Y = np.arange(30) % 3
+
+
+def learning(data, **more):
+    problem = {"model": {"name": "mlp", "hidden": [3]}, "data": data, "batch_size": 2, **more}
+    return scenario(problem=problem, until={"gradient_steps": 8})
+
+
+def table(targets, **columns):
+    pd.DataFrame({**columns, "a": X[:, 0], "b": X[:, 1], "y": targets}).to_csv("t.csv", index=False)
+    return {"name": "csv", "file": "t.csv", "target": "y"}
+
+
+@pytest.mark.parametrize(("targets", "more", "task"), [
+    (Y, {}, "classification"), (Y + 1, {}, "classification"), (Y > 0, {}, "classification"),
+    (Y + 0.5, {}, "regression"), (X, {}, "regression"), (7 * Y + 20, {"loss": "mse"}, "regression"),
+])  # fmt: skip
+def test_the_task_follows_from_the_targets(targets, more, task, folder):
+    np.savez("keras.npz", x_train=X, y_train=targets, x_test=X, y_test=targets)
+    assert learning({"name": "npz", "file": "keras.npz"}, **more).arms["arm"].problem.data.task == task
+
+
+def test_the_task_is_asked_for_if_two_are_possible(folder):
+    with pytest.raises(ScenarioError, match="problem.data.task: is required, .* of classification or of regression"):
+        learning(table(7 * Y + 20))
+
+
+@pytest.mark.parametrize("names", [["EU", "NA", "ZA"], [1, 2, 3], [-1, 1], [False, True]])
+def test_classes_are_numbered_in_order_and_keep_their_names(names, folder):
+    numbers = (Y + 1) % len(names)
+    numbered = gossim.run(learning(table(numbers)))
+    named = gossim.run(learning(table(np.array(names)[numbers])))
+    assert named.probes.equals(numbered.probes)
+    assert named.manifest["classes"] == {"arm": list(map(str, names))}
+
+
+def test_the_numbers_of_the_rows_are_not_learned_from_in_silence(folder):
+    with pytest.raises(InputError, match="column 1 has no name but 'Unnamed: 0'"):
+        gossim.run(learning(table(Y, **{"Unnamed: 0": range(30)})))
+    assert "column 'id' seems to number the lines" in str(learning(table(Y, id=range(90, 0, -3))).warnings)
+
+
+class Accumulate(Algorithm):
+    """Steps along the sum of three gradients."""
+
+    def worker(self, w):
+        while True:
+            total = w.draft()
+            for _ in range(3):
+                gradient = w.gradient()
+                yield w.compute()
+                w.combine(total, (1.0, total), (1.0, gradient))
+                w.give_back(gradient)
+            w.step(total)
+
+
+def test_epochs_count_the_samples_of_accumulated_gradients(folder):
+    """Twice 24 samples are 8 steps along 3 gradients of 2 samples."""
+    problem = {"model": {"name": "mlp", "hidden": [3]}, "data": table(Y), "batch_size": 2}
+    results = gossim.run(scenario(problem=problem, until={"epochs": 2}, algorithm={"name": f"{__name__}:Accumulate"}))
+    assert results.probes["gradient_steps"].iloc[-1] == 8
