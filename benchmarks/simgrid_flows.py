@@ -2,7 +2,7 @@
 
 This needs SimGrid's Python bindings, for instance Debian's package python3-simgrid, and imports nothing from gossim:
 
-    /usr/bin/python3 benchmarks/simgrid_flows.py tests/product/sim/simgrid_flows.json
+    /usr/bin/python3 benchmarks/simgrid_flows.py benchmarks/validation/data/simgrid_flows.json
 
 SimGrid uses its model CM02, in which flows share links max-min fairly, without its corrections for TCP. Each pair of a
 sender and a receiver has a connection that sends one message after the other.

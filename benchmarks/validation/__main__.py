@@ -33,8 +33,6 @@ def main() -> None:
     for name in chosen:
         begun_s = time.monotonic()
         found = list(PARTS[name]())
-        if not found:
-            console.print(f"{name}: skipped, because {flows.STORED.name} does not exist")
         console.print(f"{name}: {len(found)} figures, {time.monotonic() - begun_s:.0f} s")
         rows += found
     for row in rows:

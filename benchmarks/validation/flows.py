@@ -10,16 +10,14 @@ from collections.abc import Iterator
 
 from gossim.testing import transfer_times
 
-from .recorded import ROOT
+from .recorded import DATA
 from .row import Row
 
-STORED = ROOT / "tests" / "unit" / "sim" / "simgrid_flows.json"
+STORED = DATA / "simgrid_flows.json"
 
 
 def rows() -> Iterator[Row]:
-    """Yield for each cluster the transfer whose end differs most from SimGrid's, or nothing if the file is missing."""
-    if not STORED.exists():
-        return
+    """Yield for each cluster the transfer whose end differs most from SimGrid's."""
     for number, made in enumerate(json.loads(STORED.read_text(encoding="utf-8"))["clusters"]):
         rates = made["bandwidth"]
         if "regions" in rates:

@@ -54,7 +54,7 @@ def read_edges(file: str) -> Reading[tuple[Edge, ...]]:
 
 def _split(line: Line) -> Line:
     """Return a line without its comment. A line of two numbers may have another separator than the file."""
-    text = "\n".join(line.cells).partition("#")[0].rstrip()
+    text = re.split(r"(?<=.)#", "\n".join(line.cells), flags=re.DOTALL)[0].rstrip()
     pair = re.fullmatch(r"(\d+)[,;\s]+(\d+)[,;]*", text)
     return Line(line.number, list(pair.groups()) if pair else text.split("\n"))
 

@@ -28,13 +28,14 @@ class Wanted(NamedTuple):
         """Return the places of the names that fit best. Letter case, spaces and underscores count only if two fit."""
         return (
             [at for at, name in enumerate(names) if name == self.name]
-            or [at for at, name in enumerate(names) if name and _folded(name) == _folded(self.name)]
+            or [at for at, name in enumerate(names) if name and folded(name) == folded(self.name)]
             or [at for at, name in enumerate(names) if self.stems and name[:1].isalpha() and stem(name) in self.stems]
         )
 
 
-def _folded(name: str) -> str:
-    return re.sub(r"[\s_]+", " ", unicodedata.normalize("NFKC", name)).casefold()
+def folded(name: str) -> str:
+    """Return a name without what a reader would not notice: letter case, and the kind and number of spaces."""
+    return re.sub(r"[\s_]+", " ", unicodedata.normalize("NFKC", name)).strip().casefold()
 
 
 def find_header(text: TableText, columns: Sequence[Wanted]) -> tuple[str, Line]:

@@ -15,6 +15,7 @@ import pandas as pd
 import pytest
 
 import gossim
+from gossim import Results
 from support.commands import ENVIRONMENT, ROOT
 from support.processes import ran
 
@@ -38,5 +39,5 @@ def test_the_straggler_scenario_gives_the_same_results(python, pins, tmp_path):
             done = ran([f"{venv}/bin/gossim", *arguments], tmp_path, {**ENVIRONMENT, "WANDB_MODE": "offline"})
             assert done.returncode == 0, done.stderr
     columns = ["time_s", "gradient_steps", "train_loss"]
-    there, here = gossim.load(tmp_path / "run").probes[columns], gossim.run(file).probes[columns]
+    there, here = Results.open(tmp_path / "run").probes[columns], gossim.run(file).probes[columns]
     pd.testing.assert_frame_equal(there, here, rtol=1e-3)

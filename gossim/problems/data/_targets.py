@@ -7,6 +7,7 @@ from typing import NamedTuple
 import numpy as np
 
 from ...errors import InputError
+from ...files.header import folded
 from ..task import Task
 
 
@@ -66,7 +67,7 @@ def numbered(place: str, train: np.ndarray, test: np.ndarray) -> tuple[np.ndarra
     values, numbers = np.unique(np.concatenate([train, test]), return_inverse=True)
     names, seen = tuple(map(str, values)), dict[str, str]()
     for name in names:
-        if len(name) > 1 and (other := seen.setdefault(name.strip().casefold(), name)) != name:
+        if len(name) > 1 and (other := seen.setdefault(folded(name), name)) != name:
             raise InputError(
                 f"{place}: {other!r} and {name!r} may be one class or two; write them alike, or rename one"
             )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from dataclasses import replace
 from typing import Literal
 
@@ -101,11 +102,14 @@ def _targets(table: Table, column: str) -> np.ndarray:
     if 2 * sum(text in numeric for text in texts) >= len(texts):
         numbers = _numbers(table, column)
         return numbers.astype(np.int64) if are_whole(numbers) else numbers
-    for text in dict.fromkeys(texts):
+    counts = Counter(texts)
+    for text in counts:
         if not text or text.lower() == "nan" or re.fullmatch(r"#(N/A|.*[!?])", text):
             raise _no_number(table, column, texts.index(text))
         if text.lower() in MISSING:  # "NA" may be Namibia
             table.notes.append(f"{_where(table, column, texts.index(text))}: {text!r} is read as the name of a class")
+    if single := next((text for text, count in counts.items() if count == 1), None):
+        table.notes.append(f"{_where(table, column, texts.index(single))}: {single!r} is a class of only this sample")
     return np.array(texts)
 
 

@@ -86,6 +86,7 @@ def test_a_table_means_the_same_however_it_is_saved(kind):
     ("matrix", "0,1,2\n0,0.01,0.02\n0.03,0,0.04\n0.05,0.06,0\n", ""),
     ("matrix", "from/to,EU,NA,AS\nNA,0.01,,0.02\nEU,,0.03,0.04\nAS,0.06,0.05,\n", ""),
     ("matrix", "Latency (ms)\n- 10 20\n30 - 40\n50 60 -\n", "is read as milliseconds"),
+    ("edges", "#REF!,2\n0,1\n1,2\n", "line 1: is read as a title, not as a link"),
     ("edges", "0 1 {}\n1 2 {}\n", ""),
     ("edges", "% sym unweighted\n0 1\n1 2\n", ""),
     ("edges", ",source,target\n0,0,1\n1,1,2\n", ""),

@@ -47,6 +47,13 @@ def test_classes_are_numbered_in_order_and_keep_their_names(names, folder):
     assert named.manifest["classes"] == {"arm": list(map(str, names))}
 
 
+def test_a_misspelled_class_is_noticed(folder):
+    names = ["red wine", "white"] * 15
+    with pytest.raises(InputError, match="may be one class or two"):
+        gossim.run(learning(table(["Red\u00a0wine", *names[1:]])))
+    assert "'red vine' is a class of only this sample" in str(learning(table(["red vine", *names[1:]])).warnings)
+
+
 def test_the_numbers_of_the_rows_are_not_learned_from_in_silence(folder):
     with pytest.raises(InputError, match="column 1 has no name but 'Unnamed: 0'"):
         gossim.run(learning(table(Y, **{"Unnamed: 0": range(30)})))

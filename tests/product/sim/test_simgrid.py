@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import json
-from pathlib import Path
 
 import pytest
 
+from benchmarks.validation import flows
 from gossim.testing import transfer_times
 from support.transfers import arrivals
 
-STORED = json.loads(Path(__file__).with_name("simgrid_flows.json").read_text(encoding="utf-8"))["clusters"]
+STORED = json.loads(flows.STORED.read_text(encoding="utf-8"))["clusters"]
 
 
 @pytest.mark.parametrize("regions", [False, True])

@@ -13,6 +13,7 @@ from scipy import stats
 import gossim
 from gossim import Results, Scenario
 from gossim.analysis.comparison import interval
+from gossim.analysis.sentences import _interval
 from support.commands import gossim_command
 from support.runs import results_with
 from support.scenarios import BASE, DIGITS
@@ -300,3 +301,8 @@ def test_the_command_ends_with_the_sentences(tmp_path: Any) -> None:
 def test_no_pairs_count_for_the_time_if_an_arm_never_arrives():
     compared = made_up({"a": [1.0, 2.0], "b": [None, None]}).compare().set_index("measure")
     assert compared.loc["time_to_target_s", "pairs"] == 0
+
+
+@pytest.mark.parametrize(("low", "shown"), [(1, "CI 1–2,"), (0, "CI 0–2,"), (-1, "CI -1 to 2,")])
+def test_an_interval_has_a_dash_unless_it_has_a_minus(low, shown):
+    assert shown in _interval(low, 2, str, 3)

@@ -42,6 +42,8 @@ def test_ddp_cuts_as_torch_does():
 
 
 def test_a_run_cuts_the_tensors_of_its_model_or_says_what_it_assumes():
+    """The last bucket is averaged after the gradient, so it is no message in the timeline."""
+
     def buckets(problem, **more):
         network = {"latency_s": 0.0, "bandwidth_bytes_per_s": 1e9, "sharing": "fair", **more}
         algorithm = {"name": "allreduce", "buckets": "ddp"}
@@ -55,6 +57,6 @@ def test_a_run_cuts_the_tensors_of_its_model_or_says_what_it_assumes():
         timeline = gossim.run(described, gradients=False).timeline.query("worker == 0 and size_bytes > 0")
         return list(timeline["size_bytes"]), "equal parts are assumed" in str(described.warnings)
 
-    assert buckets(None, message_bytes="60 MiB") == ([size * 2**20 for size in (1, 25, 25, 9)], True)
+    assert buckets(None, message_bytes="60 MiB") == ([size * 2**20 for size in (1, 25, 25)], True)
     mlp = {"model": {"name": "mlp", "hidden": [400, 400]}, "data": {"name": "digits"}, "batch_size": 2}
-    assert buckets(mlp) == ([8 * (401 * 10 + 401 * 400), 8 * 65 * 400], False)
+    assert buckets(mlp) == ([8 * (401 * 10 + 401 * 400)], False)

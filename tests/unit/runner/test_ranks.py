@@ -29,6 +29,9 @@ def ranks():
 
 
 def test_every_item_is_done_once_by_somebody_and_comes_to_rank_0(ranks):
+    left = ranks[0].ended(doubled, {0: 3, 1: None}, False)
+    assert next(left) == {0: 6}
+    left.close()  # the others must not go on to the second item, which would raise
     others = [Thread(target=each.follow) for each in ranks[1:]]
     for each in others:
         each.start()
@@ -37,9 +40,6 @@ def test_every_item_is_done_once_by_somebody_and_comes_to_rank_0(ranks):
             item for over in ranks[0].ended(doubled, {str(n): n for n in range(count)}, False) for item in over.items()
         ]
         assert sorted(came) == sorted((str(n), 2 * n) for n in range(count))
-    left = ranks[0].ended(doubled, {n: n for n in range(1000)}, False)
-    assert len(next(left)) < 10
-    left.close()  # nobody goes on
     ranks[0].end()
     for each in others:
         each.join(timeout=LONGEST_S)
