@@ -6,7 +6,6 @@ import itertools
 
 import torch
 from torch import nn
-from torch.nn.modules.module import _has_any_global_hook
 from torch.nn.utils.prune import BasePruningMethod
 from torch.nn.utils.spectral_norm import SpectralNorm
 from torch.nn.utils.weight_norm import WeightNorm
@@ -29,7 +28,8 @@ def called(name: str, module: nn.Module) -> str:
 
 def refuse_unfit(network: nn.Module) -> None:
     """Raise InputError for layers and parameters with which torch's own training loop could not be reproduced."""
-    if _has_any_global_hook():
+    kinds = ("forward", "forward_pre", "backward", "backward_pre")
+    if any(getattr(nn.modules.module, f"_global_{kind}_hooks") for kind in kinds):
         raise InputError(
             "problem.model: torch has hooks for the layers of every network (register_module_forward_hook or similar), "
             "which other processes of a run may not have; register them on the layers of your own network"

@@ -35,7 +35,12 @@ def test_the_straggler_scenario_gives_the_same_results(python, pins, tmp_path):
     with tempfile.TemporaryDirectory() as venv:
         subprocess.run([f"python{python}", "-m", "venv", venv], check=True)
         subprocess.run([f"{venv}/bin/pip", "install", "--quiet", "--no-compile", ROOT, *pins], check=True)
-        for arguments in (["--help"], ["run", file, "--out", "run", *tracked], ["report", "run"], ["compare", "run"]):
+        for arguments in (
+            ["run", "--help"],
+            ["run", file, "--out", "run", *tracked],
+            ["report", "run"],
+            ["plot", "run"],
+        ):
             done = ran([f"{venv}/bin/gossim", *arguments], tmp_path, {**ENVIRONMENT, "WANDB_MODE": "offline"})
             assert done.returncode == 0, done.stderr
     columns = ["time_s", "gradient_steps", "train_loss"]
