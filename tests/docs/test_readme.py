@@ -55,7 +55,7 @@ def test_the_scenario_that_is_explained_is_the_one_that_is_shipped(tmp_path: Pat
         {"workers": 16, "arms.allreduce.algorithm": read_yaml(collective)["algorithm"]}
     )
     algorithm: Any = with_messages.arms["allreduce"].algorithm
-    assert algorithm.buckets == 25e6
+    assert algorithm.buckets == "ddp"
     wan = tmp_path / "wan.csv"
     wan.write_text("time_s,rank,latency_ms,Mbps\n" + "".join(f"0,{rank},20,100\n" for rank in range(8)))
     measured = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(over_time.replace("wan.csv", str(wan))))

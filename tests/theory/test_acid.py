@@ -48,7 +48,8 @@ def both(world, reference, eta):
     return (1 - over) * x + over * tilde, (1 - over) * tilde + over * x
 
 
-@pytest.mark.parametrize("eta", [pytest.param(0.0, marks=pytest.mark.slow), None])
+@pytest.mark.slow
+@pytest.mark.parametrize("eta", [0.0, None])
 def test_the_slowest_mode_decays_as_expected(eta: float | None) -> None:
     """E[(x, x̃)] along an eigenvector of L follows d/dt (x, x̃) = ([[−η, η], [η, −η]] − [[λ/2, 0], [α̃λ, 0]]) (x, x̃).
 

@@ -76,6 +76,7 @@ def test_jobs_in_python_give_the_same_tables_with_and_without_a_directory(tmp_pa
     assert table_bytes(tmp_path / "one") == table_bytes(tmp_path / "two")
 
 
+@pytest.mark.system
 def test_a_process_with_another_network_is_refused(folder, pretend):
     """As when a script sets `mine.WIDTH`, which a process that imports the file does not see."""
     written(folder, {"mine.py": OWN_WIDTH})

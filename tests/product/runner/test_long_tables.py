@@ -70,6 +70,7 @@ def test_a_run_that_is_cut_off_ends_in_the_same_bytes(tmp_path: Path) -> None:
     assert not (out / "unfinished").exists()
 
 
+@pytest.mark.system
 @pytest.mark.sample("under way")
 @pytest.mark.parametrize("of", ["under way", "ended"])
 def test_a_piece_that_is_gone_is_made_again(of: str, tmp_path: Path) -> None:

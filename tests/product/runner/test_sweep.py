@@ -77,6 +77,7 @@ def test_finished_points_are_not_run_again(tmp_path: Path) -> None:
     assert wider.begun == (2, 1)
 
 
+@pytest.mark.system
 def test_over_several_processes_the_same_table(swept, pretend):
     results, _ = swept
     pretend.processes_are_forked()

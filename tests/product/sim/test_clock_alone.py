@@ -49,6 +49,7 @@ def test_the_clock_alone_has_no_figure_of_what_is_learned() -> None:
     assert alone.keys() < full.keys()
 
 
+@pytest.mark.system
 def test_the_clock_alone_imports_no_torch(tmp_path: Path) -> None:
     path = tmp_path / "clock.yaml"
     path.write_text(

@@ -42,6 +42,7 @@ MATCHINGS = {"name": "matchings", "base": "ring", "activation_probability": 0.5}
 FAIR = {"latency_s": 0.0, "bandwidth_bytes_per_s": 1e6, "sharing": "fair"}
 
 
+@pytest.mark.system
 def test_theory_is_dashed_where_it_applies() -> None:
     results = gossim.run(scenario(**NOISE, arms=ARMS))
     plain = present(figure_of(results, "consensus_distance").axes[0].get_legend()).get_texts()

@@ -220,7 +220,7 @@ def test_how_gradients_are_batched_does_not_depend_on_the_machine() -> None:
         ({"name": "gpt", "width": 10}, TOKENS, "width = 10: heads must divide width, and they are 4 and 10"),
         ({"name": "lstm", "dropout": 0.1}, DIGITS, "dropout = 0.1: is between layers"),
         ({"name": "resnet", "depth": 9}, DIGITS, "depth = 9: must be 8, 14, 20"),
-        ({"name": "resnet", "width": 6}, DIGITS, "width = 6: groups must divide width, and they are 8 and 6"),
+        ({"name": "resnet", "width": 6, "groups": 4}, DIGITS, "groups must divide width, and they are 4 and 6"),
         ({"name": "resnet", "norm": "batch", "groups": 2}, DIGITS, "groups = 2: is of norm: group"),
         ({"name": "gpt"}, DIGITS, "does not learn"),
         ({"name": "resnet"}, TOKENS, "does not learn"),
@@ -259,3 +259,10 @@ def test_images_with_their_channels_last_are_refused(name: str) -> None:
         problem_of({"name": name}, data)
     np.savez("i.npz", train_x=images.transpose(0, 3, 1, 2), train_y=np.arange(10) % 2)
     problem_of({"name": name}, data)
+
+
+@pytest.mark.parametrize(("width", "groups"), [(3, 1), (4, 4), (6, 2), (16, 8)])
+def test_the_groups_of_a_resnet_fit_its_width(width, groups):
+    problem = {"model": {"name": "resnet", "depth": 8, "width": width}, "data": DIGITS, "batch_size": 2}
+    layers = scenario(problem=problem).arms["arm"].problem.built().modules()
+    assert {layer.num_groups for layer in layers if isinstance(layer, torch.nn.GroupNorm)} == {groups}

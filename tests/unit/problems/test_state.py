@@ -23,9 +23,9 @@ HERE = [0]
 class Keeps(nn.Module):
     """Holds `kept`, and calls `step(self)` in each forward pass."""
 
-    def __init__(self, kept: Any, step: Callable[[Any], object]):
+    def __init__(self, kept: Any, step: Callable[[Any], object], words=50_000):
         super().__init__()
-        self.vocabulary = list(range(50_000))  # more than is looked at
+        self.vocabulary = list(range(words))  # by default more than is looked at
         self.kept, self.step = kept, step
         self.linear = nn.Linear(2, 1)
 
@@ -117,10 +117,12 @@ KEPT: dict[str, tuple[Callable[[], Any], Callable[[Any], object]]] = {
 }
 
 
+@pytest.mark.sample(*(f"{kind}-5" for kind in KEPT), "array-50000", "another module-50000", "layer in a list-50000")
+@pytest.mark.parametrize("words", [5, 50_000])
 @pytest.mark.parametrize("kind", KEPT)
-def test_state_is_found_wherever_it_is_kept(kind: str) -> None:
+def test_state_is_found_wherever_it_is_kept(kind, words):
     make, step = KEPT[kind]
-    network = Keeps(make(), step)
+    network = Keeps(make(), step, words)
     before = state_of(network)
     assert changed(before, state_of(network)) is None
     network(torch.ones(1, 2))
