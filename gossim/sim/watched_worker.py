@@ -16,6 +16,7 @@ from types import CodeType
 from typing import Any
 
 from ..errors import RunError
+from .own_generators import misused_in_source
 from .peers import DistributedAlgorithm
 from .worker import Worker
 
@@ -64,6 +65,8 @@ def worker_class(algorithm: DistributedAlgorithm) -> type[Worker]:
     code = getattr(algorithm.worker, "__code__", None)
     if code and not any(each.opname.startswith(("YIELD", "RETURN")) for each in dis.get_instructions(code)):
         raise RunError(f"the algorithm '{algorithm.name}': its method `worker` must yield, as in `yield w.compute()`")
+    if mistake := misused_in_source(algorithm):
+        raise RunError(f"the algorithm '{algorithm.name}': {mistake}")
     return WatchedWorker
 
 

@@ -14,6 +14,9 @@ class Mine(Algorithm):
         while True:
             {}
             {}
+    def once(self, w):
+        yield w.compute()
+once = Mine.once
 """
 NEVER = "if w.index < 0: yield w.compute()"
 
@@ -26,6 +29,8 @@ NEVER = "if w.index < 0: yield w.compute()"
         ("yield from w.wait(1)", "", "write `yield w.wait(…)`"),
         ("w.local_steps(4)", NEVER, "write `yield from w.local_steps(…)`"),
         ("yield w.mix_in()", "", "write `yield from w.mix_in()`"),
+        ("self.once(w)", NEVER, "write `yield from self.once(…)`"),
+        ("yield once(self, w)", "", "write `yield from once(…)`"),
         ("kept = w.local_steps(4)", NEVER, "no simulated time passes: is a `yield` missing"),
     ],
 )
