@@ -15,11 +15,14 @@ if TYPE_CHECKING:
 
 def show_arms(console: Console, results: Results) -> None:
     """Print the table of the arms, and the comparison in sentences."""
+    from ..schema.violations import short
     from .tables import comparison, show
 
     if results.is_empty:
         return
     show(console, comparison(results))
+    for names in dict.fromkeys(map(short, results.manifest.get("classes", {}).values())):
+        console.print(f"classes, from 0: {names}", highlight=False, markup=False)
     for sentence in results.sentences():
         console.print(sentence, highlight=False, markup=False)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from pydantic import model_validator
@@ -11,7 +12,7 @@ from ..schema.fields import AS_TUPLE, Count, Frozen, must, one_or_each
 from ..schema.violations import MISSING, broken_at
 from .data import AnyData, assigned, loaded, outputs_of, task_of
 from .data._base import ReadSpec
-from .data._targets import UNREAD
+from .data._targets import UNREAD, found_tasks
 from .metrics import METRICS, METRICS_OF, AnyMetric, Measure, Metric
 from .models import AnyModel
 from .task import Task
@@ -77,10 +78,10 @@ class ProblemSettings(Frozen):
         data = self.data
         if not isinstance(data, ReadSpec) or "task" not in type(data).model_fields or "task" in data.model_fields_set:
             return self
-        try:
-            possible, usual = data.tasks()
-        except InputError:  # the run says why
-            possible, usual = UNREAD
+        found, keys = found_tasks(), str(sorted(data.model_dump(exclude_unset=True, exclude={"partition"}).items()))
+        with suppress(InputError):  # the run says why
+            found[keys] = data.tasks()
+        possible, usual = found.get(keys, UNREAD)
         left = [task for task in possible if self._can_learn(task)] or possible[:1]
         if len(left) > 1 and usual not in left:
             rule = f"is required, because the targets are whole numbers that may be of {' or of '.join(left)}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from contextlib import AbstractContextManager, suppress
 from pathlib import Path
@@ -9,6 +10,7 @@ from typing import Any
 
 import pandas as pd
 from filelock import FileLock, Timeout
+from pydantic import TypeAdapter
 
 from ..analysis.some_arms import together
 from ..analysis.summary import TIME_TO_TARGET, final_columns, per_seed
@@ -17,7 +19,9 @@ from ..files import yaml12
 from ..files.atomic import drafts, whole, write_text
 from ..files.guards import refuse_links, refuse_unwritable, usable
 from ..files.lock import LOCK
+from ..files.one_call import one_call
 from ..files.trust import Trust, trusting
+from ..problems.data._targets import Tasks, found_tasks
 from ..scenario.scenario import load
 from ..scenario.sweep import Point, Sweep
 from ..scenario.vary import short_keys, told_values
@@ -61,6 +65,8 @@ class SweepDirectory:
             for figure in [*self.figures.glob("*.png"), *self.figures.glob("*.svg")]:
                 figure.unlink()
             write_text(self.path / "sweep.yaml", yaml12.write(dict(sweep.data)))
+            if sweep.tasks:
+                write_text(self.path / "tasks.json", json.dumps(sweep.tasks))
             points.mkdir(exist_ok=True)  # after the file by which a sweep is known
         except Timeout:
             rule = "a sweep is under way here; wait for its end or choose another directory with --out"
@@ -69,8 +75,9 @@ class SweepDirectory:
             raise InputError(f"{self.path}: cannot be used: {error.strerror}") from None
         return held
 
+    @one_call()
     def sweep(self) -> Sweep:
-        """Read the sweep in the directory.
+        """Read the sweep in the directory. `tasks.json` stands in for data that may not be opened.
 
         Raises:
             InputError: If the directory holds no sweep.
@@ -78,6 +85,11 @@ class SweepDirectory:
         path = self.path / "sweep.yaml"
         if path.is_symlink() or not path.is_file():
             raise InputError(f"{self.path}: holds no sweep: it has no sweep.yaml")
+        if (tasks := self.path / "tasks.json").is_file():
+            try:
+                found_tasks().update(TypeAdapter(dict[str, Tasks]).validate_json(tasks.read_bytes()))
+            except (OSError, ValueError):
+                raise InputError(f"{tasks}: cannot be read; the same `gossim sweep` writes it again") from None
         sweep = Sweep.load(path)
         self._find(sweep)
         return sweep

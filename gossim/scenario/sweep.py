@@ -7,13 +7,14 @@ import itertools
 import json
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from ..errors import ScenarioError, nearest
 from ..files.one_call import one_call
+from ..problems.data._targets import Tasks, found_tasks
 from ..schema.quantities import tried_values
 from ..schema.violations import Violation, short
 from .compared import unlike
@@ -71,6 +72,8 @@ class Sweep:
     keys: tuple[str, ...]
     points: tuple[Point, ...]
     data: Mapping[str, Any]
+    tasks: dict[str, Tasks] = field(default_factory=dict)
+    """What the targets of your own data allow, where `data` states no task."""
 
     @property
     def scenario(self) -> Scenario:
@@ -112,7 +115,7 @@ class Sweep:
             if other is not point:
                 own = "" if point.name == other.name else ": every arm has its own values for what differs"
                 raise ScenarioError(source, [f"sweep: {other} and {point} are the same run{own}"])
-        return cls(tuple(grid), tuple(points), {**base, "sweep": grid})
+        return cls(tuple(grid), tuple(points), {**base, "sweep": grid}, dict(found_tasks()))
 
     def part(self, number: int, parts: int) -> tuple[Point, ...]:
         """Return the points of one of several parts, which are numbered from 1: every `parts`-th point."""

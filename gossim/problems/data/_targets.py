@@ -8,6 +8,7 @@ import numpy as np
 
 from ...errors import InputError
 from ...files.header import folded
+from ...files.one_call import kept
 from ..task import Task
 
 
@@ -22,6 +23,12 @@ UNREAD = Tasks(("classification", "regression", "tokens"), "classification")
 """Those of data that cannot be read yet."""
 
 
+def found_tasks() -> dict[str, Tasks]:
+    """Return the tasks of the data that this call has read, by their keys. A sweep stores them."""
+    found: dict[str, Tasks] = kept().setdefault("tasks", {})
+    return found
+
+
 def tasks_of(parts: list[np.ndarray], whole_inputs: bool) -> Tasks:
     """Return the tasks for the targets of these parts. `whole_inputs` says whether the inputs could be tokens."""
     if len({(part.shape[1:], part.dtype.kind in "fiu") for part in parts}) > 1 or not all(part.ndim for part in parts):
@@ -30,6 +37,8 @@ def tasks_of(parts: list[np.ndarray], whole_inputs: bool) -> Tasks:
     kind, several = targets.dtype.kind, targets.ndim > 1 and targets.shape[1:] != (1,)
     if kind not in "fiu" or not targets.size:
         return Tasks(("classification",))
+    if _is_one_hot(targets) and not whole_inputs:
+        return Tasks(("classification", "regression"))
     if kind == "f" and (several or not are_whole(targets)):
         return Tasks(("regression",))
     if several:
@@ -43,9 +52,13 @@ def are_whole(numbers: np.ndarray) -> bool:
     return bool(((numbers == np.round(numbers)) & (abs(numbers.astype(float)) < 2**53)).all())
 
 
+def _is_one_hot(y: np.ndarray) -> bool:
+    return y.ndim == 2 and y.shape[1] > 1 and bool(((y == 0) | (y == 1)).all() and (y.sum(axis=1) == 1).all())
+
+
 def labels(place: str, part: str, y: np.ndarray) -> np.ndarray:
     """Return the class of each sample, `(n,)`: whole numbers, truth values or names. Raises InputError."""
-    y = y[:, 0] if y.shape[1:] == (1,) else y
+    y = y[:, 0] if y.shape[1:] == (1,) else y.argmax(axis=1) if _is_one_hot(y) else y
     if y.dtype.kind == "O" and all(isinstance(each, str) for each in y.flat):  # as pandas has texts
         y = y.astype(str)
     if y.ndim != 1 or not (y.dtype.kind in "iubSU" or (y.dtype.kind == "f" and are_whole(y))):

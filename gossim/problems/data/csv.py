@@ -98,8 +98,9 @@ def _inputs(table: Table, others: list[int]) -> dict[str, np.ndarray]:
 def _targets(table: Table, column: str) -> np.ndarray:
     """Return names, whole numbers or real numbers. A few texts among numbers are mistakes, not names."""
     texts = table.texts(column)
-    numeric = {text for text in set(texts) if readings(text)}
-    if 2 * sum(text in numeric for text in texts) >= len(texts):
+    numeric = {text for text in set(texts) if readings(text.strip("$€£¥% "))}
+    are_ranges = any(re.fullmatch(r"\d+(\+|-\d+)|[<>]=?\d+", text) for text in set(texts))  # as in 1, 2, 3+
+    if 2 * sum(text in numeric for text in texts) >= len(texts) and not are_ranges:
         numbers = _numbers(table, column)
         return numbers.astype(np.int64) if are_whole(numbers) else numbers
     counts = Counter(texts)

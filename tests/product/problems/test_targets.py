@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import numpy as np
 import pandas as pd
 import pytest
 
 import gossim
 from gossim import Algorithm, InputError, ScenarioError
+from support.runs import merge
 from support.scenarios import scenario
+from support.sweeps import curves_of_points
 
 X = np.random.default_rng(0).normal(size=(30, 2))
 Y = np.arange(30) % 3
@@ -45,6 +49,22 @@ def test_classes_are_numbered_in_order_and_keep_their_names(names, folder):
     named = gossim.run(learning(table(np.array(names)[numbers])))
     assert named.probes.equals(numbered.probes)
     assert named.manifest["classes"] == {"arm": list(map(str, names))}
+
+
+def test_one_hot_rows_are_classes_if_the_task_says_so(folder):
+    np.savez("hot.npz", train_x=X, train_y=np.eye(3)[Y])
+    hot = {"name": "npz", "file": "hot.npz"}
+    with pytest.raises(ScenarioError, match="problem.data.task: is required"):
+        learning(hot)
+    assert gossim.run(learning(hot | {"task": "classification"})).probes.equals(gossim.run(learning(table(Y))).probes)
+
+
+def test_a_stored_sweep_knows_its_task_without_the_data(folder):
+    described = learning(table(Y + 0.5)).override({"target": {"test_rmse": 1.0}})
+    swept = gossim.sweep(described, {"workers": [2]}, out="part", jobs=1)
+    Path("t.csv").unlink()
+    assert merge(["part"], "whole").table.equals(swept.table)
+    assert curves_of_points(Path("whole"))[0].probes["test_rmse"].notna().all()
 
 
 def test_a_misspelled_class_is_noticed(folder):
