@@ -74,6 +74,8 @@ SYNONYMS = {
     "f64": "float64",
     "double": "float64",
     "gpu": "cuda",
+    "seeds": "repeats",
+    "num_seeds": "repeats",
     "lr": "learning_rate",
 }
 """What other programs call it."""
@@ -81,7 +83,7 @@ SYNONYMS = {
 OPPOSITES = (
     {"x", "y"}, {"train", "test", "val", "valid", "validation"}, {"push", "pull"}, {"min", "max"}, {"good", "bad"},
     {"up", "down"}, {"upload", "download"}, {"uplink", "downlink"}, {"sync", "async"}, {"mae", "mse", "rmse"},
-    {"steps", "epochs", "s"},
+    {"steps", "epochs", "s"}, {"forward", "backward"}, {"int", "float", "tf", "bf"}, {"rtt", "jitter", "latency"},
 )  # fmt: skip
 """Words by which names that look alike mean different things."""
 

@@ -65,7 +65,7 @@ def require_repeated(results: RunData, name: str, seed: int, again: RecordedRun)
             columns = ", ".join(f"'{column}'" for column in different)
             raise InputError(
                 f"arm '{name}', seed {seed}: its clock does not repeat the run; has a file changed, or a version? "
-                f"It differs in {columns} of {which}"
+                f"It differs in {columns} of {which}. The changelog names corrected times, and `run --force` has them"
             )
 
 

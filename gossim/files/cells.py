@@ -7,7 +7,9 @@ import csv
 import io
 import re
 from collections.abc import Iterator
+from itertools import islice
 from pathlib import Path
+from statistics import mode
 from typing import NamedTuple
 
 from ..errors import InputError
@@ -21,6 +23,10 @@ COMMENT = re.compile(r"\s*(#(?!N/A|NV|[A-Z/0]+[!?])|%|//)")
 
 DECORATION = re.compile(r"\s*(```\w*|[ |:+]*[-=]{3,}[-=|:+ ]*)\s*")
 """A line that only frames a table."""
+
+
+SPACED = re.compile(r"\d+(,\d+)?( +(?!\d{3}\b)\d+(,\d+)?)+")
+"""Numbers between spaces, whose commas are decimal ones."""
 
 
 class Line(NamedTuple):
@@ -45,12 +51,13 @@ class TableText:
             self.separators, self._lines[0] = stated[1], "\n"
 
     def likely_separator(self) -> str:
-        """Return the separator of the last line that has one, since the first may be a title."""
-        for line in reversed(self._lines):
-            unquoted = "" if COMMENT.match(line) else re.sub(r'"[^"]*"|\{.*\}|\s#.*', "", line).strip()
-            if mark := next((mark for mark in self.separators if mark in unquoted), None):
-                return mark
-        return self.separators[-1]
+        """Return the most common separator of the last lines, since the first may be titles."""
+        found = []
+        for line in islice((line for line in reversed(self._lines) if line.strip() and not COMMENT.match(line)), 3):
+            unquoted = re.sub(r'"[^"]*"|\{.*\}|\s#.*', "", line).strip()
+            marks = unquoted.replace(",", "") if SPACED.fullmatch(unquoted) else unquoted
+            found += [mark for mark in self.separators if mark in marks][:1]
+        return mode(found) if found else self.separators[-1]
 
     def lines(self, separator: str, strict: bool = True) -> Iterator[Line]:
         """Yield the lines that have any text. With `strict`, a quote that is out of place raises InputError."""

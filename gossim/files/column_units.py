@@ -11,7 +11,7 @@ from ..schema.unit_names import SIZE, TIME, UNITS, named, normalised, size_named
 from ..schema.violations import broken
 
 SAMPLES = re.compile("samples?|images?|img|examples?|items?|inference|records?")
-GRADIENTS = re.compile("gradients?|steps?|iterations?|iter|batch|minibatch")
+GRADIENTS = re.compile("gradients?|steps?|iterations?|iter|it|batch|minibatch")
 """Words that may follow "per" after a unit of time."""
 
 _AFTER = re.compile(
@@ -117,11 +117,13 @@ def refusal(
     """
     says, words = stated(column, per, UNITS[wanted].quantity == SIZE), UNITS[wanted].words
     if unit is not None:
-        contradicts = says.units and unit not in says.units
+        contradicts = says.units and unit not in says.units and not (says.units == ("min",) and says.unknown)
         return f"says {' and '.join(says.units)}, in {file}, and `{key.format(unit)}` another" if contradicts else None
     if not says.unknown and [UNITS[name].quantity for name in says.units] == [UNITS[wanted].quantity]:
         return None
     others = [name for name in says.units if name != wanted]
+    if UNITS[wanted].quantity == TIME and any(time_named(word.partition("/")[2]) for word in says.unknown):
+        return f"is a rate, in {file}, and must be in {words}: write the reciprocals"
     if says.unknown:
         rule = f"states no known unit, '{says.unknown[0]}', in {file}, and must be in {words}"
     elif others:
@@ -131,7 +133,8 @@ def refusal(
     fitting = [name for name in others if UNITS[name].quantity == UNITS[wanted].quantity]
     if others and not fitting:
         return f"{rule}, and that is no {UNITS[wanted].quantity}"
-    return f"{rule}; state it with `{key.format(fitting[0] if fitting else wanted)}`, to convert the numbers"
+    likely = next((name for name in fitting if name != "min"), wanted)  # as in `min_time`
+    return f"{rule}; state it with `{key.format(likely)}`, to convert the numbers"
 
 
 def unit_of(*quantities: str) -> AfterValidator:

@@ -10,10 +10,10 @@ from .cells import Line, TableText
 from .from_file import Reading, remembered
 from .numerals import RANK, number_or_nan, readings
 
-ENDS = (("source", "src", "from", "sender"), ("target", "dst", "destination", "to", "receiver"))
+ENDS = (("source", "src", "from", "sender", "u"), ("target", "dst", "destination", "to", "receiver", "v"))
 """The names of the columns with the two ends of a link."""
 
-NUMBERING = ("", "id", "index", "edge", "unnamed: 0")
+NUMBERING = ("", "id", "index", "edge", "edge_id", "unnamed: 0")
 """The names of a first column that numbers the links."""
 
 

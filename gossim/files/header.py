@@ -29,8 +29,12 @@ class Wanted(NamedTuple):
         return (
             [at for at, name in enumerate(names) if name == self.name]
             or [at for at, name in enumerate(names) if name and folded(name) == folded(self.name)]
-            or [at for at, name in enumerate(names) if self.stems and name[:1].isalpha() and stem(name) in self.stems]
+            or next(filter(None, (_with_stem(names, each) for each in self.stems)), [])
         )
+
+
+def _with_stem(names: Sequence[str], wanted: str) -> list[int]:
+    return [at for at, name in enumerate(names) if name[:1].isalpha() and wanted in (stem(name), name.lower())]
 
 
 def folded(name: str) -> str:
@@ -52,6 +56,9 @@ def find_header(text: TableText, columns: Sequence[Wanted]) -> tuple[str, Line]:
             names = _names(line, columns)
             names = names[1:] if separator == " " and names[0] in ("#", "%") else names
             if all(column.places(names) for column in columns):
+                follows_names = bool(found) and (found[-1][1], found[-1][2].number) == (separator, line.number - 1)
+                if follows_names and not line.is_comment and len(names) > 1 and len(names) != len(found[-1][2].cells):
+                    found.pop()  # a title with the names in it
                 found.append(((names == line.cells, sum(map(bool, names))), separator, Line(line.number, names)))
             elif found and found[-1][1] == separator and all(map(readings, names)):
                 break  # the rows have begun

@@ -7,10 +7,13 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from ..errors import InputError
-from ..schema.unit_names import UNITS, named
+from ..schema.unit_names import UNITS, named, normalised
 from .cells import Line, TableText
+from .edges import ENDS
 from .from_file import Reading, remembered
-from .numerals import POSITIVE, SECONDS, number_or_nan, numbers_in, readings, require
+from .header import folded
+from .numerals import POSITIVE, SECONDS, number_or_nan, numbers_in, readings, require, without_unit
+from .table import SUMMARY
 
 LONG_S, SLOW_BYTES_PER_S = 1.0, 1e5
 """A latency this long, or no bandwidth above this, suggests another unit."""
@@ -33,21 +36,21 @@ def read_matrix(file: str, usual: str, unit: str | None) -> Reading[Matrix]:
     text, notes = TableText(file), list[str]()
     separator = text.likely_separator()
     above, rows = _titles_and_rows(file, list(text.lines(separator)))
-    top, side, rows = _without_labels(file, above, rows)
+    top, side, rows = _without_labels(file, above, _without_summaries(file, above, rows, notes))
     size = len(rows)
     order = _column_order(file, top, side, size, notes)
     places = [(i, order[j]) for i in range(size) for j in range(size) if i != j]
-    texts = [rows[i].cells[j] for i, j in places]
+    texts, in_cells = without_unit([rows[i].cells[j] for i, j in places])
 
     def where(at: int) -> str:
         return f"{file}, line {rows[places[at][0]].number}, column {places[at][1] + 1 + bool(side)}: "
 
     numbers = numbers_in(texts, separator, where, notes)
     require(SECONDS if usual == "s" else POSITIVE, numbers, texts, where)
-    heading = " ".join(cell for line in above for cell in line.cells if cell not in side)
+    heading = " ".join(cell for line in above for cell in line.cells if cell not in side) + f" ({in_cells})"
     own = _unit(file, heading, usual, unit) or _assumed(file, numbers, usual, notes)
     if unit is None and own != usual:
-        notes.append(f"{file}: is read as {UNITS[own].words}, which its heading names; `unit: {own}` confirms it")
+        notes.append(f"{file}: is read as {UNITS[own].words}, which it names; `unit: {own}` confirms it")
     if usual == "s" and re.search(r"(?<![a-z])(rtt|round.?trip|ping)", heading.lower()):
         notes.append(f"{file}: seems to have round trips, and is read as one way; if so, halve its numbers")
     rest = iter(numbers)
@@ -60,6 +63,7 @@ def _titles_and_rows(file: str, lines: list[Line]) -> tuple[list[Line], list[Lin
     rows = [line for line in lines if not line.is_comment]
     while len(rows) > 1 and _is_text(rows[0], rows[-1]):
         del rows[0]
+    rows[1:] = [row for row in rows[1:] if any(row.cells[1:]) or readings(row.cells[0])]  # a footer, or pandas' index
     if not rows:
         raise InputError(f"{file}: is empty")
     used = [at for row in rows for at, cell in enumerate(row.cells) if cell]
@@ -69,8 +73,18 @@ def _titles_and_rows(file: str, lines: list[Line]) -> tuple[list[Line], list[Lin
 
 def _is_text(line: Line, last: Line) -> bool:
     """Return whether a line is a title or has names. It has no number, or begins with a word and has few."""
-    own, usual = (sum(bool(readings(cell)) for cell in each.cells) for each in (line, last))
+    own, usual = (sum(bool(readings(cell) or without_unit([cell])[1]) for cell in each.cells) for each in (line, last))
     return not own or (line.cells[0][:1].isalpha() and own < usual - 1)
+
+
+def _without_summaries(file: str, above: list[Line], rows: list[Line], notes: list[str]) -> list[Line]:
+    """Return the rows without those, and without the last columns, that have a label such as `Mean`."""
+    while len(rows) > 1 and SUMMARY.fullmatch(label := rows[-1].cells[0]):
+        notes.append(f"{file}, line {rows.pop().number}: the row '{label}' sums up others, and is left out")
+    while above and len(rows[0].cells) >= len(above[-1].cells) > len(rows) and SUMMARY.fullmatch(above[-1].cells[-1]):
+        notes.append(f"{file}: the column '{above[-1].cells.pop()}' sums up others, and is left out")
+        rows = [Line(row.number, row.cells[:-1] or row.cells) for row in rows]
+    return rows
 
 
 def _without_labels(file: str, above: list[Line], rows: list[Line]) -> tuple[list[str], list[str], list[Line]]:
@@ -82,7 +96,11 @@ def _without_labels(file: str, above: list[Line], rows: list[Line]) -> tuple[lis
     if (len(rows) > len(first) and _counts(first)) or _has_numbered_edges(file, rows):
         above.append(rows[0])
         rows, beside = rows[1:], beside[1:]
-    top = [cell for cell in above[-1].cells if cell][-len(rows) :] if above and not above[-1].is_comment else []
+    tops = [[cell for cell in line.cells if cell][-len(rows) :] for line in above]
+    last = tops[-1] if above and not above[-1].is_comment else []
+    top = next((each for each in tops if sorted(map(folded, each)) == sorted(map(folded, beside))), last)
+    if above and len(first) == 3 and all(set(names) & set(map(folded, above[-1].cells[:2])) for names in ENDS):
+        raise InputError(f"{file}: lists pairs, and must have a row for each sender and a column for each receiver")
     is_labelled = _counts(beside) or not any(map(readings, beside)) or sorted(beside) == sorted(top)
     side = beside if is_labelled and len(rows[0].cells) > len(rows) else []
     rows = [Line(row.number, row.cells[bool(side) :]) for row in rows]
@@ -109,7 +127,7 @@ def _has_numbered_edges(file: str, rows: list[Line]) -> bool:
         return _counts(top)
     if sorted(top) != sorted(side) or len(set(top)) < len(top) or not all(number_or_nan(t).is_integer() for t in top):
         return False
-    if number_or_nan(top[0]) == 0 and _counts(top):
+    if number_or_nan(top[0]) == 0 and _counts(top) and (len(top) > 2 or not readings(corner)):
         return True
     if readings(corner):
         return False
@@ -124,7 +142,7 @@ def _has_numbered_edges(file: str, rows: list[Line]) -> bool:
 
 def _column_order(file: str, top: list[str], side: list[str], size: int, notes: list[str]) -> Sequence[int]:
     """Return the place of each worker's column. Workers are in the order of the rows."""
-    columns, rows = ([label.casefold() for label in labels] for labels in (top, side))
+    columns, rows = ([folded(label) for label in labels] for labels in (top, side))
     if side and all(map(readings, side)) and not _counts(side):
         notes.append(
             f"{file}: workers are numbered in the order of the rows, so worker 0 is that with the label {side[0]}"
@@ -144,7 +162,7 @@ def _unit(file: str, heading: str, usual: str, unit: str | None) -> str | None:
     marked = re.findall(r"(?:[(\[]|\bin |unit\W+|(?:latency|delay|rtt)_)([^\W\d_]+)(?=[)\],]|\s|$)", heading)
     words = [
         word
-        for word in re.findall(r"(?<![\w/])[^\W\d]+(?:/\w+)?", heading.replace("_per_", "/").replace("_", " "))
+        for word in re.findall(r"(?<![\w/])(?<!\d )[^\W\d]+(?:/\w+)?", normalised(heading).replace("_", " "))
         if word.lower() not in ("us", "s", "ns", "ps", "second")
     ]
     units = {name for word in (*words, *filter(str.islower, marked)) if (name := named(word))} - {"min", "h"}
@@ -153,6 +171,9 @@ def _unit(file: str, heading: str, usual: str, unit: str | None) -> str | None:
         raise InputError(f"{file}: says {' and '.join(says)}, and `unit: {unit}` another")
     if unit is None and len(says) > 1:
         raise InputError(f"{file}: may be in {' or '.join(says)}; state it with `unit`")
+    unclear = [word for word in words if re.fullmatch(r"([kmgt]i?b(it|yte)?|bit)s?(/\w+|ps)?", word.lower())]
+    if unit is None and usual != "s" and unclear and not says:
+        raise InputError(f"{file}: '{unclear[0]}' is no clear rate; state one, such as `unit: kbit/s` or `kB/s`")
     return unit or next(iter(says), None)
 
 

@@ -44,7 +44,7 @@ def read_times(
         InputError: If the file has another form. The message names file and line.
     """
     required = ["operation", "workers"] if complete else []
-    table = Table(file, *required, Wanted("size_bytes", ("size",)), Wanted("seconds", ("time", "duration", "")))
+    table = Table(file, *required, Wanted("size_bytes", ("size", "bytes")), Wanted("seconds", ("time", "duration", "")))
     operations = _operations(table, complete)
     to_bytes, to_s = table.factor("size_bytes", "B", size_unit, "size_unit: {}"), table.factor("seconds", "s", unit)
     sizes = [
@@ -64,12 +64,13 @@ def read_times(
 
 def _operations(table: Table, complete: bool) -> list[str]:
     """Return the operation of each row, however it is spelled. Unless `complete`, only all-reduces stay."""
-    if not table.has("operation"):
+    column = next(filter(table.has, ("operation", "op")), None)
+    if column is None or {text.lower() for text in table.texts(column)} == {"sum"}:  # torch calls that `op` too
         return ["allreduce"] * len(table.rows)
-    known, texts = {name.replace("_", ""): name for name in OPERATIONS}, table.texts("operation")
+    known, texts = {name.replace("_", ""): name for name in OPERATIONS}, table.texts(column)
     found = [known.get(re.sub(r"[-_\s]", "", text.lower()), text) for text in texts]
     for text in dict.fromkeys(name for name in found if name not in OPERATIONS):
-        unknown = f"{table.where('operation', found.index(text))}{text!r}: unknown operation"
+        unknown = f"{table.where(column, found.index(text))}{text!r}: unknown operation"
         if complete:
             raise InputError(unknown + nearest(text, OPERATIONS))
         table.notes.append(f"{unknown}, whose rows are left out")

@@ -77,6 +77,8 @@ def by_rank(profiles: Sequence[Profile]) -> list[Profile]:
     said, silent = ([each for each in profiles if (each.rank is None) == unknown] for unknown in (False, True))
     if said and silent:
         raise InputError(f"{silent[0].file}: does not say its rank, and {said[0].file} does")
+    if other := next((each for each in said if each.world_size != said[0].world_size), None):
+        raise InputError(f"{other.file}: is of {other.world_size} ranks, and {said[0].file} of {said[0].world_size}")
     found: dict[object, Profile] = {}
     for profile in profiles:
         key = profile.rank if said else profile.process or profile.file

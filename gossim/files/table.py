@@ -12,11 +12,11 @@ from ..schema.unit_names import SIZE, UNITS, named, size_named
 from .cells import Line, TableText
 from .column_units import GRADIENTS, refusal, says_nothing, stated
 from .header import Wanted, find_header
-from .numerals import Rule, numbers_in, readings, require
+from .numerals import Rule, numbers_in, readings, require, without_unit
 
 SUMMARY = re.compile(
-    r"(grand |sub)?(total[es]?|sum|mean|average|avg|median|std|stdev|min|max|count|overall|"
-    r"summe|gesamt\w*|mittelwert|somme|moyenne|suma|promedio)\W*",  # codespell:ignore somme
+    r"(grand |sub)?(total[es]?|sum|mean|average|avg|median|std|stdev|min|max|count|overall|all|"
+    r"summe|gesamt\w*|mittelwert|somme|moyenne|suma|promedio)([ .].*|\W*)",  # codespell:ignore somme
     re.IGNORECASE,
 )
 """What spreadsheets write beside a row that sums up the others."""
@@ -47,14 +47,15 @@ class Table:
         self._wanted = {column.name: column for column in wanted}
         self.separator, header = find_header(text, wanted)
         self.names = header.cells[: max(at for at, name in enumerate(header.cells) if name) + 1]
-        self.header, self.rows = self.names, list[Line]()
+        self.header, self.rows = list(self.names), list[Line]()
         for line in text.lines(self.separator):
-            if line.number > header.number and not self._is_comment(line):
+            if line.number > header.number and (not line.is_comment or self._looks_like_a_row(line)):
                 self.rows.append(self._counted(line, len(header.cells)))
             elif line.number < header.number and all(map(readings, line.cells)):
                 self.notes.append(
                     f"{file}, line {line.number}: is left out, because the header is line {header.number}"
                 )
+        self._leave_out_comments()
         self._take_units()
         self._leave_out_summaries()
         if not self.rows:
@@ -86,7 +87,7 @@ class Table:
         found = numbers_in(texts, self.separator, where, self.notes, (cell for row in self.rows for cell in row.cells))
         if rule is not None:
             optional = any(each.name == column and each.may_be_empty for each in self._wanted.values())
-            given = [at for at, text in enumerate(texts) if text or not optional]
+            given = [at for at, text in enumerate(texts) if not (optional and text.lower() in ("", "inf"))]
             require(rule, [found[at] for at in given], [texts[at] for at in given], lambda at: where(given[at]))
         return found
 
@@ -129,10 +130,19 @@ class Table:
             self.notes.append(f"column {name}: is read as minutes, in {self.file}; if `min` is a minimum, rename it")
         return UNITS[own].factor
 
-    def _is_comment(self, line: Line) -> bool:
-        """Return whether a line is a comment. One that looks like a row, as `#3,0.5` does, is a row."""
-        looks_like_a_row = len(line.cells) >= len(self.names) and re.match(r"[#%]+[^#%\s]", line.cells[0])
-        return line.is_comment and not looks_like_a_row
+    def _looks_like_a_row(self, line: Line) -> bool:
+        width = len(self.names)
+        return len(line.cells) >= width and not any(line.cells[width:]) and any(map(readings, line.cells))
+
+    def _leave_out_comments(self) -> None:
+        """Leave out rows such as `#3,0.5` if all others begin with a number. Among names, `#3` may be one too."""
+        marked, others = ([row for row in self.rows if row.is_comment == flag] for flag in (True, False))
+        if marked and others:
+            are_comments = all(readings(row.cells[0]) for row in others)
+            self.rows, reading = (
+                (others, "comments, not as values") if are_comments else (self.rows, "values, not as comments")
+            )
+            self.notes.append(f"{self.file}, line {marked[0].number}: rows that begin like this are read as {reading}")
 
     def _counted(self, line: Line, fields: int) -> Line:
         """Return a line with as many cells as there are names. The header has `fields`, empty ones included."""
@@ -140,22 +150,30 @@ class Table:
         if cells[:width] == self.names and not all(map(readings, self.names)):
             raise InputError(f"{where}: is the header again; each run or table needs a file of its own")
         if len(cells) == width:
-            return line
+            number, mark, _ = cells[-1].partition(" #")
+            return Line(line.number, [*cells[:-1], number.strip()]) if mark and readings(number.strip()) else line
         counted = f"{where}: has {len(cells)} cells, and the header has {width}"
         optional = {self.place(name): each.may_be_empty for name, each in self._wanted.items()}
         halves = _halves(cells) if self.separator == "," and len(cells) > width else None
         if halves and (any(cells[width:]) or (len(cells) > fields and optional.get(width - 1, True))):
             raise InputError(f"{counted}; {','.join(halves)} may be the number {'.'.join(halves)}, or two cells")
-        if any(cells[width:]) or any(may and at >= len(cells) for at, may in optional.items()):
+        # Between spaces, any of the cells may be the missing one.
+        if any(cells[width:]) or self.separator == " " or any(may and at >= len(cells) for at, may in optional.items()):
             raise InputError(counted)
         return Line(line.number, [*cells, *[""] * width][:width])
 
     def _take_units(self) -> None:
-        """If the first row has units in place of numbers, add them to the header."""
+        """Move units into the header, from a first row without numbers or from each cell of a column."""
         units = [cell.strip("()[] ") for cell in self.rows[0].cells] if self.rows else []
         if not any(map(readings, units)) and any(named(unit) or size_named(unit) for unit in units):
             self.header = [f"{name} ({unit})" for name, unit in zip(self.names, units, strict=True)]
             del self.rows[0]
+        for place in range(len(self.names)):
+            numbers, unit = without_unit(self.texts(place))
+            if unit:
+                self.header[place] += f" ({unit})"
+                for row, number in zip(self.rows, numbers, strict=True):
+                    row.cells[place] = number
 
     def _leave_out_summaries(self) -> None:
         """Leave out the rows with a word such as `Total` in a column of numbers, or only once and at the end."""
@@ -164,7 +182,8 @@ class Table:
             words = set(filter(SUMMARY.fullmatch, set(texts)))
             others = [text for text in texts if text not in words] if words else []
             at_the_end = len(texts) == len(others) + len(words) and words == set(texts[len(others) :])
-            if others and (at_the_end or all(map(readings, others))):
+            may_be_names = {word.lower() for word in words} <= {"min", "max"}
+            if others and ((at_the_end and not may_be_names) or all(map(readings, others))):
                 for row in (row for row in self.rows if row.cells[place] in words):
                     self.notes.append(
                         f"{self.file}, line {row.number}: the row '{row.cells[place]}' sums up others, and is left out"

@@ -24,7 +24,7 @@ from pydantic_core import core_schema
 
 from ..errors import InputError, nearest
 from .bounds import Bounds
-from .quantities import in_unit, unit_of_key
+from .quantities import in_unit_of, unit_of_key
 from .violations import broken, broken_at, in_words
 
 
@@ -54,22 +54,20 @@ class Frozen(BaseModel):
 
 def _without_units(section: type[Frozen], data: Any) -> Any:
     """Return the data of a section with numbers in place of values such as `5 ms`."""
-    for key, unit in _units(section).items() if isinstance(data, dict) else ():
+    for key in _keys_with_units(section) if isinstance(data, dict) else ():
         if isinstance(data.get(key), str | list | dict):
             try:
-                data = {**data, key: in_unit(data[key], unit)}
+                data = {**data, key: in_unit_of(key, data[key])}
             except InputError as error:
                 raise broken_at((key,), data[key], str(error)) from None
     return data
 
 
 @cache
-def _units(section: type[Frozen]) -> dict[str, str]:
-    """Return the units of a section's keys, except those that take any text, as one of your own algorithm may."""
+def _keys_with_units(section: type[Frozen]) -> list[str]:
+    """Return the keys that have a unit, except those that take any text, as one of your own algorithm may."""
     kinds = {key: (field.annotation, *get_args(field.annotation)) for key, field in section.model_fields.items()}
-    return {
-        key: unit for key in kinds if (unit := unit_of_key(key)) and str not in kinds[key] and Any not in kinds[key]
-    }
+    return [key for key in kinds if unit_of_key(key) and str not in kinds[key] and Any not in kinds[key]]
 
 
 class Must:

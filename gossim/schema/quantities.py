@@ -52,10 +52,17 @@ def in_unit(value: Any, wanted: str | None) -> Any:
     return float(Decimal(number) * Decimal(repr(UNITS[_unit(number, written, wanted)].factor)))
 
 
+def in_unit_of(key: object, value: Any) -> Any:
+    """Return `value` in the unit of its key. Whole bytes are an `int`, except in `buckets`, where that is a count."""
+    found = in_unit(value, unit_of_key(key))
+    are_bytes = str(key).endswith("_bytes") and isinstance(value, str) and isinstance(found, float)
+    return int(found) if are_bytes and found.is_integer() else found
+
+
 def tried_values(key: object, values: Any) -> Any:
     """Return the values of a sweep or of `--vary` in the unit of their key. What is wrong is left to the scenario."""
     with suppress(InputError):
-        return in_unit(values, unit_of_key(key))
+        return [in_unit_of(key, value) for value in values] if isinstance(values, list) else values
     return values
 
 
@@ -82,4 +89,5 @@ def nearest_key(key: object, value: Any, valid: list[str]) -> str:
     own = named(ending) or size_named(ending)
     if own and UNITS[own].quantity == UNITS[wanted].quantity and type(value) in (int, float) and abs(value) < 1e100:
         return f"; write `{meant}: {value} {own}`"
-    return f"; '{meant}' takes {UNITS[wanted].words}, or a value with its unit, as in {EXAMPLES[wanted]}"
+    plain = "their number" if meant == "buckets" else UNITS[wanted].words
+    return f"; '{meant}' takes {plain}, or a value with its unit, as in {EXAMPLES[wanted]}"

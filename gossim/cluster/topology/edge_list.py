@@ -59,7 +59,8 @@ class EdgeList(GraphSettings, FromFile):
         linked = {worker for _, *link in self.read().content if max(link) < workers for worker in link}
         alone = next((worker for worker in range(workers) if worker not in linked), None)
         if alone is not None:
-            return f"worker {alone} has no link to any other of the {workers} workers"
+            hint = from_one({worker for _, *link in self.read().content for worker in link}, workers)
+            return f"worker {alone} has no link to any other of the {workers} workers{hint}"
         count = parts(self.graph_of_several(workers, seed=0))
         one_way = ", each of whom can reach all others of its part" if self.directed else ""
         return f"the {workers} workers fall into {count} parts{one_way}" if count > 1 else None

@@ -51,7 +51,7 @@ CELLS = [
     ("seconds\n1_000\n", "line 2: seconds = '1_000': must be a number > 0"),
     ("seconds\n1e400\n", "line 2: seconds = '1e400': must be a number > 0"),
     ("seconds\nnan\n", "line 2: seconds = 'nan': must be a number > 0"),
-    ("seconds\n1 s\n", "line 2: seconds = '1 s': must be a number > 0"),
+    ("seconds\n1 s\n2\n", "line 2: seconds = '1 s': must be a number > 0"),
     ("worker,seconds\n\n\n1,\n", "line 4: seconds = '': must be a number > 0"),
     ("time;worker\n1;2\n", "has no column 'seconds'"),
     ("0.102\n0.11\n", "line 1: has only numbers (0.102), and must be a header that names the columns"),

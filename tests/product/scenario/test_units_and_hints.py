@@ -42,6 +42,8 @@ def test_the_points_of_a_sweep_are_numbers():
     ("network.bandwidth_bytes_per_s=", "a value is empty, as when a variable is not set"),
     ("network.bandwidth_bytes_per_s={up: , down: 5}", "a value is empty"),
     ("compute.time_s={distribution: lognorm, s: 0,25}", "write 0.25 for 0,25"),
+    ("seeds=5", "did you mean 'repeats'"),
+    ("network.rtt_s=1", "; valid: "),
     ("dtype=fp32", "did you mean 'float32'"),
     ("dtype=float16", "; valid: "),
     ("workers = 0", "workers = 0: must be"),

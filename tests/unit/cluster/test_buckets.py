@@ -42,7 +42,7 @@ def test_ddp_cuts_as_torch_does():
 
 
 def test_a_run_cuts_the_tensors_of_its_model_or_says_what_it_assumes():
-    """The last bucket is averaged after the gradient, so it is no message in the timeline."""
+    """The last bucket is averaged after the gradient, so it is not a message in the timeline."""
 
     def buckets(problem, **more):
         network = {"latency_s": 0.0, "bandwidth_bytes_per_s": 1e9, "sharing": "fair", **more}

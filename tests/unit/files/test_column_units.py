@@ -121,13 +121,14 @@ def test_measurements_are_converted_to_the_unit_of_the_key(tmp_path: Path) -> No
         rule = {"name": "heterogeneous", "factor": law(tmp_path, column, **more)}
         return only_arm(compute={"time_s": 1, "stragglers": [rule]}).gradient_s(0, 0)(0.0)
 
-    assert computing("seconds") == computing("s_per_step") == computing("t") == 5
+    assert computing("seconds") == computing("s_per_step") == computing("t") == computing("min_time", unit="s") == 5
     assert computing("ms") == computing("ms", unit="ms") == computing("took", unit="ms") == 0.005
     assert sending("bytes_per_s") == sending("rate") == 5
     assert sending("Mbps") == sending("Mbps", unit="Mbit/s") == 5 * 125_000
     assert factor("slowdown") == 5
     for call, column, more, message in [
         (computing, "s/sample", {}, "compute.time_s.column = s/sample: states no known unit"),
+        (computing, "it/s", {}, "is a rate, in .*: write the reciprocals"),
         (computing, "ticks", {}, "compute.time_s.column = ticks: states no unit, in .*; state it with `unit: s`"),
         (computing, "t", {"unit": "MB/s"}, "compute.time_s.unit = MB/s: is no unit of time"),
         (sending, "seconds", {}, "up.column = seconds: states another unit .*, and that is no rate"),
