@@ -77,7 +77,7 @@ def sweep(
 def lab(scenario: Scenario | str | Path) -> Any:
     """Show a scenario in a notebook, with sliders that redraw its figures.
 
-    Each move runs a smaller version of the scenario. Needs the extra `lab`, `pip install 'gossim[lab]'`.
+    Each move runs a smaller version of the scenario. Needs `pip install panel`.
 
     Args:
         scenario: A `Scenario`, or the path of its file.

@@ -19,7 +19,7 @@ def lab(
     """Show a scenario in the browser, with sliders.
 
     When you move a slider, a smaller version of the scenario runs, and the figures are redrawn. Only this machine can
-    open the page. Needs `pip install gossim[lab]`.
+    open the page. Needs `pip install panel`.
     """
     permit_imports()
     from ..interactive.page import library, serve

@@ -34,7 +34,7 @@ def library() -> Any:
     try:
         import panel
     except ImportError:
-        raise InputError("gossim lab needs the package panel: pip install 'gossim[lab]'") from None
+        raise InputError("gossim lab needs the package panel: pip install panel") from None
     panel.extension("plotly", inline=True)  # otherwise a notebook loads the scripts from the internet
     return panel
 

@@ -40,7 +40,7 @@ def refuse_unusable(cluster: str | Elsewhere | None, jobs: int | None = None) ->
     if cluster != "auto" and not re.fullmatch(r"[\w.-]+:\d{1,5}", cluster):
         raise InputError(f"cluster = {cluster}: must be auto, or HOST:PORT of a Ray cluster, as in 192.0.2.1:6379")
     if find_spec("ray") is None:
-        raise InputError(f"cluster = {cluster}: needs the package 'ray', which `pip install gossim[ray]` brings")
+        raise InputError(f"cluster = {cluster}: needs the package 'ray', which `pip install ray` brings")
     if under_torchrun():
         raise InputError(f"cluster = {cluster}: not under torchrun, whose processes share the work; use one of them")
 

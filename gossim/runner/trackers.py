@@ -105,7 +105,7 @@ def refuse_unusable(names: Iterable[str]) -> None:
             raise InputError(f"--log {name}: unknown tracker{nearest(name, TRACKERS)}")
         package = TRACKERS[name].package
         if package and find_spec(package) is None:
-            rule = f"needs the package '{package}', which `pip install gossim[trackers]` brings"
+            rule = f"needs the package '{package}', which `pip install {package}` brings"
             raise InputError(f"--log {name}: {rule}")
 
 

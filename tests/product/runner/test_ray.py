@@ -86,7 +86,7 @@ def test_a_machine_with_another_version_or_device_is_refused(tmp_path, pretend):
 
 
 @pytest.mark.parametrize(("options", "expected"), [
-    (["--cluster", "auto"], "cluster = auto: needs the package 'ray', which `pip install gossim[ray]` brings"),
+    (["--cluster", "auto"], "cluster = auto: needs the package 'ray', which `pip install ray` brings"),
     (["--cluster", "nearby"], "cluster = nearby: must be auto, or HOST:PORT of a Ray cluster"),
     (["--cluster", "auto", "--jobs", "2"], "jobs = 2: not with a cluster"),
 ])  # fmt: skip

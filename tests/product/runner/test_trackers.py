@@ -79,7 +79,7 @@ def records(log: bytes) -> Iterator[bytes]:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(find_spec("wandb") is None, reason="wandb is not installed: pip install gossim[trackers]")
+@pytest.mark.skipif(find_spec("wandb") is None, reason="wandb is not installed: pip install wandb")
 def test_wandb_writes_offline_runs(tmp_path: Path) -> None:
     from wandb.proto import wandb_internal_pb2
 
