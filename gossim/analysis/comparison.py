@@ -22,6 +22,7 @@ from numpy.typing import ArrayLike
 from ..tables.run_data import RunData
 from .summary import TIME_TO_TARGET, per_seed
 
+POWER, MOST_SEEDS = 0.8, 1000
 CONFIDENCE = 0.95
 
 FINAL_MEASURES = ("train_loss", "test_loss", "test_accuracy")
@@ -63,6 +64,19 @@ def interval(differences: ArrayLike) -> tuple[float, float, float]:
     error = values.std(ddof=1) / math.sqrt(values.size)
     low, high = (mean + error * float(stdtrit(values.size - 1, (1 + side * CONFIDENCE) / 2)) for side in (-1, 1))
     return mean, float(low), float(high)
+
+
+def seeds_to_show(mean: float, high: float, pairs: int) -> int | None:
+    """Return about how many seeds show a difference four times in five, if its mean and spread are those measured.
+
+    `high` is the upper end of its interval from `pairs` seeds. The result is None if it is above `MOST_SEEDS`.
+    """
+    from scipy.special import stdtrit
+
+    level, seeds = (1 + CONFIDENCE) / 2, np.arange(pairs + 1, MOST_SEEDS + 1)
+    deviation = (high - mean) * math.sqrt(pairs) / stdtrit(pairs - 1, level)
+    enough = seeds[(stdtrit(seeds - 1, level) + stdtrit(seeds - 1, POWER)) * deviation <= abs(mean) * np.sqrt(seeds)]
+    return int(enough[0]) if enough.size else None
 
 
 def ended_runs(results: RunData) -> pd.DataFrame:

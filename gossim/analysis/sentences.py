@@ -8,7 +8,7 @@ from typing import Any
 import pandas as pd
 
 from ..tables.run_data import RunData
-from .comparison import compare, ended_runs
+from .comparison import MOST_SEEDS, compare, ended_runs, seeds_to_show
 from .summary import TIME_TO_TARGET
 
 FEW_ARMS = 3
@@ -65,7 +65,8 @@ def _difference(row: Any, runs: pd.DataFrame) -> str:
     estimate, low, high = row["estimate"], row["low"], row["high"]
     if low <= 0 <= high:
         found = f"{estimate:.3g}, {_interval(low, high, '{:.3g}'.format, row['pairs'])}"
-        return f"{first} vs {second}, {words} at the end: no significant difference ({found}){unfinished}."
+        more = _more_seeds(estimate, high, row["pairs"])
+        return f"{first} vs {second}, {words} at the end: no significant difference ({found}){more}{unfinished}."
     side = "below" if estimate < 0 else "above"
     low, high = sorted([abs(low), abs(high)])
     found = _interval(low, high, "{:.3g}".format, row["pairs"])
@@ -113,7 +114,8 @@ class _Arrival:
             return f"{first} and {second} reach {goal} at the same probe, of one every {self.every_s:g} s{_all(pairs)}."
         if low <= 1 + ROUNDING and high >= 1 - ROUNDING:
             found = f"{_times(estimate)}×, {_interval(low, high, _times, pairs)}{self._resolution()}"
-            return f"{first} vs {second}, time to {goal}: no significant difference ({found})."
+            more = _more_seeds(math.log(estimate), math.log(high), pairs)
+            return f"{first} vs {second}, time to {goal}: no significant difference ({found}){more}."
         word = "sooner"
         if estimate < 1:
             word, estimate, low, high = "later", 1 / estimate, 1 / high, 1 / low
@@ -159,6 +161,12 @@ class _Arrival:
 
     def _arrived(self, name: str) -> bool:
         return bool(self.of[name][TIME_TO_TARGET].notna().any())
+
+
+def _more_seeds(mean: float, high: float, pairs: int) -> str:
+    seeds = seeds_to_show(mean, high, pairs)
+    count = f"about {seeds:,}" if seeds else f"over {max(pairs, MOST_SEEDS):,}"
+    return f"; one of this size needs {count} seeds"
 
 
 def _interval(low: float, high: float, form: Any, pairs: int) -> str:

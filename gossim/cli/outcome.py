@@ -23,6 +23,9 @@ def show_arms(console: Console, results: Results) -> None:
     show(console, comparison(results))
     for names in dict.fromkeys(map(short, results.manifest.get("classes", {}).values())):
         console.print(f"classes, from 0: {names}", highlight=False, markup=False)
+    if (rate := _shared_rate(results)) is not None:
+        advice = "which may suit one better than another; `gossim tune` finds the best for each"
+        console.print(f"All arms have the learning rate {short(rate)}, {advice}.", highlight=False, markup=False)
     for sentence in results.sentences():
         console.print(sentence, highlight=False, markup=False)
 
@@ -72,3 +75,11 @@ def show_stored(console: Console, notes: Console, store: RunDirectory, report: b
     console.print(f"figures in {store.figures}, tables in {store.path}", highlight=False, markup=False)
     if errors := errors_of(results):
         raise RunError(errors)
+
+
+def _shared_rate(results: Results) -> object:
+    """Return the learning rate with which several algorithms have learned, if all have the same."""
+    arms = results.scenario.arms.values()
+    rates = {arm.optimizer.learning_rate for arm in arms if arm.optimizer}
+    compared = len({arm.algorithm.name for arm in arms}) > 1 and results.probes["train_loss"].notna().any()
+    return rates.pop() if compared and len(rates) == 1 else None

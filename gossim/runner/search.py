@@ -132,6 +132,13 @@ class Search:
         for arm in best:
             if own[own["arm"] == arm][self.metric].isna().all():
                 found.append(f"arm '{arm}': reached the target at no value; chosen by its train_loss at the end")
+        shared = [key for key in self.keys if not key.startswith("arms.")]
+        for arm in self.scenario.arms:
+            tried = {key.removeprefix(f"arms.{arm}.") for key in self.values.get(arm, ())}
+            for key in (key for key in shared if key not in tried):
+                found.append(f"arm '{arm}': keeps its own {key}; to tune it, add the key arms.{arm}.{key}")
+            if not (shared or tried):
+                found.append(f"arm '{arm}': was not tuned, because no key names it")
         return found
 
 

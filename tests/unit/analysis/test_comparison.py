@@ -12,7 +12,7 @@ from scipy import stats
 
 import gossim
 from gossim import Results, Scenario
-from gossim.analysis.comparison import interval
+from gossim.analysis.comparison import interval, seeds_to_show
 from gossim.analysis.sentences import _interval
 from support.commands import gossim_command
 from support.runs import results_with
@@ -133,7 +133,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
     (
         {"times_s": {"gossip": [10.0, 12.0, 9.0], "allreduce": [12.0, 10.0, 9.5]}},
         "gossip vs allreduce, time to test loss 0.25: no significant difference "
-        "(1.02×, 95% CI 0.64–1.6, 3 paired seeds).",
+        "(1.02×, 95% CI 0.64–1.6, 3 paired seeds); one of this size needs about 829 seeds.",
     ),
     (
         {"times_s": {"gossip": [5.0, 6.0, 6.0], "allreduce": [10.0, 11.0, 12.0]}, "every_s": 1.0},
@@ -195,7 +195,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
             "target": False,
         },
         "gossip vs allreduce, test loss at the end: no significant difference "
-        "(0, 95% CI -0.497 to 0.497, 3 paired seeds).",
+        "(0, 95% CI -0.497 to 0.497, 3 paired seeds); one of this size needs over 1,000 seeds.",
     ),
     (
         {"times_s": {"gossip": [10.0, 20.0, 30.0], "allreduce": [10.001, 20.002, 30.0036]}},
@@ -212,7 +212,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
     (
         {"times_s": {"gossip": [10.0, 20.0], "allreduce": [20.0, 10.0]}},
         "gossip vs allreduce, time to test loss 0.25: no significant difference "
-        "(1×, 95% CI 0.00015–6,683, 2 paired seeds).",
+        "(1×, 95% CI 0.00015–6,683, 2 paired seeds); one of this size needs over 1,000 seeds.",
     ),
     (
         {"times_s": {"gossip": [59.9, 59.8], "allreduce": [None, None]}},
@@ -306,3 +306,12 @@ def test_no_pairs_count_for_the_time_if_an_arm_never_arrives():
 @pytest.mark.parametrize(("low", "shown"), [(1, "CI 1–2,"), (0, "CI 0–2,"), (-1, "CI -1 to 2,")])
 def test_an_interval_has_a_dash_unless_it_has_a_minus(low, shown):
     assert shown in _interval(low, 2, str, 3)
+
+
+@pytest.mark.parametrize(("effect", "seeds"), [(0.2, 199), (0.5, 34), (-0.8, 15), (0.01, None)])
+def test_the_seeds_that_show_a_difference_are_those_of_a_paired_t_test(effect, seeds):
+    mean, _, high = interval(effect + np.array([-1, 0, 1]))  # with a deviation of 1
+    assert seeds_to_show(mean, high, 3) == seeds
+    counts = np.arange(4, 1001)
+    power = stats.nct.sf(stats.t.ppf(0.975, counts - 1), counts - 1, abs(effect) * np.sqrt(counts))
+    assert next(iter(counts[power >= 0.8]), None) == seeds
