@@ -22,6 +22,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 run: $(RUNS)
 	$(BIN)/gossim run scenarios/straggler.yaml
+	@echo "To use the command gossim in this shell:  . $(BIN)/activate"
 
 lint: $(READY)
 	$(BIN)/ruff check .
@@ -77,7 +78,7 @@ $(RUNS): requirements.lock pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
 		|| { echo "gossim needs Python 3.11 or newer; name one with: make PYTHON=python3.12 ..."; exit 2; }
 	$(PYTHON) -m venv .venv
-	$(PIP) --constraint requirements.lock flit_core
+	$(PIP) --constraint requirements.lock hatchling editables
 	$(PIP) --constraint requirements.lock --no-build-isolation --editable .
 	@touch $(RUNS)
 
@@ -88,7 +89,7 @@ $(READY): $(RUNS)
 # Resolves pyproject.toml afresh in an empty environment and writes down what it got.
 lock:
 	rm -rf .venv-lock && $(PYTHON) -m venv .venv-lock
-	.venv-lock/bin/python -m pip install --quiet torch==2.13.0 flit_core setuptools
+	.venv-lock/bin/python -m pip install --quiet torch==2.13.0 setuptools
 	.venv-lock/bin/python -m pip install --quiet '.[dev]'
 	sed -n '/^#/p' requirements.lock > requirements.new
 	.venv-lock/bin/python -m pip freeze --all --exclude gossim --exclude pip | sed 's/+cpu//' >> requirements.new

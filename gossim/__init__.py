@@ -1,6 +1,6 @@
 """gossim simulates distributed SGD, by gossip or in synchrony, on a cluster with slow workers and a real network.
 
-results = gossim.run("scenarios/straggler.yaml")
+results = gossim.run("straggler")
 results.summary()
 """
 
@@ -13,14 +13,28 @@ from typing import TYPE_CHECKING, Any
 from .errors import InputError, RunError, ScenarioError
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from pathlib import Path
 
     from .algorithms import Algorithm
     from .results import Results, SweepResults
+    from .runner.tune import Tuned
     from .scenario.scenario import Scenario, load
     from .scenario.sweep import Sweep
 
-__all__ = ["Algorithm", "InputError", "Results", "RunError", "Scenario", "ScenarioError", "lab", "load", "run", "sweep"]
+__all__ = [
+    "Algorithm",
+    "InputError",
+    "Results",
+    "RunError",
+    "Scenario",
+    "ScenarioError",
+    "lab",
+    "load",
+    "run",
+    "sweep",
+    "tune",
+]
 __version__ = "0.2.0.dev0"
 
 os.environ.setdefault("MKL_CBWR", "AUTO")
@@ -40,11 +54,12 @@ first used.
 """
 
 
-def run(scenario: Scenario | str | Path, out: str | Path | None = None, **options: Any) -> Results:
+def run(scenario: Scenario | Mapping[str, Any] | str | Path, out: str | Path | None = None, **options: Any) -> Results:
     """Run a scenario.
 
     Args:
-        scenario: A `Scenario`, or the path of its file.
+        scenario: A `Scenario`, the path of its file, the name of one of gossim's, or a dictionary. In a dictionary,
+            `model`, `data`, `algorithm`, `loss` and `metrics` may have your classes and functions themselves.
         out: The run directory to write, figures included. If None, nothing is written.
         **options: The options of `gossim.runner.run.run`, such as `jobs=2`.
 
@@ -57,12 +72,14 @@ def run(scenario: Scenario | str | Path, out: str | Path | None = None, **option
 
 
 def sweep(
-    scenario: Sweep | Scenario | str | Path, over: dict[str, list[Any]] | None = None, **options: Any
+    scenario: Sweep | Scenario | Mapping[str, Any] | str | Path,
+    over: dict[str, list[Any]] | None = None,
+    **options: Any,
 ) -> SweepResults:
     """Run a scenario at every point of a sweep.
 
     Args:
-        scenario: A `Sweep`, a `Scenario`, or the path of a file.
+        scenario: A `Sweep`, or what `run` takes.
         over: Values to try for each key, in place of the scenario's `sweep:`.
         **options: The options of `gossim.runner.sweep.sweep`, such as `out="sweeps/mine"`.
 
@@ -72,6 +89,36 @@ def sweep(
     from .runner import sweep as sweeping
 
     return sweeping.sweep(scenario, over, **options)
+
+
+def tune(
+    scenario: Scenario | Mapping[str, Any] | str | Path,
+    over: dict[str, list[Any]],
+    out: str | Path | None = None,
+    **options: Any,
+) -> Tuned:
+    """Find the best values for each arm on trial seeds, and run them. Unless `quiet=True`, this shows its progress.
+
+    Args:
+        scenario: What `run` takes.
+        over: Values to try for each key, `{"optimizer.learning_rate": [0.1, 0.3, 1.0]}`.
+        out: The run directory to write. If None, nothing is kept.
+        **options: The options of `gossim.runner.tune.tune`, such as `seeds=5`.
+
+    Returns:
+        The `chosen` values, the `results` with them, and all `trials`.
+    """
+    from .cli.options import new_console, show_warnings
+    from .cli.progress import LiveProgress
+    from .estimates.limits import arms_s
+    from .runner import tune as tuning
+
+    quiet, jobs = options.get("quiet", False), options.get("jobs", 1)
+    console = new_console(stderr=True, quiet=quiet, force_jupyter=False)
+    options.setdefault("progress", lambda each: LiveProgress(each, console, arms_s(each), jobs))
+    found = tuning.tune(scenario, over, out, **options)
+    show_warnings(list(found.warnings), quiet)
+    return found
 
 
 def lab(scenario: Scenario | str | Path) -> Any:
@@ -88,6 +135,10 @@ def lab(scenario: Scenario | str | Path) -> Any:
     from .interactive import page
 
     return page.lab(scenario)
+
+
+def __dir__() -> list[str]:
+    return [*__all__, *(name for name in globals() if name.startswith("__"))]
 
 
 def __getattr__(name: str) -> Any:

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import inspect
-from typing import TYPE_CHECKING, Any, get_args
+from collections.abc import Mapping
+from pathlib import Path
+from textwrap import indent
+from typing import Any, get_args
 
 from rich import box
 from rich.markup import escape
 from rich.table import Table
 
-from ..errors import RunError
+from ..errors import InputError, RunError, nearest
+from ..files import yaml12
+from ..files.shipped import shipped
 from ..schema.describe import parameters
-
-if TYPE_CHECKING:
-    from pydantic import BaseModel
 
 
 def catalogue(topic: str, workers: int = 16) -> Table:
@@ -26,19 +28,53 @@ def catalogue(topic: str, workers: int = 16) -> Table:
     if topic == "algorithms":
         shown.caption = "or a class of your own, `package.module:Class`: see docs/write_your_own_algorithm.md"
     shown.add_column("name", no_wrap=True)
+    if topic == "scenarios":
+        shown.add_column("what it shows", overflow="fold")
+        shown.show_lines, shown.caption = False, "`gossim run NAME` runs one, and `gossim new NAME` copies it"
+        for name, path in shipped().items():
+            shown.add_row(name, escape(yaml12.read(path.read_text(encoding="utf-8"))["title"]))
+        return shown
     shown.add_column("parameters", overflow="fold")
     shown.add_column("what it is", overflow="fold")
     if topic == "topologies":
         shown.add_column(f"spectral gap of W, {workers} workers", overflow="fold")
     if topic == "data":
         shown.add_column("task; outputs; shape of a sample; training samples", overflow="fold")
-    for name, lines, meaning in _entries(topic):
+    for name, thing in _things(topic).items():
         more = {
             "topologies": lambda name=name: [_spectral_gap(name, workers)],
             "data": lambda name=name: [_task(name)],
         }
-        shown.add_row(name, lines, meaning, *more.get(topic, list)())
+        shown.add_row(name, escape("\n".join(_parameters(thing))), _first_line(thing), *more.get(topic, list)())
     return shown
+
+
+def overview(topics: list[str]) -> Table:
+    """Return all names by topic, on one page."""
+    from ..cluster.durations import LAWS
+
+    caption = "`gossim list TOPIC` adds the parameters, and `gossim list NAME` explains one"
+    shown = Table(box=None, show_header=False, pad_edge=False, padding=(0, 1, 1, 0), caption=caption)
+    for topic in topics:
+        names = [*LAWS, "and the continuous ones of scipy.stats"] if topic == "distributions" else _things(topic)
+        shown.add_row(f"[bold]{topic}[/]", ", ".join(names))
+    return shown
+
+
+def explained(name: str, topics: list[str]) -> str:
+    """Return the description and parameters of everything that has this name. Raises InputError if nothing has."""
+    things = {topic: _things(topic) for topic in topics}
+    found = [f"{name} ({topic})\n\n{indent(_text(each[name]), '  ')}" for topic, each in things.items() if name in each]
+    if not found:
+        raise InputError(f"{name}: unknown topic or name{nearest(name, set(topics).union(*things.values()))}")
+    return "\n\n".join(found)
+
+
+def _text(thing: Any) -> str:
+    if isinstance(thing, Path):
+        return thing.read_text(encoding="utf-8").rstrip()
+    meaning = inspect.getdoc(thing) if isinstance(thing, type) else f"{_first_line(thing)} See scipy.stats."
+    return "\n  ".join([f"{meaning}\n\nParameters:", *(_parameters(thing) or ["none"])])
 
 
 def needs() -> Table:
@@ -75,36 +111,31 @@ def _task(name: str) -> str:
     return "\n".join([*own, f"{samples:,} samples" if isinstance(samples, int) else "samples depending on its length"])
 
 
-def _entries(topic: str) -> list[tuple[str, str, str]]:
-    if topic == "distributions":
-        from ..cluster.durations import LAWS
-        from ..cluster.scipy_laws import continuous_distributions
-
-        known = sorted(continuous_distributions().items())
-        scipys = [(n, ", ".join(filter(None, [law.shapes, "loc", "scale"])), _first_line(law)) for n, law in known]
-        return [(name, _parameters(law), _first_line(law)) for name, law in LAWS.items()] + scipys
-    if topic == "collectives":
-        from ..cluster.collectives import COLLECTIVES
-
-        return [(name, _parameters(collective), _first_line(collective)) for name, collective in COLLECTIVES.items()]
-    if topic == "topologies":
-        from ..cluster.topology import TOPOLOGIES
-
-        return [(name, _parameters(topology), _first_line(topology)) for name, topology in TOPOLOGIES.items()]
+def _things(topic: str) -> Mapping[str, Any]:
+    """Return the classes, scipy's distributions or the files of a topic, by name."""
     from ..algorithms import ALGORITHMS
+    from ..cluster.collectives import COLLECTIVES
+    from ..cluster.durations import LAWS
+    from ..cluster.scipy_laws import continuous_distributions
+    from ..cluster.topology import TOPOLOGIES
     from ..optimizers import OPTIMIZERS, SCHEDULES
     from ..problems import DATA, MODELS
     from ..problems.data import DataFactory
     from ..problems.models import Factory
 
-    entries: dict[str, dict[str, type[BaseModel]]] = {
-        "algorithms": dict(ALGORITHMS),
+    if topic == "distributions":  # scipy is slow to import
+        return {**LAWS, **dict(sorted(continuous_distributions().items()))}
+    things: dict[str, Mapping[str, Any]] = {
+        "scenarios": shipped(),
+        "algorithms": ALGORITHMS,
         "models": {**MODELS, "package.module:factory": Factory},
         "data": {**DATA, "package.module:factory": DataFactory},
-        "optimizers": dict(OPTIMIZERS),
-        "schedules": dict(SCHEDULES),
+        "optimizers": OPTIMIZERS,
+        "schedules": SCHEDULES,
+        "collectives": COLLECTIVES,
+        "topologies": TOPOLOGIES,
     }
-    return [(name, _parameters(cls), _first_line(cls)) for name, cls in entries[topic].items()]
+    return things[topic]
 
 
 def _spectral_gap(name: str, workers: int) -> str:
@@ -128,8 +159,8 @@ def _spectral_gap(name: str, workers: int) -> str:
     return "\n".join([gap, *(f"{key}: {value}" for key, value in kind.example.items())])
 
 
-def _parameters(cls: type[BaseModel]) -> str:
-    return escape("\n".join(parameters(cls)))
+def _parameters(thing: Any) -> list[str]:
+    return parameters(thing) if isinstance(thing, type) else [", ".join(filter(None, [thing.shapes, "loc", "scale"]))]
 
 
 def _first_line(thing: Any) -> str:

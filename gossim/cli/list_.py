@@ -12,6 +12,7 @@ from .options import new_console
 
 
 class Topic(StrEnum):
+    SCENARIOS = "scenarios"
     ALGORITHMS = "algorithms"
     MODELS = "models"
     DATA = "data"
@@ -23,7 +24,9 @@ class Topic(StrEnum):
 
 
 def list_(
-    topic: Annotated[Topic | None, typer.Argument(help="What to list  [default: all except distributions]")] = None,
+    topic: Annotated[
+        str | None, typer.Argument(metavar="[TOPIC|NAME]", help=f"{', '.join(Topic)}, or one name")
+    ] = None,
     workers: Annotated[
         int | None,
         typer.Option(
@@ -31,13 +34,17 @@ def list_(
         ),
     ] = None,
 ) -> None:
-    """List the names that a scenario can use, with their parameters."""
-    from .catalogue import catalogue, needs
+    """List the names that a scenario can use, or explain one."""
+    from .catalogue import catalogue, explained, needs, overview
 
     if workers is not None and topic not in (None, Topic.TOPOLOGIES):
-        raise InputError(f"--workers {workers}: is for topologies, and {topic} do not depend on it")
-    topics = [topic] if topic else [each for each in Topic if each is not Topic.DISTRIBUTIONS]
-    for each in topics:
-        new_console().print(catalogue(each.value, workers or 16))
-        if each is Topic.ALGORITHMS:
-            new_console().print(needs())
+        raise InputError(f"--workers {workers}: is for topologies, as in `gossim list topologies --workers {workers}`")
+    console, topics = new_console(highlight=False), [each.value for each in Topic]
+    if topic in topics or workers:
+        console.print(catalogue(topic or Topic.TOPOLOGIES, workers or 16))
+    elif topic is None:
+        console.print(overview(topics))
+    else:
+        print(explained(topic, topics))
+    if topic == Topic.ALGORITHMS:
+        console.print(needs())

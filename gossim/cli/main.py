@@ -5,9 +5,12 @@ from __future__ import annotations
 import io
 import os
 import sys
+from typing import Annotated, Any
 
 import typer
+from typer.core import TyperGroup
 
+from .. import __version__
 from ..collector import collect_seldom
 from ..errors import InputError, RunError, printable
 from ..files.one_call import one_call
@@ -18,6 +21,7 @@ from .joined import followed
 from .lab import lab
 from .list_ import list_
 from .merge import merge
+from .new import new
 from .options import INTERRUPTED, new_console
 from .plot import plot
 from .report import report
@@ -28,15 +32,40 @@ from .tune import tune
 from .validate import validate
 from .weights import weights
 
+
+class _Commands(TyperGroup):
+    def invoke(self, ctx: Any) -> Any:
+        try:
+            return super().invoke(ctx)
+        except KeyboardInterrupt:  # typer would end without a word
+            _tell("[bold]interrupted[/]")
+            raise typer.Exit(INTERRUPTED) from None
+
+
 app = typer.Typer(
+    cls=_Commands,
     help="Simulate distributed SGD by gossip or in synchronous rounds, when workers are slow and networks take time.",
     no_args_is_help=True,
-    add_completion=False,
     rich_markup_mode=None,
     pretty_exceptions_enable=False,
 )
-for command in (run, sweep, merge, tune, validate, list_, plot, report, lab, trace, weights, import_, calibrate):
+for command in (run, new, sweep, merge, tune, validate, list_, plot, report, lab, trace, weights, import_, calibrate):
     app.command(command.__name__.strip("_"))(command)
+
+
+def _show_version(asked: bool) -> None:
+    if asked:
+        print(f"gossim {__version__}")
+        raise typer.Exit
+
+
+@app.callback()
+def _options(
+    version: Annotated[
+        bool, typer.Option("--version", callback=_show_version, help="Show the version and exit.")
+    ] = False,
+) -> None:
+    """Take the options that stand before a command."""
 
 
 def _tell(word: str, error: Exception | None = None) -> None:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from ..errors import InputError
+from ..files.shipped import scenario_file, shipped
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -17,14 +18,24 @@ if TYPE_CHECKING:
 INTERRUPTED = 130
 """The exit status that shells use for a process ended by Ctrl-C."""
 
-ScenarioFile = Annotated[Path, typer.Argument(metavar="SCENARIO", help="A scenario file (YAML).")]
+
+def _say_which(context: typer.Context, scenario: Path) -> Path:
+    if not context.resilient_parsing and str(scenario) in shipped() and not context.params.get("quiet"):
+        print(f"{scenario}: using {scenario_file(scenario)}", file=sys.stderr)
+    return scenario
+
+
+ScenarioFile = Annotated[
+    Path,
+    typer.Argument(metavar="SCENARIO", callback=_say_which, help="A YAML file, or one of `gossim list scenarios`."),
+]
 
 NoLimits = Annotated[
     bool,
     typer.Option("--no-limits", help="Run even if the estimate says that memory is too small, or that it takes days."),
 ]
 
-Quiet = Annotated[bool, typer.Option("--quiet", help="Print errors only.")]
+Quiet = Annotated[bool, typer.Option("--quiet", is_eager=True, help="Print errors only.")]
 
 Cluster = Annotated[
     str | None,

@@ -30,7 +30,7 @@ def code_digests(module: str) -> dict[str, str | None]:
     A file that has been edited since it was imported has its earlier digest, marked as EDITED, because its earlier code
     runs.
     """
-    if _is_in_no_file(module):
+    if is_in_no_file(module):
         return {module: f"{IN_NO_FILE}{uuid4()}"}
     module = getattr(getattr(sys.modules.get(module), "__spec__", None), "name", module)  # of `python -m package`
     found: dict[str, str | None] = {}
@@ -48,7 +48,7 @@ def code_digests(module: str) -> dict[str, str | None]:
     return found
 
 
-def _is_in_no_file(module: str) -> bool:
+def is_in_no_file(module: str) -> bool:
     """Return whether the code of a module was typed in, as in a notebook, or may have been changed in that way."""
     there = sys.modules.get(module)
     if there is None:

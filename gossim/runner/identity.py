@@ -101,7 +101,8 @@ def changed_inputs(before: Mapping[str, str], now: Mapping[str, str]) -> list[st
 
 def refuse_other_process(before: Mapping[str, str], now: Mapping[str, str]) -> None:
     """Raise InputError if another process on this machine has other `inputs`, because its results would be others."""
-    if changes := changed_inputs(before, now):
+    typed = {"__main__": ""}  # such code has no digest, but was sent there
+    if changes := changed_inputs({**before, **typed}, {**now, **typed}):
         raise InputError(
             f"not the same in every process: {told_changes(changes)}; each process imports your modules itself, and "
             "not what was changed in them in Python: write that into their files or the scenario, or use jobs=1"

@@ -16,6 +16,7 @@ from .input_hashes import inputs
 from .pair import PairRunner, numeric, planes_of
 from .process_pool import context, ended
 from .recording import Key, PairRecord
+from .typed_code import define_code, packed_code
 
 
 class Work(NamedTuple):
@@ -67,7 +68,7 @@ def side_by_side(
     """
     counters = context().RawArray("d", FIELDS * len(todo))
     given = {place: (place, *key) for place, key in enumerate(todo)}
-    for over in ended(_run_pair, given, jobs, _begin, (work, counters)):
+    for over in ended(_run_pair, given, jobs, _begin, (work, counters, packed_code(work.scenario))):
         starts = range(0, FIELDS * len(todo), FIELDS)
         begun = [
             Came(at // FIELDS, counters[at + 1], int(counters[at + 2]), counters[at + 3])
@@ -134,8 +135,9 @@ class PairProcess:
 _process: PairProcess | None = None
 
 
-def _begin(work: Work, counters: Any) -> None:
+def _begin(work: Work, counters: Any, code: bytes) -> None:
     global _process
+    define_code(code)
     _process = PairProcess(work, counters)
 
 

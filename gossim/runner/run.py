@@ -26,7 +26,7 @@ from .ray_cluster import reached, refuse_unusable
 
 @one_call()
 def run(
-    scenario: Scenario | str | Path,
+    scenario: Scenario | Mapping[str, Any] | str | Path,
     out: str | Path | None = None,
     *,
     vary: Mapping[str, Sequence[Any]] | None = None,

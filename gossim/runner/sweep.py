@@ -34,7 +34,7 @@ from .sweep_points import PointTask, ended_tasks
 
 @one_call()
 def sweep(
-    scenario: Sweep | Scenario | str | Path,
+    scenario: Sweep | Scenario | Mapping[str, Any] | str | Path,
     over: Mapping[str, list[Any]] | None = None,
     out: str | Path | None = None,
     *,
@@ -73,8 +73,9 @@ def sweep(
     if isinstance(scenario, str | Path):
         data, source = read(scenario), str(scenario)
         described = Sweep.parse(data if over is None else {**data, "sweep": dict(over)}, source)
-    elif isinstance(scenario, Scenario):
-        described = Sweep.parse({**scenario.written(), **({} if over is None else {"sweep": dict(over)})})
+    elif isinstance(scenario, Scenario | Mapping):
+        data = scenario.written() if isinstance(scenario, Scenario) else scenario
+        described = Sweep.parse({**data, **({} if over is None else {"sweep": dict(over)})})
     else:
         described = scenario
     if described is not scenario:  # a given sweep has already shown its warnings

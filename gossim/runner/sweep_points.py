@@ -15,6 +15,7 @@ from .earlier import earlier
 from .elsewhere import Home
 from .experiment import Experiment
 from .process_pool import ended
+from .typed_code import define_code, packed_code
 
 
 class PointTask(NamedTuple):
@@ -80,7 +81,7 @@ def ended_tasks(tasks: Mapping[str, PointTask], jobs: int) -> Generator[dict[str
     Processes still at work when the caller stops listening are ended.
     """
     if jobs > 1:
-        yield from ended(run_point, tasks, jobs)
+        yield from ended(run_point, tasks, jobs, define_code, (packed_code(*(task.data for task in tasks.values())),))
         return
     for name, task in tasks.items():
         yield {name: run_point(task)}

@@ -55,7 +55,7 @@ class Tuned:
 
 @one_call()
 def tune(
-    scenario: Scenario | str | Path,
+    scenario: Scenario | Mapping[str, Any] | str | Path,
     over: Values,
     out: str | Path | None = None,
     *,

@@ -6,7 +6,7 @@ import copy
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ..errors import InputError, ScenarioError
+from ..errors import InputError, ScenarioError, nearest
 from ..optimizers import sgd_unless_named
 from ..schema.violations import short
 
@@ -100,6 +100,21 @@ def put(data: Any, path: str, value: Any, source: str) -> None:
         here[int(last)] = plain(value)
     else:
         here[last] = plain(value)
+
+
+def refuse_misspelled_arms(data: Any, paths: Iterable[str], source: str) -> None:
+    """Raise ScenarioError if one of the `paths` that were set has made an arm without an algorithm's name."""
+    arms = data["arms"] if isinstance(at(data, "arms"), Mapping) else {}
+    whole = [str(name) for name, arm in arms.items() if _has_algorithm(arm)]
+    for path in paths:
+        section, *rest = path.split(".")
+        if section == "arms" and rest[1:] not in ([], ["algorithm"]) and rest[0] not in whole:
+            raise ScenarioError(source, [f"{path}: unknown arm '{rest[0]}'{nearest(rest[0], whole)}"])
+
+
+def _has_algorithm(arm: Any) -> bool:
+    algorithm = at(arm, "algorithm")
+    return "name" in algorithm if isinstance(algorithm, Mapping) else algorithm is not None
 
 
 def at(data: Any, path: str) -> Any:

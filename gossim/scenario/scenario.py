@@ -17,7 +17,8 @@ from ..schema.violations import Violation
 from ..settings import Settings, Target
 from .cautions import cautions
 from .compared import Compared
-from .overrides import at, difference, plain, put
+from .overrides import at, difference, plain, put, refuse_misspelled_arms
+from .own_objects import with_names
 from .parsing import refuse_other_kinds, shared_and_arms
 from .shared import Shared
 from .unused import unused
@@ -61,6 +62,7 @@ class Scenario(Compared):
             ScenarioError: With all errors in it.
         """
         refuse_other_kinds(data, source)
+        data = with_names(data)
         shared, merged = shared_and_arms(data, source)
         scenario = cls.model_validate({**shared, "arms": merged})
         if twice := scenario._of_two_kinds():
@@ -101,6 +103,7 @@ class Scenario(Compared):
         data = self.written()
         for path, value in changes.items():
             put(data, path, value, source)
+        refuse_misspelled_arms(data, changes, source)
         with trusting(self._trust):
             changed = Scenario.parse(data, source)
         idle = changed._kept_out(self, changes)
@@ -187,13 +190,13 @@ class Scenario(Compared):
         return sorted(name for name in named if ":" in name)
 
 
-def load(path: str | Path) -> Scenario:
+def load(path: str | Path | Mapping[str, Any]) -> Scenario:
     """Read a scenario from a file. If it names your own algorithms, these are imported, which runs their code.
 
     Args:
-        path: A YAML file.
+        path: A YAML file, the name of a scenario that comes with gossim, or what a file would hold, as a dictionary.
 
     Raises:
         ScenarioError: If the scenario is invalid, with all errors in it.
     """
-    return Scenario.parse(read(path), str(path))
+    return Scenario.parse(path) if isinstance(path, Mapping) else Scenario.parse(read(path), str(path))

@@ -18,7 +18,8 @@ from ..problems.data._targets import Tasks, found_tasks
 from ..schema.quantities import tried_values
 from ..schema.violations import Violation, short
 from .compared import unlike
-from .overrides import overlapping, plain, put
+from .overrides import overlapping, plain, put, refuse_misspelled_arms
+from .own_objects import with_names
 from .scenario import Scenario
 from .unused import unused
 from .yaml_file import read
@@ -88,7 +89,7 @@ class Sweep:
             raise ScenarioError(
                 source, ["sweep: is required, as in `sweep: {workers: [4, 8]}`; for a single run, use `gossim run`"]
             )
-        base = plain(data)
+        base = with_names(plain(data))
         grid = base.pop("sweep")
         wrong = _wrong(grid, base)
         if wrong:
@@ -168,6 +169,7 @@ def changed(data: Any, changes: Mapping[str, Any], source: str) -> Any:
             what = "this key itself" if taken == [path] else f"{taken[0]}, one of which contains the other"
             raise ScenarioError(source, [f"{path} = {short(value)}: the sweep sets {what}"])
         put(data, path, value, source)
+    refuse_misspelled_arms(data, changes, source)
     return data
 
 

@@ -16,6 +16,7 @@ from ..schema.quantities import tried_values
 from ..schema.violations import Violation
 from ..settings import Settings
 from .overrides import at, difference, overlapping, plain
+from .own_objects import with_names
 from .scenario import Scenario
 
 MOST_ARMS = 200
@@ -57,7 +58,7 @@ def variants(scenario: Scenario, grid: Values, source: str = "scenario") -> list
         ScenarioError: As in `varied`.
     """
     grid = {key: plain(list(values) if isinstance(values, tuple) else values) for key, values in grid.items()}
-    grid = {key: tried_values(key, values) for key, values in grid.items()}
+    grid = {key: tried_values(key, values) for key, values in with_names(grid).items()}
     if wrong := list(_wrong(scenario, grid)):
         raise ScenarioError(source, [str(each) for each in wrong])
     concerned = {key: _concerned(scenario, key, values, source) for key, values in grid.items()}

@@ -11,8 +11,9 @@ from typing import Any
 
 import yaml
 
-from ..errors import ScenarioError
+from ..errors import ScenarioError, closest
 from ..files import trust, yaml12
+from ..files.shipped import scenario_file, shipped
 
 FILE_KEYS = ("file", "matrix", "replay", "directory")
 
@@ -21,20 +22,19 @@ LIMITS = ("bandwidth_bytes_per_s", "up", "down", "uplink")
 
 
 def read(path: str | Path) -> Any:
-    """Read a YAML file, without checking that it is a scenario.
+    """Read a YAML file, or a scenario of gossim by its name, without checking that it is a scenario.
 
     A file that it names is looked for from the working directory, and then beside it.
 
     Raises:
         ScenarioError: If it cannot be read or is not YAML.
     """
-    path = os.path.expanduser(path)
+    path = os.path.expanduser(scenario_file(path))
     try:
         text = _text(Path(path))
         data = yaml12.read(text)
     except OSError as error:
-        meant = [name for stem in (path, os.path.splitext(path)[0]) for name in (f"{stem}.yaml", f"{stem}.yml")]
-        hint = next((f"; did you mean {name}?" for name in meant if name != str(path) and os.path.isfile(name)), "")
+        hint = f"; did you mean {meant}?" if (meant := _meant(path)) else ""
         raise ScenarioError(str(path), [f"cannot be read: {error.strerror}{hint}"]) from None
     except UnicodeDecodeError:  # refers to the content; a path may have any encoding
         raise ScenarioError(str(path), ["is not a text in UTF-8"]) from None
@@ -50,6 +50,16 @@ def read(path: str | Path) -> Any:
         if not key.isdecimal():  # half of a number with a decimal comma, which the scenario refuses
             logging.getLogger("gossim").warning("%s, line %d: %r is empty, and is read as null", path, line, key)
     return _beside(data, os.path.dirname(path)) if trust.present().files else data
+
+
+def _meant(path: str) -> str | None:
+    """Return the file or the shipped scenario that was probably meant, if `path` is not a file."""
+    if os.path.isfile(path):
+        return None
+    stem, ending = os.path.splitext(path)
+    own = filter(os.path.isfile, (name + end for name in (path, stem) for end in (".yaml", ".yml")))
+    name = os.path.basename(stem)
+    return next(own, closest(name, shipped()) if name in shipped() or not ending else None)
 
 
 def _beside(data: Any, folder: str, key: object = "") -> Any:

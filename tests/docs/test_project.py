@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from flit_core import buildapi
+from hatchling.build import build_wheel
 from packaging.requirements import Requirement
 
 import gossim
@@ -30,11 +30,11 @@ LAYERS = [{name.strip(" ()") for name in layer.split("|")} for layer in CONTRACT
 """Those of the contract, the highest first."""
 
 
-def test_a_wheel_holds_the_mark_of_types_and_the_license(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_wheel_holds_scenarios_types_and_the_license(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
-    with zipfile.ZipFile(tmp_path / buildapi.build_wheel(str(tmp_path))) as wheel:
+    with zipfile.ZipFile(tmp_path / build_wheel(str(tmp_path))) as wheel:
         names = wheel.namelist()
-    assert "gossim/py.typed" in names
+    assert {"gossim/py.typed", "gossim/scenarios/straggler.yaml", "gossim/report/page.css"} <= set(names)
     assert f"gossim-{gossim.__version__}.dist-info/licenses/LICENSE" in names
 
 

@@ -31,7 +31,7 @@ LOWEST = [each.replace(">=", "==") for each in PROJECT["dependencies"] + PROJECT
 def test_the_straggler_scenario_gives_the_same_results(python, pins, tmp_path):
     if not shutil.which(f"python{python}"):
         pytest.skip(f"python{python} is not installed")
-    file, tracked = ROOT / "scenarios" / "straggler.yaml", ["--log", "tensorboard", "--log", "wandb"] * bool(pins)
+    file, tracked = "straggler", ["--log", "tensorboard", "--log", "wandb"] * bool(pins)
     with tempfile.TemporaryDirectory() as venv:
         subprocess.run([f"python{python}", "-m", "venv", venv], check=True)
         subprocess.run([f"{venv}/bin/pip", "install", "--quiet", "--no-compile", ROOT, *pins], check=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from gossim.cli import catalogue, list_, tables
 from gossim.schema.describe import parameters
 
-TOPICS = [str(topic) for topic in list_.Topic]
+TOPICS = [str(topic) for topic in list_.Topic if topic != "scenarios"]
 
 
 def _columns(table):

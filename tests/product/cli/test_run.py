@@ -144,8 +144,9 @@ def test_ctrl_c_leaves_a_readable_run(small: Path) -> None:
 def test_help_and_list_show_what_gossim_has() -> None:
     assert "Simulate distributed SGD" in gossim_command("--help").stdout
     listed = gossim_command("list").stdout
-    for name in ("gosgd_push", "push_probability", "gosgd_cnn", "cifar10", "ring", "complete"):
+    for name in ("gosgd_push", "straggler", "gosgd_cnn", "cifar10", "ring", "complete"):
         assert name in listed
+    assert listed.count("\n") < 50
     assert "lognorm" in gossim_command("list", "distributions").stdout
 
 

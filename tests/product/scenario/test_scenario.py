@@ -302,7 +302,7 @@ def test_override_changes_values_by_their_paths() -> None:
         ("wrokers", "did you mean 'workers'"),
         ("compute.stragglers.3.factor", "there is no '3' to change"),
         ("compute.stragglers.7", "the list has no item '7'"),
-        ("arms.absent.workers", "arms.absent.algorithm: is required"),
+        ("arms.absent.workers", "unknown arm 'absent'"),
     ]:
         with pytest.raises(ScenarioError, match=message):
             base.override({path: 1})

@@ -1,0 +1,41 @@
+"""`gossim new`."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from ..errors import InputError, closest
+from ..files.shipped import shipped
+
+SCHEMA = "gossim.schema.json"
+
+
+def new(
+    name: Annotated[str, typer.Argument(metavar="NAME", help="One of `gossim list scenarios`.")],
+    out: Annotated[Path | None, typer.Option(metavar="FILE", help="The copy  [default: NAME.yaml]")] = None,
+) -> None:
+    """Copy one of gossim's scenarios, to edit it.
+
+    Its JSON schema is written beside it, so that an editor can complete and check the keys.
+    """
+    from ..files import yaml12
+    from ..files.atomic import write_text
+    from ..files.guards import usable
+    from ..scenario.json_schema import json_schema
+
+    if name not in shipped():
+        hint = f"did you mean '{likely}'?" if (likely := closest(name, shipped())) else "see `gossim list scenarios`"
+        raise InputError(f"{name}: unknown scenario; {hint}")
+    text, out = shipped()[name].read_text(encoding="utf-8"), out or Path(f"{name}.yaml")
+    with usable(out):
+        if out.exists():
+            raise InputError(f"{out}: exists already; choose another file with --out")
+        write_text(out.with_name(SCHEMA), json.dumps(json_schema(), ensure_ascii=False) + "\n")
+        write_text(out, f"# yaml-language-server: $schema=./{SCHEMA}\n{text}")
+    command = "sweep" if "sweep" in yaml12.read(text) else "run"
+    print(f"wrote {out} and, for editors, {SCHEMA}; next: gossim {command} {shlex.quote(str(out))}")

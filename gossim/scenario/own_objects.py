@@ -1,0 +1,42 @@
+"""Classes and functions in a scenario from Python become the names that a file would have, `module:Name`."""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from collections.abc import Mapping
+from typing import Any
+
+from ..errors import InputError
+
+SECTIONS, NAMES = ("model", "data", "algorithm"), ("name", "loss", "metrics")
+"""The keys that take a mapping with a `name`, and those that take the name itself."""
+
+DEEPEST = 6
+"""The depth of `arms.ARM.problem.metrics.0.name`."""
+
+
+def with_names(data: Any, key: str = "", depth: int = 0) -> Any:
+    """Return `data` with names in place of your classes and functions. Raises InputError for one that has none."""
+    if isinstance(data, Mapping) and depth < DEEPEST:
+        return {inner: with_names(value, _last(inner), depth + 1) for inner, value in data.items()}
+    if key not in SECTIONS + NAMES:
+        return data
+    if isinstance(data, list) and depth < DEEPEST:
+        return [with_names(value, key, depth + 1) for value in data]
+    if not callable(data):
+        return data
+    if not (inspect.isclass(data) or inspect.isroutine(data)):
+        raise InputError(f"{key}: is an instance of {type(data).__name__}; give a class or a function")
+    name = f"{data.__module__}:{data.__name__}"
+    if getattr(sys.modules.get(data.__module__), data.__name__, None) is not data:
+        raise InputError(
+            f"{key} = {data.__qualname__}: is not found by its name; define it at the top level of the script or "
+            "notebook, and after each new definition make the scenario again"
+        )
+    return {"name": name} if key in SECTIONS else name
+
+
+def _last(key: object) -> str:
+    """Return the end of a dotted key, as a sweep has them."""
+    return key.rpartition(".")[2] if isinstance(key, str) else ""

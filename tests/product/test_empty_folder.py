@@ -1,0 +1,117 @@
+"""What a newcomer can do in an empty folder, on the command line and in Python."""
+
+from __future__ import annotations
+
+import json
+import re
+import sys
+from pathlib import Path
+
+import pytest
+import torch
+import yaml
+
+import gossim
+from gossim import InputError
+from support.commands import gossim_command
+from support.processes import ran
+from support.scenarios import BASE, DIGITS
+
+ARMS = {"together": {"algorithm": {"name": "allreduce"}}, "ring": {"algorithm": {"name": "dpsgd"}}}
+
+
+def test_a_scenario_is_found_by_its_name_and_a_copy_comes_first(folder):
+    before = gossim.load("straggler")
+    assert "next: gossim run straggler.yaml" in gossim_command("new", "straggler", cwd=folder).stdout
+    copy = folder / "straggler.yaml"
+    assert gossim.load(copy) == before
+    schema = copy.read_text().splitlines()[0].removeprefix("# yaml-language-server: $schema=")
+    assert "workers" in json.loads(Path(schema).read_text())["properties"]
+    copy.write_text(copy.read_text().replace("repeats: 3", "repeats: 7"))
+    assert "exists already" in gossim_command("new", "straggler", cwd=folder).stderr
+    done = gossim_command("validate", "straggler", cwd=folder)
+    assert (done.stderr, "7 seed(s)" in done.stdout) == ("straggler: using straggler.yaml\n", True)
+
+
+@pytest.mark.parametrize(("line", "status", "said"), [
+    ("--version", 0, f"gossim {gossim.__version__}"),
+    ("list scenarios", 0, "million +A million workers"),
+    ("list sgd", 0, r"sgd \(algorithms\).*sgd \(optimizers\).*momentum"),
+    ("list gosgd_psuh", 2, "did you mean 'gosgd_push'"),
+    ("new stragler", 2, "did you mean 'straggler'"),
+    ("run scenarios/straggler.yaml", 2, "did you mean straggler"),
+    ("run straggler --quiet --set arms.allredcue.algorithm.backup=1", 2, "^error: .* did you mean 'allreduce'"),
+])  # fmt: skip
+def test_a_first_command_is_answered(line, status, said, folder):
+    done = gossim_command(*line.split(), cwd=folder)
+    assert done.returncode == status
+    assert re.search(said, done.stdout + done.stderr, re.DOTALL)
+
+
+def test_ctrl_c_before_the_run_begins_is_acknowledged(folder):
+    (folder / "slow.py").write_text("raise KeyboardInterrupt")
+    done = gossim_command("run", "straggler", "--quiet", "--set", "arms.sgd.algorithm.name=slow:Mine", cwd=folder)
+    assert (done.returncode, done.stderr) == (130, "interrupted\n")
+
+
+def test_a_run_says_if_its_algorithms_share_a_rate(folder):
+    (folder / "s.yaml").write_text(yaml.safe_dump({**BASE, "arms": ARMS}))
+    for rate in (0.05, 0.1):
+        done = gossim_command(
+            "run", "s.yaml", "--jobs=1", f"--set=arms.ring.optimizer.learning_rate={rate}", cwd=folder
+        )
+        assert (done.returncode, "All arms have the learning rate 0.05" in done.stdout) == (0, rate == 0.05)
+
+
+def test_tuning_a_dictionary_shows_progress_and_names_what_it_leaves_alone(capsys):
+    arms = ARMS | {"ring": ARMS["ring"] | {"optimizer": {"learning_rate": 0.1}}}
+    found = gossim.tune({**BASE, "arms": arms}, {"optimizer.learning_rate": [0.0, 0.1]}, seeds=1)
+    assert found.chosen == {"together": {"optimizer.learning_rate": 0.1}}
+    assert re.search("seed 1: .*arm 'ring': keeps its own optimizer.learning_rate", capsys.readouterr().err, re.DOTALL)
+    assert [name for name in dir(gossim) if name[0] != "_"] == gossim.__all__
+
+
+class Net(torch.nn.Sequential):
+    def __init__(self):
+        super().__init__(torch.nn.Flatten(), torch.nn.Linear(64, 10))
+
+
+def learning(model):
+    return {**BASE, "problem": {"model": model, "data": DIGITS, "batch_size": 4}, "arms": ARMS}
+
+
+def test_a_class_stands_for_its_name():
+    by_name = gossim.load(learning({"name": f"{__name__}:Net"}))
+    assert gossim.load(learning(Net)) == gossim.load(learning({"name": Net})) == by_name
+    for wrong, said in [(Net(), "is an instance of Net"), (lambda: Net(), "define it at the top level")]:
+        with pytest.raises(InputError, match=said):
+            gossim.run(learning(wrong))
+
+
+SCRIPT = f"""
+import gossim, torch
+WIDTH = 5
+class Net(torch.nn.Sequential):
+    def __init__(self):
+        super().__init__(torch.nn.Flatten(), torch.nn.Linear(64, WIDTH), torch.nn.Linear(WIDTH, 10))
+class Alone(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(1)
+if __name__ == "__main__":
+    data = {learning(None)}
+    data["problem"]["model"], data["arms"]["ring"]["algorithm"] = Net, Alone
+    one = gossim.run(data)
+    assert gossim.run(data, jobs=2).probes.equals(one.probes)
+    table = gossim.sweep(data, dict(workers=[4, 2]), jobs=2).table
+    assert list(table["test_loss"][:2]) == list(one.summary()["test_loss"])
+"""
+
+
+@pytest.mark.system
+@pytest.mark.sample("typed")
+@pytest.mark.parametrize("where", ["typed", "script"])
+def test_classes_of_a_notebook_or_script_run_in_several_processes(where, tmp_path):
+    (tmp_path / "script.py").write_text(SCRIPT)
+    done = ran([sys.executable, *(["-c", SCRIPT] if where == "typed" else ["script.py"])], tmp_path)
+    assert done.returncode == 0, done.stderr
