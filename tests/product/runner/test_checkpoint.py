@@ -40,11 +40,11 @@ def cut_off(described: Scenario, out: Path, time_s: float, **options: Any) -> No
 
 def require_the_same(described: Scenario, folder: Path, **options: Any) -> None:
     """Cut a run off twice, and go on: nothing is computed twice, and the tables are those of a run in one go."""
-    gossim.run(described, out=folder / "whole", **options)
+    end_s = gossim.run(described, out=folder / "whole", **options).probes["time_s"].max()
     out = folder / "cut"
-    cut_off(described, out, 0.8, **options)
+    cut_off(described, out, 0.35 * end_s, **options)
     first = windows(out / CHECKPOINT)
-    cut_off(described, out, 1.6, **options)
+    cut_off(described, out, 0.7 * end_s, **options)
     assert windows(out / CHECKPOINT) > first > 0
     gossim.run(described, out=out, checkpoint_every_s=0.0, **options)
     assert table_bytes(out) == table_bytes(folder / "whole")
