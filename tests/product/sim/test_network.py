@@ -13,6 +13,7 @@ import scipy.stats
 from hypothesis import given
 from hypothesis import strategies as st
 
+import gossim
 from gossim import Scenario, ScenarioError, theory
 from support.max_min import max_min_rates
 from support.registry import SHARING
@@ -417,3 +418,13 @@ def test_an_arm_may_do_without_the_trace(tmp_path: Path) -> None:
     }
     assert Scenario.parse(alone).arms["traced"].gradient_s(0, 0)(0.0) == pytest.approx(0.02)
     assert Scenario.parse(parsed.to_data()) == parsed
+
+
+@pytest.mark.parametrize("algorithm", [{"name": "gosgd_push", "push_probability": 1.0}, {"name": "adpsgd"}])
+def test_unlimited_links_have_no_queue_even_if_all_happens_at_one_instant(algorithm):
+    free = {"latency_s": 0.0, "bandwidth_bytes_per_s": None}
+    queued, unshared = (
+        gossim.run(scenario(algorithm=algorithm, compute={"time_s": 0.1}, network=free | {"sharing": sharing}))
+        for sharing in ("fifo", "none")
+    )
+    assert queued.workers.equals(unshared.workers)
