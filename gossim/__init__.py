@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import importlib
 import os
+import sys
 from typing import TYPE_CHECKING, Any
 
 from .errors import InputError, RunError, ScenarioError
@@ -114,7 +115,7 @@ def tune(
     from .runner import tune as tuning
 
     quiet, jobs = options.get("quiet", False), options.get("jobs", 1)
-    console = new_console(stderr=True, quiet=quiet, force_jupyter=False)
+    console = new_console(stderr=True, quiet=quiet, force_jupyter=False, force_terminal=sys.stderr.isatty())
     options.setdefault("progress", lambda each: LiveProgress(each, console, arms_s(each), jobs))
     found = tuning.tune(scenario, over, out, **options)
     show_warnings(list(found.warnings), quiet)

@@ -76,6 +76,7 @@ SYNONYMS = {
     "gpu": "cuda",
     "seeds": "repeats",
     "num_seeds": "repeats",
+    "gosgd": "gosgd_push",
     "lr": "learning_rate",
 }
 """What other programs call it."""

@@ -122,6 +122,7 @@ def _things(topic: str) -> Mapping[str, Any]:
     from ..problems import DATA, MODELS
     from ..problems.data import DataFactory
     from ..problems.models import Factory
+    from ..problems.partition import PARTITIONS
 
     if topic == "distributions":  # scipy is slow to import
         return {**LAWS, **dict(sorted(continuous_distributions().items()))}
@@ -130,6 +131,7 @@ def _things(topic: str) -> Mapping[str, Any]:
         "algorithms": ALGORITHMS,
         "models": {**MODELS, "package.module:factory": Factory},
         "data": {**DATA, "package.module:factory": DataFactory},
+        "partitions": PARTITIONS,
         "optimizers": OPTIMIZERS,
         "schedules": SCHEDULES,
         "collectives": COLLECTIVES,

@@ -16,6 +16,7 @@ class Topic(StrEnum):
     ALGORITHMS = "algorithms"
     MODELS = "models"
     DATA = "data"
+    PARTITIONS = "partitions"
     OPTIMIZERS = "optimizers"
     SCHEDULES = "schedules"
     DISTRIBUTIONS = "distributions"

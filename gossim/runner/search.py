@@ -136,7 +136,7 @@ class Search:
         for arm in self.scenario.arms:
             tried = {key.removeprefix(f"arms.{arm}.") for key in self.values.get(arm, ())}
             for key in (key for key in shared if key not in tried):
-                found.append(f"arm '{arm}': keeps its own {key}; to tune it, add the key arms.{arm}.{key}")
+                found.append(f"arm '{arm}': keeps its own {key}; to tune it, start again with the key arms.{arm}.{key}")
             if not (shared or tried):
                 found.append(f"arm '{arm}': was not tuned, because no key names it")
         return found

@@ -1,4 +1,7 @@
-"""Carries the classes and functions of a notebook's cells to other processes, which cannot import them."""
+"""Carries the classes and functions of a notebook or script to other processes.
+
+These cannot import cells, and would import a script without what it does under `if __name__ == "__main__":`.
+"""
 
 from __future__ import annotations
 
@@ -9,16 +12,18 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..errors import InputError, told
+from ..scenario.cautions import log_warnings
+from ..scenario.scenario import Scenario
 from .code_hashes import is_in_no_file
 
 
 def packed_code(*scenarios: Mapping[str, Any]) -> bytes:
-    """Return what these scenarios name in `__main__`, with all that it uses; nothing if that is a script.
+    """Return what these scenarios name in `__main__`, with all that it uses.
 
     Raises:
-        InputError: If it uses something that cannot be copied, such as an open connection.
+        InputError: If a cell uses something that cannot be copied, such as an open connection.
     """
-    names = set(re.findall(r"'__main__:(\w+)'", repr(scenarios))) if is_in_no_file("__main__") else set()
+    names = set(re.findall(r"'__main__:(\w+)'", repr(scenarios)))
     if not names:
         return b""
     import cloudpickle
@@ -28,6 +33,10 @@ def packed_code(*scenarios: Mapping[str, Any]) -> bytes:
         return bytes(cloudpickle.dumps({name: typed[name] for name in sorted(names & typed.keys())}))
     except Exception as error:  # a user's object may raise anything
         named = ", ".join(sorted(names))
+        if not is_in_no_file("__main__"):
+            rule = "so they import the script, without what it has changed since"
+            log_warnings([f"{named}: cannot be sent to other processes ({told(error)}), {rule}"])
+            return b""
         raise InputError(f"{named}: cannot be sent to other processes: {told(error)}; use jobs=1") from None
 
 
@@ -35,3 +44,11 @@ def define_code(packed: bytes) -> None:
     """Give this process what the one that started it has packed."""
     if packed:
         vars(sys.modules["__main__"]).update(pickle.loads(packed))
+
+
+def refuse_redefined(scenario: Scenario) -> None:
+    """Raise InputError if other processes would find another class by the name of an algorithm."""
+    for arm in scenario.arms.values():
+        module, _, name = arm.algorithm.name.partition(":")
+        if module == "__main__" and getattr(sys.modules[module], name, None) is not type(arm.algorithm):
+            raise InputError(f"{name}: was defined again after the scenario was made; make the scenario again")

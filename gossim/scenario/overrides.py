@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from ..errors import InputError, ScenarioError, nearest
@@ -102,13 +102,14 @@ def put(data: Any, path: str, value: Any, source: str) -> None:
         here[last] = plain(value)
 
 
-def refuse_misspelled_arms(data: Any, paths: Iterable[str], source: str) -> None:
+def refuse_misspelled_arms(data: Any, paths: Collection[str], source: str) -> None:
     """Raise ScenarioError if one of the `paths` that were set has made an arm without an algorithm's name."""
     arms = data["arms"] if isinstance(at(data, "arms"), Mapping) else {}
     whole = [str(name) for name, arm in arms.items() if _has_algorithm(arm)]
+    whole += [name for name in arms if {f"arms.{name}", f"arms.{name}.algorithm"} & set(paths)]  # refused later
     for path in paths:
         section, *rest = path.split(".")
-        if section == "arms" and rest[1:] not in ([], ["algorithm"]) and rest[0] not in whole:
+        if section == "arms" and rest and rest[0] not in whole:
             raise ScenarioError(source, [f"{path}: unknown arm '{rest[0]}'{nearest(rest[0], whole)}"])
 
 

@@ -21,13 +21,17 @@ def with_names(data: Any, key: str = "", depth: int = 0) -> Any:
     if isinstance(data, Mapping) and depth < DEEPEST:
         return {inner: with_names(value, _last(inner), depth + 1) for inner, value in data.items()}
     if key not in SECTIONS + NAMES:
+        if inspect.isclass(data) or inspect.isroutine(data):
+            raise InputError(f"{key} = {data.__name__}: is stored with the run, so it must be a number, text or list")
         return data
-    if isinstance(data, list) and depth < DEEPEST:
-        return [with_names(value, key, depth + 1) for value in data]
+    if isinstance(data, list | tuple) and depth < DEEPEST:
+        named = [with_names(value, key, depth + 1) for value in data]
+        return named if isinstance(data, list) else tuple(named)
     if not callable(data):
         return data
     if not (inspect.isclass(data) or inspect.isroutine(data)):
-        raise InputError(f"{key}: is an instance of {type(data).__name__}; give a class or a function")
+        wanted = "a function f(outputs, targets)" if key in ("loss", "metrics") else "a class or a function"
+        raise InputError(f"{key}: is an instance of {type(data).__name__}; give {wanted}")
     name = f"{data.__module__}:{data.__name__}"
     if getattr(sys.modules.get(data.__module__), data.__name__, None) is not data:
         raise InputError(

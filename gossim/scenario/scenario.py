@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from os import PathLike
 from pathlib import Path
 from typing import Any
 
@@ -101,7 +102,7 @@ class Scenario(Compared):
         source. A change that affects no arm is refused. Raises ScenarioError.
         """
         data = self.written()
-        for path, value in changes.items():
+        for path, value in with_names(changes).items():
             put(data, path, value, source)
         refuse_misspelled_arms(data, changes, source)
         with trusting(self._trust):
@@ -199,4 +200,4 @@ def load(path: str | Path | Mapping[str, Any]) -> Scenario:
     Raises:
         ScenarioError: If the scenario is invalid, with all errors in it.
     """
-    return Scenario.parse(path) if isinstance(path, Mapping) else Scenario.parse(read(path), str(path))
+    return Scenario.parse(read(path), str(path)) if isinstance(path, str | PathLike) else Scenario.parse(path)

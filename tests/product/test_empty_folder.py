@@ -38,6 +38,7 @@ def test_a_scenario_is_found_by_its_name_and_a_copy_comes_first(folder):
     ("list scenarios", 0, "million +A million workers"),
     ("list sgd", 0, r"sgd \(algorithms\).*sgd \(optimizers\).*momentum"),
     ("list gosgd_psuh", 2, "did you mean 'gosgd_push'"),
+    ("list dirichlet", 0, "partitions.*alpha"),
     ("new stragler", 2, "did you mean 'straggler'"),
     ("run scenarios/straggler.yaml", 2, "did you mean straggler"),
     ("run straggler --quiet --set arms.allredcue.algorithm.backup=1", 2, "^error: .* did you mean 'allreduce'"),
@@ -83,7 +84,11 @@ def learning(model):
 def test_a_class_stands_for_its_name():
     by_name = gossim.load(learning({"name": f"{__name__}:Net"}))
     assert gossim.load(learning(Net)) == gossim.load(learning({"name": Net})) == by_name
-    for wrong, said in [(Net(), "is an instance of Net"), (lambda: Net(), "define it at the top level")]:
+    for wrong, said in [
+        (Net(), "is an instance of Net"),
+        (lambda: Net(), "define it at the top level"),
+        ({"name": Net, "last": torch.nn.Tanh}, "last = Tanh: is stored with the run"),
+    ]:
         with pytest.raises(InputError, match=said):
             gossim.run(learning(wrong))
 
@@ -99,12 +104,18 @@ class Alone(gossim.Algorithm):
         while True:
             yield from w.local_steps(1)
 if __name__ == "__main__":
-    data = {learning(None)}
+    WIDTH, data = 3, {learning(None)}
     data["problem"]["model"], data["arms"]["ring"]["algorithm"] = Net, Alone
     one = gossim.run(data)
     assert gossim.run(data, jobs=2).probes.equals(one.probes)
     table = gossim.sweep(data, dict(workers=[4, 2]), jobs=2).table
     assert list(table["test_loss"][:2]) == list(one.summary()["test_loss"])
+    stale = gossim.load(data)
+    class Alone(Alone): ...
+    try:
+        gossim.run(stale, jobs=2)
+    except gossim.InputError as error:
+        print(error)
 """
 
 
@@ -115,3 +126,4 @@ def test_classes_of_a_notebook_or_script_run_in_several_processes(where, tmp_pat
     (tmp_path / "script.py").write_text(SCRIPT)
     done = ran([sys.executable, *(["-c", SCRIPT] if where == "typed" else ["script.py"])], tmp_path)
     assert done.returncode == 0, done.stderr
+    assert "Alone: was defined again" in done.stdout

@@ -76,7 +76,7 @@ def test_a_key_of_one_arm_tunes_it_alone() -> None:
 def test_a_best_value_at_the_edge_causes_a_warning_or_wider_search() -> None:
     told = tune(scenario(), {RATE: [0.001, 0.002]}, seeds=1)
     rule = "is the highest value that was tried; a better one may lie beyond it"
-    alone = f"arm 'fixed': keeps its own {RATE}; to tune it, add the key arms.fixed.{RATE}"
+    alone = f"arm 'fixed': keeps its own {RATE}; to tune it, start again with the key arms.fixed.{RATE}"
     assert told.warnings == [f"arm 'push': {RATE} = 0.002 {rule}", alone]
     wider = tune(scenario(), {RATE: [0.01, 0.04]}, seeds=1, widen=True)
     tried = sorted(set(wider.trials[RATE]))
