@@ -25,7 +25,6 @@ from .pair_processes import Work
 from .progress import NoProgress, Progress, pass_on_warnings
 from .recording import Key, Recording
 from .run_files import RunFiles
-from .typed_code import refuse_redefined
 
 if TYPE_CHECKING:
     from .ranks import Ranks
@@ -193,7 +192,6 @@ class Experiment:
 
     def _work(self) -> Work:
         """Return what every process needs to know, except where to store results."""
-        refuse_redefined(self.scenario)
         own = self.identity.inputs if self.scenario.own_code() else None
         return Work(self.identity.scenario, self.executor, self.gradients, own)
 

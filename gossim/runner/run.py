@@ -22,6 +22,7 @@ from .experiment import CHECKPOINT_EVERY_S, Experiment, asked_for
 from .identity import Identity
 from .progress import Progress
 from .ray_cluster import reached, refuse_unusable
+from .typed_code import refuse_redefined
 
 
 @one_call()
@@ -89,6 +90,8 @@ def run(
         settings = scenario if isinstance(scenario, Scenario) else load(scenario)
         if vary:
             settings = varied(settings.trusted(), vary)
+        if jobs > 1:
+            refuse_redefined(settings)
         log_warnings(settings.warnings)
         settings = asked_for(settings, device)
         if store:

@@ -15,7 +15,7 @@ def test_without_the_extra_it_is_named_before_anything_runs(monkeypatch: pytest.
     ended = gossim_command("lab", "scenarios/straggler.yaml", "--no-open")
     assert ended.returncode == 2
     assert ended.stderr == "error: gossim lab needs the package panel: pip install panel\n"
-    with pytest.raises(gossim.InputError, match=r"pip install 'gossim\[lab\]'"):
+    with pytest.raises(gossim.InputError, match="pip install panel"):
         gossim.lab("scenarios/straggler.yaml")
 
 

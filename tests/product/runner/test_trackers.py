@@ -117,7 +117,7 @@ def test_gossim_run_log_writes_scalars_again_each_time(tmp_path: Path) -> None:
 
 def test_a_package_that_is_missing_is_named_before_anything_runs(tmp_path, pretend):
     pretend.no_extras_are_installed()
-    with pytest.raises(InputError, match=r"--log wandb: needs the package .* gossim\[trackers\]"):
+    with pytest.raises(InputError, match=r"--log wandb: needs the package .*pip install wandb"):
         run(tmp_path / "run", "wandb")
     assert not (tmp_path / "run").exists()
 
