@@ -44,8 +44,9 @@ test-system: $(READY)
 
 test-all: JOBS = auto
 test-all: $(READY)
-	@echo "This takes about an hour of processor time. It needs Chromium, Debian's dataset-fashion-mnist, CIFAR-10, wandb"
-	@echo "and a GPU; the tests of what is missing are skipped, and named at the end."
+	@echo "This takes about an hour of processor time. It needs Chromium, Debian's dataset-fashion-mnist, CIFAR-10, wandb,"
+	@echo "python3.11 to python3.13 and a GPU; the tests of what is missing are skipped, and named at the end."
+	@echo "It downloads several versions of torch, gigabytes each."
 	$(PYTEST) -m ''
 
 # Scenarios that nobody thought of, for so many minutes.

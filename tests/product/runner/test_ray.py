@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -137,15 +138,21 @@ class Nodes:
         assert self.stdout.readline() == "lost\n"
 
 
-@pytest.fixture(scope="module")
-def nodes() -> Iterator[Nodes]:
+@contextmanager
+def cluster(**variables):
     pytest.importorskip("ray")
     script = ROOT / "tests" / "support" / "ray_nodes.py"
-    with started([sys.executable, script], stdin=subprocess.PIPE) as process:
+    with started([sys.executable, script], env=ENVIRONMENT | variables, stdin=subprocess.PIPE) as process:
         try:
             yield Nodes(process)
         finally:
             process.communicate(timeout=LONGEST_S)  # ends its input, and so the cluster
+
+
+@pytest.fixture(scope="module")
+def nodes() -> Iterator[Nodes]:
+    with cluster() as found:
+        yield found
 
 
 @pytest.fixture
@@ -234,3 +241,12 @@ def test_an_address_where_nothing_answers_is_refused(tmp_path: Path) -> None:
     done = gossim_command("run", "s.yaml", "--cluster", "127.0.0.1:1", cwd=tmp_path)
     assert (done.returncode, "cluster = 127.0.0.1:1: cannot be joined: Conn" in done.stderr) == (2, True), done.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["s.yaml"]
+
+
+@pytest.mark.slow
+def test_a_task_that_is_always_killed_for_its_memory_ends_the_command(tmp_path):
+    (tmp_path / "s.yaml").write_text(yaml.safe_dump(BASE))
+    with cluster(RAY_memory_usage_threshold="0.001") as short:
+        done = ran([*GOSSIM, "run", "s.yaml", "--cluster", short.address], tmp_path)
+    assert done.returncode == 1
+    assert re.search("lost a task 4 times.*OutOfMemoryError", done.stderr), done.stderr
