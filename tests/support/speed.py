@@ -17,5 +17,5 @@ def unit_s(additions=10**7):
 
 UNIT_S = unit_s(10**6)
 
-LONGEST_S = 400 * UNIT_S
+LONGEST_S = round(400 * UNIT_S)
 """How long a test waits for what has to happen. Only a test that fails waits that long."""
