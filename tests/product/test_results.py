@@ -345,6 +345,7 @@ def test_runs_end_at_their_limits(until: dict[str, Any], steps: int) -> None:
     assert first_to_come.probes["time_s"].max() == 0.3
 
 
+@pytest.mark.system
 def test_figures_show_what_there_is(run: tuple[Results, Path]) -> None:
     results, _ = run
     figures = results.plot()

@@ -36,6 +36,7 @@ def require_the_same(results: gossim.Results, other: gossim.Results) -> None:
         pd.testing.assert_frame_equal(getattr(results, name), getattr(other, name), check_exact=True)
 
 
+@pytest.mark.system
 def test_long_tables_stay_on_the_disk_and_hold_the_same(tmp_path: Path, pretend) -> None:
     run = gossim.run(asked(), out=tmp_path / "run")
     assert is_on_the_disk(run, "workers")
@@ -93,6 +94,7 @@ def test_results_are_of_the_run_that_was_opened(tmp_path: Path) -> None:
     assert set(opened.workers["seed"]) == {0, 1}
 
 
+@pytest.mark.system
 def test_a_long_table_with_a_row_twice_is_refused(tmp_path: Path) -> None:
     gossim.run(asked(), out=tmp_path)
     path = tmp_path / "workers.parquet"

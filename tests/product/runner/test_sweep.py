@@ -198,6 +198,7 @@ def test_sweeps_are_refused_where_they_are_missing_or_not_allowed(tmp_path: Path
         gossim.sweep(sweep_of(SWEPT), out=tmp_path / "thesis.tex" / "x")
 
 
+@pytest.mark.system
 def test_in_python_the_grid_may_be_given(tmp_path: Path) -> None:
     results = gossim.sweep(scenario(), {"network.latency_s": [0.001, 0.1, None][:2]}, jobs=1)
     assert list(results.table["network.latency_s"]) == [0.001, 0.1]

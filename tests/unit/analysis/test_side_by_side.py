@@ -67,6 +67,7 @@ def figures_of_each(pair: Any) -> list[dict[str, Any]]:
         return [run.plot() for run in pair.runs]
 
 
+@pytest.mark.system
 def test_arms_of_one_name_stand_together_and_share_a_hue(pair: Any) -> None:
     assert list(pair.scenario.arms) == ARMS
     colours, dashes = colours_of(pair), dashes_of(pair)
@@ -146,6 +147,7 @@ def test_the_second_run_has_its_own_directory(runs: Path) -> None:
     assert not list((runs / "again" / "figures").rglob("*.png"))
 
 
+@pytest.mark.system
 def test_figures_of_two_runs_go_to_out(runs: Path, tmp_path: Path) -> None:
     with only("loss"):
         done = gossim_command("plot", runs / "fast", "--compare", runs / "slow", "--out", tmp_path / "a" / "b")
@@ -224,6 +226,7 @@ def test_the_gradient_gap_of_both_runs_is_plotted(runs: Path) -> None:
     np.testing.assert_allclose(shown, means[means > 0].reset_index().to_numpy())
 
 
+@pytest.mark.system
 def test_runs_that_were_interrupted_diverged_or_are_older_can_be_compared(runs: Path, tmp_path: Path) -> None:
     """The first seed of `push` diverged, the second arm was never begun, and newer tables are not there."""
     shutil.copytree(runs / "fast", tmp_path / "fast")

@@ -466,6 +466,7 @@ def test_fashion_mnist_is_fetched_once_and_checked(tmp_path: Path, monkeypatch: 
         spec.load()
 
 
+@pytest.mark.system
 @pytest.mark.skipif(not DEBIAN.is_dir(), reason="Debian's dataset-fashion-mnist is not installed")
 def test_fashion_mnist_of_debian_is_the_published_set() -> None:
     """As published: 6,000 images of each class to train on and 1,000 to test, mean pixel 0.2860."""

@@ -183,6 +183,7 @@ def test_a_report_that_cannot_be_written_is_refused(arguments: list[str], messag
     assert not (tmp_path / "run" / "report.html").exists()
 
 
+@pytest.mark.system
 def test_run_reports_now_or_when_asked_again(tmp_path: Path) -> None:
     (tmp_path / "s.yaml").write_text(yaml.safe_dump({**BASE, "until": {"time_s": 0.5}}))
     command = ["run", "s.yaml", "--jobs", "1"]
