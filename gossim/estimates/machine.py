@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import math
 import os
+import re
 from collections.abc import Iterator
 from pathlib import Path, PurePosixPath
 
@@ -12,8 +12,8 @@ CGROUP = Path("/sys/fs/cgroup")
 OWN_CGROUP = Path("/proc/self/cgroup")
 """The file in which Linux states the control group of this process."""
 
-MEMORY_LIMITS = ("/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes")
-"""Files in which Linux says how much memory a container may use."""
+MEMORY_LIMITS = ("memory.max", "memory.limit_in_bytes")
+"""The file with the memory limit of a control group, in cgroup v2 and v1."""
 
 LAUNCHED = ("TORCHELASTIC_RUN_ID", "LOCAL_RANK")
 """Variables that torchrun sets. It starts a process for each core or device itself."""
@@ -21,8 +21,16 @@ LAUNCHED = ("TORCHELASTIC_RUN_ID", "LOCAL_RANK")
 
 def cores() -> int:
     """Return the number of cores that this process may use, from its affinity and the quota of its control groups."""
-    own = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    return max(1, min(own, *(math.floor(quota) for quota in [*_quotas(), float(own)])))
+    allowed = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return max(1, min([allowed, *_cpu_quotas()]))
+
+
+def machine_bytes() -> float:
+    """Return the memory that this process may use: physical memory, or a lower limit of a container or Slurm job."""
+    import psutil
+
+    limits = [limit for group in _cgroups("memory") for name in MEMORY_LIMITS for limit in _integers(group / name)]
+    return float(min([psutil.virtual_memory().total, *limits]))
 
 
 def under_torchrun() -> bool:
@@ -30,45 +38,36 @@ def under_torchrun() -> bool:
     return any(name in os.environ for name in LAUNCHED)
 
 
-def _quotas() -> Iterator[float]:
-    """Return the quotas of the control groups of this process, in cores.
+def _cpu_quotas() -> Iterator[int]:
+    """Yield the CPU quota, in whole cores, of each control group of this process that has one."""
+    for group in _cgroups("cpu"):
+        v1 = _integers(group / "cpu.cfs_quota_us") + _integers(group / "cpu.cfs_period_us")
+        match _integers(group / "cpu.max") or v1:
+            case [quota, period]:
+                yield quota // period
 
-    Groups without a readable quota are left out.
+
+def _cgroups(controller: str) -> set[Path]:
+    """Return the directories of this process's control groups and of their ancestors, whose limits all apply.
+
+    cgroup v2 has a single hierarchy, and v1 one per controller. A container may see its own group as the root.
     """
-    for folder in _groups():
-        try:
-            quota, period = (folder / "cpu.max").read_text(encoding="ascii").split()
-        except (OSError, ValueError):
-            continue
-        if quota.isdecimal() and period.isdecimal():
-            yield int(quota) / int(period)
-    try:
-        v1 = [int((CGROUP / "cpu" / f"cpu.cfs_{name}_us").read_text(encoding="ascii")) for name in ("quota", "period")]
-    except (OSError, ValueError):
-        return
-    if v1[0] > 0:
-        yield v1[0] / v1[1]
+    groups = {CGROUP, CGROUP / controller}
+    for controllers, name in re.findall(r"^\d+:([^:]*):/(.*)$", _read(OWN_CGROUP), re.MULTILINE):
+        if not controllers or controller in controllers.split(","):
+            root, path = CGROUP / controller if controllers else CGROUP, PurePosixPath(name)
+            groups.update(root / ancestor for ancestor in (path, *path.parents))
+    return groups
 
 
-def _groups() -> list[Path]:
-    """Return the folders of this process's control group and of all its parents."""
+def _integers(file: Path) -> list[int]:
+    """Return the numbers in a cgroup file, without `max` and `-1`, which mean unlimited."""
+    return [int(word) for word in _read(file).split() if word.isdecimal()]
+
+
+def _read(file: Path) -> str:
+    """Return the content of a file, or an empty string if this system does not provide it."""
     try:
-        lines = OWN_CGROUP.read_text(encoding="utf-8").splitlines()
+        return file.read_text(encoding="utf-8", errors="surrogateescape")
     except OSError:
-        return [CGROUP]
-    paths = [PurePosixPath(line.removeprefix("0::")) for line in lines if line.startswith("0::/")]
-    return [CGROUP / part.relative_to("/") for path in paths for part in (path, *path.parents)] or [CGROUP]
-
-
-def machine_bytes() -> float:
-    """Return the memory that this process may use, or infinity if it is unknown."""
-    known = [math.inf]
-    if hasattr(os, "sysconf") and "SC_PHYS_PAGES" in os.sysconf_names:
-        known.append(float(os.sysconf("SC_PHYS_PAGES")) * os.sysconf("SC_PAGE_SIZE"))
-    for file in MEMORY_LIMITS:
-        try:
-            text = Path(file).read_text(encoding="ascii").strip()
-        except OSError:
-            continue
-        known += [float(text)] if text.isdecimal() else []
-    return min(known)
+        return ""
