@@ -15,6 +15,9 @@ from ..files.atomic import atomic_path
 from .columns import DERIVED, SCORED, TABLES, Column, columns_of
 from .probe_rows import Columns
 
+STRING_DTYPE = pd.Series([""]).dtype
+"""The dtype of string columns: `str` in pandas 3, `object` in pandas 2."""
+
 
 def table(name: str, rows: Iterable[Mapping[str, Any]]) -> pd.DataFrame:
     """Return the table `name` with these rows and the columns of `columns.columns_of`."""
@@ -100,6 +103,8 @@ def _framed(columns: Sequence[Column], values: Mapping[str, Any] | pd.DataFrame)
         if column.dtype == "Int64" and isinstance(held, list):  # five times as fast as pandas
             missing = np.array([each is None for each in held], dtype=bool)
             return pd.arrays.IntegerArray(np.array([each or 0 for each in held], dtype=np.int64), missing)
+        if column.dtype == "str":
+            return pd.array(held, dtype=STRING_DTYPE)
         if column.dtype != "int64":
             return pd.array(held, dtype=column.dtype)
         numbers = np.asarray(held)
@@ -117,7 +122,7 @@ def write_frames(frames: Iterable[pd.DataFrame], path: Path) -> None:
     try:
         with atomic_path(path) as draft:
             if path.suffix == ".csv":
-                _harmless(together).to_csv(draft, index=False)
+                _harmless(together).to_csv(draft, index=False, lineterminator="\n")
             else:
                 together.to_parquet(draft, engine="pyarrow", index=False)
     except OSError as error:

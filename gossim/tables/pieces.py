@@ -72,7 +72,7 @@ def _arrow(frame: pd.DataFrame, attributes: dict[str, Any]) -> pa.Table:
     import pyarrow as pa
 
     schema = _schema(tuple(frame.dtypes.items()), json.dumps(attributes))
-    columns = [pa.array(column.values, from_pandas=True) for _, column in frame.items()]
+    columns = [pa.array(column.values, schema.field(name).type, from_pandas=True) for name, column in frame.items()]
     return pa.Table.from_arrays(columns, schema=schema)
 
 
@@ -84,6 +84,9 @@ def _schema(dtypes: tuple[tuple[Any, Any], ...], attributes: str) -> pa.Schema:
     empty = pd.DataFrame({name: pd.Series(dtype=dtype) for name, dtype in dtypes})
     empty.attrs = json.loads(attributes)
     schema = pa.Schema.from_pandas(empty, preserve_index=False)
+    if pa.null() in schema.types:  # pandas 2 stores strings as objects, whose type an empty column does not reveal
+        fields = [field.with_type(pa.large_string()) if field.type == pa.null() else field for field in schema]
+        schema = pa.Table.from_pandas(empty, pa.schema(fields), preserve_index=False).schema
     return schema.with_metadata({**schema.metadata, "PANDAS_ATTRS": attributes})
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Collection, Iterator, Sequence
 from copy import copy
 from pathlib import Path
@@ -27,9 +28,10 @@ LARGEST_MEASURED = 1e200
 
 
 class StoredTable:
-    """A table that is too long to be kept in memory. Its file stays open.
+    """A table that is too long to be kept in memory as a DataFrame.
 
-    So the content stays the same, even if another file replaces it.
+    Its file stays open, so the content stays the same even if another run replaces the file. Windows cannot replace an
+    open file, so the compressed bytes are kept in memory there.
 
     Args:
         name: The name of the table.
@@ -41,7 +43,8 @@ class StoredTable:
         import pyarrow as pa
 
         self.name, self.path, self.runs = name, path, runs
-        self._file = pa.OSFile(str(path))  # it reads by position, so forked processes can use it too
+        # OSFile reads by position, so forked processes can share it.
+        self._file = pa.BufferReader(path.read_bytes()) if sys.platform == "win32" else pa.OSFile(str(path))
 
     def only(self, runs: Collection[tuple[str, int]]) -> StoredTable:
         """Return the same table with only the rows of these arms and seeds."""
@@ -108,10 +111,17 @@ def with_all_columns(name: str, frame: pd.DataFrame) -> pd.DataFrame:
     return frame
 
 
+def _dtype_name(values: pd.Series) -> str:
+    """Return the name that pandas 3 gives the dtype of a column. pandas 2 stores strings as objects."""
+    if values.dtype == object and pd.api.types.infer_dtype(values.dropna()) in ("string", "empty"):
+        return "str"
+    return str(values.dtype)
+
+
 def _ill_typed(name: str, frame: pd.DataFrame) -> Iterator[str]:
     for column in columns_of(name, frame.columns):
         values = frame[column.name]
-        if str(values.dtype) != column.dtype:
+        if _dtype_name(values) != column.dtype:
             yield f"{column.name} is of type {values.dtype}, and must be {column.dtype}"
         elif column.dtype == "str" and values.isna().any():
             yield f"{column.name} is empty in some rows"
