@@ -54,7 +54,7 @@ def write_trace(results: RunData, path: Path, arm: str | None = None) -> int:
     about = {"title": results.scenario.title, "seed": results.scenario.seed}
     arrows = 0
     try:
-        with atomic_path(path) as draft, draft.open("w", encoding="utf-8") as file:
+        with atomic_path(path) as draft, draft.open("w", encoding="utf-8", newline="\n") as file:
             file.write('{"displayTimeUnit": "ms", "otherData": ' + _json(about) + ', "traceEvents": [')
             separator = "\n"
             for number, name in numbered:

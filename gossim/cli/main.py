@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import io
 import os
 import sys
 from typing import Annotated, Any
@@ -23,7 +22,7 @@ from .lab import lab_command
 from .list_ import list_command
 from .merge import merge_command
 from .new import new_command
-from .options import INTERRUPTED, new_console
+from .options import INTERRUPTED, configure_streams, new_console
 from .plot import plot_command
 from .rank import rank_command
 from .report import report_command
@@ -97,11 +96,7 @@ def _tell(word: str, error: Exception | None = None) -> None:
 
 def main() -> None:
     """Run the `gossim` command. Exit status 0: done; 1: the run failed; 2: bad input; 130: interrupted."""
-    for stream in (sys.stdout, sys.stderr):
-        if isinstance(
-            stream, io.TextIOWrapper
-        ):  # names may have characters that the locale lacks, and paths may be no valid text
-            stream.reconfigure(errors="backslashreplace")
+    configure_streams()
     handle_signals()
     collect_seldom()
     try:

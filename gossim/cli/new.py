@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import shlex
+import subprocess
 from pathlib import Path
 from typing import Annotated
 
@@ -48,4 +49,5 @@ def new_command(
         write_text(file.with_name(SCHEMA), json.dumps(json_schema(), ensure_ascii=False) + "\n")
         write_text(file, f"# yaml-language-server: $schema=./{SCHEMA}\n{text}")
     command = "sweep" if "sweep" in yaml12.read(text) else "run"
-    print(f"wrote {file} and, for editors, {SCHEMA}; next: gossim {command} {shlex.quote(str(file))}")
+    quoted = subprocess.list2cmdline([file]) if os.name == "nt" else shlex.quote(str(file))
+    print(f"wrote {file} and, for editors, {SCHEMA}; next: gossim {command} {quoted}")

@@ -13,7 +13,7 @@ from ..analysis.sentences import sentences
 from ..analysis.shown_table import ShownTable, shown_table
 from ..analysis.summary import summarise
 from ..errors import InputError
-from ..files.atomic import atomic_path
+from ..files.atomic import write_text
 from ..tables.run_data import RunData
 from .curves import Chart, arm_lines, charts, film_charts
 from .film import film, script_json
@@ -33,8 +33,7 @@ def write_report(results: RunData, path: Path, lead: str = "") -> None:
     """
     text = page(results, lead)
     try:
-        with atomic_path(path) as draft:
-            draft.write_text(text, encoding="utf-8", errors="strict")
+        write_text(path, text)
     except OSError as error:
         raise InputError(f"{path}: cannot be written: {error.strerror or error}") from None
 

@@ -176,7 +176,7 @@ class RunDirectory(RunPaths):
                 draft = places.enter_context(atomic_path(self.path / f"{name}.parquet", self.lasting and ended))
                 parquet.write_table(tables[name], draft, manifest["recorded"])
                 files[f"{name}.parquet"] = digest(draft)
-            last.write_text(_json({**manifest, "files": files}), encoding="utf-8")
+            last.write_text(_json({**manifest, "files": files}), encoding="utf-8", newline="\n")
         return files
 
     def table(self, name: str) -> pd.DataFrame | StoredTable:

@@ -10,6 +10,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+import psutil
+
+from gossim.signals import ASKING
 from support.commands import ENVIRONMENT, ROOT
 from support.speed import LONGEST_S
 
@@ -20,7 +23,7 @@ def usual_signals() -> Iterator[None]:
 
     What is ignored stays ignored in a child; what is handled becomes the default there.
     """
-    before = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGHUP)}
+    before = {number: signal.getsignal(number) for number in ASKING}
     try:
         for number in before:
             signal.signal(number, signal.default_int_handler)
@@ -40,7 +43,7 @@ def started(
             command,
             cwd=cwd,
             env=env,
-            text=True,
+            encoding="utf-8",
             start_new_session=True,
             stdin=stdin,
             stdout=subprocess.PIPE,
@@ -50,8 +53,17 @@ def started(
         try:
             yield process
         finally:
-            with suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
+            _kill_group(process)
+
+
+def _kill_group(process):
+    if os.name == "posix":
+        with suppress(ProcessLookupError, PermissionError):  # macOS raises the latter if only zombies are left
+            os.killpg(process.pid, signal.SIGKILL)
+    elif process.poll() is None:
+        for member in [process, *psutil.Process(process.pid).children(recursive=True)]:
+            with suppress(psutil.NoSuchProcess):
+                member.kill()
 
 
 def ran(
