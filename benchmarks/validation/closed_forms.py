@@ -1,4 +1,4 @@
-"""Comparisons with published numbers and closed forms: effective neighbours and best learning rates of topologies, and
+"""Comparisons with closed forms: effective neighbours and best learning rates of topologies, and
 the largest of several random times.
 """
 
@@ -18,9 +18,9 @@ from .row import TOTAL, Row
 from .simulation import arm_of, ran
 
 NODES, DECAY, NOISE = 32, 0.9, 50
-"""M, γ and ζ of the published numbers."""
+"""M, γ and ζ of the reference values."""
 
-PUBLISHED: dict[str, tuple[dict[str, Any], float, float]] = {
+REFERENCE: dict[str, tuple[dict[str, Any], float, float]] = {
     "ring": ({"name": "ring"}, 6.632, 0.1257),
     "torus 4 × 8": ({"name": "torus"}, 15.739, 0.2140),
     "hypercube": ({"name": "hypercube"}, 19.636, 0.2436),
@@ -28,17 +28,20 @@ PUBLISHED: dict[str, tuple[dict[str, Any], float, float]] = {
     "star": ({"name": "star"}, 1.674, 0.0588),
     "complete": ({"name": "complete"}, 32.0, 0.3950),
 }
-"""The effective neighbours and the best rate of each topology, from arXiv:2206.03093."""
+"""The effective neighbours and the best rate of each topology.
+
+We computed these values from the formulas of arXiv:2206.03093. They are not numbers that its authors published.
+"""
 
 ROUNDS = 1500
 
 
 def neighbour_rows() -> Iterator[Row]:
     """Yield both numbers of each topology, computed from gossim's mixing matrices."""
-    for name, (topology, neighbours, rate) in PUBLISHED.items():
+    for name, (topology, neighbours, rate) in REFERENCE.items():
         own = TypeAdapter(AnyTopology).validate_python(topology).build(NODES, 0)
         squares = np.abs(np.linalg.eigvals(own.mixing().toarray())) ** 2
-        part = "effective neighbours, published"
+        part = "effective neighbours, from formulas"
         yield Row(part, name, "neighbours", neighbours, effective_neighbours(squares, DECAY), 0.001)
         yield Row(part, name, "best rate", rate, best_rate(squares), 0.001)
 

@@ -32,7 +32,7 @@ def written(rows: Sequence[Row]) -> None:
 
 def summary(rows: Sequence[Row]) -> str:
     """Return a table with the number of comparisons in each part, and how many meet their goal."""
-    lines = ["| part | figures | with a goal | met | worst ratio |", "|---|---|---|---|---|"]
+    lines = ["| part | comparisons | with a goal | met | worst ratio |", "|---|---|---|---|---|"]
     for part in dict.fromkeys(row.part for row in rows):
         own = [row for row in rows if row.part == part]
         judged = [row for row in own if row.met is not None]

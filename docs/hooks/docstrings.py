@@ -1,7 +1,7 @@
 """Turn the plain text of docstrings into Markdown.
 
 Sources become links: `arXiv:1611.09726` and `doi:10.1214/aoms/1177729586`. What begins with
-`Worker:`, `Server:`, `Invariant:`, `Cost:` or `Source:` in a docstring becomes its own paragraph.
+`Worker:`, `Server:`, `Invariant:`, `Cost:`, `Evidence:`, `Differences:` or `Source:` becomes its own paragraph.
 """
 
 import re
@@ -15,7 +15,10 @@ from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.plugins import event_priority
 
 SOURCE = r"(arXiv:(\d{4}\.\d{4,5})|doi:(10\.\d{4,9}/[\w./()-]*\w))"
-TERM = re.compile(r"(?:^|(?<=[.)]) )(Worker|Server|Invariant|Cost|Cost per (?:step|round)|Source): ", re.MULTILINE)
+TERM = re.compile(
+    r"(?:^|(?<=[.)]) )(Worker|Server|Invariant|Cost|Cost per (?:step|round)|Evidence|Differences|Source): ",
+    re.MULTILINE,
+)
 
 
 class SourceLink(InlineProcessor):

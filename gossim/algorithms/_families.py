@@ -1,4 +1,4 @@
-"""What algorithms of the same kind have in common: their parameters, and the settings that they refuse."""
+"""Base classes for families of algorithms, with their shared parameters and compatibility checks."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from ..sim.worker import Worker
 from ._base import Algorithm, Process
 from ._compressing import Compressing
 
-THE_SERVER_STEPS = "leaves the steps to its server"
+THE_SERVER_STEPS = "runs the optimizer on its server"
 """Why all workers need the same learning rate."""
 
-WAITS_FOR_ALL = "starts before it is known who takes part, so there can be no faults, timeout_s or backup"
+WAITS_FOR_ALL = "starts before the participants are known, so it cannot be combined with faults, timeout_s or backup"
 
 
 def may_lose_answers(settings: Settings) -> bool:
@@ -28,23 +28,23 @@ def may_lose_answers(settings: Settings) -> bool:
 
 
 def unfit_in_pairs(settings: Settings, timeout_s: float | None, static: bool = False) -> str | None:
-    """Return why pairs of workers cannot average by request and answer under these settings, or None if they can."""
+    """Return why pairs of workers cannot average by request and reply under these settings, or None if they can."""
     if may_lose_answers(settings) and timeout_s is None:
-        return "must have a timeout_s if workers can fail or messages can be lost: an answer may never come"
+        return "must have a timeout_s if workers can fail or messages can be lost: a reply may never arrive"
     if settings.topology.is_directed:
         return f"the topology '{settings.topology.name}' is directed, but a pair averages in both directions"
     if static and not settings.topology.is_static:
-        return f"the topology '{settings.topology.name}' changes from round to round, and η is that of one graph"
+        return f"the topology '{settings.topology.name}' changes from round to round, but η requires a fixed graph"
     return None
 
 
 class WithCollective(Compressing):
-    """Uses a `collective`.
+    """Base class for algorithms that average with a `collective`.
 
     With `timeout_s`, a round closes that long after the first worker has arrived. Without it, the round waits for
-    workers that are down, and the run stops if one is down for good.
+    workers that are down, and the run stops if one has failed permanently.
 
-    Compressed vectors cannot be added up on the way, so each goes to all workers.
+    Compressed vectors cannot be summed in transit, so they are exchanged by all-gather.
     """
 
     waits_for: ClassVar[str] = "all workers"
@@ -54,12 +54,12 @@ class WithCollective(Compressing):
 
     @property
     def gathers(self) -> bool:
-        """Whether what it averages is compressed."""
+        """Whether the vectors are compressed, and therefore exchanged by all-gather."""
         return self.compresses
 
     @property
     def averaging(self) -> Collective:
-        """The collective that averages what is sent."""
+        """The collective to use: an all-gather for compressed vectors, otherwise `collective`."""
         if not self.gathers or not isinstance(self.collective, RingCollective):
             return self.collective
         return RingGather(events=self.collective.events, barrier=self.collective.barrier)
@@ -78,37 +78,36 @@ class WithCollective(Compressing):
         if not self.compresses or settings.workers == 1 or not self.goes_on_without(settings):
             return None
         rule = (
-            "cannot be combined with faults or timeout_s: workers send changes since the last mean, which all must have"
+            "cannot be combined with faults or timeout_s: updates are relative to a mean that every worker must receive"
         )
         return f"compression = {self.compression.name}: {rule}"
 
     def unfit(self, settings: Settings) -> str | None:
         if self.gathers and not isinstance(self.collective, RingCollective):
             return (
-                f"compression = {self.compression.name}: needs collective: ring, on which each passes on what all have "
-                f"sent; '{self.collective.name}' adds up on the way"
+                f"compression = {self.compression.name}: needs collective: ring, which can all-gather compressed "
+                f"vectors; '{self.collective.name}' sums them in transit"
             )
         if not self.collective.in_front and self.goes_on_without(settings):
             return f"collective.barrier = false: {WAITS_FOR_ALL}"
         if settings.network and settings.network.uneven and not self.collective.sends:
             name = self.collective.name
             return (
-                f"collective = {name}: is a formula, which knows no jitter, loss or partitions; "
+                f"collective = {name}: is an analytical model, which does not support jitter, loss or partitions; "
                 "use ring_events, or one with events: true"
             )
         if settings.network and settings.network.share_lost == 1 and settings.workers > 1:
-            return "sends until everything has arrived, but the network loses every message"
+            return "retransmits until every message arrives, but the network loses every message"
         return None
 
 
 class Overlapping(WithCollective):
-    """Averages in `buckets` during the last gradient before the average, as DDP does. This changes times, but no other
-    numbers.
+    """Base class for algorithms that can overlap the collective with the backward pass, as DDP does.
 
-    `buckets` is a whole number of buckets, or, written with a point or an exponent, the bytes of each. `ddp` cuts
-    as torch's DistributedDataParallel does: whole tensors, until a bucket has 25 MiB, the first 1 MiB. A bucket begins
-    when all workers have computed it and the one before is done. The backward pass is the last `backward_share` of a
-    gradient's time.
+    `buckets` is the number of buckets (an integer) or their size in bytes (a float). `ddp` follows torch's
+    DistributedDataParallel: it fills each bucket with whole tensors until it has 25 MiB, or 1 MiB for the first.
+    A bucket is reduced once all workers have computed it and the previous one has finished. The backward pass is the
+    last `backward_share` of the compute time. Overlap changes only the timing, not the parameters.
     """
 
     buckets: Buckets | None = None
@@ -156,16 +155,16 @@ class Overlapping(WithCollective):
 
 
 class BetweenExchanges(Algorithm):
-    """Takes H = `local_steps` steps for each exchange. Costs "per step" are then those of H steps."""
+    """Base class for algorithms with H = `local_steps` steps per exchange. A cost "per step" is then per H steps."""
 
     local_steps: Count = 1
 
     def exchanges_of(self, w: Worker) -> int:
-        """Return the round of a topology that changes. Counted in steps, it would skip the same graphs forever."""
+        """Return the round of a time-varying topology. It counts exchanges, not steps, so that no graph is skipped."""
         return w.steps // self.local_steps
 
     def steps_until(self, w: Worker, probability: float) -> Generator[Any, Any, bool]:
-        """Take steps, and return whether the worker draws an exchange after them. Use `yield from`."""
+        """Take local steps, and return whether an exchange follows, which is random. Use `yield from`."""
         if self.local_steps == 1:
             return (yield from w.local_steps_until(probability))
         yield from w.local_steps(self.local_steps)
@@ -173,8 +172,9 @@ class BetweenExchanges(Algorithm):
 
 
 class InRounds(Compressing):
-    """Synchronises with its neighbours every round. A neighbour still down `timeout_s` after the wait began is
-    skipped.
+    """Base class for algorithms that synchronize with their neighbours in every round.
+
+    A neighbour that is still down after a wait of `timeout_s` is skipped.
     """
 
     family: ClassVar[str] = "gossip"
@@ -190,7 +190,7 @@ class InRounds(Compressing):
         if settings.network and settings.network.loses:
             return "waits for each message of its neighbours: if messages can be lost, network.resend must be true"
         if settings.faults and self.timeout_s is None:
-            return "must have a timeout_s if workers can fail: a neighbour's message may never come"
+            return "must have a timeout_s if workers can fail: a neighbour's message may never arrive"
         return self.unfit_topology(settings)
 
     def unfit_topology(self, settings: Settings) -> str | None:
@@ -202,7 +202,7 @@ class InRounds(Compressing):
 
 
 class BiasCorrected(BetweenExchanges, InRounds):
-    """Corrects in each round the error of the one before.
+    """Base class for algorithms that correct the bias from non-IID data with a term from the previous round.
 
     This works only if every message of every round arrives, and if all rounds use the same symmetric W.
     """
@@ -213,20 +213,18 @@ class BiasCorrected(BetweenExchanges, InRounds):
 
     def unfit(self, settings: Settings) -> str | None:
         if settings.faults and settings.workers > 1:
-            return "corrects each round by the one before, so it does not work if workers fail"
+            return "carries a correction from one round to the next, so it does not work if workers fail"
         return super().unfit(settings)
 
     def unfit_topology(self, settings: Settings) -> str | None:
         if not settings.topology.is_static:
-            return (
-                f"the topology '{settings.topology.name}' changes from round to round, and the correction is of one W"
-            )
+            return f"the topology '{settings.topology.name}' changes from round to round, but W must be fixed"
         return super().unfit_topology(settings)
 
     def corrected_steps(self, w: Worker, *correction: tuple[float, int]) -> Generator[Any, Any, int]:
-        """Take all steps of a round but the last, and return the gradient of that. Use `yield from`.
+        """Take all steps of a round but the last, and return the last step's gradient. Use `yield from`.
 
-        After each step, x moves by an H-th of the round's correction, Σ coefficient · row.
+        After each step, x moves by 1/H of the round's correction, Σ coefficient · row.
         """
         gradient = w.gradient()
         yield w.compute()
@@ -238,14 +236,14 @@ class BiasCorrected(BetweenExchanges, InRounds):
         return gradient
 
     def last_step(self, w: Worker, gradient: int, *correction: tuple[float, int]) -> None:
-        """Take the last step of a round, and take back the corrections, so that x has moved by its steps alone."""
+        """Take the last step of a round, and undo the corrections, so that x reflects only the optimizer steps."""
         w.step(gradient)
         if share := 1 - 1 / self.local_steps:
             w.combine(w.row, (1.0, w.row), *((-share * factor, row) for factor, row in correction))
 
 
 class WithServer(Algorithm):
-    """Asks a parameter server. With `timeout_s`, a worker that has no answer by then continues with what it has."""
+    """Base class for algorithms with a parameter server. After `timeout_s` without a reply, a worker continues."""
 
     family: ClassVar[str] = "server"
     waits_for: ClassVar[str] = "the server"
@@ -255,5 +253,5 @@ class WithServer(Algorithm):
 
     def unfit(self, settings: Settings) -> str | None:
         if may_lose_answers(settings) and self.timeout_s is None:
-            return "must have a timeout_s if workers can fail or messages can be lost: an answer may never come"
+            return "must have a timeout_s if workers can fail or messages can be lost: a reply may never arrive"
         return None

@@ -16,27 +16,32 @@ from ._families import unfit_in_pairs
 
 
 class ACiD(Compressing):
-    """A²CiD²: asynchronous gossip in pairs with a momentum in continuous time, which speeds up averaging on badly
+    """A²CiD²: asynchronous pairwise gossip with continuous-time momentum, which accelerates averaging on poorly
     connected graphs.
 
-    Each worker has x and x̃, equal at first. Before each event at a worker, the two are mixed for the time s since the
-    last one, in units of the mean time of its gradients: (x, x̃) ← exp(s [[−η, η], [η, −η]]) (x, x̃).
+    Each worker holds parameters x and an auxiliary vector x̃, initially equal. Before each event at a worker, the two
+    are mixed over the time s since its previous event, measured in units of its mean gradient time:
 
-    - Gradient: x and x̃ take the same step, along a gradient at the x at which it was begun.
-    - Exchange with a random neighbour j, with d = x_j − x_i: x ← x + ½d, x̃ ← x̃ + α̃d. Exchanges come at the times of
-      a Poisson process. Each worker begins `exchanges_per_gradient` of them per gradient; `adpsgd` has 1.
+        (x, x̃) ← exp(s [[−η, η], [η, −η]]) (x, x̃)
 
-    η = 1/(2√(χ₁χ₂)) and α̃ = ½√(χ₁/χ₂), where χ₁ = 1/λ₂(L), χ₂ is half the largest effective resistance of an edge, and
-    L is weighted with the rates of exchange. `eta` sets another η. With η = 0, it is `adpsgd` with other times of
-    exchange.
+    There are two kinds of event:
 
-    As in `adpsgd`, each worker of a pair moves when the other's x arrives, both by what was sent. Probes see x as of
-    the last event.
-    Invariant: exchanges do not change Σ (x_m + x̃_m), including what is in flight. With M = 1, it is SGD.
-    Cost: `exchanges_per_gradient` times one parameter vector each way for each step.
-    Source: Nabli, Belilovsky, Oyallon 2023, arXiv:2306.08289, algorithm 1; η, α̃ and the mixing as in the authors'
-    public code (AdelNabli/ACiD), which was read. There, the unit of time is the mean of the last two gradients. Tested
-    against a second implementation.
+    - Gradient step: x and x̃ take the same step. The gradient is evaluated at the x from the start of its computation.
+    - Exchange with a random neighbour j: x ← x + ½d and x̃ ← x̃ + α̃d, where d = x_j − x_i. Each worker initiates
+      exchanges as a Poisson process, on average `exchanges_per_gradient` per gradient (`adpsgd` initiates one).
+
+    The constants are η = 1/(2√(χ₁χ₂)) and α̃ = ½√(χ₁/χ₂). Here χ₁ = 1/λ₂(L), χ₂ is half the largest effective
+    resistance of an edge, and L is the graph Laplacian weighted by the exchange rates. `eta` overrides η. With η = 0,
+    the algorithm is `adpsgd` with different exchange times.
+
+    As in `adpsgd`, each worker of a pair updates when the other's x arrives, and both use the values that were sent.
+    Probes record x as of the last event.
+
+    Invariant: exchanges preserve Σ (x_m + x̃_m), including messages in flight. With one worker, this is plain SGD.
+    Cost per step: `exchanges_per_gradient` parameter vectors in each direction.
+    Evidence: official code read. AdelNabli/ACiD (89393fd) has the same η, α̃ and mixing of x and x̃.
+    Differences: the official code's unit of time is the mean duration of the last two gradients.
+    Source: Nabli, Belilovsky, Oyallon 2023, arXiv:2306.08289, algorithm 1.
     """
 
     family: ClassVar[str] = "gossip"
@@ -74,7 +79,7 @@ class ACiD(Compressing):
         return (eta if self.eta is None else self.eta), strength
 
     def exchange_with(self, w: Worker, peer: int, computed: Any) -> Process:
-        """Ask `peer` while a gradient is computed, and move by its answer."""
+        """Exchange parameters with `peer` while a gradient is being computed."""
         w.flow()
         exchange = ParameterExchange(w, self)
         sent, size_bytes = exchange.brought(), exchange.size_bytes
@@ -88,7 +93,7 @@ class ACiD(Compressing):
         w.drop(sent)
 
     def exchange(self, other: Worker, message: Message, reply: Reply) -> None:
-        """Answer with the neighbour's x, and move it."""
+        """Handle a request on the neighbour: reply with its x, then update it."""
         other.flow()
         exchange = ParameterExchange(other, self)
         (sent,) = exchange.sent(other.row)
@@ -97,7 +102,7 @@ class ACiD(Compressing):
         exchange.end()
 
     def move(self, w: Worker, message: Message, own: int) -> None:
-        """Update x ← x + ½d, x̃ ← x̃ + α̃d, with d = the x in the message − own."""
+        """Update x ← x + ½d, x̃ ← x̃ + α̃d, where d is the received x minus the sent x in row `own`."""
         alpha, theirs = self.constants(w)[1], message.row
         w.flow()
         w.move_both(((1.0, w.row), (0.5, theirs), (-0.5, own)), ((1.0, w.companion), (alpha, theirs), (-alpha, own)))

@@ -16,20 +16,26 @@ from ._families import BetweenExchanges, unfit_in_pairs
 class ADPSGD(BetweenExchanges, Compressing):
     """AD-PSGD: in every step, a worker averages with one random neighbour while it computes its gradient.
 
-    Worker i computes g ← ∇L^i(x_i). Meanwhile x_i, x_j ← (x_i + x_j)/2 with a random neighbour j. Then x_i ← x_i − η g,
-    where g was taken at the x_i from before the averaging.
+    For worker i and a random neighbour j:
 
-    The neighbour answers at once, whatever it is doing, so there is no deadlock. The published algorithm averages at a
-    single instant. Here, the neighbour moves halfway when x_i arrives, and worker i adds (x_j − x_i)/2 when x_j comes
-    back, both as they were sent. This keeps the sum whatever happens to x_i in between; without latency it is the
-    published rule. Two requests that arrive at one tick are served in the order in which they were sent, and each keeps
-    the mean.
+        g ← ∇L^i(x_i)
+        x_i, x_j ← (x_i + x_j)/2    (while g is being computed)
+        x_i ← x_i − η g
 
-    With `timeout_s`, a worker waits no longer than that for the answer. If the answer is late or lost, only the
-    neighbour has moved.
-    With `local_steps` H, it asks a neighbour in every H-th step, and answers in all.
-    Invariant: averaging does not change the mean of all x_m and of what is in flight.
-    Cost per step: one parameter vector each way.
+    The neighbour replies immediately, even while it computes, so there is no deadlock. It moves halfway towards x_i
+    when the request arrives. Worker i adds (x_j − x_i)/2 when the reply arrives, using both values as they were sent.
+    This preserves the sum even if x_i changes in between. Simultaneous requests are served in the order in which they
+    were sent, and each preserves the mean.
+
+    `timeout_s` limits the wait for the reply. If the reply is late or lost, only the neighbour is updated. With
+    `local_steps` H, a worker sends a request in every H-th step, but replies at any time.
+
+    Invariant: averaging preserves the mean of all x_m, including messages in flight.
+    Cost per step: one parameter vector in each direction.
+    Evidence: independent implementation read. facebookresearch/stochastic_gradient_push (e682064) also averages pairs
+    with weight ½ and applies the stale gradient to the averaged parameters.
+    Differences: that implementation gossips continuously in the background, not once per gradient. The published
+    average is atomic, which gossim's is only if messages take no time.
     Source: Lian et al. 2018, arXiv:1710.06952, algorithm 1.
     """
 
@@ -46,7 +52,7 @@ class ADPSGD(BetweenExchanges, Compressing):
     def worker(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)
         while True:
-            for _ in range(self.local_steps - 1):  # one by one, because a neighbour may move x meanwhile
+            for _ in range(self.local_steps - 1):  # single steps, because a neighbour can update x in between
                 gradient = w.gradient()
                 yield w.compute()
                 w.step(gradient)
@@ -70,7 +76,7 @@ class ADPSGD(BetweenExchanges, Compressing):
             w.step(gradient)
 
     def average(self, other: Worker, message: Message, reply: Reply) -> None:
-        """Answer with the neighbour's x, and move it halfway."""
+        """Handle a request on the neighbour: reply with its x, then move it halfway towards the sender's."""
         exchange = ParameterExchange(other, self)
         reply(*exchange.sent(other.row), size_bytes=exchange.size_bytes)
         exchange.average(other.row, [(0.5, message)])

@@ -11,32 +11,35 @@ from ._families import Overlapping
 
 
 class AllReduce(WithErrorFeedback, Overlapping):
-    """Synchronous SGD: in every round, all workers take the same step along the mean of their gradients.
+    """Synchronous SGD: in every round, all workers apply the mean of their gradients.
 
-    x ← x − η (1/M) Σ_m ∇L^m(x), with all workers at the same x. With `problem.weighting: samples`, the mean is Σ_m n_m
-    ∇L^m / Σ_m n_m, over the gradients that are in time.
+        x ← x − η (1/M) Σ_m ∇L^m(x)
 
-    A round lasts as long as its slowest gradient, and then the collective. These parameters change that:
+    With `problem.weighting: samples`, the mean is Σ_m n_m ∇L^m / Σ_m n_m over the gradients that arrive in time, where
+    worker m has n_m samples.
 
-    - `backup: k` closes a round when M − k gradients have arrived. All workers apply their mean. The k late workers
-      drop their gradients and continue with the others. If several gradients arrive at the tick at which the round
-      closes, a random draw decides which of them are in time.
-    - `timeout_s` also closes a round that long after its first gradient. A gradient that arrives at exactly that tick
-      is in time. Without `timeout_s`, a round waits for workers that are down, and the run stops if one is down for
-      good.
-    - `reduction_s_per_byte` is the time to add up a byte.
+    A round lasts as long as its slowest gradient plus the collective. These parameters change the timing:
 
-    A worker that recovers gets the common x at the end of a round.
+    - `backup: k` closes a round when M − k gradients have arrived, and all workers apply their mean. The k late workers
+      discard their gradients and continue with the others. Ties between simultaneous arrivals are broken at random.
+    - `timeout_s` closes a round at most that long after its first gradient. A gradient that arrives exactly at the
+      deadline is included. Without `timeout_s`, a round waits for failed workers, and the run stops if one has failed
+      permanently.
+    - `reduction_s_per_byte` is the time that the summation takes per byte.
+
+    A worker that recovers from a failure receives the shared x at the end of a round.
+
     Invariant: all x_m are equal, so the consensus distance is 0.
-    Cost per round: that of the collective. For `ring`, it is 2(M−1) times the parameters over all workers.
-    Source: the "map-reduce" aggregation with which GoSGD (arXiv:1611.09726) is compared; backup workers: Chen et al.,
-    arXiv:1604.00981.
+    Cost per round: one collective. With `ring`, the workers send 2(M−1) parameter vectors in total.
+    Evidence: independent implementation run. The iterates match the all-reduce baseline of epfml/relaysgd (e1e332b).
+    Backup workers are unchecked against a source.
+    Source: the "map-reduce" baseline of GoSGD (arXiv:1611.09726); backup workers: Chen et al., arXiv:1604.00981.
     """
 
     brings_back: ClassVar[bool] = True
     counts_samples: ClassVar[bool] = True
     family: ClassVar[str] = "synchronous"
-    one_rate: ClassVar[str] = "steps along one mean gradient with all workers"
+    one_rate: ClassVar[str] = "applies the same mean gradient on all workers"
     name: Literal["allreduce"] = "allreduce"
     backup: Index = 0
     reduction_s_per_byte: Quantity = 0.0

@@ -12,30 +12,34 @@ from ._local_steps import LocalStepsWithServer
 
 
 class AsyncLocalSGD(WithErrorFeedback, LocalStepsWithServer):
-    """Asynchronous local SGD: workers send the change of several local steps to a server with delayed Nesterov
+    """Asynchronous local SGD: workers send the update from several local steps to a server with delayed Nesterov
     momentum.
 
-    Worker: y ← `local_steps` steps of the arm's optimizer from the server's x;  send g = x − y, and receive the
-    server's new x.
-    Server: for its t-th g, counted from 0, Δ ← Δ + g.  If N divides t + 1: m ← βm + Δ/N, x ← x − η((1 − cN + c)βm +
-    g/N), Δ ← 0.  Otherwise: x ← x − η(cβm + g/N).
+    A worker takes H = `local_steps` optimizer steps from the server's x to reach y, sends g = x − y, and receives the
+    server's new x. The server applies every g, but updates its momentum m only after every N of them. For the t-th g,
+    counting from 0:
 
-    `local_steps_by_speed: true` (dynamic local updates): only the fastest worker takes H = `local_steps` steps, and
-    worker m takes ⌊H v_m/max v⌋, but at least one. v is the number of gradients per second in a worker's last local
-    steps, and the maximum is over workers that are up. Every worker begins with H steps.
+        Δ ← Δ + g
+        if N divides t + 1:  m ← βm + Δ/N;  x ← x − η((1 − cN + c)βm + g/N);  Δ ← 0
+        otherwise:           x ← x − η(cβm + g/N)
 
-    `grace_s`: the server does not answer at once, but that long after the first change since its last answers. All
-    workers whose changes have arrived by then continue from the same x.
+    Here N = `delay`, η = `server_rate` and β = `server_momentum`. c = `spread` distributes the momentum over all steps.
 
-    The server steps along every g, but updates its momentum m only after every N of them. N = `delay`, η =
-    `server_rate`, and c = `spread` distributes the momentum over all steps.
+    - `local_steps_by_speed: true` (dynamic local updates): the fastest worker takes H steps, and worker m takes ⌊H
+      v_m/max v⌋, but at least one. v is a worker's gradients per second in its last round, and the maximum is over the
+      running workers. Every worker starts with H steps.
+    - `grace_s`: the server delays its replies until that long after the first unanswered update. All workers whose
+      updates have arrived by then continue from the same x.
 
-    Losses are those of the server's x. With N = 1, it is SGD with Nesterov momentum on the changes; if also β = 0 and η
-    = 1, every change is applied as it arrives. With M = 1, it is SGD.
-    Cost: one parameter vector each way every `local_steps` steps, all through the server's link.
-    Source: Liu et al. 2024, arXiv:2401.09135, algorithm 3 (delayed Nesterov); a public re-implementation that was read
-    has the same equations, and another the same numbers of local steps. The grace period is implemented from memory.
-    Tested against a second implementation.
+    Losses are evaluated at the server's x. With N = 1, this is SGD with Nesterov momentum on the updates; if also β = 0
+    and η = 1, every update is applied unchanged on arrival. With one worker, this is plain SGD.
+
+    Cost: one parameter vector in each direction every H steps, all through the server's link.
+    Evidence: independent implementation read. One, whose name was not recorded, has the same delayed Nesterov update.
+    The authors' toy example, google-deepmind/asyncdiloco (e783a30), was also read: it lacks that update, but has the
+    same grace period and scaling of local steps.
+    Differences: the toy example takes at least five local steps, and resets the inner optimizer in every round.
+    Source: Liu et al. 2024, arXiv:2401.09135, algorithm 3 (delayed Nesterov).
     """
 
     name: Literal["async_local_sgd"] = "async_local_sgd"
@@ -47,7 +51,7 @@ class AsyncLocalSGD(WithErrorFeedback, LocalStepsWithServer):
     grace_s: Quantity = 0.0
 
     def arrived(self, server: Server, message: Message, reply: Reply) -> None:
-        """Take a step on the server along a change, and answer."""
+        """Apply a worker's update on the server, and reply."""
         eta, beta, n, c = self.server_rate, self.server_momentum, self.delay, self.spread
         worker, momentum, total = message.sender, server.kept("momentum"), server.kept("total")
         server.combine(total, (1.0, total), (1.0, message.row))
@@ -62,9 +66,9 @@ class AsyncLocalSGD(WithErrorFeedback, LocalStepsWithServer):
         server.answer_together(self.grace_s, worker, reply, self.steps_for(server, worker, message.note))
 
     def steps_for(self, server: Server, worker: int, gradient_s: float) -> int:
-        """Return how many steps a worker takes next, whose last gradients took `gradient_s` each."""
+        """Return a worker's next number of local steps, given its recent seconds per gradient."""
         if not self.local_steps_by_speed:
             return self.local_steps
-        # Times are rounded, and half the speed must give half as many steps, not one less.
+        # The tolerance offsets rounded times, so that half the speed gives exactly half the steps.
         steps = server.relative_speed(worker, gradient_s) * self.local_steps * (1 + 1e-6)
         return max(1, math.floor(steps))

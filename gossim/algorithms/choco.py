@@ -11,16 +11,27 @@ from ._families import BetweenExchanges, InRounds
 
 
 class Choco(BetweenExchanges, InRounds):
-    """CHOCO-SGD: neighbours exchange compressed differences to public copies x̂ of each other's parameters.
+    """CHOCO-SGD: neighbours keep public copies x̂ of each other's parameters, and update them with compressed
+    differences.
 
-    x_i ← x_i − η ∇L^i(x_i);  send q_i = Q(x_i − x̂_i) to the neighbours;  x̂_j ← x̂_j + q_j for itself and for all
-    senders;  x_i ← x_i + γ Σ_j W_ij (x̂_j − x̂_i). All x̂ are 0 at the start.
+    With the compression Q, γ = `consensus_step`, and all x̂ initially 0:
 
-    What Q leaves out stays in x_i − x̂_i and is sent later. A worker stores x̂_i and Σ_j W_ij x̂_j.
-    With `local_steps` H, a round begins with H − 1 steps without averaging.
-    Invariant: communication does not change the mean of all x_m. Without compression, it is D-PSGD (adapt then combine)
+        x_i ← x_i − η ∇L^i(x_i)
+        send q_i = Q(x_i − x̂_i) to the neighbours
+        x̂_j ← x̂_j + q_j    (for j = i and all senders)
+        x_i ← x_i + γ Σ_j W_ij (x̂_j − x̂_i)
+
+    The compression error remains in x_i − x̂_i and is sent later. A worker stores only x̂_i and Σ_j W_ij x̂_j. With
+    `local_steps` H, each round starts with H − 1 steps without averaging.
+
+    Invariant: communication preserves the mean of all x_m. Without compression, this is D-PSGD (adapt then combine)
     with the mixing matrix I + γ(W − I).
     Cost per step: one compressed parameter vector to each neighbour.
+    Evidence: official code read. epfml/ChocoSGD (3cb976a) has the same compressed differences and consensus step, in a
+    different order.
+    Differences: the official code takes the consensus step before it sends, with the previous round's x̂, so its
+    iterates differ. Its deep learning code overlaps sending with the next gradient, and its convex code starts with
+    x̂ = x⁰.
     Source: Koloskova, Stich, Jaggi 2019, arXiv:1902.00340, algorithm 2.
     """
 
@@ -39,7 +50,7 @@ class Choco(BetweenExchanges, InRounds):
     def unfit_topology(self, settings: Settings) -> str | None:
         if not settings.topology.is_static:
             return (
-                f"the topology '{settings.topology.name}' changes from round to round, and public copies would be wrong"
+                f"the topology '{settings.topology.name}' changes from round to round, but choco needs fixed neighbours"
             )
         return super().unfit_topology(settings)
 

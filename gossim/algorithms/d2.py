@@ -12,32 +12,41 @@ from ._exchange import ParameterExchange
 from ._families import BiasCorrected
 
 MANY_LINKS = 10**6
-"""Of all workers together: their matrix takes seconds."""
+"""Total number of links above which checking the mixing matrix takes seconds."""
 
 
 class D2(BiasCorrected):
-    """D²: D-PSGD with a correction from the previous step, so that workers with different data cause no bias.
+    """D²: D-PSGD with a correction from the previous step, which removes the bias caused by non-IID data.
 
-    x⁺ = W (2x − x⁻ − η(g − g⁻)), and in the first step W(x⁰ − η g⁰). With the optimizer's step ψ = x − ηg, this is x⁺ =
-    W (x + ψ − ψ⁻), where ψ⁻ = x⁰ at first.
+    With gradients g, and ⁻ and ⁺ marking the previous and the next step:
 
-    W must be symmetric with λ_min(W) > −1/3; any other is refused. `mixing: lazy` always satisfies this.
-    With `local_steps` H, an H-th of x − ψ⁻ is added after each of H steps: local exact diffusion (Alghunaim 2023,
-    arXiv:2302.00620), implemented from memory.
-    Invariant: x̄ moves by the mean step alone, as in D-PSGD. On a quadratic without noise, it converges to the exact
-    optimum, which D-PSGD does not. With M = 1, it is SGD.
+        x¹ = W (x⁰ − η g⁰)
+        x⁺ = W (2x − x⁻ − η(g − g⁻))
+
+    In terms of the optimizer's result ψ = x − ηg, this is x⁺ = W (x + ψ − ψ⁻), with ψ⁻ = x⁰ initially. It is exact
+    diffusion with W in place of (I + W)/2. W must be symmetric with λ_min(W) > −1/3, and other matrices are rejected.
+    `mixing: lazy` always satisfies this.
+
+    With `local_steps` H, (x − ψ⁻)/H is added after each of the H steps. This is local exact diffusion (Alghunaim 2023,
+    arXiv:2302.00620).
+
+    Invariant: the mean x̄ changes only by the mean optimizer step. On a noise-free quadratic, the method converges to
+    the exact optimum, unlike D-PSGD. With one worker, this is plain SGD.
     Cost per step: one parameter vector to each neighbour.
-    Source: Tang et al. 2018, arXiv:1803.07068, algorithm 1, implemented from memory. It is exact diffusion with W in
-    place of (I + W)/2, whose public code was read. Its limit is tested, and its rule against a second implementation.
+    Evidence: independent implementation run. The iterates match `d2` of epfml/relaysgd (e1e332b) and, with
+    `mixing: lazy`, `prox_ed` of tvopt 0.2.7. For `local_steps`, decent-bench's `LED` was read: it is the same rule with
+    a dual step size of 1/H.
+    Differences: epfml/relaysgd also runs with λ_min(W) = −1/3, as on a ring of even size, which gossim rejects.
+    Source: Tang et al. 2018, arXiv:1803.07068, algorithm 1.
     """
 
     laziness: ClassVar[float] = 1.0
-    """c of the matrix (1 − c)I + cW that averages."""
+    """The coefficient c of the effective mixing matrix (1 − c)I + cW."""
     name: Literal["d2"] = "d2"
 
     def unfit_topology(self, settings: Settings) -> str | None:
         unfit = super().unfit_topology(settings)
-        # When the run begins, the seed of a drawn graph is known, and very many links are known to fit into memory.
+        # Random and very large graphs are checked when the run starts: the seed is known then, and memory was checked.
         many = settings.workers * settings.topology.links_each(settings.workers) > MANY_LINKS
         if unfit or settings.topology.is_drawn or many:
             return unfit

@@ -10,19 +10,24 @@ from ._families import BetweenExchanges, InRounds
 
 
 class DecentLaM(BetweenExchanges, InRounds):
-    """DecentLaM: D-PSGD with momentum over step and averaging together, so that momentum adds no bias.
+    """DecentLaM: D-PSGD with momentum on the combined gradient and averaging step, so that momentum adds no bias.
 
-    g̃ = (x − W (x − ηg))/η;  m⁺ = βm + g̃;  x⁺ = x − ηm⁺, with m = 0 at first.
+    With β = `beta`, and m = 0 initially:
 
-    The implementation stores v = ηm: v⁺ = βv + x − Wψ and x⁺ = x − v⁺, where ψ is the step of the arm's optimizer. This
-    is the same if η is constant. If a schedule changes η, v keeps its length; in the formula above, m would.
-    With `local_steps` H, ψ is the result of H steps.
-    Invariant: with a constant η, the fixed point is that of D-PSGD (adapt then combine), x = W (x − ηg). D-PSGD whose
-    optimizer has momentum has another one. With β = 0, it is D-PSGD (adapt then combine); with M = 1, SGD with
+        g̃ = (x − W (x − ηg))/η
+        m⁺ = βm + g̃
+        x⁺ = x − ηm⁺
+
+    gossim stores v = ηm and computes v⁺ = βv + x − Wψ and x⁺ = x − v⁺, where ψ is the result of `local_steps` optimizer
+    steps. Both forms are equivalent if η is constant.
+
+    Invariant: with a constant η, the fixed point is that of D-PSGD (adapt then combine), x = W (x − ηg). D-PSGD with a
+    momentum optimizer has a different one. With β = 0, this is D-PSGD (adapt then combine); with one worker, SGD with
     momentum.
     Cost per step: one parameter vector to each neighbour.
-    Source: Yuan et al. 2021, arXiv:2104.11981, algorithm 2; the public re-implementation in
-    yukiTakezawa/MomentumTracking, which was read, has the same equations. Its fixed point is tested.
+    Evidence: independent implementation read. yukiTakezawa/MomentumTracking has the same equations.
+    Differences: when a schedule changes η, gossim carries over ηm instead of m.
+    Source: Yuan et al. 2021, arXiv:2104.11981, algorithm 2.
     """
 
     name: Literal["decentlam"] = "decentlam"

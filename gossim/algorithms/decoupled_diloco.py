@@ -19,27 +19,32 @@ from ._fragments import Fragment, InFragments
 
 
 class DecoupledDiLoCo(InFragments):
-    """Decoupled DiLoCo: workers never wait. A server takes an outer step when a quorum of them has sent changes.
+    """Decoupled DiLoCo: workers never wait, and a server takes an outer step when a quorum of them has sent updates.
 
-    Worker: every H/P steps, send Δ = θ̂ − θ_m on the next of P = `fragments`, and n, its steps since it received that
-    fragment, if n > 0. When a fragment arrives, after a step: θ̂ ← θ;  θ_m ← (1 − α) θ + α θ_m on this fragment, with α
-    = `mix`.
-    Server: wait until `quorum` workers have sent a Δ of a fragment, and then `grace_s` more, or until all have. Of each
-    worker, the last Δ counts, with weight w = tokens²/n = n b² for batches of b.  Δ = (Σ w ‖Δ_m‖/Σ w) · unit(Σ w
-    unit(Δ_m)), or with `average: mean`, Σ w Δ_m/Σ w.  Then v ← μv + Δ;  θ ← θ − η(Δ + μv) on this fragment, and send θ
-    to all workers. η = `outer_rate`, μ = `outer_momentum`.
+    The parameters are split into P = `fragments` fragments, each of which is sent once every H = `period` steps.
 
-    A Δ that was taken before the last θ arrived counts like any other. No one waits for a worker that is down; when it
-    recovers, it continues with what it has. The run stops if fewer than `quorum` workers are left.
-    Losses are those of the server's θ. With M = 1, it is SGD.
+    Worker: every H/P steps, send Δ_m = θ̂ − θ_m for the next fragment, and the number n of steps since that fragment
+    was received, unless n = 0. After each step, apply the fragments of θ that have arrived: θ̂ ← θ and θ_m ← (1 − α)
+    θ + α θ_m, where α = `mix`.
+    Server: wait until `quorum` workers have sent an update for a fragment, then for another `grace_s` or until all
+    have. Weight each worker's latest update by w = tokens²/n = n b², where b is the batch size. With η = `outer_rate`
+    and μ = `outer_momentum`, update the fragment as follows and send it to all workers:
 
-    If all workers are equally fast, messages take no time, `quorum` is M and `average` is `mean`, it is `diloco` with
-    `overlap_steps: 1`.
-    Cost: fragments of a P-th of the parameter vector: one to the server every H/P steps, and one to each worker for
-    each outer step.
-    Source: arXiv:2604.21428, from public re-implementations. One that was read has the same weights, averages and outer
-    step, but averages layer by layer, and takes Δ from the server's latest θ instead of θ̂. Tested against a second
-    implementation.
+        Δ = (Σ w ‖Δ_m‖/Σ w) · unit(Σ w unit(Δ_m))    (with average: mean, Δ = Σ w Δ_m/Σ w)
+        v ← μv + Δ
+        θ ← θ − η(Δ + μv)
+
+    Stale updates count like any other. Nothing waits for a failed worker, which continues from its local state when it
+    recovers. The run stops if fewer than `quorum` workers remain. Losses are evaluated at the server's θ.
+
+    With one worker, this is plain SGD. If all workers are equally fast, messages take no time, `quorum` is M and
+    `average` is `mean`, it is `diloco` with `overlap_steps: 1`.
+
+    Cost: one fragment (1/P of a parameter vector) to the server every H/P steps, and one to each worker per outer step.
+    Evidence: independent implementation read. One, whose name was not recorded, has the same weights, averages and
+    outer step.
+    Differences: that implementation averages layer by layer, and computes Δ from the server's latest θ instead of θ̂.
+    Source: arXiv:2604.21428.
     """
 
     servers: ClassVar[int] = 1
@@ -54,7 +59,7 @@ class DecoupledDiLoCo(InFragments):
     @model_validator(mode="after")
     def _changes_replace_each_other(self) -> DecoupledDiLoCo:
         if self.error_feedback:
-            rule = "must be 0, because a worker does not know which of its changes the server used"
+            rule = "must be 0, because a worker does not know which of its updates the server used"
             raise broken_at(("error_feedback",), self.error_feedback, rule)
         return self
 
@@ -72,17 +77,17 @@ class DecoupledDiLoCo(InFragments):
                 for message in sorted(w.receive(), key=attrgetter("version"), reverse=True):
                     fragments[message.note].adopt(message)
             steps = w.steps - fragment.since
-            if steps:  # otherwise it has just come
+            if steps:  # zero if the fragment has just been received
                 change, size_bytes, note = fragment.change(), fragment.compress.size_bytes, (fragment.number, steps)
                 w.ask(w.server(), "add", [change], by_lot=False, meanwhile=True, size_bytes=size_bytes, note=note)
                 w.drop(change)
 
     def add(self, syncer: Server, message: Message, reply: Reply) -> None:
-        """Keep a change on the server until it has waited long enough for others of the same fragment."""
+        """Buffer an update on the server until its fragment has a quorum and the grace period is over."""
         syncer.hold(message, message.note[0], self.quorum, self.grace_s, self.merge)
 
     def merge(self, syncer: Server, number: int, changes: list[Message]) -> None:
-        """Take an outer step along the changes of a fragment, and send it to all workers."""
+        """Take an outer step with the buffered updates of a fragment, and broadcast the result."""
         batches = syncer.context.settings.batch_sizes
         weights = [change.note[1] * batches[change.sender] ** 2 for change in changes]
         average = mean if self.average == "mean" else norm_and_direction

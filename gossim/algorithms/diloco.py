@@ -15,30 +15,35 @@ from ._fragments import Fragment, InFragments
 
 
 class DiLoCo(InFragments, Overlapping):
-    """DiLoCo: H local steps of the arm's optimizer, then one outer step along the mean change of all workers.
+    """DiLoCo: workers take H local optimizer steps, then an outer optimizer applies their mean update.
 
-    θ_m ← θ, then H steps of the inner optimizer;  Δ = (1/M) Σ_m (θ − θ_m);  θ ← the outer optimizer's step along Δ.
+    With H = `period`:
 
-    In the source, the inner optimizer is AdamW (`optimizer: {name: adamw, …}`), and the outer one is SGD with Nesterov
-    momentum, learning rate 0.7 and momentum 0.9. All workers have the same θ and the same outer state; inner states are
-    not sent. The implementation averages θ_m, which gives the same result, and leads a worker that recovers with
-    another θ towards the others. With `problem.weighting: samples`, the mean is weighted by the workers' numbers of
-    samples.
+        θ_m ← H steps of the inner optimizer from θ
+        Δ = (1/M) Σ_m (θ − θ_m)
+        θ ← one step of the outer optimizer with gradient Δ
 
-    With `compression`, each worker sends Q(θ − θ_m) to all. `top_k` with an `error_feedback` of 0.95 is SparseLoCo,
-    arXiv:2508.15706, with numbers of full size.
+    In the paper, the inner optimizer is AdamW (`optimizer: {name: adamw, …}`), and the outer one is SGD with learning
+    rate 0.7 and Nesterov momentum 0.9. With an outer learning rate of 1 and no momentum, this is local SGD.
 
-    **Streaming DiLoCo.** The vector is cut into P = `fragments` ranges (the source uses layers), each with its own
-    outer state. Every H/P steps, the next fragment is averaged. Meanwhile the workers take τ = `overlap_steps` more
-    steps; then they wait for it. On this fragment, θ_m ← (1 − α) θ + α θ_m, with α = `mix` and the θ_m of that moment;
-    Δ is from before these steps. The defaults, P = 1, τ = 0 and α = 0, are DiLoCo. With `compression`, Q and its error
-    feedback act on each fragment by itself.
+    All workers share θ and the outer optimizer's state; inner states are not sent. gossim averages θ_m instead of
+    θ − θ_m. The result is the same, but a worker that recovers with a different θ is pulled towards the others. With
+    `problem.weighting: samples`, the mean is weighted by the workers' sample counts.
 
-    With an outer rate of 1 and no momentum, it is local SGD.
-    Cost: that of the collective every H steps; with P fragments, that of a P-th of the vector every H/P steps.
-    Source: Douillard et al. 2023, arXiv:2311.08105, algorithm 1; streaming: Douillard et al. 2025, arXiv:2501.18512,
-    with α = 0.5. The public implementation in pytorch/torchft, which was read, exchanges and mixes fragments in the
-    same steps. Tested against a second implementation.
+    With `compression`, each worker sends Q(θ − θ_m) to all others. `top_k` with `error_feedback: 0.95` is SparseLoCo
+    (arXiv:2508.15706) without quantization.
+
+    **Streaming DiLoCo.** The parameters are split into P = `fragments` fragments, each with a separate outer state.
+    Every H/P steps, the next fragment is averaged. The workers take τ = `overlap_steps` more steps, then wait for the
+    result and set θ_m ← (1 − α) θ + α θ_m on that fragment, where α = `mix` (0.5 in the paper). θ_m includes those τ
+    steps, but Δ does not. The defaults P = 1, τ = 0 and α = 0 give plain DiLoCo. Compression and error feedback apply
+    to each fragment separately.
+
+    Cost: one collective every H steps; with P fragments, one collective on 1/P of the parameters every H/P steps.
+    Evidence: independent implementation read. pytorch/torchft exchanges and mixes fragments in the same steps.
+    SparseLoCo is unchecked against a source.
+    Differences: fragments are contiguous ranges of the parameter vector, not groups of layers.
+    Source: Douillard et al. 2023, arXiv:2311.08105, algorithm 1; streaming: Douillard et al. 2025, arXiv:2501.18512.
     """
 
     counts_samples: ClassVar[bool] = True
@@ -51,10 +56,12 @@ class DiLoCo(InFragments, Overlapping):
     def _ends_before_the_next(self) -> DiLoCo:
         steps = self.period // self.fragments
         if self.overlap_steps >= steps:
-            rule = f"must be below period/fragments, {steps}: the next fragment is due then"
+            rule = f"must be below period/fragments, {steps}: the next fragment is sent after that many steps"
             raise broken_at(("overlap_steps",), self.overlap_steps, rule)
         if self.buckets is not None and (self.fragments > 1 or self.overlap_steps or self.mix):
-            rule = "cannot be had with fragments, overlap_steps or mix: these average after the gradient"
+            rule = (
+                "cannot be combined with fragments, overlap_steps or mix: they communicate only after the backward pass"
+            )
             raise broken_at(("buckets",), self.buckets, rule)
         return self
 
@@ -78,7 +85,7 @@ class DiLoCo(InFragments, Overlapping):
             yield from w.checkpoint()
             now = group.enter(w)
             yield from self.local_steps(w, group, self.period // self.fragments - late)
-            number = now.number % self.fragments  # of the round: a worker that comes back finds the others' fragment
+            number = now.number % self.fragments  # from the shared round, so that a recovered worker stays in sync
             fragment, outer, late = fragments[number], outers[number], self.overlap_steps
             sent = fragment.change() if self.compresses else fragment.copy()
             averaged = group.arrive(now, w, sent, size_bytes=fragment.compress.size_bytes, meanwhile=late > 0)
@@ -91,6 +98,6 @@ class DiLoCo(InFragments, Overlapping):
             if not self.compresses:
                 w.combine(change, (1.0, fragment.theta), (-1.0, change))
             if outer:
-                outer.step(change, at=now.number // self.fragments)  # as the others, also if it was down meanwhile
+                outer.step(change, at=now.number // self.fragments)  # shared step count, also after a failure
             w.drop(change)
             fragment.mix()

@@ -16,24 +16,27 @@ from ._families import THE_SERVER_STEPS, WithServer
 
 
 class Downpour(WithErrorFeedback, WithServer):
-    """Downpour SGD: workers send every gradient to a parameter server, and get its parameters back.
+    """Downpour SGD: workers send every gradient to a parameter server and receive its current parameters.
 
-    Worker: send g ← ∇L^m(x_m) to the server;  x_m ← its answer x̃.  Server: x̃ ← x̃ − η s g for every gradient that
-    arrives.
+    Worker: send g = ∇L^m(x_m) to the server, and replace x_m with the reply x̃.
+    Server: x̃ ← x̃ − η s g for every gradient that arrives.
 
-    The factor s is `gradient_scale`: 1, as published, or 1/M, so that M gradients count as much as their mean. The
-    staleness of a gradient is the number of other gradients that were applied since its x was sent.
+    s = `gradient_scale` is 1 in the paper. With s = 1/M, M gradients have the effect of their mean. The staleness of a
+    gradient is the number of other gradients applied since the server sent the x at which it was computed.
 
     - `staleness_aware` divides s by the staleness.
-    - `delay_adaptive` multiplies s by M/max(M, staleness), so that only gradients staler than M count less.
+    - `delay_adaptive` multiplies s by M/max(M, staleness), which affects only gradients with a staleness above M.
 
-    The optimizer and its state belong to the server. Its schedule goes by the number of gradients that it has used,
-    divided by M. Workers fetch and push in every step (n_fetch = n_push = 1 in the source). Losses are those of the
-    server's x̃.
-    Cost per step: one parameter vector each way, all through the server's link.
+    The optimizer and its state are on the server. The learning rate schedule advances by one step per M gradients used.
+    Losses are evaluated at the server's x̃.
+
+    Cost per step: one parameter vector in each direction, all through the server's link.
+    Evidence: independent implementation read. sixin-zh/mpiT (c359666) has the same worker loop at a communication
+    period of 1. `delay_adaptive` follows another implementation, whose name was not recorded. `staleness_aware` is
+    unchecked against a source.
+    Differences: workers always fetch and push in every step (n_fetch = n_push = 1).
     Source: Dean et al. 2012, "Large scale distributed deep networks"; staleness-aware: Zhang et al. 2016,
-    arXiv:1511.05950; delay-adaptive: Mishchenko et al. 2022, arXiv:2206.07638, with the rate of a public implementation
-    that was read.
+    arXiv:1511.05950; delay-adaptive: Mishchenko et al. 2022, arXiv:2206.07638.
     """
 
     one_rate: ClassVar[str] = THE_SERVER_STEPS
@@ -45,7 +48,7 @@ class Downpour(WithErrorFeedback, WithServer):
     @model_validator(mode="after")
     def _one_remedy(self) -> Downpour:
         if self.staleness_aware and self.delay_adaptive:
-            rule = "cannot be combined with staleness_aware: both lower the rate of late gradients"
+            rule = "cannot be combined with staleness_aware: both reduce the learning rate of stale gradients"
             raise broken_at(("delay_adaptive",), True, rule)
         return self
 
@@ -65,7 +68,7 @@ class Downpour(WithErrorFeedback, WithServer):
             w.accept(answer)
 
     def step(self, server: Server, message: Message, reply: Reply) -> None:
-        """Take a step on the server along the gradient, and answer with x̃."""
+        """Apply a gradient on the server, and reply with x̃."""
         stale, workers = server.version - (message.version or 0), len(server.known)
         scale = workers / max(workers, stale) if self.delay_adaptive else 1 / max(1, stale * self.staleness_aware)
         server.step_along(message, self.gradient_scale * scale)

@@ -9,17 +9,22 @@ from ._families import BetweenExchanges, InRounds
 
 
 class DPSGD(BetweenExchanges, InRounds):
-    """D-PSGD: in every round, each worker averages with its neighbours in the topology, with the weights of a matrix W.
+    """D-PSGD (decentralized SGD): in every round, each worker averages with its neighbours, weighted by a mixing matrix
+    W.
 
-    `order: combine_then_adapt`, as published: x_i ← Σ_j W_ij x_j − η ∇L^i(x_i). Parameters are sent while the gradient
-    is computed.
-    `order: adapt_then_combine`: x_i ← Σ_j W_ij (x_j − η ∇L^j(x_j)).
+    - `order: combine_then_adapt`, as published: x_i ← Σ_j W_ij x_j − η ∇L^i(x_i). The parameters are sent while the
+      gradient is computed.
+    - `order: adapt_then_combine`: x_i ← Σ_j W_ij (x_j − η ∇L^j(x_j)).
 
-    A worker waits only for its neighbours, but they wait for theirs, so a delay spreads from round to round.
-    With `local_steps` H, a round begins with H − 1 steps without averaging: local D-SGD (Koloskova et al. 2020,
-    arXiv:2003.10422, for adapt then combine).
-    Invariant: averaging does not change the mean of all x_m, because W is doubly stochastic. With M = 1, it is SGD.
+    A worker waits only for its neighbours, but they wait for theirs, so a delay spreads through the graph.
+
+    With `local_steps` H, each round starts with H − 1 steps without averaging. With adapt then combine, this is local
+    D-SGD (Koloskova et al. 2020, arXiv:2003.10422).
+
+    Invariant: averaging preserves the mean of all x_m, because W is doubly stochastic. With one worker, this is plain
+    SGD.
     Cost per step: one parameter vector to each neighbour.
+    Evidence: independent implementation run. The iterates of the two orders match `dpgm` and `prox_aac` of tvopt 0.2.7.
     Source: Lian et al. 2017, arXiv:1705.09056, algorithm 1.
     """
 

@@ -10,27 +10,30 @@ from ._families import WithCollective
 
 
 class EagerSGD(WithErrorFeedback, WithCollective):
-    """Eager-SGD: synchronous SGD in which a round does not wait for all workers. Late gradients count in the next
-    round.
+    """Eager-SGD: synchronous SGD with a partial all-reduce that does not wait for all workers.
 
-    In each round, all workers take the step x ← x − η G, where G = (1/M) Σ of the gradients that have arrived since the
-    last round.
+    In each round, all workers apply x ← x − η G, where G is the sum of the gradients that have arrived since the
+    previous round, divided by M.
 
-    - `trigger: solo`: the first worker that arrives starts the round.
-    - `trigger: majority`: a worker that is drawn for each round starts it. On average, half of the workers have arrived
-      by then.
+    - `trigger: solo`: the first worker to finish its gradient starts the round.
+    - `trigger: majority`: a worker chosen at random for each round starts it. On average, half of the workers have
+      finished by then.
 
-    A worker that waits continues when the round ends. A worker that is still computing takes the step too, and its
-    gradient, taken at the older x, counts in the next round.
-    Invariant: all x_m are equal, so the consensus distance is 0. With M = 1, it is SGD.
-    Cost per round: that of the collective.
-    Source: Li, Ben-Nun, Di Girolamo, Alistarh, Hoefler 2020, arXiv:1908.04207, implemented from memory and tested
-    against a second implementation. There, a worker that is several rounds behind gets only the last G, and all models
-    are averaged now and then. Here, it takes all steps, and no models are averaged.
+    Waiting workers continue when the round ends. A worker that is still computing also applies the step, and its stale
+    gradient is included in the next round.
+
+    Invariant: all x_m are equal, so the consensus distance is 0. With one worker, this is plain SGD.
+    Cost per round: one collective.
+    Evidence: official code read. Shigangli/eager-SGD (d96905a) has the same two triggers and also divides by M.
+    Differences: the official ImageNet optimizer clears its send buffer after each call, so it appears to drop late
+    gradients, which gossim keeps. Under `solo`, it synchronizes all workers after every 32 partial rounds. A worker
+    that is several rounds behind receives only the last G there; gossim applies all steps, and omits the paper's
+    periodic model averaging.
+    Source: Li, Ben-Nun, Di Girolamo, Alistarh, Hoefler 2020, arXiv:1908.04207.
     """
 
     family: ClassVar[str] = "synchronous"
-    one_rate: ClassVar[str] = "steps along one mean gradient with all workers"
+    one_rate: ClassVar[str] = "applies the same mean gradient on all workers"
     waits_for: ClassVar[str] = "the first worker, or a random one"
     all_up: ClassVar[bool] = True
     name: Literal["eager_sgd"] = "eager_sgd"
@@ -42,7 +45,7 @@ class EagerSGD(WithErrorFeedback, WithCollective):
         if self.timeout_s is not None:
             return f"timeout_s = {self.timeout_s:g}: has no effect, because a round does not wait for late workers"
         if not self.collective.in_front:
-            return "collective.barrier = false: a round begins for all workers when one has arrived"
+            return "collective.barrier = false: is not supported, because one worker starts the round for all"
         return super().unfit(settings)
 
     def worker(self, w: Worker) -> Process:

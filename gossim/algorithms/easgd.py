@@ -14,19 +14,28 @@ from ._families import WithServer
 
 
 class EASGD(Compressing, WithServer):
-    """Elastic averaging SGD, asynchronous: every τ steps, a worker and the centre on a server move towards each other.
+    """Asynchronous elastic averaging SGD: every τ steps, a worker and a central model on a server move towards each
+    other.
 
-    `order: published`: x ← x_m.  If τ divides the worker's number of steps: x_m ← x_m − ρ (x − x̃), x̃ ← x̃ + ρ (x −
-    x̃).  Then x_m ← x_m − η ∇L^m(x), where the gradient is taken at the x_m from before the elastic move. ρ is
-    `moving_rate`.
-    `order: move_first`: τ steps x_m ← x_m − η ∇L^m(x_m), then the same move. The next gradient is taken after it.
+    With the central model x̃, τ = `period`, ρ = `moving_rate` and `order: published`, each step is:
 
-    The worker sends x_m and waits. The centre answers with its x̃ and then moves. With `order: published`, this also
-    happens before the first step, when all parameters are equal. Losses are those of the centre.
-    Invariant: communication does not change x̃ + Σ x_m (in flight included), because the elastic force is symmetric. If
-    an answer is lost or comes after `timeout_s`, only the centre has moved.
-    Cost: one parameter vector each way every τ steps, all through the server's link.
-    Source: Zhang, Choromanska, LeCun 2015, arXiv:1412.6651, algorithm 1 (ρ = ηρ there; 0.9/M suggested).
+        x ← x_m
+        if τ divides the worker's step count:  x_m ← x_m − ρ (x − x̃);  x̃ ← x̃ + ρ (x − x̃)
+        x_m ← x_m − η ∇L^m(x)
+
+    The gradient is thus evaluated before the elastic update. With `order: move_first`, a worker takes τ steps
+    x_m ← x_m − η ∇L^m(x_m), applies the elastic update, and evaluates the next gradient after it.
+
+    The worker sends x_m and waits. The server replies with x̃ and then updates it. With `order: published`, this also
+    happens before the first step, when all parameters are equal. Losses are evaluated at the server's x̃.
+
+    Invariant: communication preserves x̃ + Σ x_m, including messages in flight, because the elastic force is symmetric.
+    If a reply is lost or arrives after `timeout_s`, only the server is updated.
+    Cost: one parameter vector in each direction every τ steps, all through the server's link.
+    Evidence: official code read. Without momentum, sixin-zh/mpiT (c359666) has the update of `order: published`.
+    Differences: the official worker waits only to download x̃, and uploads while it computes. gossim's waits for both
+    transfers.
+    Source: Zhang, Choromanska, LeCun 2015, arXiv:1412.6651, algorithm 1 (which writes ηρ for ρ, and suggests 0.9/M).
     """
 
     sends_parameters: ClassVar[bool] = True
@@ -59,7 +68,7 @@ class EASGD(Compressing, WithServer):
                 yield from w.local_steps(self.period - 1)
 
     def move(self, centre: Server, message: Message, reply: Reply) -> None:
-        """Answer with the centre's x̃, and move it towards the worker."""
+        """Reply with the server's x̃, then move it towards the worker's parameters."""
         reply(centre.row)
         centre.combine(centre.row, (1 - self.moving_rate, centre.row), (self.moving_rate, message.row))
         centre.use_up(message)

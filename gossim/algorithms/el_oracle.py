@@ -12,18 +12,22 @@ from ._families import BetweenExchanges, InRounds
 
 
 class ELOracle(BetweenExchanges, InRounds):
-    """EL-Oracle: epidemic learning in rounds, each on a new random graph in which every worker has s neighbours.
+    """EL-Oracle: synchronous epidemic learning on a new random s-regular graph in every round.
 
-    x_i ← x_i − η ∇L^i(x_i), sent to its neighbours;  x_i ← (x_i + Σ_j x_j)/(s + 1).
+        x_i ← x_i − η ∇L^i(x_i)
+        send x_i to the s neighbours
+        x_i ← (x_i + Σ_j x_j)/(s + 1)
 
-    s = `degree` is by default ⌈lg M⌉, or one more if both that and M are odd. The `topology` is not used: it is `dpsgd`
-    with `order: adapt_then_combine` on `redrawn_regular`. Agreeing on the graph takes no time.
-    With `local_steps` H, it sends and averages after every H-th step.
-    Invariant: averaging does not change the mean of all x_m, unlike in `epidemic`. With M = 1, it is SGD.
-    Cost per step: s parameter vectors, sent and received.
-    Source: De Vos et al. 2023, arXiv:2310.01972, algorithm 1, implemented from memory and tested against a second
-    implementation. Of the authors' code (decentralizepy), the drawing of graphs was read; it adds links to a graph that
-    is not connected, which is not done here.
+    s = `degree` defaults to ⌈log₂ M⌉, plus one if both that value and M are odd. `topology` is ignored: this is `dpsgd`
+    with `order: adapt_then_combine` on `redrawn_regular`. Agreeing on the graph takes no time. With `local_steps` H,
+    workers send and average after every H-th step.
+
+    Invariant: averaging preserves the mean of all x_m, unlike in `epidemic`. With one worker, this is plain SGD.
+    Cost per step: s parameter vectors sent, and s received.
+    Evidence: official code run. The iterates match when the averaging function of sacs-epfl/decentralizepy (a5d46be) is
+    run on gossim's graphs. Its training loop and graph sampling were only read.
+    Differences: the official code adds edges to a disconnected graph.
+    Source: De Vos et al. 2023, arXiv:2310.01972, algorithm 1.
     """
 
     uses_topology: ClassVar[bool] = False
@@ -31,7 +35,7 @@ class ELOracle(BetweenExchanges, InRounds):
     degree: Count | None = None
 
     def graphs(self, workers: int) -> RedrawnRegular:
-        """Return the topology on which that many workers average."""
+        """Return the time-varying topology for this number of workers."""
         logarithm = max(1, (workers - 1).bit_length())
         return RedrawnRegular(degree=self.degree or logarithm + logarithm * workers % 2)
 

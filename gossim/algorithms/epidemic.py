@@ -12,16 +12,24 @@ from ._families import BetweenExchanges
 
 
 class Epidemic(BetweenExchanges, Compressing):
-    """Epidemic learning: after each step, a worker sends its parameters to k random others and averages what it has
+    """Epidemic learning: after each step, a worker sends its parameters to k random peers and averages those it has
     received.
 
-    x_i ← x_i − η ∇L^i(x_i), sent to k others;  x_i ← mean of x_i and of all x that have arrived since the last time.
+    With k = `peers`:
 
-    Nobody waits. The mean of all x_m is kept in expectation only, because chance decides how many copies of an x are
-    averaged.
-    With `local_steps` H, it sends and averages after every H-th step.
+        x_i ← x_i − η ∇L^i(x_i)
+        send x_i to k random peers
+        x_i ← mean of x_i and all x received since the previous average
+
+    Workers never wait. The mean of all x_m is preserved only in expectation, because the number of vectors in each
+    average is random. With `local_steps` H, workers send and average after every H-th step.
+
     Cost per step: k parameter vectors.
-    Source: De Vos et al. 2023, arXiv:2310.01972, algorithm 1 and EL-Local, which has synchronous rounds.
+    Evidence: official code read. EL-Local in sacs-epfl/decentralizepy (a5d46be) also sends to k random peers and takes
+    an unweighted mean.
+    Differences: EL-Local has synchronous rounds. gossim's variant is asynchronous, so its results with stragglers do
+    not apply to the published algorithm.
+    Source: De Vos et al. 2023, arXiv:2310.01972, algorithm 1 (EL-Local).
     """
 
     family: ClassVar[str] = "gossip"

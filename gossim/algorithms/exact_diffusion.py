@@ -7,16 +7,22 @@ from .d2 import D2
 
 
 class ExactDiffusion(D2):
-    """Exact diffusion: like `d2`, but with (I + W)/2 in place of W, which allows any symmetric W.
+    """Exact diffusion: `d2` with (I + W)/2 in place of W, which allows any symmetric mixing matrix.
 
-    Adapt, correct, combine: ψ⁺ = x − ηg;  φ = ψ⁺ + x − ψ;  x⁺ = ½(I + W) φ, with ψ = x⁰ at first.
+    With ψ = x⁰ initially:
 
-    `local_steps` are those of `d2`.
-    Invariant: x̄ moves by the mean step alone. On a quadratic without noise, it converges to the exact optimum, which
-    D-PSGD does not. With M = 1, it is SGD.
+        ψ⁺ = x − ηg         (adapt)
+        φ = ψ⁺ + x − ψ      (correct)
+        x⁺ = ½(I + W) φ     (combine)
+
+    `local_steps` works as in `d2`.
+
+    Invariant: the mean x̄ changes only by the mean optimizer step. On a noise-free quadratic, the method converges to
+    the exact optimum, unlike D-PSGD. With one worker, this is plain SGD.
     Cost per step: one parameter vector to each neighbour.
-    Source: Yuan, Ying, Zhao, Sayed 2019, arXiv:1702.05122, algorithm 1, as in the example of Bluefog-Lib/bluefog, which
-    was read. Its limit is tested, and its rule against a second implementation.
+    Evidence: independent implementation run. The iterates match `prox_ed` of tvopt 0.2.7. The example in
+    Bluefog-Lib/bluefog was also read.
+    Source: Yuan, Ying, Zhao, Sayed 2019, arXiv:1702.05122, algorithm 1.
     """
 
     laziness: ClassVar[float] = 0.5

@@ -9,25 +9,29 @@ from ._families import BiasCorrected
 
 
 class EXTRA(BiasCorrected):
-    """EXTRA: D-PSGD (combine then adapt) that corrects the error of its last step, so that workers with different data
-    cause no bias.
+    """EXTRA: D-PSGD (combine then adapt) with a correction from the previous step, which removes the bias caused by
+    non-IID data.
 
-    x¹ = W x⁰ − η g⁰;  x⁺⁺ = (I + W) x⁺ − ½(I + W) x − η (g⁺ − g). Parameters are sent while the gradient is computed.
+    For three successive iterates x, x⁺ and x⁺⁺:
 
-    Here −ηg stands for the step of the arm's optimizer. W must be symmetric.
-    With `local_steps` H, x is sent before H steps, and an H-th of the correction is added after each.
-    Invariant: x̄ moves by the mean step alone. On a quadratic without noise, it converges to the exact optimum, which
-    D-PSGD does not. With M = 1, it is SGD.
+        x¹ = W x⁰ − η g⁰
+        x⁺⁺ = (I + W) x⁺ − ½(I + W) x − η (g⁺ − g)
+
+    Here −ηg stands for the optimizer's step. W must be symmetric. The parameters are sent while the gradient is
+    computed. With `local_steps` H, x is sent before the H steps, and 1/H of the correction is added after each.
+
+    Invariant: the mean x̄ changes only by the mean optimizer step. On a noise-free quadratic, the method converges to
+    the exact optimum, unlike D-PSGD. With one worker, this is plain SGD.
     Cost per step: one parameter vector to each neighbour.
-    Source: Shi, Ling, Wu, Yin 2015, arXiv:1404.6264, algorithm 1 with W̃ = (I + W)/2; two public re-implementations
-    have the same first step and the same (I + W).
+    Evidence: independent implementation run. The iterates match `pg_extra` of tvopt 0.2.7.
+    Source: Shi, Ling, Wu, Yin 2015, arXiv:1404.6264, algorithm 1 with W̃ = (I + W)/2.
     """
 
     name: Literal["extra"] = "extra"
 
     def worker(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)
-        before = w.draft(w.row)  # ½(I + W) x + step, of the round before; at first x⁰
+        before = w.draft(w.row)  # ½(I + W) x + step from the previous round; initially x⁰
         while True:
             exchange.tell(w.row)
             at = w.draft(w.row)

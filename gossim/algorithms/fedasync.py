@@ -11,18 +11,26 @@ from ._local_steps import LocalStepsWithServer
 
 
 class FedAsync(Compressing, LocalStepsWithServer):
-    """FedAsync: a server moves towards the parameters of each worker as they arrive, and less so the staler they are.
+    """FedAsync: a server mixes in each worker's parameters on arrival, with a weight that decreases with their
+    staleness.
 
-    Worker: y ← `local_steps` steps of the arm's optimizer from the server's x;  send y, and receive the server's new x.
-    Server: x ← (1 − α_τ) x + α_τ y, where τ is the number of its steps since that x was sent, and α_τ = α s(τ), α =
-    `mixing_rate`.
+    Worker: take `local_steps` optimizer steps from the server's x to reach y, send y, and receive the server's new x.
+    Server: x ← (1 − α_τ) x + α_τ y, where α_τ = α s(τ) and α = `mixing_rate`. The staleness τ is the number of server
+    updates since the worker's x was sent.
 
-    `staleness: polynomial`: s = (1 + τ)^−a; `hinge`: s = 1 for τ ≤ b, 1/(a (τ − b) + 1) beyond; `constant`: s = 1.
+    `staleness` selects s:
 
-    Losses are those of the server's x. With M = 1, it is SGD.
-    Cost: one parameter vector each way every `local_steps` steps, all through the server's link.
-    Source: Xie, Koyejo, Gupta 2019, arXiv:1903.03934, algorithm 1 without its proximal term. A public re-implementation
-    that was read has the same s(τ), with a = 10 for `hinge`. Tested against a second implementation.
+    - `polynomial`: s = (1 + τ)^−a.
+    - `hinge`: s = 1 for τ ≤ b, and 1/(a (τ − b) + 1) otherwise.
+    - `constant`: s = 1.
+
+    Losses are evaluated at the server's x. With one worker, this is plain SGD.
+
+    Cost: one parameter vector in each direction every `local_steps` steps, all through the server's link.
+    Evidence: official code read. xcgoner/async_fl (912ecf3) has the same three staleness functions.
+    Differences: gossim omits the proximal term and the scheduled decay of α. The official defaults are α = 0.9 and a
+    constant s. A third-party implementation uses a = 10 for `hinge`.
+    Source: Xie, Koyejo, Gupta 2019, arXiv:1903.03934, algorithm 1.
     """
 
     sends_change: ClassVar[bool] = False
@@ -39,7 +47,7 @@ class FedAsync(Compressing, LocalStepsWithServer):
         return dict.fromkeys(idle, f"because staleness is {self.staleness}")
 
     def arrived(self, server: Server, message: Message, reply: Reply) -> None:
-        """Move the server's parameters towards those of a worker, and answer."""
+        """Move the server's parameters towards a worker's, and reply."""
         stale, worker = server.version - (message.version or 0), message.sender
         alpha = self.mixing_rate * self.weight(stale)
         server.combine(server.row, (1 - alpha, server.row), (alpha, message.row))

@@ -11,21 +11,26 @@ from ._local_steps import LocalStepsWithServer
 
 
 class FedBuff(WithErrorFeedback, LocalStepsWithServer):
-    """FedBuff: workers send the change of several local steps to a server, which takes a step after every K changes.
+    """FedBuff: workers send the update from several local steps to a server, which buffers K updates before it applies
+    them.
 
-    Worker: y ← Q = `local_steps` steps of the arm's optimizer from the server's x;  send Δ = x − y, and receive the
+    Worker: take Q = `local_steps` optimizer steps from the server's x to reach y, send Δ = x − y, and receive the
     server's new x.
-    Server: buffer ← buffer + s(τ) Δ, where τ is the number of its steps since that x was sent;  after K = `buffer`
-    changes, x ← x − η_g buffer/K.
+    Server: buffer ← buffer + s(τ) Δ, where the staleness τ is the number of server steps since the worker's x was sent.
+    After K = `buffer` updates, x ← x − η_g buffer/K, where η_g = `server_rate`.
 
-    s(τ) = 1/√(1 + τ), or 1 with `staleness_weight: none`. η_g is `server_rate`.
+    s(τ) = 1/√(1 + τ), or 1 with `staleness_weight: none`.
 
-    Losses are those of the server's x. With K = Q = η_g = 1 and no staleness weight, it is `downpour`. With M = 1, it
-    is SGD.
-    Cost: one parameter vector each way every Q steps, all through the server's link.
-    Source: Nguyen et al. 2021, arXiv:2106.06639, algorithm 1, implemented from memory and tested against a second
-    implementation. facebookresearch/FLSim adds the K changes where gossim averages them, so for its rate `lr` set
-    `server_rate` to K · lr.
+    Losses are evaluated at the server's x. With K = Q = η_g = 1 and no staleness weight, this is `downpour`. With one
+    worker, this is plain SGD.
+
+    Cost: one parameter vector in each direction every Q steps, all through the server's link.
+    Evidence: official code read. facebookresearch/FLSim (7311f2d), to which the paper's first author contributes, has
+    the same buffer and polynomial staleness weight.
+    Differences: by default, FLSim sums the K updates instead of averaging them, so set `server_rate` to K times its
+    `lr`. It also divides s(τ) by s at a configured average staleness, and applies a partly filled buffer at the end of
+    an epoch.
+    Source: Nguyen et al. 2021, arXiv:2106.06639, algorithm 1.
     """
 
     name: Literal["fedbuff"] = "fedbuff"
@@ -34,7 +39,7 @@ class FedBuff(WithErrorFeedback, LocalStepsWithServer):
     staleness_weight: Literal["square_root", "none"] = "square_root"
 
     def arrived(self, server: Server, message: Message, reply: Reply) -> None:
-        """Collect a change on the server, take a step if there are enough, and answer."""
+        """Buffer an update on the server, apply the buffer if it is full, and reply."""
         stale = server.version - (message.version or 0)
         weight = 1.0 if self.staleness_weight == "none" else (1 + stale) ** -0.5
         worker = message.sender

@@ -14,19 +14,24 @@ from ._families import BetweenExchanges, may_lose_answers
 
 
 class GoSGDPull(BetweenExchanges, Compressing):
-    """GoSGD, pull form: with probability p, a worker asks a random other for its parameters and half of its weight.
+    """GoSGD, pull variant: with probability p, a worker requests a random peer's parameters and half of its mixing
+    weight.
 
-    After a step, worker i draws j:
+    After each step, with probability p = `pull_probability`, worker i chooses a peer j:
 
-    α_j ← α_j/2;  x_i ← (α_i x_i + α_j x_j) / (α_i + α_j);  α_i ← α_i + α_j.
+        α_j ← α_j/2
+        x_i ← (α_i x_i + α_j x_j) / (α_i + α_j)
+        α_i ← α_i + α_j
 
-    Worker j answers the moment the request arrives, even while it computes. Worker i waits for the answer. With
-    `timeout_s`, it waits no longer than that, and merges a later answer before its next gradient.
-    With `local_steps` H, it draws after every H-th step.
-    Invariant: Σα = 1, counting the α in flight; communication does not change Σ α_m x_m (in flight included), or only
-    on average if `compression` rounds what is sent.
-    Cost: p answers of one parameter vector per gradient step. For each, the worker waits for two latencies and a
-    transfer.
+    Worker j replies immediately, even while it computes. Worker i waits for the reply, for at most `timeout_s` if that
+    is set; it merges a late reply before its next gradient. With `local_steps` H, it can pull only after every H-th
+    step.
+
+    Invariant: Σα = 1, and communication preserves Σ α_m x_m, both including messages in flight. With `compression`, the
+    latter holds only in expectation.
+    Cost per step: on average p parameter vectors. For each, the worker waits for one round trip and the transfer.
+    Evidence: unchecked against a source. The rule comes from the authors' slides, but was not compared with any other
+    implementation.
     Source: Blot, Picard, Cord, Thome, slides of March 2017.
     """
 
@@ -40,7 +45,7 @@ class GoSGDPull(BetweenExchanges, Compressing):
 
     def unfit(self, settings: Settings) -> str | None:
         if may_lose_answers(settings) and self.timeout_s is None:
-            return "must have a timeout_s if workers can fail or messages can be lost: an answer may never come"
+            return "must have a timeout_s if workers can fail or messages can be lost: a reply may never arrive"
         return None
 
     def worker(self, w: Worker) -> Process:
@@ -54,7 +59,7 @@ class GoSGDPull(BetweenExchanges, Compressing):
                     w.merge(answer)
 
     def give_half(self, other: Worker, message: Message | None, reply: Reply) -> None:
-        """Answer with x, or Q(x), and half of α."""
+        """Reply with the parameters, compressed if configured, and half of the mixing weight α."""
         exchange = ParameterExchange(other, self)
         reply(*exchange.sent(other.row), alpha=other.halved(), size_bytes=exchange.size_bytes)
         exchange.end()

@@ -11,17 +11,22 @@ from ._families import BetweenExchanges
 
 
 class GoSGDPush(BetweenExchanges, Compressing):
-    """GoSGD as published: with probability p, a worker sends its parameters and half of its weight to a random other.
+    """GoSGD: with probability p, a worker sends its parameters and half of its mixing weight to a random peer.
 
-    After a step, worker s halves α_s and sends (x_s, α_s) to worker r, which merges it before its next gradient:
+    After each step, with probability p = `push_probability`, worker s halves α_s and sends (x_s, α_s) to a peer r,
+    which merges the message before its next gradient:
 
-    x_r ← (α_r x_r + α_s x_s) / (α_r + α_s);  α_r ← α_r + α_s.
+        x_r ← (α_r x_r + α_s x_s) / (α_r + α_s)
+        α_r ← α_r + α_s
 
-    Nobody waits.
-    With `local_steps` H, it draws and merges after every H-th step.
-    Invariant: Σα = 1, counting the α in flight; communication does not change Σ α_m x_m (in flight included), or only
-    on average if `compression` rounds what is sent.
-    Cost: p messages of one parameter vector per gradient step.
+    Workers never wait. With `local_steps` H, they send and merge only after every H-th step.
+
+    Invariant: Σα = 1, and communication preserves Σ α_m x_m, both including messages in flight. With `compression`, the
+    latter holds only in expectation.
+    Cost per step: on average p parameter vectors.
+    Evidence: independent implementation read. uoguelph-mlrg/Theano-MPI (4bf0ebc) has the same initial weights, halving,
+    merge and choice of peers.
+    Differences: that implementation merges before it pushes, and its sender blocks until the peer receives.
     Source: Blot, Picard, Cord, Thome, arXiv:1611.09726 and arXiv:1804.01852.
     """
 

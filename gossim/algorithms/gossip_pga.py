@@ -13,11 +13,13 @@ from ._families import BetweenExchanges, InRounds, WithCollective
 class GossipPGA(BetweenExchanges, InRounds, WithCollective):
     """Gossip-PGA: D-PSGD in which every H-th round averages over all workers instead of the neighbours.
 
-    x_i ← Σ_j W_ij (x_j − η ∇L^j(x_j)), with 1/M for W_ij in every H-th round.
+        x_i ← Σ_j W_ij (x_j − η ∇L^j(x_j))
 
-    A round has `local_steps` steps.
-    Invariant: averaging does not change the mean of all x_m. With H = 1, it is local SGD with period 1.
-    Cost per step: one parameter vector to each neighbour; in every H-th round, that of the collective instead.
+    In every H-th round, where H = `period`, W_ij is replaced by 1/M. A round consists of `local_steps` steps.
+
+    Invariant: averaging preserves the mean of all x_m. With H = 1, this is local SGD with period 1.
+    Cost per step: one parameter vector to each neighbour; in every H-th round, one collective instead.
+    Evidence: unchecked against a source. It is tested only against our own statement of the update rule.
     Source: Chen et al. 2021, arXiv:2105.09080, algorithm 1.
     """
 

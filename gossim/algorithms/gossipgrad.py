@@ -14,20 +14,25 @@ from ._families import BetweenExchanges, InRounds
 
 
 class GossipGraD(BetweenExchanges, InRounds):
-    """GossipGraD: each worker sends one message per step, to partners that rotate, so that information spreads to all
-    in ⌈lg M⌉ steps.
+    """GossipGraD: each worker sends one message per step to a rotating partner, so information reaches all workers in
+    ⌈log₂ M⌉ steps.
 
-    x_i ← x_i − η ∇L^i(x_i), sent to one worker;  x_i ← ½ (x_i + x_j), with the x_j of another one.
+        x_i ← x_i − η ∇L^i(x_i)
+        send x_i to one worker, and receive x_j from another
+        x_i ← ½ (x_i + x_j)
 
-    The workers stand in a circle. In step t, each sends to the worker 2^(t mod ⌈lg M⌉) places ahead. After every ⌈lg M⌉
-    steps, a new random order of the circle is drawn, the same for all. The `topology` is not used.
-    With `local_steps` H, it sends after every H-th step, and t counts these.
-    Invariant: averaging does not change the mean of all x_m. If M is a power of two, ⌈lg M⌉ steps average exactly. With
-    M = 1, it is SGD.
-    Cost per step: one parameter vector, to one worker.
-    Source: Daily et al. 2018, arXiv:1803.05880, dissemination with rotating partners, implemented from memory and
-    tested against a second implementation. There, the samples also travel around a ring; here, each worker keeps its
-    data.
+    The workers are arranged in a ring. In step t, each sends to the worker 2^(t mod ⌈log₂ M⌉) positions ahead. The ring
+    is reshuffled every ⌈log₂ M⌉ steps. `topology` is ignored. With `local_steps` H, workers send after every H-th step,
+    and t counts these exchanges.
+
+    Invariant: averaging preserves the mean of all x_m. If M is a power of two, ⌈log₂ M⌉ exchanges compute the exact
+    mean. With one worker, this is plain SGD.
+    Cost per step: one parameter vector to one worker.
+    Evidence: independent implementation read. pytorch/torchdistx (9c1b9f5) has the same partners, weight of ½ and
+    reshuffling period. It does not confirm the averaging of parameters, which was implemented from memory.
+    Differences: torchdistx averages gradients instead of parameters, and cycles through M fixed orders. gossim omits
+    the paper's rotation of training samples among workers.
+    Source: Daily et al. 2018, arXiv:1803.05880, dissemination with rotating partners.
     """
 
     waits_for: ClassVar[str] = "one other"
@@ -60,6 +65,6 @@ class GossipGraD(BetweenExchanges, InRounds):
 
 @lru_cache(maxsize=8)
 def circle_of(seed: int, workers: int, rotation: int) -> tuple[np.ndarray, np.ndarray]:
-    """Return the workers in the order of their circle, and the place of each worker."""
+    """Return the workers in ring order, and the position of each worker in the ring."""
     circle = stream(seed, Purpose.ROTATION, rotation).permutation(workers)
     return circle, np.argsort(circle)

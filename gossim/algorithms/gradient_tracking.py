@@ -10,17 +10,25 @@ from ._families import BetweenExchanges, InRounds
 
 
 class GradientTracking(BetweenExchanges, InRounds):
-    """Gradient tracking (DIGing): neighbours average their parameters and their estimates y of the mean gradient, so
-    that workers with different data cause no bias.
+    """Gradient tracking (DIGing): neighbours average their parameters and their estimates y of the global gradient,
+    which removes the bias caused by non-IID data.
 
-    x_i ← Σ_j W_ij x_j − η y_i;  y_i ← Σ_j W_ij y_j + ∇L^i(x_i, new) − ∇L^i(x_i, old), with y_i = ∇L^i(x_i) at first.
+    With y_i = ∇L^i(x_i) initially:
 
-    With `local_steps` H, W is the identity in all steps but every H-th: gradient tracking with local updates (Berahas,
-    Bollapragada, Gupta 2023, arXiv:2303.14289, GTA-1), implemented from memory.
-    Invariant: averaging does not change the means of x and of y, and Σ y_m is the sum of the workers' latest gradients.
+        x_i ← Σ_j W_ij x_j − η y_i
+        y_i ← Σ_j W_ij y_j + ∇L^i(x_i, new) − ∇L^i(x_i, old)
+
+    The two gradients use different minibatches, as in stochastic gradient tracking (Pu and Nedić 2021,
+    arXiv:1805.11454). With `local_steps` H, W is the identity except in every H-th step. This is gradient tracking with
+    local updates (GTA-1 in Berahas, Bollapragada, Gupta 2023, arXiv:2303.14289).
+
+    Invariant: averaging preserves the means of x and y, and Σ y_m equals the sum of the workers' latest gradients.
     Cost per step: two parameter vectors to each neighbour.
-    Source: Nedić, Olshevsky, Shi 2017, arXiv:1607.03218, algorithm 1. The two gradients use different minibatches, as
-    in stochastic gradient tracking (Pu and Nedić 2021, arXiv:1805.11454).
+    Evidence: independent implementation read. The baseline in epfml/quasi-global-momentum (d1d2f75) has the same
+    update. `local_steps` was implemented from memory and is unchecked against a source.
+    Differences: epfml/relaysgd and tvopt's `aug_dgm` step before they average, x ← W (x − ηy). Their iterates differ,
+    and a learning rate that is stable there can diverge here.
+    Source: Nedić, Olshevsky, Shi 2017, arXiv:1607.03218, algorithm 1.
     """
 
     all_up: ClassVar[bool] = True
@@ -28,7 +36,7 @@ class GradientTracking(BetweenExchanges, InRounds):
 
     def unfit(self, settings: Settings) -> str | None:
         if settings.faults and settings.workers > 1:
-            return "sums up all gradients since the start, so it does not work if workers fail"
+            return "accumulates gradient differences over the whole run, so it does not work if workers fail"
         return super().unfit(settings)
 
     def worker(self, w: Worker) -> Process:

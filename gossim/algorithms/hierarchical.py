@@ -10,19 +10,22 @@ from ._families import BetweenExchanges, WithCollective
 
 
 class Hierarchical(BetweenExchanges, WithCollective):
-    """All-reduce within groups, gossip between groups: for clusters whose links are fast within groups of machines.
+    """All-reduce within groups and gossip between groups, for clusters with fast links inside each group.
 
-    After each step, the `group_size` workers of a group (0 to g − 1, g to 2g − 1, …) take the mean of their x, weighted
-    by their α, and the mean of their α. Then, with probability p, a worker halves α and sends (x, α) to a random worker
-    of another group, which merges it as in `gosgd_push`.
+    A group has g = `group_size` consecutive workers (0 to g − 1, g to 2g − 1, …). After each step, its members take the
+    α-weighted mean of their x and the mean of their mixing weights α. Then, with probability p = `push_probability`,
+    each worker halves its α and sends (x, α) to a random worker in another group, which merges the message as in
+    `gosgd_push`.
 
-    `compression` rounds what is sent to other groups, so that Σ α_m x_m stays the same only on average. Within a group,
-    nothing is rounded.
-    With `local_steps` H, a round begins with H − 1 steps without averaging.
-    Invariant: Σα = 1, in flight included; communication does not change Σ α_m x_m. With `collective.barrier: false`,
-    this holds only between averages, because the members of a group get the mean of their α before the mean of their x.
-    Cost per step: that of the collective within the group, and p parameter vectors to other groups.
-    Source: none that we know of; the parts are those of `local_sgd` and `gosgd_push`.
+    `compression` applies only to messages between groups. With `local_steps` H, each round starts with H − 1 steps
+    without averaging.
+
+    Invariant: Σα = 1, and communication preserves Σ α_m x_m, both including messages in flight. With `compression`, the
+    latter holds only in expectation. With `collective.barrier: false`, this holds only between collectives, because
+    members receive the mean of α before the mean of x.
+    Cost per step: one collective within the group, and on average p parameter vectors to other groups.
+    Evidence: unchecked against a source. This combination is gossim's own.
+    Source: no known publication; it combines `local_sgd` and `gosgd_push`.
     """
 
     weighted: ClassVar[bool] = True

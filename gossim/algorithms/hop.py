@@ -11,21 +11,28 @@ from ._families import BetweenExchanges, InRounds
 
 
 class Hop(BetweenExchanges, InRounds):
-    """Hop: D-PSGD in which a worker does not wait for its `backup` slowest neighbours, but never gets far ahead of any
-    neighbour.
+    """Hop: D-PSGD in which a worker skips its `backup` slowest neighbours, but stays within a bounded number of rounds
+    of each.
 
-    In round r, worker i sends x_i and computes g ← ∇L^i(x_i). When the x_j of all neighbours but at most `backup` have
-    arrived, x_i ← Σ_j W_ij x_j / Σ_j W_ij − η g, over these neighbours and itself. Round r + 1 begins when all
-    neighbours have begun round r + 1 − k, with k = `gap`.
+    In round r, worker i sends x_i and computes g = ∇L^i(x_i). Once at most `backup` of its neighbours' messages are
+    missing, it averages over itself and the received x_j:
 
-    Messages that arrive at the same instant as the last one needed are used too. Later messages of the round are
-    discarded, but still show how far their sender is; the source uses tokens for this.
-    With `local_steps` H, a round begins with H − 1 steps without averaging.
-    Invariant: neighbours are at most k rounds apart. Without backup, it is `dpsgd` (combine then adapt). With M = 1, it
-    is SGD.
+        x_i ← Σ_j W_ij x_j / Σ_j W_ij − η g
+
+    It starts round r + 1 when all neighbours have started round r + 1 − k, where k = `gap`.
+
+    Messages that arrive simultaneously with the last required one are included. Later messages of that round are
+    discarded, but still report their sender's progress. With `local_steps` H, each round starts with H − 1 steps
+    without averaging.
+
+    Invariant: neighbours are at most k rounds apart. With `backup: 0`, this is `dpsgd` (combine then adapt). With one
+    worker, this is plain SGD.
     Cost per step: one parameter vector to each neighbour.
-    Source: Luo, Lin, Zhuo, Qian 2019, arXiv:1902.01064, backup workers and token queues, implemented from memory and
-    tested against a second implementation. Its bounded staleness and its skipped iterations are left out.
+    Evidence: unchecked against a source. The implementation, its test and this description were written from memory of
+    the paper.
+    Differences: gossim omits bounded staleness and skipped iterations, and tracks progress by messages instead of
+    tokens.
+    Source: Luo, Lin, Zhuo, Qian 2019, arXiv:1902.01064, backup workers and token queues.
     """
 
     undirected: ClassVar[bool] = True
@@ -42,7 +49,9 @@ class Hop(BetweenExchanges, InRounds):
 
     def unfit_topology(self, settings: Settings) -> str | None:
         if not settings.topology.is_static:
-            return f"the topology '{settings.topology.name}' changes from round to round, and the gap is to neighbours"
+            return (
+                f"the topology '{settings.topology.name}' changes from round to round, but gap needs fixed neighbours"
+            )
         return super().unfit_topology(settings)
 
     def worker(self, w: Worker) -> Process:

@@ -11,17 +11,24 @@ from ._families import Overlapping
 
 
 class LocalSGD(WithErrorFeedback, Overlapping):
-    """Local SGD (PerSyn, FedAvg): every worker trains alone, and every τ steps all take the mean of their parameters.
+    """Local SGD (PerSyn, FedAvg): workers train independently and average their parameters every τ steps.
 
-    x_m ← x_m − η ∇L^m(x_m), τ times; then x_m ← (1/M) Σ_j x_j.
+    With τ = `period`:
 
-    With `problem.weighting: samples`, the mean is that of FedAvg, x_m ← Σ_j (n_j/n) x_j, where worker j has n_j
-    samples. The optimizer states are not averaged.
+        x_m ← x_m − η ∇L^m(x_m)    (τ times)
+        x_m ← (1/M) Σ_j x_j
 
-    With `compression`, each worker sends Q(x_m − x) to all, where x is the last mean, and x ← x + (1/M) Σ_j Q(x_j − x).
-    With an `error_feedback` of 1, this is Qsparse-local-SGD, arXiv:1906.02367, implemented from memory.
-    Invariant: averaging without compression does not change the mean of all x_m. With τ = 1, it is synchronous SGD.
-    Cost: that of the collective every τ steps.
+    With `problem.weighting: samples`, the mean is weighted as in FedAvg: x_m ← Σ_j (n_j/n) x_j, where worker j has n_j
+    of the n samples. Optimizer states are not averaged.
+
+    With `compression`, each worker sends Q(x_m − x) to all others, where x is the previous mean, and x ← x + (1/M)
+    Σ_j Q(x_j − x). With `error_feedback: 1`, this is Qsparse-local-SGD (arXiv:1906.02367).
+
+    Invariant: without compression, averaging preserves the mean of all x_m. With τ = 1, this is synchronous SGD.
+    Cost: one collective every τ steps.
+    Evidence: independent implementation run. The iterates match PyTorch's `PeriodicModelAverager` with
+    `warmup_steps` = τ − 1. Qsparse-local-SGD was implemented from memory and is unchecked against a source.
+    Differences: unlike in FedAvg, all workers take part in every round, and τ counts steps, not epochs.
     Source: Blot et al. 2018 (PerSyn), arXiv:1804.01852; McMahan et al. 2017, arXiv:1602.05629.
     """
 

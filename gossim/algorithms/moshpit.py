@@ -12,16 +12,20 @@ from ._families import WithCollective
 
 
 class Moshpit(WithCollective):
-    """Moshpit averaging: every τ steps, a worker averages with a small group, which changes each time.
+    """Moshpit SGD: every τ steps, each worker averages within a small group that changes in every round.
 
-    The number of a worker, written in base g = `group_size`, has d digits. In round r, the workers whose numbers differ
-    only in digit r mod d take the mean of their parameters. If M = g^d, d rounds without steps in between make all x_m
-    equal to the mean.
+    The workers form a d-dimensional grid: a worker's coordinates are the d digits of its index in base
+    g = `group_size`. In round r, after τ = `period` steps, workers that differ only in digit r mod d average their
+    parameters. If M = g^d, d rounds of averaging alone compute the exact mean. `timeout_s` excludes failed workers from
+    an average.
 
-    In the source, a distributed hash table forms the groups, and workers that fail are left out of the average. Here,
-    the groups are given, and `timeout_s` leaves workers out.
-    Invariant: averaging does not change the mean of all x_m.
-    Cost: that of the collective among the g workers of a group, every τ steps.
+    Invariant: averaging preserves the mean of all x_m.
+    Cost: one collective among g workers every τ steps.
+    Evidence: official code read. The averaging experiments of yandex-research/moshpit-sgd (949b60b) also average along
+    alternating grid axes.
+    Differences: the official code assigns random grid cells, while gossim fills them in order. For 512, 768 and 900
+    workers on a 32 × 32 grid, its stored results need 8.2, 6 and 5 rounds to reach a variance of 1e-9; gossim needs 2,
+    2 and 6. Forming groups through a distributed hash table is not simulated.
     Source: Ryabinin et al. 2021, arXiv:2103.03239.
     """
 

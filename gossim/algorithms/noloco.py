@@ -14,18 +14,25 @@ from ._families import InRounds
 
 
 class NoLoCo(InRounds):
-    """NoLoCo: DiLoCo without an all-reduce. Every H steps, random pairs take an outer step along their mean change and
-    towards each other.
+    """NoLoCo: DiLoCo without an all-reduce, in which random pairs of workers take the outer step and move towards each
+    other.
 
-    θ_i ← H steps of the arm's optimizer from φ_i;  Δ = θ − φ;
-    δ_i ← α δ_i + β mean(Δ) + γ (mean(φ) − φ_i);  φ_i ← φ_i + δ_i;  θ_i ← φ_i, with means over the pair.
+    With H = `period`, α = `outer_momentum`, β = `outer_rate`, γ = `consensus_rate`, and means over the pair:
 
-    New pairs are drawn each time, the same for all workers; if M is odd, one worker is alone. `group_size: g` makes
-    groups of g instead of pairs. With `timeout_s`, a partner that is down is left out. The `topology` is not used.
-    Invariant: if γ = 0 and all workers form one group, it is `diloco` with outer learning rate β and momentum α.
-    Cost: two parameter vectors to each partner every H steps. A worker waits only for its partner.
-    Source: Kolehmainen et al. 2025, arXiv:2506.10911. The authors' public code (gensyn-ai/noloco) was read and is
-    followed; equation 2 of the paper has another sign of γ. There H = 50, α = 0.5, β = γ = 0.7.
+        θ_i ← H optimizer steps from φ_i
+        Δ_i = θ_i − φ_i
+        δ_i ← α δ_i + β mean(Δ) + γ (mean(φ) − φ_i)
+        φ_i ← φ_i + δ_i;  θ_i ← φ_i
+
+    Pairs are redrawn in every round; if M is odd, one worker has no partner. `group_size: g` forms groups of g instead
+    of pairs. With `timeout_s`, a failed partner is skipped. `topology` is ignored.
+
+    Invariant: if γ = 0 and all workers form one group, this is `diloco` with outer learning rate β and momentum α.
+    Cost: two parameter vectors to each partner every H steps. A worker waits only for its partners.
+    Evidence: official code read. gensyn-ai/noloco (a1b4a42) has the same outer step. The defaults H = 50, α = 0.5 and
+    β = γ = 0.7 are those of its configuration `c4_noloco_mean_100m_8`.
+    Differences: equation 2 of the paper has the opposite sign of γ; gossim follows the code.
+    Source: Kolehmainen et al. 2025, arXiv:2506.10911.
     """
 
     family: ClassVar[str] = "local steps"

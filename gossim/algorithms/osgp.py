@@ -11,27 +11,28 @@ from ._families import BetweenExchanges, InRounds
 
 
 class OSGP(BetweenExchanges, InRounds):
-    """Overlapped stochastic gradient push: `sgp` in which workers compute while their messages are in flight.
+    """Overlap stochastic gradient push: `sgp` in which workers compute while their messages are in flight.
 
-    As in `sgp`, u_i and w_i travel together, so that x_i = u_i/w_i stays right however late they arrive. Here w_i = α_i
-    M is the worker's weight without what is in flight, and a step has the length η/w_i. `outstanding` says how many
-    exchanges a worker may have in flight:
+    As in `sgp`, the numerator u_i and the weight w_i are sent together, so x_i = u_i/w_i is valid under any delay. Here
+    w_i = M α_i excludes the weight in flight, and the step size is η/w_i. `outstanding` sets how many exchanges a
+    worker can have in flight:
 
-    - `one`, as published: the worker sends its messages of exchange k and takes steps. After each step it looks whether
-      all messages of exchange k have arrived; after `overlap` steps it waits for them. It merges them and starts
-      exchange k + 1.
-    - `many`: the worker starts an exchange after every step k. Then it waits only for the messages of step k −
-      `overlap` and before, and merges all that have arrived.
+    - `one`, as published: the worker sends its messages for exchange k and keeps training. After each step, it checks
+      whether all messages of exchange k have arrived, and after `overlap` steps it waits for them. It then merges them
+      and starts exchange k + 1.
+    - `many`: the worker starts an exchange after every step k. It waits only for the messages up to step k − `overlap`,
+      and merges all that have arrived.
 
-    A message that arrives at the instant at which a worker looks has arrived, whatever the order of events within that
-    instant.
-    With `local_steps` H, each step above is H steps.
-    Invariant: Σα = 1, in flight included; communication does not change Σ α_m x_m, or only on average if `compression`
-    rounds what is sent.
-    Cost: one parameter vector to each receiver for each exchange. With `many`, there is one exchange per step; with
-    `one`, between one per step (fast links) and one per `overlap` steps (slow links).
-    Source: Assran et al. 2019, arXiv:1811.10792, algorithm 2, and the authors' public code, in which `synch_freq` is
-    `overlap` − 1. That code sends first of all, before its first gradient.
+    A message that arrives at the instant of a check counts as received. With `local_steps` H, each step above stands
+    for H steps.
+
+    Invariant: Σα = 1, and communication preserves Σ α_m x_m, both including messages in flight. With `compression`, the
+    latter holds only in expectation.
+    Cost: one parameter vector to each out-neighbour per exchange. `many` has one exchange per step. `one` has between
+    one per step (fast links) and one per `overlap` steps (slow links).
+    Evidence: official code read. `outstanding: one` follows facebookresearch/stochastic_gradient_push (e682064), which
+    also sends before its first gradient. Its `synch_freq` is `overlap` − 1.
+    Source: Assran et al. 2019, arXiv:1811.10792, algorithm 2.
     """
 
     weighted: ClassVar[bool] = True
@@ -72,7 +73,7 @@ class OSGP(BetweenExchanges, InRounds):
             w.round += 1
 
     def scaled_steps(self, w: Worker) -> Process:
-        """Take `local_steps` steps, of length η/w_i in terms of x."""
+        """Take `local_steps` steps of size η/w_i in terms of x."""
         for _ in range(self.local_steps):
             gradient = w.gradient()
             yield w.compute()

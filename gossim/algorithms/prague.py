@@ -12,19 +12,20 @@ from ._families import WithCollective
 
 
 class Prague(WithCollective):
-    """Prague: workers average in random groups, which are formed from the workers that are free, so that few wait for a
-    slow one.
+    """Prague: workers average in small random groups that are formed on demand, so a straggler delays only its group.
 
-    After `period` steps, a worker asks for a group. If it has none, all workers without a group are divided at random
-    into groups of `group_size` (the last may be smaller). A worker joins its group when it has done its steps. When all
-    members are there, they take the mean of their parameters, and the group ends.
+    After `period` steps, a worker requests a group. If it has not been assigned one, all unassigned workers are
+    randomly partitioned into groups of `group_size` (the last may be smaller). Each member joins when it has finished
+    its steps. When all have joined, they average their parameters and the group is dissolved.
 
-    With `lead: k`, workers that are more than k averages behind the one that asks get no group, so that they delay
-    nobody. Asking for a group takes no time. No worker is in two groups, so no group waits for another.
-    Invariant: averaging does not change the mean of all x_m. If every group has all workers, it is `local_sgd`.
-    Cost: that of the collective in a group, every `period` steps.
-    Source: Luo, He, Zhuo, Qian 2020, arXiv:1909.08029, global division with a filter of slow workers, implemented from
-    memory and tested against a second implementation.
+    With `lead: k`, workers that are more than k rounds behind the requesting worker are not assigned, so they delay no
+    one. Requesting a group takes no time. Groups are disjoint, so they never wait for each other.
+
+    Invariant: averaging preserves the mean of all x_m. If every group contains all workers, this is `local_sgd`.
+    Cost: one collective within a group every `period` steps.
+    Evidence: unchecked against a source. The implementation, its test and this description were written from memory of
+    the paper.
+    Source: Luo, He, Zhuo, Qian 2020, arXiv:1909.08029, global division with a filter for slow workers.
     """
 
     family: ClassVar[str] = "groups"

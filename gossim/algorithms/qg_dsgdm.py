@@ -10,21 +10,26 @@ from ._families import BetweenExchanges, InRounds
 
 
 class QGDSGDm(BetweenExchanges, InRounds):
-    """Quasi-global momentum: D-PSGD whose momentum follows the changes of the averaged parameters, not the worker's own
+    """Quasi-global momentum: D-PSGD whose momentum accumulates the changes of the averaged parameters instead of local
     gradients.
 
-    x⁺ = W (x − η(g + βm));  m⁺ = βm + (1 − β)(x − x⁺)/η, with m = 0 at first.
+    With β = `beta`, and m = 0 initially:
 
-    The implementation stores v = ηm: x⁺ = W (ψ − βv), where ψ is the step of the arm's optimizer, and v⁺ = βv + (1 −
-    β)(x − x⁺). This is the same if η is constant. If a schedule changes η, v keeps its length; in the formula above, m
-    would.
-    With `local_steps` H, ψ is the result of H steps.
+        x⁺ = W (x − η(g + βm))
+        m⁺ = βm + (1 − β)(x − x⁺)/η
+
+    gossim stores v = ηm and computes x⁺ = W (ψ − βv) and v⁺ = βv + (1 − β)(x − x⁺), where ψ is the result of
+    `local_steps` optimizer steps. Both forms are equivalent if η is constant.
+
     Invariant: with a constant η, the fixed point is that of D-PSGD (adapt then combine), where x⁺ = x and v = 0.
-    Averaging does not change the mean of all x_m. With β = 0, it is D-PSGD (adapt then combine); with M = 1, SGD with a
-    momentum of its own kind.
+    Averaging preserves the mean of all x_m. With β = 0, this is D-PSGD (adapt then combine); with one worker, a variant
+    of SGD with momentum.
     Cost per step: one parameter vector to each neighbour.
-    Source: Lin et al. 2021, arXiv:2102.04761, algorithm 1, implemented from memory. The public re-implementation in
-    yukiTakezawa/BaseGraph was read; it divides by β where the paper has η, and is not followed in that.
+    Evidence: official code run. The iterates match the optimizer of epfml/quasi-global-momentum (d1d2f75) at β = 0.9,
+    and at β = 0.7 if its `factor` is set to 1 − β.
+    Differences: by default, the official code decays m by 0.9 regardless of β. It also has a Nesterov variant. When a
+    schedule changes η, gossim carries over ηm instead of m.
+    Source: Lin et al. 2021, arXiv:2102.04761, algorithm 1.
     """
 
     name: Literal["qg_dsgdm"] = "qg_dsgdm"

@@ -21,21 +21,28 @@ class Relayed(NamedTuple):
 
 
 class RelaySGD(BetweenExchanges, InRounds):
-    """RelaySGD: sums are passed on along a tree, so that each worker averages the parameters of all, with delays.
+    """RelaySGD: sums are relayed along a spanning tree, so each worker averages delayed parameters from all workers.
 
-    x_i ← x_i − η ∇L^i(x_i);  send to each neighbour j the sum m_ij = x_i + Σ_{k≠j} m_ki and the count c_ij = 1 +
-    Σ_{k≠j} c_ki, from the messages of the round before;  x_i ← (x_i + Σ_j m_ji)/(1 + Σ_j c_ji), from those of this one.
+    Worker i sends each tree neighbour j a sum m_ij and a count c_ij:
 
-    On the `complete` topology there are two binary trees, each for one half of the vector; inner workers of one are
-    leaves of the other. On any other, the tree is that of a breadth-first search from worker 0. `mixing` is not used.
-    While a worker is down, the parts of a tree that it joins average separately.
-    With `local_steps` H, it sends and averages after every H-th step.
-    Invariant: every x_j counts the same in x_i, and is d − 1 rounds old if j is d links away. The delays shorten the
-    steps, so it needs a larger η than `allreduce`. With M = 1, it is SGD.
-    Cost per step: 2(M − 1) parameter vectors over all workers. Counts take no bytes.
-    Source: Vogels et al. 2021, arXiv:2110.04175, from the authors' code (epfml/relaysgd), which was read, and gives the
-    same numbers if it divides by the counts. By default, it fills up with x⁰ for workers not heard yet, and its halves
-    are the even and the odd places.
+        x_i ← x_i − η ∇L^i(x_i)
+        m_ij = x_i + Σ_{k≠j} m_ki;  c_ij = 1 + Σ_{k≠j} c_ki    (from the previous round's messages)
+        x_i ← (x_i + Σ_j m_ji)/(1 + Σ_j c_ji)                  (from this round's messages)
+
+    On the `complete` topology, two binary trees each carry half of the vector, and the interior nodes of one are leaves
+    of the other. On other topologies, the tree comes from a breadth-first search from worker 0. `mixing` is ignored.
+    While a worker is down, the subtrees that it connects average separately. With `local_steps` H, workers send and
+    average after every H-th step.
+
+    Invariant: every x_j has the same weight in x_i, and is d − 1 rounds old if j is d hops away. The delays reduce the
+    effective step size, so η should be larger than for `allreduce`. With one worker, this is plain SGD.
+    Cost per step: 2(M − 1) parameter vectors over all workers. The size of the counts is ignored.
+    Evidence: official code run. On a star and a chain, the iterates match the relay of epfml/relaysgd (e1e332b) with
+    `normalization_mode="counts"`.
+    Differences: the official default substitutes x⁰ for workers whose parameters have not arrived yet, which changes
+    the iterates. On its quadratics with a chain of 32 workers, it needs 51 steps and gossim 30. Its two trees carry the
+    even and odd coordinates.
+    Source: Vogels et al. 2021, arXiv:2110.04175.
     """
 
     undirected: ClassVar[bool] = True
@@ -45,9 +52,9 @@ class RelaySGD(BetweenExchanges, InRounds):
     def unfit_topology(self, settings: Settings) -> str | None:
         topology = settings.topology
         if topology.is_directed:
-            return f"the topology '{topology.name}' is directed, but sums are passed on in both directions"
+            return f"the topology '{topology.name}' is directed, but sums are relayed in both directions"
         if not topology.is_static:
-            return f"the topology '{topology.name}' changes from round to round, and sums are passed along a fixed tree"
+            return f"the topology '{topology.name}' changes from round to round, but relaying needs a fixed tree"
         return None
 
     def peers_each(self, settings: Settings) -> float:

@@ -13,23 +13,25 @@ from ._families import THE_SERVER_STEPS, WithServer
 
 
 class Rennala(WithErrorFeedback, WithServer):
-    """Rennala SGD: a server averages B gradients that were taken at its current parameters, from whichever workers are
-    fast, and drops all others.
+    """Rennala SGD: a server averages the first B gradients computed at its current parameters, and discards stale ones.
 
-    Worker: send a gradient taken at the server's x^k, and receive the x that the server has by then.
-    Server: after B = `batch_gradients` of them, x^{k+1} ← x^k − (η/B) Σ g. Gradients taken at an older x are dropped.
+    Worker: send a gradient computed at the server's x^k, and receive the server's current x.
+    Server: after B = `batch_gradients` gradients at x^k, from any workers, x^{k+1} ← x^k − (η/B) Σ g.
 
-    - `stop: false`, as published: a worker finishes its gradient even if the server has stepped meanwhile.
-    - `stop: true`: the server sends x^{k+1} to all workers at once. They give up their gradients and start again at
-      x^{k+1}. This is K-batch synchronous SGD (arXiv:1803.01113).
+    - `stop: false`, as published: a worker finishes its gradient even if the server has since updated x.
+    - `stop: true`: the server broadcasts x^{k+1} immediately, and the workers abandon their gradients and restart from
+      it. This is K-batch synchronous SGD (arXiv:1803.01113).
 
-    Only gradients that the server uses count as steps, and the schedule goes by their number, divided by M. Losses are
-    those of the server's x. With M = 1, it is SGD on means of B gradients, and the schedule goes by its steps.
-    Cost: one parameter vector each way for each gradient; with `stop`, one more to each other worker for every B
+    Only gradients that the server uses count as steps. The learning rate schedule advances by one step per M gradients
+    used. Losses are evaluated at the server's x. With one worker, this is SGD on means of B gradients, and the schedule
+    counts its updates.
+
+    Cost: one parameter vector in each direction per gradient; with `stop`, also one to each other worker every B
     gradients.
-    Source: Tyurin, Richtárik 2023, arXiv:2305.12387, algorithm 2, from public implementations, which were read. In the
-    published pseudo-code, the worker whose gradient completes a batch starts once more at the old x; here, it gets the
-    new one. Tested against a second implementation and closed forms of its times.
+    Evidence: independent implementation read. It follows public implementations whose names were not recorded.
+    Differences: in the published pseudocode, the worker that completes a batch restarts from the old x. In gossim, it
+    receives the new x, which gave 9% more updates in one case with B = 6.
+    Source: Tyurin, Richtárik 2023, arXiv:2305.12387, algorithm 2.
     """
 
     one_rate: ClassVar[str] = THE_SERVER_STEPS
@@ -67,7 +69,7 @@ class Rennala(WithErrorFeedback, WithServer):
             w.give_back(gradient)
 
     def add(self, server: Server, message: Message, reply: Reply) -> None:
-        """Collect a gradient that was taken at the server's x, take a step when there are enough, and answer."""
+        """Buffer a gradient unless it is stale, take a step if the batch is complete, and reply."""
         worker, complete, fresh = message.sender, False, message.version == server.version
         if fresh:
             server.collect(message)

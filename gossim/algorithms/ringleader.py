@@ -15,20 +15,25 @@ from ._families import THE_SERVER_STEPS, WithServer
 
 
 class Ringleader(WithErrorFeedback, WithServer):
-    """Ringleader ASGD: asynchronous SGD in which all workers count the same, however fast, and no gradient is dropped.
+    """Ringleader ASGD: asynchronous SGD that weights all workers equally regardless of speed, and discards no gradient.
 
-    The server has a table with the mean ḡ_m of each worker's gradients. In a round, it first collects gradients until
-    it has one of every worker. Then it takes one step for each worker, x ← x − η s (1/M) Σ_m ḡ_m, and sends x to this
-    worker alone: at once for the one that completed the table, and for each other when its next gradient has been
-    added. Gradients of workers that have had their step go into the table of the next round.
+    The server keeps a table with the mean gradient ḡ_m of each worker. In each round, it first collects gradients until
+    every worker has contributed. It then takes one step per worker, and sends the result only to that worker:
 
-    The factor s is `gradient_scale`, as in `downpour`. A gradient counts as a step when it is first used, and the
-    schedule goes by their number, divided by M. Losses are those of the server's x.
-    Invariant: if all answers arrive in time, no gradient is more than 2M − 2 steps old. With M = 1, it is SGD.
-    Cost: one parameter vector to the server for each gradient, and one to each worker in each round. The other answers
-    have one byte, and a worker waits for them too. The server stores M + 2 vectors.
-    Source: Maranjyan, Richtárik 2025, arXiv:2509.22860, algorithm 1, from two public implementations, which were read.
-    In them, messages take no time. Tested against a second implementation.
+        x ← x − η s (1/M) Σ_m ḡ_m
+
+    The step for the worker that completed the table is taken immediately. The step for each other worker is taken once
+    its next gradient has been added. After its step, a worker's gradients go into the next round's table.
+
+    s = `gradient_scale`, as in `downpour`. A gradient counts as a step when it is first used. The learning rate
+    schedule advances by one step per M gradients used. Losses are evaluated at the server's x.
+
+    Invariant: if no reply times out, the staleness is at most 2M − 2 steps. With one worker, this is plain SGD.
+    Cost: one parameter vector to the server per gradient, and one to each worker per round. All other replies are
+    one-byte acknowledgements, which workers also wait for. The server stores M + 2 vectors.
+    Evidence: independent implementation read. It follows two public implementations whose names were not recorded.
+    Differences: in those implementations, messages take no time.
+    Source: Maranjyan, Richtárik 2025, arXiv:2509.22860, algorithm 1.
     """
 
     all_up: ClassVar[bool] = True
@@ -38,7 +43,7 @@ class Ringleader(WithErrorFeedback, WithServer):
 
     def unfit(self, settings: Settings) -> str | None:
         if settings.faults and settings.workers > 1:
-            return "needs a gradient of every worker in each round, so it does not work if workers fail"
+            return "needs a gradient from every worker in each round, so it does not work if workers fail"
         return super().unfit(settings)
 
     def worker(self, w: Worker) -> Process:
@@ -57,7 +62,7 @@ class Ringleader(WithErrorFeedback, WithServer):
             w.adopt(answer)
 
     def add(self, server: Server, message: Message, reply: Reply) -> None:
-        """Add a gradient to the server's table, take the step of its sender if that is due, and answer."""
+        """Add a gradient to the server's table, take its sender's step if that is pending, and reply."""
         table, worker = server.state(GradientTable), message.sender
         table.add(worker, message.row)
         server.use_up(message)
@@ -69,14 +74,14 @@ class Ringleader(WithErrorFeedback, WithServer):
 
 
 class GradientTable:
-    """The tables of this round and the next. A worker adds to only one of them at a time, so one row serves both.
+    """The gradient tables of the current and the next round, which share one row per worker.
 
     Attributes:
-        due: The workers whose step of this round is still to come.
+        due: The workers whose step in this round is pending.
         counts: The number of each worker's gradients since its last step.
         stepping: The row with (1/M) Σ ḡ_m of the complete table.
-        filling: The same of the table that is not complete yet.
-        unused: The senders of the gradients in `stepping` that have been in no step yet.
+        filling: The corresponding row of the incomplete table.
+        unused: The senders of the gradients in `stepping` that no step has used yet.
     """
 
     def __init__(self, server: Server):
@@ -102,7 +107,7 @@ class GradientTable:
             self.server.combine(self.filling)
 
     def step(self, worker: int, scale: float) -> None:
-        """Take the step of a worker, and begin its mean of the next round."""
+        """Take the server step for a worker, and reset its mean for the next round."""
         self.server.step_along_row(self.stepping, scale, self.unused)
         self.server.combine(self.means[worker])
         self.unused = []

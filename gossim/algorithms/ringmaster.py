@@ -13,22 +13,24 @@ from ._families import THE_SERVER_STEPS, WithServer
 
 
 class Ringmaster(WithErrorFeedback, WithServer):
-    """Ringmaster ASGD: asynchronous SGD in which the server uses no gradient that is R = `delay_bound` or more steps
+    """Ringmaster ASGD: asynchronous SGD in which the server discards gradients that are R = `delay_bound` or more steps
     old.
 
-    When the gradient g of worker j arrives, the server takes the step x ← x − η s g. The delays of all other workers
-    grow by 1. The delay of j becomes 0, and j continues at the new x. A worker whose delay reaches R gives up its
-    gradient and starts again at the new x with delay 0. With `stop: false`, it finishes, and the server drops the
-    gradient.
+    When the gradient g of worker j arrives, the server applies x ← x − η s g, and j continues from the new x. Here
+    s = `gradient_scale`, as in `downpour`.
 
-    A delay counts the server's steps since it sent x. A gradient that is already in flight when its worker is stopped
-    is dropped. The factor s is `gradient_scale`, as in `downpour`. Losses are those of the server's x.
+    A worker's delay is the number of server steps since its x was sent. When the delay reaches R, the worker abandons
+    its gradient and restarts from the current x; if the gradient is already in flight, the server discards it. With
+    `stop: false`, the worker always finishes the gradient, and the server discards it.
 
-    With R = 1 and constant times, only the fastest worker counts. If R is larger than all delays, it is `downpour`.
-    With M = 1, it is SGD.
-    Cost per step: one parameter vector each way, all through the server's link, and one to each worker that is stopped.
-    Source: Maranjyan, Tyurin, Richtárik 2025, arXiv:2501.16168, algorithms 5 (`stop`) and 4. Two public implementations
-    that were read do the same. Tested against a second implementation.
+    Losses are evaluated at the server's x. With R = 1 and constant compute times, only the fastest worker contributes.
+    If R exceeds all delays, this is `downpour`. With one worker, this is plain SGD.
+
+    Cost per step: one parameter vector in each direction and one to each restarted worker, all through the server's
+    link.
+    Evidence: independent implementation read. Two public implementations, whose names were not recorded, have the same
+    rule.
+    Source: Maranjyan, Tyurin, Richtárik 2025, arXiv:2501.16168, algorithms 5 (`stop`) and 4.
     """
 
     one_rate: ClassVar[str] = THE_SERVER_STEPS
@@ -58,9 +60,7 @@ class Ringmaster(WithErrorFeedback, WithServer):
             w.adopt(answer)
 
     def step(self, server: Server, message: Message, reply: Reply) -> None:
-        """Take a step on the server along a gradient that is new enough, answer, and stop the workers that are too
-        late.
-        """
+        """Apply a gradient unless it is too stale, reply, and restart workers that have reached the delay bound."""
         worker, fresh = message.sender, server.version - (message.version or 0) < self.delay_bound
         if fresh:
             server.step_along(message, self.gradient_scale)

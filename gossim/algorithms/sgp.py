@@ -10,19 +10,23 @@ from ._families import BetweenExchanges, InRounds
 
 
 class SGP(BetweenExchanges, InRounds):
-    """Stochastic gradient push: D-PSGD by push-sum, for directed graphs that may change in every round.
+    """Stochastic gradient push: D-PSGD with push-sum averaging, for directed and time-varying graphs.
 
-    Each worker has a numerator u_i and a weight w_i (here α_i = w_i/M). Its parameters are x_i = u_i/w_i:
+    Each worker holds a numerator u_i and a weight w_i (recorded as α_i = w_i/M). Its parameters are x_i:
 
-    u_i ← u_i − η ∇L^i(x_i);  u_i ← Σ_j P_ij u_j;  w_i ← Σ_j P_ij w_j;  x_i = u_i/w_i. P_ij = 1/(d_j + 1) for worker j
-    itself and the d_j workers to which it sends in this round.
+        u_i ← u_i − η ∇L^i(x_i)
+        u_i ← Σ_j P_ij u_j;  w_i ← Σ_j P_ij w_j
+        x_i = u_i/w_i
 
-    In terms of x, this is a step of length η/w_i, and a mean of the received x weighted by w. With `problem.weighting:
-    samples`, the step is M n_i/n times as long.
-    With `local_steps` H, a round begins with H − 1 steps without averaging.
-    Invariant: Σα = 1, in flight included; communication does not change Σ α_m x_m, or only on average if `compression`
-    rounds what is sent. On an undirected regular graph, it is D-PSGD (adapt then combine).
-    Cost per step: one parameter vector to each receiver.
+    P_ij = 1/(d_j + 1) if i is j or one of its d_j out-neighbours in this round. In terms of x, this is a step of size
+    η/w_i followed by a w-weighted mean. With `problem.weighting: samples`, the step is scaled by M n_i/n, where worker
+    i has n_i of the n samples. With `local_steps` H, each round starts with H − 1 steps without averaging.
+
+    Invariant: Σα = 1, and communication preserves Σ α_m x_m, both including messages in flight. With `compression`, the
+    latter holds only in expectation. On an undirected regular graph, this is D-PSGD (adapt then combine).
+    Cost per step: one parameter vector to each out-neighbour.
+    Evidence: official code read. facebookresearch/stochastic_gradient_push (e682064) also evaluates the gradient at
+    u/w, applies it to u, and then mixes with weights 1/(d + 1).
     Source: Assran et al. 2019, arXiv:1811.10792, algorithm 1.
     """
 

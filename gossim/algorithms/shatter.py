@@ -17,21 +17,28 @@ from ._fragments import check_fragments, combine_by_fragment
 
 
 class Shatter(BetweenExchanges, InRounds):
-    """Shatter: a worker cuts its parameters into k fragments, and sends each to other random workers in every round.
+    """Shatter: a worker splits its parameters into k fragments, and sends each to different random peers in every
+    round.
 
-    Each worker has k = `virtual_nodes`, one for each fragment. Each round has a new random graph on all Mk of them, in
-    which each has r = `degree` links. The `topology` is not used.
-    x_i ← x_i − η ∇L^i(x_i);  each virtual node sends its fragment along its links;  each fragment of x_i ← the mean of
-    itself and of all copies of this fragment that the virtual nodes of i have received.
+    Each worker has k = `virtual_nodes` virtual nodes, one per fragment. Every round uses a new random r-regular graph
+    on all Mk virtual nodes, where r = `degree`:
 
-    With `local_steps` H, it sends and averages after every H-th step.
-    Invariant: the mean of all x_m is kept in expectation only. With k = 1, it is `el_oracle`. With M = 1, it is SGD.
-    Cost per step: kr fragments, which are r parameter vectors, less those between virtual nodes of the same worker.
-    Fragments for the same worker travel as one message.
-    Source: Biswas et al. 2024, arXiv:2404.09536, from the authors' code (sacs-epfl/shatter), which was read, and tested
-    against a second implementation. There, a fragment is a range, as here, or a random set of places. Virtual nodes are
-    separate processes there, for privacy; here, reaching one's own takes no time and no bytes.
-    The defaults are those of its small experiment on CIFAR-10.
+        x_i ← x_i − η ∇L^i(x_i)
+        each virtual node sends its fragment to its neighbours
+        each fragment of x_i ← mean of itself and all copies of it received by the virtual nodes of i
+
+    `topology` is ignored. With `local_steps` H, workers send and average after every H-th step.
+
+    Invariant: the mean of all x_m is preserved only in expectation. With k = 1, this is `el_oracle`. With one worker,
+    this is plain SGD.
+    Cost per step: kr fragments (r parameter vectors), minus those between virtual nodes of the same worker. Fragments
+    for the same receiver are sent as one message.
+    Evidence: official code run. The iterates match to float32 precision when the contiguous splitting and the averaging
+    of sacs-epfl/shatter (8738297) are run on gossim's graphs.
+    Differences: only the defaults k = 2 and r = 4 come from the official small CIFAR-10 experiment. That experiment
+    uses random subsets of coordinates instead of contiguous ranges, and trains for a full epoch per round. Its virtual
+    nodes are separate processes, for privacy; in gossim, a worker reaches its virtual nodes at no cost.
+    Source: Biswas et al. 2024, arXiv:2404.09536.
     """
 
     uses_topology: ClassVar[bool] = False
@@ -58,7 +65,7 @@ class Shatter(BetweenExchanges, InRounds):
             (sent,), links = exchange.sent(w.row), self._links(w)
             own = links.pop(w.index, Counter())
             for peer, copies in links.items():
-                # The row is whole, but the receiver reads only the fragments in the note.
+                # The full vector is passed, but the receiver reads only the fragments in the note.
                 size_bytes = sum(sizes[number] for number in copies.elements())
                 w.post(w.pack(peer, sent, round=w.round, note=copies), size_bytes)
             mixed = yield from w.mix(self.timeout_s, dict.fromkeys(links, 1.0))
@@ -80,7 +87,7 @@ class Shatter(BetweenExchanges, InRounds):
 
 
 def _mean(row: int, sent: int, number: int, own: int, came: list[Message]) -> list[tuple[float, int]]:
-    """Return the terms of the mean of a fragment, of which the worker has also received `own` copies from itself."""
+    """Return the (weight, row) terms of a fragment's mean, including `own` copies that the worker sent to itself."""
     copies = [message.row for message in came for _ in range(message.note[number])]
     share = 1 / (1 + own + len(copies))
     return [(1.0, row), (-share * len(copies), sent), *((share, copy) for copy in copies)]

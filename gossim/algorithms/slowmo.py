@@ -11,21 +11,27 @@ from ._families import BetweenExchanges, InRounds, WithCollective
 
 
 class SlowMo(BetweenExchanges, InRounds, WithCollective):
-    """SlowMo: τ steps of gossip, then the mean of all workers, with a slow momentum on the change from mean to mean.
+    """SlowMo: τ steps of a base algorithm, then a global average with a slow outer momentum.
 
-    From the common x: τ steps of `base`, then x̄ by all-reduce;  u ← βu + (x − x̄)/η;  x ← x − αηu, with u = 0 at
-    first.
+    From the shared x, the workers take τ = `period` steps of `base` and compute their mean x̄ by all-reduce. With
+    α = `slow_rate`, β = `slow_momentum`, and u = 0 initially:
 
-    `base: dpsgd` averages with the neighbours after each of the τ steps but the last, whose average is over all
-    workers. `base: local_sgd` does not average in between. The implementation stores v = ηu, which is the same if η is
-    constant. With `compression`, x̄ is the mean of the rounded parameters.
-    A worker that recovers begins with its own x and u = 0. The means lead it towards the others, period by period.
-    With `local_steps` H, each of the τ steps is H steps.
-    Invariant: unless workers fail, all begin a period at the same x. With α = 1 and β = 0, it is `gossip_pga` or
-    `local_sgd`. With `base: local_sgd`, it is `diloco` with outer learning rate α and momentum β.
-    Cost: that of the collective every τ steps; with `dpsgd`, one parameter vector to each neighbour in all other steps.
-    Source: Wang, Tantia, Ballas, Rabbat 2019, arXiv:1910.00643, algorithm 1; the public implementation in
-    pytorch/torchdistx, which was read, takes the same step.
+        u ← βu + (x − x̄)/η
+        x ← x − αηu
+
+    `base: dpsgd` averages with the neighbours after each step except the last. `base: local_sgd` does not communicate
+    between global averages. gossim stores v = ηu, which is equivalent if η is constant. With `compression`, x̄ is the
+    mean of the quantized parameters. With `local_steps` H, each of the τ steps stands for H steps.
+
+    A worker that recovers from a failure starts from its local x with u = 0. The following global averages gradually
+    pull it towards the others.
+
+    Invariant: without failures, all workers start each period at the same x. With α = 1 and β = 0, this is `gossip_pga`
+    or `local_sgd`. With `base: local_sgd`, it is `diloco` with outer learning rate α and momentum β.
+    Cost: one collective every τ steps; with `dpsgd`, one parameter vector to each neighbour in all other steps.
+    Evidence: independent implementation read. pytorch/torchdistx (9c1b9f5) has the same outer step.
+    Differences: when a schedule changes η, gossim carries over ηu instead of u.
+    Source: Wang, Tantia, Ballas, Rabbat 2019, arXiv:1910.00643, algorithm 1.
     """
 
     family: ClassVar[str] = "local steps"

@@ -12,15 +12,18 @@ from ._families import WithCollective
 
 
 class SPARTA(WithCollective):
-    """SPARTA: after every step, all workers average a small random part of their parameters.
+    """SPARTA: after every step, all workers average a small random subset of their parameters.
 
-    x_m ← x_m − η ∇L^m(x_m);  then x_m ← (1/M) Σ_j x_j, but only for a share p of the numbers, with p = `fraction`. The
-    numbers are drawn again in each step, and are the same for all workers.
+        x_m ← x_m − η ∇L^m(x_m)
+        x_m ← (1/M) Σ_j x_j    (on the selected coordinates only)
 
-    Invariant: averaging does not change the mean of all x_m. With p = 1, it is `local_sgd` with period 1.
-    Cost per step: that of the collective for ⌈pd⌉ of d numbers.
-    Source: the public code of exo-explore/gym, which was read. There, each number is drawn by itself, so that their
-    count varies, and p = 0.005.
+    Each step selects a new random fraction p = `fraction` of the coordinates, the same for all workers.
+
+    Invariant: averaging preserves the mean of all x_m. With p = 1, this is `local_sgd` with period 1.
+    Cost per step: one collective on ⌈pd⌉ of the d coordinates.
+    Evidence: official code read. exo-explore/gym has the same update and the same default, p = 0.005.
+    Differences: the official code selects each coordinate independently, so their number varies.
+    Source: the public code of exo-explore/gym.
     """
 
     family: ClassVar[str] = "local steps"
@@ -33,7 +36,7 @@ class SPARTA(WithCollective):
 
     def worker(self, w: Worker) -> Process:
         group = w.allreduce(self.averaging, timeout_s=self.timeout_s)
-        seed = key(w.context.seed, Purpose.COMPRESSION, w.workers)  # the workers' own have their numbers
+        seed = key(w.context.seed, Purpose.COMPRESSION, w.workers)  # shared stream; 0 to M − 1 are per worker
         while True:
             now = group.enter(w)
             yield from w.local_steps(1)

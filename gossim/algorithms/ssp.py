@@ -14,16 +14,21 @@ from ._families import THE_SERVER_STEPS, WithServer
 
 
 class SSP(WithErrorFeedback, WithServer):
-    """Stale synchronous parallel: Downpour in which no worker gets more than s gradients ahead of the slowest.
+    """Stale synchronous parallel: Downpour SGD in which no worker gets more than `staleness` gradients ahead of the
+    slowest.
 
-    As `downpour`, but a worker that has sent c gradients gets its answer only when all workers have sent at least c −
-    `staleness`.
+    The update is that of `downpour`, but the server replies to a worker's c-th gradient only when every worker has sent
+    at least c − `staleness` gradients.
 
-    - `staleness: 0` is synchronous. With a `gradient_scale` of 1/M and plain SGD, it is `allreduce` step by step.
-    - `staleness: null` sets no bound: it is `downpour`.
+    - `staleness: 0` is synchronous. With a `gradient_scale` of 1/M and plain SGD, it takes the same steps as
+      `allreduce`.
+    - `staleness: null` sets no bound, which gives `downpour`.
 
-    A worker that is still down `timeout_s` after another began to wait is ignored until it recovers. Losses are those
-    of the server's x̃. Cost per step: one parameter vector each way, all through the server's link.
+    A worker that is still down `timeout_s` after another started waiting is ignored until it recovers. Losses are
+    evaluated at the server's x̃.
+
+    Cost per step: one parameter vector in each direction, all through the server's link.
+    Evidence: unchecked against a source. Its limiting cases are tested against gossim's other algorithms.
     Source: Ho et al. 2013, "More effective distributed ML via a stale synchronous parallel parameter server".
     """
 
@@ -50,10 +55,10 @@ class SSP(WithErrorFeedback, WithServer):
             compress(gradient)
             answer = yield w.ask(w.server(), "step", [gradient], size_bytes=compress.size_bytes)
             w.give_back(gradient)
-            w.accept(answer)  # after answers to requests from before it failed, which come late
+            w.accept(answer)  # follows any late replies to requests from before a failure
 
     def step(self, server: Server, message: Message, reply: Reply) -> None:
-        """Take a step on the server along the gradient, and answer with x̃ when no worker is too far behind."""
+        """Apply a gradient on the server, and reply with x̃ when no worker is too far behind."""
         worker = message.sender
         server.step_along(message, self.gradient_scale)
         if self.staleness is None:

@@ -11,18 +11,23 @@ from ._families import BetweenExchanges
 
 
 class SWIFT(BetweenExchanges, Compressing):
-    """SWIFT: a worker never waits, and averages with the last parameters that it has heard of each neighbour.
+    """SWIFT: wait-free gossip in which a worker averages with the latest parameters received from each neighbour.
 
-    g = ∇L^i(x_i);  send x_i to the neighbours;  x_i ← W_ii x_i + Σ_j W_ij x̂_j − η g.
+        g = ∇L^i(x_i)
+        send x_i to the neighbours
+        x_i ← W_ii x_i + Σ_j W_ij x̂_j − η g
 
-    x̂_j is the newest x_j that has arrived. Before the first, it is the x with which worker i began or recovered. The x̂
-    of a neighbour that is slow or down keeps its weight, and so holds the others back.
-    With `local_steps` H, it sends and averages in every H-th step.
-    Invariant: workers that agree keep agreeing, but the mean of all x_m is not kept. With M = 1, it is SGD.
-    Cost per step: one parameter vector to each neighbour. A worker stores one of each neighbour.
-    Source: Bornstein et al. 2022, arXiv:2210.14026, from the authors' code (umd-huang-lab/SWIFT), which was read, and
-    tested against a second implementation. There, x is also sent in the steps without an average. W is that of the
-    topology here; the authors' choice of weights equals `metropolis_hastings` if all workers have as many links.
+    x̂_j is the newest x_j received. Until the first one arrives, it is the x with which worker i started or recovered.
+    The stale x̂ of a slow or failed neighbour keeps its weight, which slows the others' progress. With `local_steps` H,
+    workers send and average in every H-th step.
+
+    Invariant: averaging preserves consensus, but not the mean of all x_m. With one worker, this is plain SGD.
+    Cost per step: one parameter vector to each neighbour. A worker also stores one vector per neighbour.
+    Evidence: official code read. umd-huang-lab/SWIFT (a991074) also sends first and then averages with stored copies of
+    its neighbours' parameters.
+    Differences: the official code also sends x in steps without averaging. gossim takes W from the topology; the
+    official weights equal `metropolis_hastings` on regular graphs.
+    Source: Bornstein et al. 2022, arXiv:2210.14026.
     """
 
     family: ClassVar[str] = "gossip"
@@ -34,7 +39,7 @@ class SWIFT(BetweenExchanges, Compressing):
         if settings.workers == 1:
             return None
         if not settings.topology.is_static:
-            rule = "changes from round to round, and a worker stores the parameters of fixed neighbours"
+            rule = "changes from round to round, but a worker stores the parameters of fixed neighbours"
             return f"the topology '{settings.topology.name}' {rule}"
         return settings.topology.unfit_to_average()
 

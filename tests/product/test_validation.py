@@ -79,7 +79,7 @@ def test_windows_hold_the_steps_and_synchronisations_that_are_asked_for(monkeypa
     assert diloco._utilisation(1.0, 3) == pytest.approx(100 * 6 / (6 + 14))
 
 
-def test_effective_neighbours_agree_with_the_published_ones() -> None:
+def test_effective_neighbours_agree_with_the_published_formulas() -> None:
     everybody = np.array([1.0, 0, 0, 0])
     assert closed_forms.effective_neighbours(everybody, 0.9) == pytest.approx(4)
     for row in closed_forms.neighbour_rows():

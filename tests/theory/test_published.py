@@ -1,6 +1,9 @@
 """Every gradient is taken at the point that the published pseudo-code gives, computed again in NumPy.
 
 The pseudo-code uses the gradients of the run, after checking the points at which they were taken.
+
+The rules in all test_published*.py files were restated within this project, some from memory, so they are not
+independent evidence. docs/validation.md lists what each algorithm was compared with.
 """
 
 from __future__ import annotations

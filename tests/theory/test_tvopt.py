@@ -3,7 +3,6 @@
 from types import SimpleNamespace
 
 import networkx as nx
-import numpy as np
 import pytest
 
 from support.published import ETA, K, M, Run

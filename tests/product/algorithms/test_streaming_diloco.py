@@ -135,7 +135,7 @@ def test_the_outer_schedule_goes_on_when_a_worker_recovers() -> None:
         ({"fragments": 3}, "fragments = 3: must divide the period, 4"),
         ({"overlap_steps": 4}, "overlap_steps = 4: must be below period/fragments, 4"),
         ({"fragments": 2, "overlap_steps": 2}, "overlap_steps = 2: must be below period/fragments, 2"),
-        ({"fragments": 2, "buckets": 2}, "buckets = 2: cannot be had with fragments"),
+        ({"fragments": 2, "buckets": 2}, "buckets = 2: cannot be combined with fragments"),
         ({"mix": 1.0}, "mix = 1.0"),
     ],
 )

@@ -327,7 +327,7 @@ def test_impossible_networks_are_refused(network: dict[str, Any], message: str) 
 
 def test_a_formula_does_not_pretend_to_know_an_uneven_network() -> None:
     for uneven in ({"loss": 0.1}, {"jitter_s": {"distribution": "expon", "scale": 0.1}}):
-        with pytest.raises(ScenarioError, match="ring: is a formula, which knows no jitter, loss or partitions"):
+        with pytest.raises(ScenarioError, match="ring: is an analytical model, which does not support jitter, loss"):
             scenario(algorithm={"name": "allreduce"}, network={**NETWORK, **uneven})
     with pytest.raises(ScenarioError, match="must have a timeout_s if workers can fail or messages can be lost"):
         scenario(algorithm={"name": "gosgd_pull", "pull_probability": 0.1}, network={**NETWORK, "loss": 0.1})
