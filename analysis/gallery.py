@@ -37,6 +37,11 @@ Seconds in the results are simulated times to the scenario's target, as means ov
 `straggler_batch_20` and `synchronous_or_not` have a tuned learning rate for each arm; elsewhere,
 [tuning](commands.md#tune-each-arm) may change the order. Durations are processor time with `--jobs 1` on a shared
 x86-64 server. `make gallery` writes this page.
+
+These small tasks illustrate timing effects; they do not show that gossip trains better. Gossip is evaluated on the
+mean of the workers' parameters, at no cost, and many tasks need little communication. In `heterogeneous_cluster`,
+`bursty_stragglers`, `slow_link`, `lossy_network`, `crash_and_return` and `regression`, workers that never communicate
+(`push_probability: 0`) need at most about 10% longer than gossip.
 """
 
 NUMBERS = {

@@ -1,5 +1,5 @@
 # Every worker is fast most of the time, and now and then six times slower for half a second. Look at the timeline of
-# `allreduce`: more than half of the time some worker is slow, and all wait for it. Under gossip, a slow spell delays
+# `allreduce`: more than half of the time some worker is slow, and all wait for it. Under gossip, a slowdown delays
 # only that worker. The loss shows how little `backup: 1` gives up to avoid most of the waiting.
 title: Workers that are slow now and then
 repeats: 3
