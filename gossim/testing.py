@@ -23,6 +23,7 @@ from .scenario.scenario import Scenario
 from .sim.clock import Clock
 from .sim.fair_links import Fair
 from .sim.link_sharing import Transfer
+from .sim.timeline import TIMELINE_INTERVALS
 from .sim.world import World
 
 __all__ = ["check_algorithm", "events", "trajectory", "transfer_times"]
@@ -45,6 +46,7 @@ def check_algorithm(
     """Run an algorithm on random clusters of 1 to 5 workers, and check the rules for every algorithm.
 
     - Both executors give the same parameters.
+    - Recording the timeline changes neither parameters nor timing.
     - Weights, if there are any, sum to exactly 1 at every event.
     - No worker waits forever.
     - Rows and messages are given back.
@@ -67,6 +69,7 @@ def check_algorithm(
         cluster = random_cluster(np.random.default_rng([seed, number]), faults) | sections
         try:
             check_clock(arm_of(algorithm, cluster | {"until": {"time_s": CLOCK_S}}), seed)
+            check_recording(arm_of(algorithm, cluster), seed)
             check_executors(arm_of(algorithm, cluster), seed)
             if alone_is_sgd and not faults:
                 alone = cluster | {"workers": 1}
@@ -153,6 +156,16 @@ def check_executors(arm: Arm, seed: int = 0) -> None:
     _, same_facts, same_rows = trajectory(arm, seed=seed)
     assert facts == same_facts, "a probe differs between the executors"
     check_close(rows, same_rows, "the parameters differ between the executors")
+
+
+def check_recording(arm: Arm, seed: int = 0) -> None:
+    """Check that a run is the same with no timeline, a complete one, and one that fills up halfway through."""
+    world, facts, rows = trajectory(arm, seed=seed, timeline_limit=TIMELINE_INTERVALS)
+    rule = "the run depends on whether the timeline is recorded, or on state left by an earlier run"
+    for limit in (0, len(world.timeline.intervals) // 2):
+        _, other_facts, other_rows = trajectory(arm, seed=seed, timeline_limit=limit)
+        assert facts == other_facts, f"{rule}: a probe differs"
+        check_close(rows, other_rows, f"{rule}: the parameters differ")
 
 
 def check_alone(arm: Arm, plain: Arm, seed: int = 0) -> None:

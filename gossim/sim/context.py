@@ -11,7 +11,7 @@ from .accounts import Stalls
 from .clock import Clock
 from .machines import LinksOfMachines, Machines, MeasuredMachines
 from .network import Network
-from .peers import DistributedAlgorithm
+from .peers import DistributedAlgorithm, is_built_in
 from .restarts import Restarts
 from .step_count import Steps
 from .ties import Lottery, Ties, Turns
@@ -31,7 +31,7 @@ class Context:
         seed: The seed of all random numbers.
         message_bytes: The size of one parameter vector on the network.
         learns: Whether there are gradients. Without them, the program has only probes.
-        stepwise: Whether every local step is a separate event.
+        stepwise: Whether every local step is a separate event. Always true for user-defined algorithms.
         gradient_steps: The number of steps of all workers together that ends the run, or None.
         timeline_limit: The number of intervals of the timeline to record.
         finish: Called with the time, in seconds, of the last of the `gradient_steps`.
@@ -74,10 +74,9 @@ class Context:
         # Your own algorithm may step along several gradients at once. Then the epochs have fewer steps, as it goes.
         own = not algorithm.worker.__module__.startswith("gossim.")
         self.steps_in_epochs = settings.gradients_in_epochs() if own else None
-        stepwise = stepwise or machines is not None or self.steps_in_epochs is not None
-        self.steps = Steps(self.clock, self.network, self.timeline, gradient_steps, stepwise, finish)
-        # It may also write the parameters of a worker that takes local steps, which short runs have always allowed.
-        self.steps.begins_stepwise = not type(algorithm).__module__.startswith("gossim.")
+        # Planned steps bypass the worker's methods and defer updates of its state, which user code could observe.
+        stepwise = stepwise or machines is not None or own or not is_built_in(algorithm)
+        self.steps = Steps(self.clock, self.network, gradient_steps, stepwise, finish)
         self.restarts = (
             Restarts(settings.restart, self.clock, self.program)
             if settings.restart and algorithm.uses_restart()

@@ -51,8 +51,12 @@ class WithLocalSteps(WithCompanion):
             steps = self._begin_steps(1 if self.mailbox else until)
             yield steps
             taken = self._end_steps(steps)
-            self.rng.skip(taken)
-            if found and taken == until:
+            if isinstance(steps, PlannedSteps):
+                self.rng.skip(taken)
+                stops = found and taken == until
+            else:  # a request handler may have drawn from `rng` during the step
+                stops = self.rng.random() < probability
+            if stops:
                 return True
             if self.mailbox:
                 return False

@@ -4,6 +4,8 @@ Between two exchanges, the times of a worker's steps are known in advance. `Plan
 event at its end, instead of one for each step. Everything that happens meanwhile finds the worker as if each step had
 been an event: reading its row or counting its steps first brings them up to date (`settle`). A message that it listens
 for lets it finish only the current gradient (`cut`), and a crash loses that gradient (`abandon`).
+
+Only built-in algorithms plan steps, because they are tested never to modify a worker in the middle of them.
 """
 
 from __future__ import annotations

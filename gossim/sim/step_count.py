@@ -10,7 +10,6 @@ import numpy as np
 from .clock import Clock
 from .network import Network
 from .peers import Stepping
-from .timeline import Timeline
 
 UNLIMITED = 2**30
 """Steps."""
@@ -28,21 +27,18 @@ class Steps:
     """Counts the steps of a run. If there is a `limit`, it calls `finish` with the last step.
 
     `taken` steps are counted. `ahead` is the number of steps that are planned and not counted yet. If steps are taken
-    `stepwise`, none are planned. If it `begins_stepwise`, none are while the timeline is recorded.
+    `stepwise`, none are planned.
     """
-
-    begins_stepwise = False
 
     def __init__(
         self,
         clock: Clock,
         network: Network,
-        timeline: Timeline,
         limit: int | None,
         stepwise: bool,
         finish: Callable[[float], None],
     ):
-        self.clock, self.network, self.timeline, self.finish = clock, network, timeline, finish
+        self.clock, self.network, self.finish = clock, network, finish
         self.limit = math.inf if limit is None else limit
         self.stepwise, self.ages = stepwise, network.ages
         self.taken = self.ahead = 0
@@ -56,7 +52,7 @@ class Steps:
         time.
         """
         plain = worker.optimizer is None or worker.optimizer.plain
-        if self.stepwise or not plain or (self.begins_stepwise and not self.timeline.full) or self.clock.now > LATEST:
+        if self.stepwise or not plain or self.clock.now > LATEST:
             return 0
         if self.limit == math.inf:
             return UNLIMITED

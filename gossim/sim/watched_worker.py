@@ -17,7 +17,7 @@ from typing import Any
 
 from ..errors import RunError
 from .own_generators import misused_in_source
-from .peers import DistributedAlgorithm
+from .peers import DistributedAlgorithm, is_built_in
 from .worker import Worker
 
 EVENTS = ("compute", "wait", "news", "pull", "find_group")
@@ -60,7 +60,7 @@ class WatchedWorker(Worker):
 
 def worker_class(algorithm: DistributedAlgorithm) -> type[Worker]:
     """Return the class of an algorithm's workers. Raises RunError if its method `worker` can never yield."""
-    if type(algorithm).__module__.startswith("gossim."):
+    if is_built_in(algorithm):
         return Worker
     code = getattr(algorithm.worker, "__code__", None)
     if code and not any(each.opname.startswith(("YIELD", "RETURN")) for each in dis.get_instructions(code)):

@@ -93,6 +93,11 @@ class StepsTwice(Push):
         w.step(gradient)
 
 
+class ReadsTheTimeline(Push):
+    def step(self, w, gradient):
+        w.step(gradient, scale=1.0 if w.context.timeline.full else 0.5)
+
+
 class NeverSteps(Push):
     def step(self, w: Any, gradient: int) -> None:
         w.drop(gradient)
@@ -115,6 +120,7 @@ def test_a_correct_algorithm_passes_the_check(faults: bool) -> None:
         (OneWaitsForEver(), False, AssertionError, "worker 0 computes nothing after 12 s: it waits for what never"),
         (WaitsForLostAnswers(), True, RunError, "is deadlocked"),
         (StepsTwice(), False, AssertionError, "the parameters of a worker that is alone are not those of SGD"),
+        (ReadsTheTimeline(), False, AssertionError, "depends on whether the timeline is recorded"),
         (NeverSteps(), False, AssertionError, "a worker that is alone takes 0 steps where SGD takes"),
     ],
     ids=lambda value: type(value).__name__ if isinstance(value, Algorithm) else None,

@@ -88,7 +88,6 @@ def test_steps_planned_together_or_one_by_one_agree(name: str, case: str) -> Non
     one_by_one = trajectory(arm, stepwise=True)
     if not CASES[case]:  # elsewhere tests/properties/test_executors.py has planned steps under both executors
         same(one_by_one, by_the_reference(arm))
-    # The first steps are for the timeline, one by one; the others are planned.
     same(one_by_one, trajectory(arm, timeline_limit=40))
 
 
@@ -134,6 +133,13 @@ def test_the_age_of_messages_of_a_run_that_broke_is_of_those_that_are_reckoned()
     assert staleness(1000.0) == (None, seconds)
 
 
+def as_built_in(cls):
+    """Let an algorithm plan its steps, which only built-in ones do."""
+    cls.__module__ = cls.worker.__module__ = "gossim.algorithms"
+    return cls
+
+
+@as_built_in
 class Odd(Algorithm):
     """Worker 0 plans its steps, the others do something to it meanwhile, or on their own."""
 
@@ -181,6 +187,7 @@ def test_reading_a_worker_during_planned_steps_changes_nothing(until: dict[str, 
     same(one_by_one, trajectory(arm, window=10**9))
 
 
+@as_built_in
 class Late(Algorithm):
     """Takes what has come only now and then."""
 
