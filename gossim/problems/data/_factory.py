@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import copy
 import inspect
-from typing import Any, ClassVar
+from dataclasses import replace
+from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 from pydantic import ConfigDict, model_serializer
@@ -16,11 +17,18 @@ from ..imported import import_named
 from ..task import Task
 from ._arrays import Pair, from_arrays, is_mapped, with_validation
 from ._base import Dataset, ReadSpec
+from ._randomness import require_deterministic
 from ._targets import Tasks, tasks_of
 from ._validation import RULE, is_validation
 
-READ_AGAIN = 20
-"""Samples of a Dataset that are read a second time, to find random transforms."""
+
+class Parts(NamedTuple):
+    """The arrays of a factory, and the warnings from reading them."""
+
+    train: Pair
+    validation: Pair | None
+    test: Pair | None
+    notes: tuple[str, ...]
 
 
 class DataFactory(ReadSpec):
@@ -28,8 +36,8 @@ class DataFactory(ReadSpec):
 
     It is called with the other keys of the section, except `task`, which means the same as for `npz`. Each part is a
     torch `Dataset` of (input, label) or a pair (inputs, labels) of arrays or tensors. `test` may be None; then a fifth
-    is held out, as for `npz`. Each sample is read once, and again by the next call of `gossim.run`. The global
-    generators of torch, numpy and Python start from the same state in every process.
+    is held out, as for `npz`. Each call of `gossim.run` reads all samples into arrays, so a Dataset with random
+    transforms is rejected. The global generators of torch, numpy and Python start from the same state in every process.
 
     With `validation: own`, it returns `(train, validation, test)`. If it takes an argument `validation`, any other
     value goes to it, and nothing is held out.
@@ -77,19 +85,20 @@ class DataFactory(ReadSpec):
     def load(self) -> Dataset:
         if self.validates and not is_validation(self.validation):
             raise InputError(f"problem.data.validation = {self.validation!r}: {RULE}")
-        train, own, test = call_cache().pop(("parts", self._call), None) or self._seeded_parts()
+        train, own, test, notes = call_cache().pop(("parts", self._call), None) or self._seeded_parts()
         data = from_arrays(self._place, train, test, self.task)
+        data = replace(data, notes=(*data.notes, *notes))
         return with_validation(self._place, data, own) if own else data
 
     def tasks(self) -> Tasks:
         if ("tasks", self._call) not in call_cache():
-            train, _, test = call_cache()["parts", self._call] = self._seeded_parts()
+            train, _, test, _ = call_cache()["parts", self._call] = self._seeded_parts()
             are_tokens = train[0].dtype.kind in "iu" and train[0].shape == train[1].shape
             call_cache()["tasks", self._call] = tasks_of([part[1] for part in (train, test) if part], are_tokens)
         found: Tasks = call_cache()["tasks", self._call]
         return found
 
-    def _seeded_parts(self) -> tuple[Pair, Pair | None, Pair | None]:
+    def _seeded_parts(self) -> Parts:
         with seeded(UNSEEDED):  # the factory may draw random numbers; every process must get the same data
             return self._parts()
 
@@ -101,7 +110,7 @@ class DataFactory(ReadSpec):
     def _place(self) -> str:
         return f"{self.KEY} = {self.name!r}"
 
-    def _parts(self) -> tuple[Pair, Pair | None, Pair | None]:
+    def _parts(self) -> Parts:
         factory, place = self.imported(), self._place
         try:
             found = factory(**copy.deepcopy(self._arguments))  # it may change its lists, as by `sizes.pop()`
@@ -112,13 +121,19 @@ class DataFactory(ReadSpec):
             hint = f": it has {len(found)} parts, and three go with validation: own" if isinstance(found, tuple) else ""
             raise InputError(f"{place}: returned a {type(found).__name__}, not ({', '.join(parts)}){hint}")
         train, *own, test = found
-        return _pair(place, train), _pair(place, own[0]) if own else None, None if test is None else _pair(place, test)
+        pairs = _pair(place, train), _pair(place, own[0]) if own else None, None if test is None else _pair(place, test)
+        arrays = dict(zip(("train", "validation", "test"), pairs, strict=True))
+        notes: list[str] = []
+        for name, part in zip(parts, found, strict=True):
+            if pair := arrays[name]:
+                notes += _check_reads(f"{place}: {name} set", part, pair)
+        return Parts(*pairs, tuple(notes))
 
 
 def _pair(place: str, part: Any) -> Pair:
     """Return inputs and labels as arrays."""
     try:
-        if isinstance(part, tuple | list) and len(part) == 2 and not _are_samples(*part):
+        if _is_pair(part):
             return _array(part[0]), _array(part[1])
     except Exception as error:  # each library has its own errors, as torch for a sparse tensor
         raise InputError(f"{place}: inputs and labels cannot be put into two arrays: {error_line(error)}") from None
@@ -128,17 +143,26 @@ def _pair(place: str, part: Any) -> Pair:
     try:
         samples = [_sample(part[number]) for number in range(len(part))]
         inputs, labels = zip(*samples, strict=True)
-        found = np.stack([_array(x) for x in inputs]), np.stack([_array(y) for y in labels])
-        again = [_sample(part[number]) for number in range(min(len(part), READ_AGAIN))]
+        return np.stack([_array(x) for x in inputs]), np.stack([_array(y) for y in labels])
     except Exception as error:  # a user's Dataset may do anything
         raise InputError(f"{place}: its samples cannot be put into two arrays: {error_line(error)}") from None
-    for number, sample in enumerate(again):
-        if not all(np.array_equal(whole[number], _array(part)) for whole, part in zip(found, sample, strict=True)):
-            raise InputError(
-                f"{place}: sample {number} is another when it is read again, as by a random transform, and gossim "
-                "reads each once; leave that out"
-            )
-    return found
+
+
+def _check_reads(place: str, part: Any, arrays: Pair) -> list[str]:
+    """Raise InputError unless reading `part` again gives the same `arrays`. Returns warnings."""
+    if not _is_pair(part):
+        return require_deterministic(place, part, arrays, lambda sample: map(_array, _sample(sample)))
+    return [
+        note
+        for column, array in zip(part, arrays, strict=True)
+        if array.ndim and hasattr(column, "__getitem__") and not hasattr(column, "shape")  # a lazy sequence
+        for note in require_deterministic(place, column, [array], lambda item: [_array(item)])
+    ]
+
+
+def _is_pair(part: Any) -> bool:
+    """Return whether a part is (inputs, labels) rather than a sequence of samples."""
+    return isinstance(part, tuple | list) and len(part) == 2 and not _are_samples(*part)
 
 
 def _are_samples(first: Any, second: Any) -> bool:

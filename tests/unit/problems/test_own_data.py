@@ -315,7 +315,7 @@ def test_a_factory_that_changes_its_lists_gets_them_again() -> None:
 
 
 def test_samples_that_change_as_they_are_read_are_refused() -> None:
-    with pytest.raises(InputError, match="is another when it is read again, as by a random transform"):
+    with pytest.raises(InputError, match="changes between reads, as with a random transform"):
         samples_of({"name": f"{__name__}:augmented"})
 
 

@@ -1,0 +1,121 @@
+"""Detects random transforms in a Dataset, which reading it into arrays would freeze."""
+
+from __future__ import annotations
+
+import gc
+import itertools
+import pickle
+import random
+import sys
+import time
+from collections import deque
+from collections.abc import Callable, Iterable, Sequence
+from types import FunctionType, ModuleType
+from typing import Any
+
+import numpy as np
+
+from ...errors import InputError, error_line
+
+BLOCK = 256
+"""The number of samples that are read between two comparisons of the generators' states."""
+
+EXTRA_PASSES, EXTRA_S = 32, 0.25
+"""Limits on the further passes, and on their processor time, that look for rarely applied transforms."""
+
+SEARCHED, LARGE = 20_000, 1000
+"""The number of objects that are searched for generators, and the size above which a container is taken for data."""
+
+ADVICE = "gossim stores one version of each sample, so remove the transform, or make it the first layer of the model"
+
+
+def require_deterministic(
+    place: str, dataset: Any, stored: Sequence[np.ndarray], fields: Callable[[Any], Iterable[np.ndarray]]
+) -> list[str]:
+    """Read every sample of a Dataset again, and compare it with the stored one.
+
+    Args:
+        place: The name of the Dataset in messages.
+        dataset: The Dataset.
+        stored: The result of the first pass, an array `(samples, ...)` for each field.
+        fields: Converts a sample to an array for each field.
+
+    Returns:
+        A warning if reading consumes random numbers although no sample changed.
+
+    Raises:
+        InputError: If a sample changes, or cannot be read again.
+    """
+    if type(dataset) in (list, tuple, getattr(sys.modules.get("torch.utils.data"), "TensorDataset", None)):
+        return []
+    generators, indices = _generators(dataset), range(len(stored[0]))
+
+    def compare(index: int) -> None:
+        try:
+            same = all(_equal(array[index], field) for array, field in zip(stored, fields(dataset[index]), strict=True))
+        except Exception as error:  # a user's Dataset may do anything
+            raise InputError(f"{place}: sample {index} cannot be read a second time: {error_line(error)}") from None
+        if not same:
+            raise InputError(f"{place}: sample {index} changes between reads, as with a random transform; {ADVICE}")
+
+    def advances(block: range) -> bool:
+        before = [_state(generator) for generator in generators]
+        for index in block:
+            compare(index)
+        return before != [_state(generator) for generator in generators]
+
+    blocks = (indices[first : first + BLOCK] for first in indices[::BLOCK])
+    # A Dataset that seeds a generator with the index is deterministic: a repeated read ends in the same state.
+    suspects = [index for block in blocks if all(advances(block) for _ in range(2)) for index in block]
+    deadline = time.process_time() + EXTRA_S
+    for index in itertools.chain(*[suspects or indices] * EXTRA_PASSES):
+        if time.process_time() > deadline:
+            break
+        compare(index)
+    warning = f"{place}: reading it draws random numbers, as with a rarely applied random transform; {ADVICE}"
+    return [warning] if suspects else []
+
+
+def _equal(stored: Any, field: np.ndarray) -> bool:
+    """Compare values. NaN equals itself here, because a later check reports it."""
+    return np.array_equal(stored, field) or (field.dtype.kind == "f" and np.array_equal(stored, field, equal_nan=True))
+
+
+def _generators(dataset: object) -> list[Any]:
+    """Return the global generators, and those that a Dataset reaches by attributes, closures or global variables."""
+    found: list[Any] = [random, np.random]
+    kinds: tuple[type, ...] = (random.Random, np.random.RandomState, np.random.Generator)
+    if torch := sys.modules.get("torch"):
+        found, kinds = [*found, torch.default_generator], (*kinds, torch.Generator)
+    queue, seen = deque([dataset]), {id(dataset): dataset}
+    for _ in range(SEARCHED):
+        if not queue:
+            break
+        value = queue.popleft()
+        if issubclass(type(value), kinds) and not isinstance(value, random.SystemRandom):  # which has no state
+            found.append(value)
+        else:
+            new = {id(each): each for each in _referents(value) if id(each) not in seen}
+            seen |= new
+            queue.extend(new.values())
+    return found
+
+
+def _referents(value: Any) -> list[Any]:
+    """Return the objects that `value` uses, without entering modules or large containers."""
+    if type(value) is FunctionType:
+        named = map(value.__globals__.get, value.__code__.co_names)
+        return [value.__closure__, value.__defaults__, value.__kwdefaults__, *named]
+    referents = [] if issubclass(type(value), ModuleType) else gc.get_referents(value)
+    return referents if len(referents) <= LARGE else []
+
+
+def _state(generator: Any) -> object:
+    """Return the state of a generator of Python, NumPy or torch as a comparable value."""
+    if hasattr(generator, "getstate"):
+        return generator.getstate()
+    if isinstance(generator, np.random.Generator):
+        return pickle.dumps(generator.bit_generator.state)
+    if generator is np.random or isinstance(generator, np.random.RandomState):
+        return pickle.dumps(generator.get_state(legacy=False))
+    return generator.get_state().numpy().tobytes()
