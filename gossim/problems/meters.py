@@ -14,7 +14,8 @@ from torch.nn.functional import cross_entropy
 
 from ..errors import InputError, error_line
 from .imported import function_of_outputs
-from .metrics import Metric
+from .loss_mask import LossMask
+from .metrics import MaskedMetric, Metric
 
 
 class Meter(ABC):
@@ -57,6 +58,33 @@ class Perplexity(Meter):
     def value(self) -> float:
         mean = float(self.nats) / self.count
         return math.exp(mean) if mean < 709 else math.inf
+
+
+class Masked(Meter):
+    """Restricts a token metric to the positions that a user-defined loss scores. It is NaN if there are none."""
+
+    def __init__(self, meter: Meter, mask: LossMask):
+        self.meter, self.mask, self.is_empty = meter, mask, True
+
+    def add(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
+        scored = self.mask.scored(outputs, targets)
+        if not scored.any():
+            return
+        outputs, targets = outputs[scored], targets[scored]
+        if self.is_empty and isinstance(self.meter, Perplexity) and _are_probabilities(outputs):
+            raise InputError(
+                "problem.metrics = perplexity: the model returns probabilities; return logits or log-probabilities, "
+                "or set problem.metrics to a list without perplexity"
+            )
+        self.meter.add(outputs, targets)
+        self.is_empty = False
+
+    def value(self) -> float:
+        return math.nan if self.is_empty else self.meter.value()
+
+
+def _are_probabilities(outputs: torch.Tensor) -> bool:
+    return bool(outputs.min() >= 0 and (outputs.sum(dim=-1) - 1).abs().max() < 1e-4)
 
 
 class _Squares(Meter):
@@ -139,6 +167,9 @@ def meter_of(metric: Metric) -> Callable[[], Meter]:
 
     Raises InputError if your own function cannot be imported or used, or may not be.
     """
+    if isinstance(metric, MaskedMetric):
+        mask = LossMask(metric.loss)
+        return lambda: Masked(METERS[metric.name](), mask)
     if metric.name in METERS:
         return METERS[metric.name]
     function = function_of_outputs("problem.metrics", metric.name)

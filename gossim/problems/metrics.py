@@ -115,6 +115,12 @@ class Metric(Frozen):
         return METRICS[self.name].measure if self.name in METRICS else Measure(self.unit, self.better)
 
 
+class MaskedMetric(Metric):
+    """A built-in token metric over the positions that the user-defined `loss` does not ignore."""
+
+    loss: str
+
+
 def _named(value: Any) -> Any:
     return {"name": value} if isinstance(value, str) else value
 

@@ -15,7 +15,7 @@ from ..schema.violations import MISSING, broken_at
 from .data import AnyData, load_data, outputs_of, task_of, worker_indices
 from .data._base import ReadSpec
 from .data._targets import UNREAD, found_tasks
-from .metrics import METRICS, METRICS_OF, AnyMetric, Measure, Metric, on_part, part_of
+from .metrics import METRICS, METRICS_OF, AnyMetric, MaskedMetric, Measure, Metric, on_part, part_of
 from .models import AnyModel
 from .task import Task
 
@@ -144,9 +144,11 @@ class ProblemSettings(Frozen):
         """The metrics of the scenario, or, without any, those of the task."""
         if self.data is None:
             return ()
-        if self.metrics is not None:
-            return self.metrics
-        return tuple(Metric(name=name) for name in METRICS_OF[task_of(self.data)])
+        task, loss = task_of(self.data), self.loss or ""
+        metrics = tuple(Metric(name=name) for name in METRICS_OF[task]) if self.metrics is None else self.metrics
+        if task != "tokens" or ":" not in loss:
+            return metrics
+        return tuple(MaskedMetric(name=each.name, loss=loss) if each.name in METRICS else each for each in metrics)
 
     @property
     def measures(self) -> dict[str, Measure]:
@@ -231,14 +233,14 @@ class ProblemSettings(Frozen):
         if unfit:
             raise InputError(f"problem.model = {self.model.name}: {unfit}")
 
-    def built(self) -> nn.Module:
-        """Build the model as with the seed 0."""
+    def built(self, seed: int = 0) -> nn.Module:
+        """Build the model with the initial weights of a seed."""
         from .network_problem import initial_network
 
         assert self.data is not None
         data = self.data
         return initial_network(
-            self.model, data.shape, outputs_of(data), 0, lambda: load_data(data).train_x.dtype.kind in "iu"
+            self.model, data.shape, outputs_of(data), seed, lambda: load_data(data).train_x.dtype.kind in "iu"
         )
 
     def gradient_flops(self, samples: int) -> int:

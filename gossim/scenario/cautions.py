@@ -17,6 +17,7 @@ from ..errors import MANY
 from ..files import trust
 from ..files.from_file import FromFile
 from ..problems.data._base import ReadSpec
+from ..problems.metrics import MaskedMetric
 from ..schema.violations import Violation
 from .arm import Arm
 from .compared import Compared
@@ -42,6 +43,7 @@ def cautions(scenario: Compared) -> list[Violation]:
         *_arrays(scenario),
         *_target(scenario),
         *_losses(scenario),
+        *_token_metrics(scenario),
     ):
         found.setdefault(str(problem), problem)
     return list(found.values())
@@ -51,6 +53,18 @@ def log_warnings(warnings: list[str]) -> None:
     """Log warnings as `gossim`. By default, Python prints them on the standard error stream."""
     for warning in warnings:
         logging.getLogger("gossim").warning("%s", warning)
+
+
+def _token_metrics(scenario: Compared) -> Iterator[Violation]:
+    """Warn if arms with different losses may compute a token metric over different positions."""
+    problems = [arm.problem for arm in scenario.arms.values() if arm.problem]
+    masked = [metric for each in problems for metric in each.measured_metrics if isinstance(metric, MaskedMetric)]
+    for metric in masked:
+        if any(each.loss != metric.loss and metric.column in each.measures for each in problems):
+            rule = (
+                f"differs between arms, so {metric.column} is comparable only if the losses ignore the same positions"
+            )
+            yield Violation(("problem", "loss"), None, rule)
 
 
 def _numbers(scenario: Compared) -> Iterator[Violation]:

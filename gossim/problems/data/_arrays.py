@@ -200,7 +200,10 @@ def _positions(place: str, part: str, y: np.ndarray) -> np.ndarray:
             "of shape (samples, length)"
         )
     if y.min() < 0:
-        raise InputError(f"{place}: {part}_y has the token {y.min()}; tokens are numbered from 0")
+        raise InputError(
+            f"{place}: {part}_y has the token {y.min()}; tokens are numbered from 0. For padding, use a token of the "
+            "vocabulary, and a problem.loss that ignores it"
+        )
     return y.astype(np.int64)
 
 
