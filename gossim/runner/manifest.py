@@ -7,10 +7,14 @@ import platform
 import sys
 from collections.abc import Mapping
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any, Literal
 
 from ..errors import InputError
+from ..files.one_call import call_cache
 from ..files.schema_version import SCHEMA_VERSION
+from ..scenario.cautions import log_warnings
+from ..scenario.input_hashes import changed_weights, initial_weights
 from ..scenario.scenario import Scenario
 from ..tables.run_directory import RunDirectory
 from .task import Identity, list_changes, versions, warn_of_another_gossim
@@ -25,6 +29,8 @@ def new_manifest(scenario: Scenario, identity: Identity, device_name: str) -> di
     """Return the manifest of a run that starts now."""
     arms = scenario.arms.items() if identity.learns else ()
     classes = {name: names for name, arm in arms if arm.problem and (names := arm.problem.class_names())}
+    weights = initial_weights(scenario, scenario.seeds) if identity.learns else {}
+    optional = {"classes": classes, "initial_weights": weights}
     return {
         "schema_version": SCHEMA_VERSION,
         "status": "running",
@@ -43,7 +49,7 @@ def new_manifest(scenario: Scenario, identity: Identity, device_name: str) -> di
         "versions": versions(),
         "platform": platform.platform(),
         "executor": identity.executor,
-    } | ({"classes": classes} if classes else {})
+    } | {key: value for key, value in optional.items() if value}
 
 
 def carried_over(before: Mapping[str, Any]) -> dict[str, Any]:
@@ -62,11 +68,26 @@ def stored_state(
         return "none"
     finished = is_finished(manifest, scenario)
     asked = identity._replace(device=None) if finished else identity
-    if changes := asked.changes(Identity.stored(directory, manifest)):
+    changes = asked.changes(Identity.stored(directory, manifest)) or stale_weights(directory.path, manifest, scenario)
+    if changes:
         refuse_replacing(directory, f"; what you ask for differs: {list_changes(changes)}")
         return "none"
     warn_of_another_gossim(directory.path, manifest)
     return "finished" if finished else "unfinished"
+
+
+def stale_weights(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:
+    """Describe how the scenario's initial weights differ from those of the run stored in `path`.
+
+    A manifest without fingerprints, as earlier versions wrote it, is accepted with one warning per call.
+    """
+    current = initial_weights(scenario, scenario.seeds) if manifest.get("device", "none") != "none" else {}
+    stored = manifest.get("initial_weights") or {}
+    if current and not stored and "unverified weights" not in call_cache():
+        call_cache()["unverified weights"] = True
+        advice = "if they have changed since, use --force"
+        log_warnings([f"{path}: an earlier version wrote it without recording the model's initial weights; {advice}"])
+    return changed_weights(stored, current)
 
 
 def refuse_replacing(directory: RunDirectory, why: str = "") -> None:

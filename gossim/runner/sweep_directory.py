@@ -23,12 +23,13 @@ from ..files.one_call import one_call
 from ..files.trust import Trust, trusting
 from ..problems.data._targets import Tasks, found_tasks
 from ..results import SweepResults
-from ..scenario.input_hashes import inputs
+from ..scenario.input_hashes import changed_weights, inputs
 from ..scenario.scenario import load
 from ..scenario.sweep import Point, Sweep
 from ..scenario.vary import format_values, short_keys
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
+from .manifest import stale_weights
 from .task import package_versions, versions, warn_of_another_gossim
 
 ENDED = ("complete", "failed")
@@ -129,12 +130,14 @@ class SweepDirectory:
         return None
 
     def is_done(self, point: Point) -> bool:
-        """Return whether a point has ended with the present files, modules and versions, if only by diverging."""
+        """Return whether a point has completed or diverged with the current files, code, weights and versions."""
         manifest = self.ended(point)
         if manifest is None or {entry["status"] for entry in manifest["runs"]} - {"complete", "diverged"}:
             return False
         depended = manifest.get("inputs"), package_versions(manifest.get("versions") or {})
         if depended != (inputs(point.scenario), package_versions(versions())):
+            return False
+        if stale_weights(self.path, manifest, point.scenario):
             return False
         warn_of_another_gossim(self.path, manifest)
         return True
@@ -210,8 +213,9 @@ def points_together(directory: Path) -> tuple[RunData, list[str]]:
 
 
 def refuse_mixtures(found: Iterable[tuple[SweepDirectory, dict[str, Any]]]) -> None:
-    """Raise InputError unless all points ran with the same packages and the same content of each file."""
+    """Raise InputError unless all points ran with the same packages, file contents and initial weights."""
     seen: dict[tuple[str, str], tuple[str, Path]] = {}
+    weights: dict[str, str] = {}
     for store, manifest in found:
         warn_of_another_gossim(store.path, manifest)
         stated = {"versions": package_versions(manifest.get("versions") or {}), "inputs": manifest.get("inputs") or {}}
@@ -222,3 +226,6 @@ def refuse_mixtures(found: Iterable[tuple[SweepDirectory, dict[str, Any]]]) -> N
                     told = f"{name} {value}" if what == "versions" else f"another content of {name}"
                     other = f"{before}" if what == "versions" else "the first"
                     raise InputError(f"{store.path}: ran with {told}, and {where} with {other}: run one of them again")
+        if changes := changed_weights(weights, stored := manifest.get("initial_weights") or {}):
+            raise InputError(f"{store.path}: {changes[0]} between points of the sweep: run the outdated part again")
+        weights |= stored

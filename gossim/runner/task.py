@@ -17,7 +17,7 @@ from ..files.trust import Trust, trusting
 from ..profiling import Stopwatch
 from ..scenario.arm import Arm
 from ..scenario.cautions import log_warnings
-from ..scenario.input_hashes import inputs
+from ..scenario.input_hashes import changed_weights, initial_weights, inputs
 from ..scenario.scenario import Scenario, load
 from ..scenario.yaml_file import read_scenario
 from ..schema.violations import short
@@ -42,6 +42,9 @@ class Identity(NamedTuple):
     `scenario` is the resolved scenario, `inputs` has the digests of the files that it names, and `versions` those of
     the packages. `learns` says whether there are gradients, and `executor` is the name of their executor. The kind of
     `device` is None until it is known. The number of processes and of checkpoints does not matter.
+
+    `weights` has the fingerprints of user-defined models for the first seed, which other machines of a run verify.
+    The manifest has those of all seeds.
     """
 
     scenario: Mapping[str, Any]
@@ -50,12 +53,14 @@ class Identity(NamedTuple):
     learns: bool
     executor: str
     device: str | None = None
+    weights: Mapping[str, str] | None = None
 
     @classmethod
     def of(cls, scenario: Scenario, gradients: bool = True, executor: str = "batched") -> Identity:
         """Return the identity of a run of `scenario` that would start now."""
         learns = gradients and any(arm.problem is not None for arm in scenario.arms.values())
-        return cls(scenario.to_data(), inputs(scenario), versions(), learns, executor)
+        weights = initial_weights(scenario, [scenario.seed]) if learns else None
+        return cls(scenario.to_data(), inputs(scenario), versions(), learns, executor, weights=weights)
 
     @classmethod
     def stored(cls, store: RunDirectory, manifest: Mapping[str, Any]) -> Identity:
@@ -70,11 +75,12 @@ class Identity(NamedTuple):
         return cls(scenario.to_data(), *found, device != "none", executor, device)
 
     def digest(self) -> str:
-        """Return a text that differs for every other identity.
+        """Return a text that differs for every other identity, apart from its `weights`.
 
         The files of unfinished runs state it, so it must stay the same in every later version: see `stored_digest`.
         """
-        return hashlib.sha256(json.dumps(self, sort_keys=True).encode()).hexdigest()
+        fields = self.scenario, self.inputs, self.versions, self.learns, self.executor, self.device
+        return hashlib.sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()
 
     def changes(self, before: Identity) -> list[str]:
         """Describe the differences from an earlier identity, key by key. The version of gossim does not count."""
@@ -84,6 +90,7 @@ class Identity(NamedTuple):
         if before.executor != self.executor:
             found.append(f"executor was {before.executor} and is {self.executor}")
         found += _changed_inputs(before.inputs, self.inputs)
+        found += changed_weights(before.weights or {}, self.weights or {})
         packages = package_versions(before.versions), package_versions(self.versions)
         found += [f"version of {change}" for change in _differences(*packages)]
         if before.learns and self.learns and self.device not in (None, before.device):

@@ -5,8 +5,9 @@ from __future__ import annotations
 import hashlib
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ from ..errors import InputError
 from ..files.code_hashes import code_digests, file_digest
 from ..files.one_call import call_cache
 from ..problems import DataSpec, ModelSpec, ProblemSettings
-from ..problems.data import load_data
+from ..problems.data import load_data, outputs_of
 from .arm import Arm
 from .scenario import Scenario
 
@@ -53,6 +54,36 @@ def inputs(scenario: Scenario) -> dict[str, str]:
     return {name: known for name, known in sorted(found.items()) if known is not None}
 
 
+def initial_weights(scenario: Scenario, seeds: Sequence[int]) -> dict[str, str]:
+    """Return a fingerprint of the initial weights of each user-defined model, for each of these seeds.
+
+    A model that cannot be built is left out, because the run reports the error.
+    """
+    found: dict[str, str] = {}
+    for arm in scenario.arms.values():
+        if (problem := arm.problem) and (data := problem.data) and ":" in problem.model.name:
+            from ..problems.models._fingerprint import fingerprint  # imports torch
+
+            for seed in seeds:
+                with suppress(InputError):
+                    name = f"{_call(problem.model)} [input shape {data.shape}, {outputs_of(data)} outputs, seed {seed}]"
+                    if ("weights", name) not in call_cache():
+                        call_cache()["weights", name] = fingerprint(partial(problem.built, seed))
+                    found[name] = call_cache()["weights", name]
+    return found
+
+
+def changed_weights(before: Mapping[str, str], now: Mapping[str, str]) -> list[str]:
+    """Describe the first model whose fingerprints in two results of `initial_weights` do not match, if any."""
+    for name, current in now.items():
+        if before.get(name, current) != current:
+            from ..problems.models._fingerprint import same_weights  # imports torch
+
+            if not same_weights(before[name], current):
+                return [f"the initial weights of {name} have changed"]
+    return []
+
+
 def _own_folders(arm: Arm) -> Iterator[Path]:
     """Return the folders that your own algorithm or model gets as parameters."""
     for part in (arm.algorithm, arm.problem.model if arm.problem else None):
@@ -80,7 +111,7 @@ def _call(part: DataSpec | ModelSpec) -> str:
 def _layers(problem: ProblemSettings) -> str:
     """Return the digest of a network's layers and their shapes.
 
-    It leaves out the initial parameters, whose last digits may depend on the machine.
+    Their values are covered by `initial_weights`.
     """
     key = "layers", problem.model, problem.data
     if key not in call_cache():

@@ -62,6 +62,7 @@ class Manifest(Frozen):
     figures_drawn: bool | None = None
     failed_in: Literal["figures"] | None = None
     inputs: Texts | None = None
+    initial_weights: Texts | None = None
     versions: Texts | None = None
     platform: str | None = None
 

@@ -1,0 +1,115 @@
+"""Fingerprints of a model's initial weights.
+
+Initializers such as `normal_` round differently on different processors, and a run may be resumed or distributed
+across them. A fingerprint therefore has three parts, separated by spaces: the SHA-256 of the weights, a signature of
+the machine's rounding, and a few random projections of the weights. The projections are compared, with a tolerance,
+only if the signatures differ.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import cache
+from typing import Any
+
+import numpy as np
+import torch
+from torch import nn
+
+from ...files.process_state import PROCESS
+from ..threads import one_thread
+
+PROJECTIONS = 4
+
+TOLERANCE = 1e-4
+"""The largest difference between projections that counts as rounding. It approximates a tensor's relative change."""
+
+BLOCK = 2**14
+"""The number of elements that are converted and projected at a time."""
+
+
+def fingerprint(build: Callable[[], nn.Module]) -> str:
+    """Build a model and return the fingerprint of its tensors."""
+    digest, projections, random = hashlib.sha256(), np.zeros(PROJECTIONS), np.random.default_rng(0)
+    directions = random.standard_normal((PROJECTIONS, BLOCK))
+    with PROCESS, _filled_memory(), one_thread():  # `orthogonal_`, for example, depends on the number of threads
+        for tensor in _tensors(build()):
+            digest.update(f"{tuple(tensor.shape)} {tensor.dtype} {tensor.requires_grad}".encode())
+            projected, squares = np.zeros(PROJECTIONS), 0.0
+            for block in _blocks(tensor):
+                digest.update(block.tobytes())
+                values = np.arcsinh(np.nan_to_num(block).astype(np.float64))  # keeps the squares finite
+                projected += random.choice((-1, 1), PROJECTIONS) * (directions[:, : len(values)] @ values)
+                squares += values @ values
+            norm = np.sqrt(squares) or 1.0
+            projections += projected / norm + random.standard_normal(PROJECTIONS) * (
+                np.log(norm) + tensor.requires_grad
+            )
+        return " ".join([digest.hexdigest(), _rounding_signature(), *(f"{value:.7f}" for value in projections)])
+
+
+def same_weights(first: str, second: str) -> bool:
+    """Return whether two fingerprints describe the same weights. A malformed fingerprint matches nothing."""
+    try:
+        (digest, machine, *projections), (other_digest, other_machine, *others) = first.split(), second.split()
+        distance = max(abs(float(one) - float(other)) for one, other in zip(projections, others, strict=True))
+    except ValueError:
+        return False
+    return digest == other_digest or (machine != other_machine and distance <= TOLERANCE)
+
+
+@contextmanager
+def _filled_memory() -> Iterator[None]:
+    """Make `torch.empty` return constant values, so that a scratch tensor does not change the fingerprint."""
+    options: Any = torch.utils.deterministic
+    mode, fills = torch.get_deterministic_debug_mode(), options.fill_uninitialized_memory
+    torch.set_deterministic_debug_mode("warn")
+    options.fill_uninitialized_memory = True
+    try:
+        yield
+    finally:
+        torch.set_deterministic_debug_mode(mode)
+        options.fill_uninitialized_memory = fills
+
+
+def _tensors(value: object, depth: int = 3) -> Iterator[torch.Tensor]:
+    """Yield a model's parameters, buffers and other tensor or array attributes, also from nested containers."""
+    if isinstance(value, torch.Tensor):
+        yield value
+    elif isinstance(value, np.ndarray) and value.dtype.kind in "biuf":
+        yield torch.from_numpy(value.astype(np.float64))
+    elif isinstance(value, nn.Module) and depth:
+        for module in value.modules():
+            for name, attribute in sorted(vars(module).items()):
+                if name != "_modules":
+                    yield from _tensors(attribute, depth - 1)
+    elif isinstance(value, dict | list | tuple) and depth:
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from _tensors(item, depth - 1)
+
+
+def _blocks(tensor: torch.Tensor) -> Iterator[np.ndarray]:
+    """Yield the contents of a tensor of any layout and type as real arrays of at most BLOCK elements."""
+    if tensor.is_meta:
+        return
+    tensor = tensor.detach().cpu()
+    if tensor.layout != torch.strided:
+        sparse = tensor.to_sparse_coo().coalesce()
+        yield from (*_blocks(sparse.indices()), *_blocks(sparse.values()))
+    elif tensor.is_complex():
+        yield from _blocks(torch.view_as_real(tensor.resolve_conj()))
+    else:
+        for block in (tensor.dequantize() if tensor.is_quantized else tensor).flatten().split(BLOCK):
+            yield (block.float() if block.element_size() < 4 else block).numpy(force=True)  # NumPy lacks bfloat16
+
+
+@cache
+def _rounding_signature() -> str:
+    """Return a digest of this machine's results for the operations that initializers use."""
+    x = torch.randn(64, 64, generator=torch.Generator().manual_seed(0), dtype=torch.float32, device="cpu")
+    results = x, x @ x, torch.linalg.qr(x).Q, x.sin(), x.exp(), x.tanh().erfinv()
+    digest = hashlib.sha256(torch.stack(results).numpy().tobytes())
+    digest.update(torch.backends.cpu.get_cpu_capability().encode())
+    return digest.hexdigest()[:8]
