@@ -16,7 +16,7 @@ from .options import Imports, permit_imports
 def trace_command(
     directory: Annotated[Path, typer.Argument(metavar="RUN_DIR", help="A run directory.")],
     out: Annotated[Path | None, typer.Option(metavar="FILE", help="[default: RUN_DIR/trace.json]")] = None,
-    arm: Annotated[str | None, typer.Option(metavar="ARM", help="Only this arm.")] = None,
+    arm: Annotated[str | None, typer.Option("--arm", metavar="ARM", help="Only this arm.")] = None,
     imports: Imports = False,
 ) -> None:
     """Write what each worker did as a Chrome trace.

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 def weights_command(
     directory: Annotated[Path, typer.Argument(metavar="RUN_DIR", help="A run directory.")],
     arm: Annotated[
-        str | None, typer.Option(metavar="ARM", help="Only this arm  [default: every arm with such weights]")
+        str | None, typer.Option("--arm", metavar="ARM", help="Only this arm  [default: every arm with such weights]")
     ] = None,
     seed: Annotated[int | None, typer.Option(metavar="N", help="[default: the first]")] = None,
     out: Annotated[

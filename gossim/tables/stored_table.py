@@ -122,7 +122,7 @@ def _ill_typed(name: str, frame: pd.DataFrame) -> Iterator[str]:
     for column in columns_of(name, frame.columns):
         values = frame[column.name]
         if _dtype_name(values) != column.dtype:
-            yield f"{column.name} is of type {values.dtype}, and must be {column.dtype}"
+            yield f"{column.name} is of type {_dtype_name(values)}, and must be {column.dtype}"
         elif column.dtype == "str" and values.isna().any():
             yield f"{column.name} is empty in some rows"
         elif column.name in MEASURED and not (np.abs(values.to_numpy()) <= LARGEST_MEASURED).all():

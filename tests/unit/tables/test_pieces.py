@@ -10,6 +10,7 @@ import pytest
 import gossim
 from gossim.tables import parquet
 from gossim.tables.pieces import cut
+from gossim.tables.stored_table import with_all_columns
 from support.registry import TABLES
 from support.scenarios import scenario
 
@@ -33,3 +34,10 @@ def test_a_short_table_has_the_bytes_that_pandas_writes(rows: int, tmp_path: Pat
         frame.attrs = {parquet.MARK: 3}
         frame.to_parquet(tmp_path / "pandas", index=False)
         assert (tmp_path / "ours").read_bytes() == (tmp_path / "pandas").read_bytes()
+
+
+@pytest.mark.parametrize("rows", [0, 3])
+def test_strings_may_be_stored_as_objects_as_in_pandas_2(rows, tmp_path):
+    probes = gossim.run(scenario()).probes.head(rows)
+    parquet.write_table([with_all_columns("probes", probes.astype({"arm": object}))], tmp_path / "probes", 1)
+    pd.testing.assert_frame_equal(parquet.read_table("probes", tmp_path / "probes")[0], probes)

@@ -1,0 +1,88 @@
+"""gossim installs beside Google Colab's packages without upgrading them, and gives the same tables with them."""
+
+import os
+import subprocess
+import sys
+import tomllib
+
+import pandas as pd
+import pytest
+from packaging.requirements import Requirement
+
+from support.commands import ENVIRONMENT, GOSSIM, ROOT, gossim_command, options_by_command
+from support.processes import ran
+
+COLAB = {
+    "cloudpickle": "3.1.2",
+    "filelock": "3.32.3",
+    "matplotlib": "3.10.0",
+    "mlxtend": "0.23.4",
+    "networkx": "3.6.1",
+    "numpy": "2.1.3",
+    "pandas": "2.2.3",
+    "plotly": "5.24.1",
+    "pooch": "1.9.0",
+    "psutil": "5.9.5",
+    "pyarrow": "18.1.0",
+    "pydantic": "2.13.4",
+    "PyYAML": "6.0.3",
+    "rich": "13.9.4",
+    "scikit-learn": "1.6.1",
+    "scipy": "1.16.3",
+    "seaborn": "0.13.2",
+    "typer": "0.27.1",
+    "torch": "2.11.0",
+}
+"""Versions of August 2026, from pip-freeze.txt in github.com/googlecolab/backend-info."""
+
+SHORT = "--set=until.time_s=4 --set=repeats=2 --set=target.test_loss=2.27 --jobs=1"
+COMMANDS = [
+    f"run straggler {SHORT} --set=probe.layers=true --set=probe.gradient_gap=true --out=run --report",
+    "weights run --arm=gosgd_push --out=weights.parquet",
+    "trace run --arm=allreduce",
+    f"sweep straggler_sweep {SHORT} --out=sweep",
+    "merge sweep --out=merged",
+    f"tune straggler {SHORT} --seeds=1 --over=optimizer.learning_rate=0.1,0.2 --out=tune",
+    "advise --step-time=1s --workers=2 --latency=1ms --bandwidth=1MB/s --model-size=1MB --jobs=1 --out=advice",
+    f"rank allreduce --small {SHORT} --out=ranking",
+]
+
+
+def test_the_requirements_allow_the_versions_of_colab():
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    allowed = {each.name: each.specifier for each in map(Requirement, project["dependencies"])}
+    assert [name for name, version in COLAB.items() if version not in allowed[name]] == []
+
+
+@pytest.mark.slow
+def test_commands_give_the_same_tables_with_the_packages_of_colab(tmp_path):
+    """Downloads Colab's versions of all packages but torch, which takes gigabytes."""
+    packages, colab, locked = (tmp_path / name for name in ("packages", "colab", "locked"))
+    pins = [f"{name}=={version}" for name, version in COLAB.items() if name != "torch"]
+    install = [sys.executable, "-m", "uv", "pip", "install", "--quiet", "--python", sys.executable]
+    subprocess.run([*install, "--target", packages, *pins], check=True)
+    environment = {**ENVIRONMENT, "PYTHONPATH": os.pathsep.join(map(str, [packages, ROOT, ROOT / "tests"]))}
+    colab.mkdir()
+    locked.mkdir()
+
+    def on_colab(*command):
+        done = ran(command, colab, environment)
+        assert done.returncode == 0, done.stderr
+        assert "FutureWarning" not in done.stderr
+        return done.stdout.strip()
+
+    assert on_colab(sys.executable, "-c", "import pandas; print(pandas.__version__)") == COLAB["pandas"]
+    options = "import support.commands as c; print([*map(sorted, c.options_by_command().values())])"
+    assert on_colab(sys.executable, "-c", options) == str([*map(sorted, options_by_command().values())])
+    for command in COMMANDS:
+        done = gossim_command(*command.split(), cwd=locked)
+        assert done.returncode == 0, done.stderr
+        on_colab(*GOSSIM, *command.split())
+
+    found, expected = ({file.relative_to(root) for file in root.rglob("*.parquet")} for root in (colab, locked))
+    assert found == expected != set()
+    for file in sorted(expected):
+        tables = (pd.read_parquet(root / file) for root in (colab, locked))
+        pd.testing.assert_frame_equal(*tables, rtol=1e-12, atol=0, obj=str(file))
+    on_colab(*GOSSIM, "report", locked / "run")
+    assert gossim_command("report", colab / "run").returncode == 0
