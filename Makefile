@@ -88,6 +88,8 @@ validation: $(READY)
 $(RUNS): requirements.lock pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
 		|| { echo "gossim needs Python 3.11 or newer; name one with: make PYTHON=python3.12 ..."; exit 2; }
+	@[ "$$(uname)" != Darwin ] || { [ "$$(uname -m)" = arm64 ] && [ "$$(sw_vers -productVersion | cut -d. -f1)" -ge 14 ]; } \
+		|| { echo "The locked PyTorch needs macOS 14 or newer on Apple silicon; see docs/install.md"; exit 2; }
 	@echo "Installing gossim in .venv, which takes a few minutes."
 	$(PYTHON) -m venv .venv
 	$(PIP) --constraint requirements.lock hatchling editables

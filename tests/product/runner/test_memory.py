@@ -53,6 +53,7 @@ def peaks_mb(folder: Path, time_s: float, jobs: int, more: dict[str, Any]) -> li
 
 
 @pytest.mark.slow
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no module `resource` to measure peak memory")
 @pytest.mark.parametrize(("jobs", "more"), [(1, {}), (2, {"repeats": 2}), (1, LEARNING)], ids=["1", "2", "learning"])
 def test_ten_times_as_long_takes_no_more_memory(jobs: int, more: dict[str, Any], tmp_path: Path) -> None:
     """From 128,000 rows to 1.3 million, of each seed; its tables and figures included."""
