@@ -95,11 +95,11 @@ def test_the_schedules_that_are_shown_are_schedules() -> None:
 
 
 @pytest.mark.slow
-def test_the_straggler_scenario_says_what_the_readme_says(straggler: tuple[gossim.Results, str, Path]) -> None:
+def test_the_straggler_scenario_says_what_the_gallery_says(straggler: tuple[gossim.Results, str, Path]) -> None:
     results, _, _ = straggler
     summary = results.summary()
     to_target = summary["time_to_target_s"]
-    assert [*map(float, stated_times(README))] == pytest.approx(
+    assert [*map(float, stated_times(page("gallery")))] == pytest.approx(
         to_target[["gosgd_push", "sgd", "allreduce"]].tolist(), rel=0.1
     )
     assert (summary["time_to_target_s_se"] < 0.1 * to_target).all()
@@ -139,9 +139,39 @@ def stated_times(text):
     return re.findall(r"after (\d+) s", text)[:3]
 
 
-def test_the_readme_is_short_and_has_the_times_of_the_gallery():
+def readme_times():
+    """Return the mean and standard error of each method in the README's table."""
+    rows = re.findall(r"^\| (.+) \| (\S+) ± (\S+) \|$", README, re.MULTILINE)
+    return {method: (float(mean), float(error)) for method, mean, error in rows}
+
+
+def test_the_readme_is_short_and_has_the_times_of_the_first_run_page():
     assert len(README.split()) <= 550
-    assert stated_times(README) == stated_times(page("gallery"))
+    for method in ("all-reduce without the slow worker", "gossip", "no communication", "all-reduce"):
+        assert f" {readme_times()[method][0]:.0f} s" in page("first_run")
+
+
+@pytest.mark.slow
+def test_the_documented_commands_give_the_times_of_the_readme(tmp_path):
+    (script,) = blocks(page("first_run"), "sh")
+    commands = script.replace("\\\n", "").splitlines()
+    done = [gossim_command(*command.split()[1:], "--jobs=1", cwd=tmp_path) for command in commands]
+    assert [each.returncode for each in done] == [0, 0]
+    shipped, controls = (
+        gossim.Results.open(tmp_path / "runs" / name).summary()["time_to_target_s"]
+        for name in ("ten_seeds", "controls")
+    )
+    assert {method: pytest.approx(mean, abs=error) for method, (mean, error) in readme_times().items()} == {
+        "all-reduce without the slow worker": controls["allreduce"],
+        "gossip": shipped["gosgd_push"],
+        "no communication": controls["gosgd_push"],
+        "one worker": shipped["sgd"],
+        "all-reduce": shipped["allreduce"],
+    }
+    interval = r" \(95% CI ([\d.]+)–([\d.]+)"
+    (stated,) = re.findall(r"([\d.]+) times as fast as all-reduce" + interval, README)
+    (printed,) = re.findall(r"([\d.]+)× sooner than allreduce" + interval, " ".join(done[0].stdout.split()))
+    assert [*map(float, stated)] == pytest.approx([*map(float, printed)], abs=0.11)
 
 
 @pytest.mark.system
