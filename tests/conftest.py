@@ -28,6 +28,21 @@ settings.register_profile("steady", derandomize=True, deadline=None)
 settings.register_profile("search", deadline=None)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "steady"))
 
+POSIX_ONLY = [
+    "product/real/test_real_runs.py",
+    "product/runner/test_jobs.py",
+    "product/runner/test_kills.py",
+    "product/runner/test_sweep_directory.py",
+    "unit/cli/test_ending.py",
+]
+"""Modules that cannot be imported without fork or POSIX signals."""
+
+collect_ignore = [] if os.name == "posix" else POSIX_ONLY
+
+
+def pytest_report_collectionfinish():
+    return [f"not collected, because it needs POSIX: tests/{file}" for file in collect_ignore]
+
 
 @pytest.hookimpl(wrapper=True)
 def pytest_pycollect_makeitem():

@@ -83,7 +83,9 @@ class RunDirectory(RunPaths):
         """Raise InputError if no run can be written here, even if the one that is here may be replaced."""
         with path_errors(self.path):
             refuse_unwritable(self.path)
-            folder = next(folder for folder in [self.path, *self.path.absolute().parents] if folder.exists())
+            folder = next(filter(Path.exists, [self.path, *self.path.absolute().parents]), None)
+        if folder is None:
+            raise InputError(f"{self.path}: cannot be created: there is no drive {self.path.drive}")
         if folder != self.path and not (folder.is_dir() and os.access(folder, os.W_OK)):
             raise InputError(f"{self.path}: cannot be made, for {folder} is no directory one may write to")
         if not self.path.exists():

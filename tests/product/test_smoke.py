@@ -1,6 +1,8 @@
 """The main commands in separate processes, using only what Linux, macOS and Windows have in common."""
 
 import json
+import os
+import string
 import time
 
 import pytest
@@ -71,3 +73,10 @@ def test_report_and_trace_are_written_with_unix_line_endings(finished):
 
 def test_piped_output_is_utf8():
     assert "α" in output_of("list", "gosgd_push")
+
+
+@pytest.mark.skipif(os.name != "nt", reason="only Windows has drive letters")
+def test_a_missing_drive_is_reported():
+    drive = next(f"{letter}:" for letter in reversed(string.ascii_uppercase) if not os.path.exists(f"{letter}:/"))
+    with pytest.raises(gossim.InputError, match=f"there is no drive {drive}"):
+        gossim.run(scenario(), f"{drive}/run")
