@@ -4,16 +4,23 @@ from __future__ import annotations
 
 import os
 import signal
+import site
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
+from unittest.mock import patch
 
 import ray
+from ray._private import ray_constants, services
 
 from ..errors import InputError, ProcessLost, error_line
 from ..estimates.machine import cores
+from ..scenario.cautions import log_warnings
 from ..signals import ASKING
 from .executors import TaskExecutor
 
@@ -29,6 +36,10 @@ ANSWER_S = 10.0
 STORE_BYTES = 100_000_000
 """Shared memory of a cluster that is started here. Results of tasks are small."""
 
+LOOPBACK = "127.0.0.1"
+HOME = "USERPROFILE" if os.name == "nt" else "HOME"
+QUIET: dict[str, Any] = {"log_to_driver": False, "logging_level": "error"}
+
 
 class RayCluster(TaskExecutor):
     """Joins the cluster at an address. `auto` joins the one on this machine, or starts one that ends with `shutdown`.
@@ -40,7 +51,10 @@ class RayCluster(TaskExecutor):
     def __init__(self, address: str, on_gpu: bool):
         handlers = {number: signal.getsignal(number) for number in ASKING}
         try:
-            _connect(address)
+            with ExitStack() as cleanup:
+                _connect(address, cleanup)
+                cleanup.callback(ray.shutdown)
+                self._cleanup = cleanup.pop_all()
         finally:
             for number, handler in handlers.items():  # Ray replaces that of SIGTERM
                 signal.signal(number, handler)
@@ -48,7 +62,7 @@ class RayCluster(TaskExecutor):
         self.slots, self.on_gpu = AHEAD * int(has.get("CPU", 0)), on_gpu
         self.running: dict[Any, tuple[Future[Any], Callable[[], Any], int]] = {}
         if not self.slots or (on_gpu and not has.get("GPU")):
-            ray.shutdown()
+            self.shutdown()
             no_gpu = "device = cuda: the cluster has no GPU; use --device cpu"
             raise InputError(no_gpu if self.slots else "cluster: has no core on which anything could run")
 
@@ -75,22 +89,87 @@ class RayCluster(TaskExecutor):
             ray.cancel(reference, force=True)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
-        ray.shutdown()
+        self._cleanup.close()
 
 
-def _connect(cluster: str) -> None:
-    quiet: dict[str, Any] = {"log_to_driver": False, "logging_level": "error"}
+def _connect(cluster: str, cleanup: ExitStack) -> None:
+    """Join or start a cluster. `cleanup` gets what must be undone after Ray has shut down."""
     try:
         if cluster != "auto":
-            host, port = cluster.split(":")
-            socket.create_connection((host, int(port)), ANSWER_S).close()  # Ray itself would try for minutes
-            ray.init(address=cluster, **quiet)
-            return
-        try:
-            ray.init(address="auto", **quiet)
-        except ConnectionError:
-            os.environ.setdefault("RAY_USAGE_STATS_ENABLED", "0")  # no usage statistics are sent
-            own: dict[str, Any] = {"_node_ip_address": "127.0.0.1", "object_store_memory": STORE_BYTES}
-            ray.init(address="local", num_cpus=cores(), include_dashboard=False, **own, **quiet)
+            _require_listener(cluster)
+            ray.init(address=cluster, **QUIET)
+        elif address := _running_cluster():
+            if address.startswith(f"{LOOPBACK}:"):
+                cleanup.enter_context(_loopback_only())
+            with _environment(RAY_ADDRESS=""):
+                ray.init(address="auto", **QUIET)  # only `auto` makes Ray authenticate by default
+        else:
+            _start_cluster(cleanup)
     except (OSError, OverflowError, RuntimeError, ValueError, SystemExit) as error:  # Ray exits when it gives up
         raise InputError(f"cluster = {cluster}: cannot be joined: {error_line(error)}") from None
+
+
+def _require_listener(address: str) -> None:
+    """Raise OSError if nothing listens at HOST:PORT. Ray itself would retry for minutes."""
+    host, _, port = address.rpartition(":")
+    socket.create_connection((host.strip("[]"), int(port)), ANSWER_S).close()
+
+
+def _running_cluster() -> str | None:
+    """Return the address of the cluster that this machine belongs to, if there is one."""
+    if ignored := os.environ.get("RAY_ADDRESS"):
+        log_warnings([f"cluster = auto: ignores RAY_ADDRESS={ignored}; use --cluster HOST:PORT to join that cluster"])
+    with _environment(RAY_ADDRESS=""), suppress(OSError):
+        address: str = services.get_ray_address_from_environment("auto", None)
+        _require_listener(address)
+        return address
+    return None
+
+
+def _start_cluster(cleanup: ExitStack) -> None:
+    """Start a cluster that listens on the loopback interface only, and contacts no other host.
+
+    Even with usage statistics off, Ray queries the metadata services of clouds unless ~/ray_bootstrap_config.yaml
+    exists. Its services therefore get a temporary home directory with that file, while tasks keep the user's.
+    """
+    cleanup.enter_context(_loopback_only())
+    home, temporary = Path.home(), Path(cleanup.enter_context(TemporaryDirectory()))
+    (temporary / "ray_bootstrap_config.yaml").write_text("{}")
+    (home / ".ray").mkdir(exist_ok=True)  # services and tasks must share Ray's authentication settings
+    (temporary / ".ray").symlink_to(home / ".ray", target_is_directory=True)
+    with _environment(
+        **{HOME: str(temporary)}, PYTHONUSERBASE=site.getuserbase(), RAY_USAGE_STATS_ENABLED="0", RAY_ADDRESS=""
+    ):
+        ray.init(
+            address="local",
+            num_cpus=cores(),
+            resources={"TPU": 0},  # Ray would ask Google's metadata service about any TPU that it detects
+            object_store_memory=STORE_BYTES,
+            include_dashboard=False,
+            runtime_env={"env_vars": {HOME: str(home)}},
+            _node_ip_address=LOOPBACK,
+            **QUIET,
+        )
+
+
+@contextmanager
+def _loopback_only() -> Iterator[None]:
+    """Keep Ray from replacing the loopback address by the machine's external one.
+
+    Ray reads the variable when it is imported, which has already happened in this process.
+    """
+    with _environment(RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER="0"), patch.object(ray_constants, "ENABLE_RAY_CLUSTER", False):
+        yield
+
+
+@contextmanager
+def _environment(**variables: str) -> Iterator[None]:
+    """Set environment variables temporarily. Unlike with `patch.dict`, others that Ray sets meanwhile are kept."""
+    before = {name: os.environ[name] for name in variables if name in os.environ}
+    os.environ.update(variables)
+    try:
+        yield
+    finally:
+        for name in variables:
+            os.environ.pop(name, None)
+        os.environ.update(before)

@@ -12,6 +12,7 @@ import tempfile
 from pathlib import Path
 
 os.environ["RAY_USAGE_STATS_ENABLED"] = "0"
+os.environ["RAY_USAGE_STATS_REPORT_URL"] = ""  # or this kind of cluster reports that its statistics are off
 
 
 def main() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -26,6 +27,7 @@ from support.speed import LONGEST_S
 from support.sweeps import SWEPT, Watched, sweep_of
 
 ARMS = {name: {"algorithm": {"name": name}} for name in ("allreduce", "dpsgd")}
+LOOPBACK_ONLY = {**ENVIRONMENT, "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0"}
 
 
 @pytest.fixture
@@ -142,7 +144,7 @@ class Nodes:
 def cluster(**variables):
     pytest.importorskip("ray")
     script = ROOT / "tests" / "support" / "ray_nodes.py"
-    with started([sys.executable, script], env=ENVIRONMENT | variables, stdin=subprocess.PIPE) as process:
+    with started([sys.executable, script], env=LOOPBACK_ONLY | variables, stdin=subprocess.PIPE) as process:
         try:
             yield Nodes(process)
         finally:
@@ -167,7 +169,7 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path
 
 
-DRIVER = {**ENVIRONMENT, "DRIVER": "1"}
+DRIVER = {**LOOPBACK_ONLY, "DRIVER": "1"}
 
 
 def appeared(path: Path, process: subprocess.Popen[str]) -> str:
@@ -192,13 +194,13 @@ def test_a_sweep_on_a_cluster_is_that_of_one_machine(nodes: Nodes, tmp_path: Pat
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(SWEPT))
     gossim.sweep(tmp_path / "s.yaml", out=tmp_path / "one", jobs=1)
     command = [*GOSSIM, "sweep", "s.yaml", "--out", "two", "--cluster", nodes.address, "--quiet"]
-    done = ran(command, tmp_path)
+    done = ran(command, tmp_path, DRIVER)
     assert done.returncode == 0, done.stderr
     files = [file.relative_to(tmp_path / "one") for file in (tmp_path / "one").rglob("*.parquet")]
     assert len(files) > 20
     for file in files:
         assert (tmp_path / "one" / file).read_bytes() == (tmp_path / "two" / file).read_bytes(), file
-    refused = ran([*GOSSIM, "sweep", "s.yaml", "--set", "device=cuda", "--force", *command[5:]], tmp_path)
+    refused = ran([*GOSSIM, "sweep", "s.yaml", "--set", "device=cuda", "--force", *command[5:]], tmp_path, DRIVER)
     assert refused.returncode == 2
     assert "device = cuda: the cluster has no GPU" in refused.stderr
 
@@ -247,6 +249,28 @@ def test_an_address_where_nothing_answers_is_refused(tmp_path: Path) -> None:
 def test_a_task_that_is_always_killed_for_its_memory_ends_the_command(tmp_path):
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(BASE))
     with cluster(RAY_memory_usage_threshold="0.001") as short:
-        done = ran([*GOSSIM, "run", "s.yaml", "--cluster", short.address], tmp_path)
+        done = ran([*GOSSIM, "run", "s.yaml", "--cluster", short.address], tmp_path, DRIVER)
     assert done.returncode == 1
     assert re.search("lost a task 4 times.*OutOfMemoryError", done.stderr), done.stderr
+
+
+ISOLATED = ["unshare", "-rnpf", "--mount-proc", "sh", "-c", 'ip link set lo up && "$@"', "sh"]
+"""Runs a command where only the loopback interface exists, and no other processes are visible."""
+
+
+@pytest.mark.slow
+def test_a_cluster_that_gossim_starts_uses_loopback_only(folder):
+    pytest.importorskip("ray")
+    if not all(map(shutil.which, ("unshare", "ip", "strace"))) or ran([*ISOLATED, "true"]).returncode:
+        pytest.skip("needs strace, iproute2 and permission to create a network namespace")
+    (folder / "own.py").write_text(f"{OWN}\nassert Path.home() == Path({str(folder)!r})\n")
+    trace = ["strace", "-f", "--seccomp-bpf", "-yy", "-o", "calls", "-e", "trace=listen,connect"]
+    command = [*ISOLATED, *trace, *GOSSIM, "run", "s.yaml", "--out", "two", "--cluster", "auto"]
+    done = ran(command, folder, ENVIRONMENT | {"HOME": str(folder), "RAY_ADDRESS": "127.0.0.1:1"})
+    assert done.returncode == 0, done.stderr
+    assert "ignores RAY_ADDRESS" in done.stderr
+    assert table_bytes(folder / "one") == table_bytes(folder / "two")
+    calls = (folder / "calls").read_text()
+    for pattern in (r"listen\(\d+<TCP.*", r"sa_family=AF_INET.*"):
+        assert (found := re.findall(pattern, calls))
+        assert [call for call in found if not re.search(r'127\.0\.0\.1\b|["\[]::1["\]]', call)] == []
