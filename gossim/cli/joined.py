@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import os
+import signal
 import sys
+from contextlib import suppress
+from types import FrameType
 from typing import TYPE_CHECKING
 
 import typer
@@ -63,6 +66,8 @@ def follow_rank_0(arguments: list[str]) -> bool:
     """
     if world_size() == 1 or not arguments or arguments[0].startswith("-") or "--help" in arguments:
         return False
+    if arguments[0] in SHARED:
+        _print_hint_on_sigterm()
     if arguments[0] == "run" and "--real" in arguments:
         return False
     is_first = os.environ["RANK"] == "0"
@@ -79,3 +84,22 @@ def follow_rank_0(arguments: list[str]) -> bool:
     except KeyboardInterrupt:
         sys.exit(INTERRUPTED)
     return True
+
+
+def _print_hint_on_sigterm() -> None:
+    """Print how to continue as soon as SIGTERM arrives, which torchrun sends to all ranks when one of them dies.
+
+    The signal can interrupt anything, including the report of the lost connection, so the handler itself prints. Ranks
+    0 and 1 both do this, because either may be the one that died.
+    """
+    rank, previous = os.environ["RANK"], signal.getsignal(signal.SIGTERM)
+    if rank not in ("0", "1") or not callable(previous):
+        return
+    hint = f"rank {rank} was terminated; finished work is kept, and the same command continues from there\n"
+
+    def handle(number: int, frame: FrameType | None) -> None:
+        with suppress(OSError):
+            os.write(2, hint.encode())  # sys.stderr is not reentrant
+        previous(number, frame)
+
+    signal.signal(signal.SIGTERM, handle)

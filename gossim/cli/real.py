@@ -43,7 +43,7 @@ def real_processes(context: typer.Context, verify: bool, patience_s: float, is_d
         raise InputError(f"{' and '.join(names)} are {rank} and {size}: must be whole numbers, and the first smaller")
     if int(rank):
         try:
-            Launched(int(rank), int(size)).follow(start_member, patience_s)
+            Launched(int(rank), int(size), patience_s).follow(start_member, patience_s)
         except KeyboardInterrupt:
             os._exit(INTERRUPTED)  # here and below, a thread may still wait in torch's store
         except ProcessLost as error:
@@ -51,7 +51,7 @@ def real_processes(context: typer.Context, verify: bool, patience_s: float, is_d
             os._exit(1)
         raise typer.Exit
     if int(size) > 1 or "TORCHELASTIC_RUN_ID" in os.environ:
-        processes.launched = context.with_resource(Launched(0, int(size)))
+        processes.launched = context.with_resource(Launched(0, int(size), patience_s))
     return processes
 
 

@@ -18,8 +18,9 @@ from typing import Any
 
 import torch.distributed as dist
 
-from ..errors import InputError, ProcessLost, error_line
+from ..errors import InputError, ProcessLost
 from ..signals import signals_deferred
+from .rendezvous import Rendezvous
 from .wire import Meeting, start_thread
 
 Start = Callable[[Any, Meeting, int], BaseProcess]
@@ -56,17 +57,17 @@ def say_ready(store: dist.Store, node: int, gradient_s: float | str) -> None:
 
 
 def _wait_until_ready(meeting: Meeting, store: dist.Store, is_there: Callable[[int], bool]) -> float:
-    hint = "a script needs `if __name__ == '__main__':`" if os.path.isabs(meeting.store) else "start all ranks again"
+    is_local = os.path.isabs(meeting.store)
+    hint = "a script needs `if __name__ == '__main__':`" if is_local else "start all ranks again"
     longest_s, end_s = 0.0, time.monotonic() + SETTING_UP * meeting.patience_s
     for node in range(meeting.nodes):
+        process = f"the process of node {node}" + ("" if is_local else f" (rank {node + 1})")
         while not store.check([f"ready/{node}"]):
             if not is_there(node) or time.monotonic() > end_s:
-                raise ProcessLost(
-                    f"the process of node {node} did not start: its machine may be gone or short of memory; {hint}"
-                )
+                raise ProcessLost(f"{process} did not start: its machine may be gone or short of memory; {hint}")
             time.sleep(PAUSE_S)
         if isinstance(said := json.loads(store.get(f"ready/{node}")), str):
-            raise InputError(f"the process of node {node}: {said}")
+            raise InputError(f"{process}: {said}")
         longest_s = max(longest_s, said)
     store.set("go", "")
     return longest_s
@@ -75,16 +76,10 @@ def _wait_until_ready(meeting: Meeting, store: dist.Store, is_there: Callable[[i
 class Launched(AbstractContextManager["Launched"]):
     """The `size` ranks of a launcher. Rank 0 is the controller, and rank r starts the process of node r − 1."""
 
-    def __init__(self, rank: int, size: int):
-        if not {"MASTER_ADDR", "MASTER_PORT"} <= {*os.environ}:
-            raise InputError("--real: set MASTER_ADDR to the machine of rank 0, and MASTER_PORT to a free port there")
+    def __init__(self, rank: int, size: int, patience_s: float):
         self.rank, self.size, self.tasks = rank, size, count()
-        self.address = f"{os.environ['MASTER_ADDR']}:{os.environ['MASTER_PORT']}"
         self.prefix = f"gossim/real/{os.environ.get('TORCHELASTIC_RESTART_COUNT')}"
-        try:
-            self.store = dist.PrefixStore(self.prefix, next(iter(dist.rendezvous("env://", rank, size)))[0])
-        except (RuntimeError, ValueError) as error:
-            raise ProcessLost(f"the {size} ranks do not meet at {self.address}: {error_line(error)}") from None
+        self.store, self.address = Rendezvous(rank, size, patience_s).join(self.prefix)
 
     def __exit__(self, *_: object) -> None:
         """Let the other ranks end. The store may end with this process, so they get a moment to read it."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import platform
 import socket
 import struct
 import threading
@@ -19,6 +20,7 @@ from typing import Any, NamedTuple
 import torch
 import torch.distributed as dist
 
+from ..errors import InputError
 from .plain import to_json
 
 ROOM_BYTES, ROOMS = 2**20, 4
@@ -36,6 +38,16 @@ FOREVER = timedelta(days=20)
 
 SWITCH_S = 2e-4
 """How long a thread may keep Python from one that has received a message."""
+
+
+def require_tcp_transport() -> None:
+    """Raise InputError unless gloo uses its tcp transport, which exists only on Linux.
+
+    `Wire` receives messages into larger buffers, and needs a pending receive to fail when its connection closes. The uv
+    transport of macOS and Windows reads until the buffer is full, and does not wake receivers when it closes.
+    """
+    if platform.system() != "Linux":
+        raise InputError("--real: needs Linux (gloo's tcp transport); use WSL 2 or a container")
 
 
 class Meeting(NamedTuple):

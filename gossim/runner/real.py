@@ -29,7 +29,7 @@ from ..real.controller import Controller
 from ..real.journal import Journal
 from ..real.launch import Launched, on_this_machine, say_ready
 from ..real.member import Member
-from ..real.wire import SWITCH_S, Meeting
+from ..real.wire import SWITCH_S, Meeting, require_tcp_transport
 from ..scenario.scenario import Scenario
 from ..scenario.typed_code import define_code, packed_code, refuse_redefined
 from ..tables.columns import TIMES
@@ -53,6 +53,7 @@ class RealProcesses(ThisProcess):
     processes = 0
 
     def __init__(self, verifies: bool = False, patience_s: float = 20.0, launched: Launched | None = None):
+        require_tcp_transport()
         if not 1 <= patience_s <= 1e5:
             raise InputError(f"--patience {patience_s:g}: must be from 1 to 100,000 seconds")
         self.verifies, self.patience_s, self.launched = verifies, patience_s, launched

@@ -192,3 +192,12 @@ def test_ranks_by_hand_and_under_torchrun(tmp_path):
 def test_what_cannot_be_real_is_refused(sections, options, rule):
     with pytest.raises(InputError, match=rule):
         gossim.run(scenario(**sections), **options)
+
+
+@pytest.mark.parametrize("system", ["Darwin", "Windows"])
+def test_platforms_without_the_tcp_transport_get_a_one_line_error(system, tmp_path):
+    with patch("gossim.real.wire.platform", system=lambda: system):
+        done = gossim_command("run", "straggler", "--real", cwd=tmp_path)
+    assert (done.returncode, done.stderr.count("\n")) == (2, 1), done.stderr
+    assert "--real: needs Linux" in done.stderr
+    assert not list(tmp_path.iterdir())

@@ -150,7 +150,9 @@ def net():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("whom", "goes_on"), [("rank", 1), ("torchrun", 3)])
+@pytest.mark.parametrize(
+    ("whom", "goes_on"), [("rank0", 1), ("rank1", 1), ("rank1, reported late", 1), ("torchrun", 3)]
+)
 def test_a_simulation_split_among_processes_goes_on_with_any_number(whom: str, goes_on: int, tmp_path: Path) -> None:
     """From the last checkpoint, when a process was lost, or after Ctrl-C; to the bytes of one process."""
     (tmp_path / "own.py").write_text(SLOW)
@@ -164,8 +166,16 @@ def test_a_simulation_split_among_processes_goes_on_with_any_number(whom: str, g
         while not checkpoint.exists() and time.monotonic() < deadline:
             assert process.poll() is None, process.communicate()[1]
             time.sleep(0.1)
-        if whom == "rank":
+        if whom == "rank1, reported late":  # torchrun's SIGTERM arrives while rank 0 handles the lost connection
+            process.send_signal(signal.SIGSTOP)
             os.kill(int((tmp_path / "rank1").read_text()), signal.SIGKILL)
+            while '"failed"' not in (tmp_path / "two" / "manifest.json").read_text():
+                assert time.monotonic() < deadline
+                time.sleep(0.1)
+            time.sleep(0.2)
+            process.send_signal(signal.SIGCONT)
+        elif whom != "torchrun":
+            os.kill(int((tmp_path / whom).read_text()), signal.SIGKILL)
         else:
             os.killpg(process.pid, signal.SIGINT)
         _, errors = process.communicate(timeout=LONGEST_S)
