@@ -59,6 +59,7 @@ def test_a_ranking_is_extended_by_your_own(tmp_path, monkeypatch):
         trials = pd.read_parquet(tmp_path / "r/even" / name / "trials.parquet")
         assert trials.groupby("seed").size().to_dict() == {2: 9, 3: 9}
     page = (tmp_path / "r/ranking.html").read_text()
+    assert "do not have equal optimizers" in page
     assert "<no>" not in page
     assert {*re.findall('href="#(.*?)"', page)} <= {*re.findall('id="(.*?)"', page)}
     again = gossim.run(
