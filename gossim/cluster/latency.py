@@ -23,7 +23,7 @@ from .places import PlaceLatency
 class LatencyMatrix(FromFile):
     """Latencies from a CSV file: row s, column r has the time from worker s to worker r, one way.
 
-    It is in seconds, unless `unit` or the heading of the file names another unit. Labels and the diagonal are ignored.
+    It is in seconds, unless `unit` or the heading of the file names another unit. The diagonal is ignored.
     An arm with fewer workers uses the first rows and columns.
     """
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, Any
 
-from pydantic import GetJsonSchemaHandler, model_validator
+from pydantic import GetJsonSchemaHandler, ValidationInfo, field_validator, model_validator
 
 from ..schema.bounds import Bounds
 from ..schema.fields import (
@@ -22,7 +22,7 @@ from .latency import Latency, LatencyMatrix, Regions
 from .link_rates import PAIRED, Bandwidth
 from .message_loss import AnyLoss, MessageLoss, NetworkPartition
 from .over_time import OverTime
-from .pair_rates import RegionBandwidth
+from .pair_rates import BandwidthMatrix, RegionBandwidth
 from .places import ByPlace, Places
 
 SHARINGS = ("none", "fifo", "fair")
@@ -75,6 +75,14 @@ class NetworkSettings(Frozen):
             if isinstance(own, dict) and {*own} <= {"places", "up", "down"}:
                 links[key] = own | {"places": {} if violations(Places, data["places"]) else data["places"]}
         return {"sharing": "fair", **data, **links}
+
+    @field_validator("bandwidth_bytes_per_s")
+    @classmethod
+    def _align_matrices(cls, bandwidth: Any, info: ValidationInfo) -> Any:
+        if not isinstance(bandwidth, BandwidthMatrix):
+            return bandwidth
+        latency = info.data.get("latency_s")
+        return bandwidth.aligned_with(latency if isinstance(latency, LatencyMatrix) else None)
 
     @classmethod
     def __get_pydantic_json_schema__(cls, schema: Any, handler: GetJsonSchemaHandler) -> dict[str, Any]:

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from typing import Annotated, Any, Literal
 
-from pydantic import Discriminator, Tag, model_validator
+from pydantic import Discriminator, PrivateAttr, Tag, model_validator
 
 from ..files.column_units import unit_validator
-from ..files.from_file import FromFile, Reading
-from ..files.matrix import Matrix, read_matrix
+from ..files.from_file import FromFile, Reading, cache_by_file, try_reading
+from ..files.matrix import Matrix, align_matrix, read_matrix
 from ..schema.fields import AS_TUPLE, FileName, Frozen, Indices, PositiveQuantity
 from ..schema.unit_names import RATE
 from ..schema.violations import broken_at
 from .bandwidth import too_few, too_many
 from .durations import Law, LawOfRates
-from .latency import beyond_regions, check_regions, in_no_region
+from .latency import LatencyMatrix, beyond_regions, check_regions, in_no_region
 from .places import GBIT_PER_S, ByPlace
 
 FASTEST = "fastest"
@@ -47,18 +47,29 @@ Uplink = Annotated[
 class BandwidthMatrix(FromFile):
     """Bandwidths from a CSV file: row s, column r has the rate from worker s to worker r.
 
-    It is in bytes per second, unless `unit` or the heading of the file names another unit. Labels and
-    the diagonal are ignored. An arm with fewer workers uses the first rows and columns. `up` and `down` limit what a
-    worker can send and receive in total; `fastest` is the highest rate in its row or column of the file.
+    It is in bytes per second, unless `unit` or the heading of the file names another unit. The diagonal is ignored. If
+    the latency is a matrix too, the two are matched by their labels, and workers are in the order of the latencies. An
+    arm with fewer workers uses the first rows and columns. `up` and `down` limit what a worker can send and receive in
+    total; `fastest` is the highest rate in its row or column of the file.
     """
 
     matrix: FileName
     unit: Annotated[str, unit_validator(RATE)] | None = None
     up: OwnRate = "fastest"
     down: OwnRate = "fastest"
+    _latency: LatencyMatrix | None = PrivateAttr(None)
 
     def read(self) -> Reading[Matrix]:
-        return read_matrix(self.matrix, "B/s", self.unit)
+        if (latency := self._latency) is None:
+            return read_matrix(self.matrix, "B/s", self.unit)
+        return _read_aligned(self.matrix, self.unit, latency.read().content.machines, latency.matrix)
+
+    def aligned_with(self, latency: LatencyMatrix | None) -> BandwidthMatrix:
+        """Return a copy with the machines in the order of a latency matrix. Raises pydantic's error if they differ."""
+        aligned = self.model_copy()
+        aligned._latency = latency
+        try_reading(aligned, aligned.read)
+        return aligned
 
     def between(self, sender: int, receiver: int) -> float:
         """Return the rate of a pair, in bytes per second."""
@@ -81,6 +92,13 @@ class BandwidthMatrix(FromFile):
     def unfit(self, workers: int) -> str | None:
         size = len(self.read().content.values)
         return f"has {size} rows, and there are {workers} workers" if size < workers else too_few(self, workers)
+
+
+@cache_by_file
+def _read_aligned(file: str, unit: str | None, machines: tuple[str, ...], other_file: str) -> Reading[Matrix]:
+    matrix, notes = read_matrix(file, "B/s", unit)
+    aligned, more_notes = align_matrix(matrix, file, machines, other_file)
+    return Reading(aligned, [*notes, *more_notes])
 
 
 class RegionBandwidth(Frozen):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext
@@ -10,8 +11,10 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+import pandas as pd
 
 from ..analysis.summary import per_seed
+from ..cluster.replay import Replay
 from ..errors import InputError, RunError
 from ..estimates.cost import cost
 from ..estimates.machine import cores
@@ -25,11 +28,24 @@ from ..scenario.derived import message_bytes, parameter_bytes
 from ..scenario.overrides import get_path, plain_copy, set_path
 from ..scenario.scenario import Scenario
 from ..schema.violations import short
+from ..settings import Settings
 from ..units import readable_bytes
 from .answer import Answer, Outcome
-from .candidates import BASELINE, RATE, ROUNDS, Candidate, Sections, candidates, clock_scenario, steps_per_s, two_digits
-from .question import Question
-from .standings import spent_to_target
+from .candidates import (
+    BASELINE,
+    RATE,
+    ROUNDS,
+    Candidate,
+    Sections,
+    candidates,
+    clock_scenario,
+    steps_per_s,
+    timing_totals,
+    two_digits,
+)
+from .question import Question, matrix_machines
+from .run_length import StepLog, rounds_for_log
+from .standings import BySeed, spent_to_target
 
 PILOT_ROUNDS, PILOT_FACTORS = 400, (0.003, 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30)
 """The run of all-reduce that finds the target and the range of rates, as factors of the scenario's rate."""
@@ -45,6 +61,12 @@ LONGER, MORE_STEPS, PROBES = 3, 12, 150
 
 PILOT_RUNS = 100
 """About how much work an answer is, in runs of PILOT_ROUNDS."""
+
+UNREPRESENTATIVE = 0.05
+"""If the step times that training replays are off by this fraction, its times are taken from the whole log instead."""
+
+PERIODS = 100
+"""A run that may end between two averages has at least this many, so that the missing last one hardly matters."""
 
 
 @dataclass
@@ -68,10 +90,11 @@ class Advisor:
     def answer(self, what_if: Mapping[str, Any]) -> Answer:
         """Return the answer, and the one for a cluster with these changes. A key that ends in * is multiplied."""
         sections, assumed = self.question.sections, self.question.assumed
-        arms, without = candidates(sections)
+        arms, without = candidates(sections, self.question.reduction_s_per_byte)
         cluster = Scenario.parse(clock_scenario(sections, _arms(arms), PILOT_ROUNDS), "advise")
         cases = {"run": sections} | ({"what_if": _changed(sections, cluster, what_if)} if what_if else {})
         Scenario.parse(clock_scenario(cases.get("what_if", sections), _arms(arms), 1), "--what-if")
+        _refuse_renumbering(sections, cases.get("what_if", sections))
         assumed += [*without, *cluster.warnings, *(self._change(*each) for each in what_if.items())]
         if not what_if and (self.out / "what_if").exists():
             assumed.append(f"what_if/ and what_if.yaml in {self.out} belong to an earlier question.")
@@ -142,20 +165,54 @@ class Advisor:
             "gradients do not count."
         )
         several = {name: arm for name, arm in _arms(arms).items() if "workers" not in arm}
-        rounds = max(_enough_rounds(arms), int(get_path(sections, "until.gradient_steps") or 0) // sections["workers"])
-        for arm, rate in steps_per_s(sections, several, rounds).items():
-            several[arm]["probe"] = {"every_s": two_digits(rounds * sections["workers"] / rate / 50)}
+        least = max(_enough_rounds(arms), int(get_path(sections, "until.gradient_steps") or 0) // sections["workers"])
+        rates = steps_per_s(sections, several, least)
+        rounds, several = self._cover_log(sections, several, least, self.seeds)
+        steps = {arm: get_path(several[arm], "until.gradient_steps") or rounds * sections["workers"] for arm in several}
+        for arm, rate in rates.items():
+            several[arm]["probe"] = {"every_s": two_digits(steps[arm] / rate / 50)}
         data = clock_scenario(sections, several, rounds, self.seeds)
         results = self._run(name, data, gradients=False)
         self._write(name, data)
         runs = per_seed(results)
-        steps = (
-            rounds if sections.get("restart") else runs["gradient_steps"] / sections["workers"]
-        )  # without repeated ones
+        useful = runs["arm"].map(steps) if sections.get("restart") else runs["gradient_steps"]  # without repeated steps
+        per_worker = useful / sections["workers"]
         spent = {
-            key: (runs[key] / steps).groupby(runs["arm"], sort=False).agg(list).to_dict() for key in _spent(results)
+            key: (runs[key] / per_worker).groupby(runs["arm"], sort=False).agg(list).to_dict()
+            for key in _spent(results)
         }
         return Outcome(results, spent, {})
+
+    def _cover_log(
+        self, sections: Sections, arms: dict[str, Sections], at_least: int, seeds: int
+    ) -> tuple[int, dict[str, Sections]]:
+        """Return the rounds that represent the whole log of step times, and arms that run for a multiple of them."""
+        rounds, notes = rounds_for_log(_cluster(sections, arms), at_least, seeds)
+        self.question.assumed += notes
+        if rounds == at_least:
+            return rounds, arms
+
+        def steps(arm: Sections) -> int:
+            per_round = arm.get("workers", sections["workers"]) - arm["algorithm"].get("backup", 0)
+            return int(rounds * per_round * math.ceil(PERIODS * arm["algorithm"].get("period", 1) / rounds))
+
+        return rounds, {name: arm | {"until": {"gradient_steps": steps(arm)}} for name, arm in arms.items()}
+
+    def _whole_log(self, sections: Sections, arms: dict[str, Candidate], steps: float) -> pd.DataFrame | None:
+        """Return the totals of each arm over the whole log, if training for about `steps` would misrepresent it."""
+        cluster = _cluster(sections, _arms(arms))
+        if not isinstance(cluster.compute.time_s, Replay):
+            return None
+        log, trained = StepLog(cluster.compute.time_s, cluster.workers), math.ceil(steps / cluster.workers)
+        if max(map(log.error, (trained, LONGER * trained, _enough_rounds(arms)))) <= UNREPRESENTATIVE:
+            return None
+        self.question.assumed.append(
+            f"Training takes only about {trained:,} steps per worker, which do not represent the log's stalls and slow "
+            "steps. Times and costs are therefore the steps to the target, multiplied by each algorithm's mean per "
+            "step over the whole log. The curves and the written scenario show the short runs."
+        )
+        rounds, covering = self._cover_log(sections, _arms(arms), _enough_rounds(arms), seeds=1)
+        return timing_totals(sections, covering, rounds)
 
     def _pilot(self, sections: Sections, baseline: Candidate) -> tuple[Sections, float, float]:
         """Return the target, and the learning rate and the steps with which all-reduce meets it soonest."""
@@ -204,10 +261,12 @@ class Advisor:
         self, name: str, sections: Sections, arms: dict[str, Candidate], target: Sections, rate: float, steps: float
     ) -> Outcome:
         self.say(f"tuning {len(arms)} algorithms{' for --what-if' * (name != 'run')}, then running them on new seeds")
-        own, speeds = _arms(arms), steps_per_s(sections, _arms(arms), _enough_rounds(arms))
+        own, whole_log = _arms(arms), self._whole_log(sections, arms, steps)
+        speeds = steps_per_s(sections, own, _enough_rounds(arms)) if whole_log is None else whole_log["steps_per_s"]
         for arm, speed in speeds.items():
             end_s = two_digits(min(LONGER * steps / speeds[BASELINE], MORE_STEPS * steps / speed))
-            own[arm] |= {"until": {"time_s": end_s}, "probe": {"every_s": two_digits(end_s / PROBES)}}
+            until = {"time_s": end_s} if whole_log is None else {"gradient_steps": math.ceil(end_s * speed)}
+            own[arm] |= {"until": until, "probe": {"every_s": two_digits(end_s / PROBES)}}
         shared = {"until": own[BASELINE]["until"], "probe": (sections.get("probe") or {}) | own[BASELINE]["probe"]}
         data = sections | shared | {"target": target, "repeats": self.seeds, "arms": own}
         grid = [two_digits(rate * factor) for factor in FACTORS]
@@ -236,14 +295,35 @@ class Advisor:
             "The model is the mean of the workers' parameters.",
             *(each if name == "run" or each in said else f"With the change: {each}" for each in tuned.warnings),
         ]
-        return Outcome(
-            tuned.results, {key: spent_to_target(tuned.results, key) for key in _spent(tuned.results)}, rates
-        )
+        spent = {key: _to_target(tuned.results, key, whole_log) for key in _spent(tuned.results)}
+        return Outcome(tuned.results, spent, rates)
 
     def _write(self, name: str, data: Sections) -> None:
         note = "# Run this where `gossim advise` ran: files and modules are found from there.\n"
         write_text(
             self.out / ("scenario.yaml" if name == "run" else f"{name}.yaml"), note + yaml12.write(plain_copy(data))
+        )
+
+
+def _cluster(sections: Sections, arms: dict[str, Sections]) -> Settings:
+    return Scenario.parse(clock_scenario(sections, arms, 1), "advise").arms[BASELINE]
+
+
+def _to_target(results: Results, column: str, whole_log: pd.DataFrame | None) -> BySeed:
+    """Return what each run spent to reach the target; with `whole_log`, at the mean per step of these totals."""
+    if whole_log is None:
+        return spent_to_target(results, column)
+    per_step, steps = whole_log[column] / whole_log["gradient_steps"], spent_to_target(results, "gradient_steps")
+    return {arm: [count * per_step[arm] for count in by_seed] for arm, by_seed in steps.items()}
+
+
+def _refuse_renumbering(sections: Sections, changed: Sections) -> None:
+    """Raise InputError if a change of the matrices would give the step times of one machine to another."""
+    before, after = matrix_machines(sections), matrix_machines(changed)
+    if any(old != new and new in before for old, new in zip(before, after, strict=False)):
+        raise InputError(
+            f"--what-if: would reorder the machines from {', '.join(before)} to {', '.join(after)}; "
+            "list them in the same order in all matrices"
         )
 
 

@@ -49,10 +49,15 @@ def clock_scenario(sections: Sections, arms: dict[str, Sections], rounds: int, s
     return {**sections, "target": None, "repeats": seeds, "until": until, "probe": {"every_s": 1e9}, "arms": arms}
 
 
+def timing_totals(sections: Sections, arms: dict[str, Sections], rounds: int) -> pd.DataFrame:
+    """Return the time, steps and other totals of a timing-only run with one seed, indexed by arm."""
+    results = run(clock_scenario(sections, arms, rounds), gradients=False, quiet=True, progress=_Silent())
+    return per_seed(results).set_index("arm")
+
+
 def steps_per_s(sections: Sections, arms: dict[str, Sections], rounds: int = ROUNDS) -> pd.Series:
     """Return the steps per second of all workers together, by arm."""
-    results = run(clock_scenario(sections, arms, rounds), gradients=False, quiet=True, progress=_Silent())
-    return per_seed(results).set_index("arm")["steps_per_s"]
+    return timing_totals(sections, arms, rounds)["steps_per_s"]
 
 
 def with_timeout(algorithm: Sections, timeout_s: float) -> Sections:
@@ -62,7 +67,7 @@ def with_timeout(algorithm: Sections, timeout_s: float) -> Sections:
     return {"timeout_s": timeout_s, **algorithm} if kind and "timeout_s" in kind.model_fields else algorithm
 
 
-def candidates(sections: Sections) -> tuple[dict[str, Candidate], list[str]]:
+def candidates(sections: Sections, reduction_s_per_byte: float = 0.0) -> tuple[dict[str, Candidate], list[str]]:
     """Return the arms that can run on a cluster, and a sentence for each that cannot. Raises InputError."""
     push = {"algorithm": {"name": "gosgd_push", "push_probability": 0}}
     cluster = Scenario.parse(clock_scenario(sections, {"push": push}, 1), "advise").arms["push"]
@@ -73,6 +78,11 @@ def candidates(sections: Sections) -> tuple[dict[str, Candidate], list[str]]:
     is_alike = get_path(sections, "problem.data.partition") in (None, "iid", {"name": "iid"})
     for name, candidate in _all(collective, averaging_s / step_s, cluster.workers, is_alike).items():
         algorithm = candidate.arm["algorithm"]
+        if reduction_s_per_byte and "collective" in algorithm:
+            if "reduction_s_per_byte" in ALGORITHMS[algorithm["name"]].model_fields:
+                algorithm["reduction_s_per_byte"] = float(f"{reduction_s_per_byte:.4g}")
+            else:
+                without.append(f"{name} does not include the measured reduction time, so it appears too fast.")
         if (cluster.faults or cluster.network.loses) and not (cluster.restart and "collective" in algorithm):
             steps = algorithm.get("period", algorithm.get("local_steps", 1))
             candidate.arm["algorithm"] = with_timeout(algorithm, two_digits(3 * (round_s + steps * step_s)))

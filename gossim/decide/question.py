@@ -39,6 +39,7 @@ class Question:
     sections: dict[str, Any]
     assumed: list[str] = field(default_factory=list)
     machines: list[str] = field(default_factory=list)
+    reduction_s_per_byte: float = 0.0
 
     def set(self, key: str, value: Any) -> None:
         """Set a dotted key, unless the value is None."""
@@ -64,6 +65,7 @@ class Question:
         fitted = fit(times, file=str(file))
         for key, value in network_section(fitted).items():
             self.set(f"network.{key}", value)
+        self.reduction_s_per_byte = fitted.reduction_s_per_byte or 0.0
         off = abs(predicted_times(fitted, list(times), RingCollective()) / [*times.values()] - 1).max()
         self.assumed += [*notes, f"All links are like those in {file}, which the fit misses by up to {off:.0%}."]
 
@@ -78,7 +80,7 @@ class Question:
         if len({re.sub(r"\d+", "", name) for name in names}) == 1:  # they differ only in numbers
             names.sort(key=lambda name: [*map(int, re.findall(r"\d+", name))])
         self._sort_by_place(names)
-        if labels := self._labels():
+        if labels := matrix_machines(self.sections):
             self._sort_by_label(names, hosts, labels, files[0])
         listed = (
             f"{n}{f' ({name})' * (name != str(n))}: {np.mean(times[name]):.3g} s"
@@ -144,17 +146,6 @@ class Question:
         pairs = (f"{name} is {label}" for name, label in zip(names[:LISTED], labels, strict=False))
         self.assumed.append(f"Log and matrix have other names, and are matched by position: {', '.join(pairs)}.")
 
-    def _labels(self) -> list[str]:
-        """Return the names of the machines in the matrices."""
-        found = set()
-        for key, unit in (("latency_s", "s"), ("bandwidth_bytes_per_s", "B/s")):
-            if file := get_path(self.sections, f"network.{key}.matrix"):
-                matrix = read_matrix(file, unit, get_path(self.sections, f"network.{key}.unit")).content
-                found |= {tuple(map(fold_name, matrix.labels))} - {()}
-        if len(found) > 1:
-            raise InputError("the matrices of latency and bandwidth must list the same machines in the same order")
-        return list(found.pop()) if found else []
-
     def complete(self) -> None:
         """Fill in what may be left out, and say so. Raises InputError, with everything else that is missing."""
         sections, places = self.sections, get_path(self.sections, "network.places")
@@ -194,6 +185,16 @@ class Question:
         if get_path(self.sections, key) is None:
             self.set(key, value)
             self.assumed.append(sentence)
+
+
+def matrix_machines(sections: dict[str, Any]) -> list[str]:
+    """Return the labels of the network's matrices, in the order of the workers; empty if there are none."""
+    for key, unit in (("latency_s", "s"), ("bandwidth_bytes_per_s", "B/s")):
+        if file := get_path(sections, f"network.{key}.matrix"):
+            matrix = read_matrix(file, unit, get_path(sections, f"network.{key}.unit")).content
+            if matrix.machines:
+                return list(matrix.machines)
+    return []
 
 
 def _digits(name: str) -> str:

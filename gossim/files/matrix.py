@@ -24,7 +24,8 @@ class Matrix(NamedTuple):
 
     values: tuple[tuple[float, ...], ...]
     lines: list[int]
-    labels: Sequence[str] = ()
+    machines: tuple[str, ...] = ()
+    """The normalized label of each row; empty unless every row has one."""
 
 
 @cache_by_file
@@ -56,7 +57,39 @@ def read_matrix(file: str, usual: str, unit: str | None) -> Reading[Matrix]:
         notes.append(f"{file}: seems to have round trips, and is read as one way; if so, halve its numbers")
     rest = iter(numbers)
     values = tuple(tuple(0.0 if i == j else next(rest) * UNITS[own].factor for j in range(size)) for i in range(size))
-    return Reading(Matrix(values, [row.number for row in rows], side or top), notes)
+    machines = tuple(map(fold_name, side or top))
+    return Reading(Matrix(values, [row.number for row in rows], machines if len(machines) == size else ()), notes)
+
+
+def align_matrix(matrix: Matrix, file: str, machines: Sequence[str], other_file: str) -> Reading[Matrix]:
+    """Reorder a matrix so that it begins with the `machines` of another one, in their order.
+
+    Matrices without labels, or with unrelated ones, are matched by position.
+
+    Raises:
+        InputError: If the labels contradict a match by position, and the matrix lacks some of the machines.
+    """
+    names = matrix.machines
+    differing = [(name, other) for name, other in zip(names, machines, strict=False) if name != other]
+    if not differing:
+        return Reading(matrix, [])
+    leading = machines[: len(names)]
+    if set(leading) <= set(names) and all(len(set(each)) == len(each) for each in (names, leading)):
+        order = [names.index(name) for name in dict.fromkeys([*leading, *names])]
+        values = tuple(tuple(matrix.values[i][j] for j in order) for i in order)
+        aligned = Matrix(values, [matrix.lines[i] for i in order], tuple(names[i] for i in order))
+        return Reading(aligned, [f"{file}: is matched by its labels; workers are in the order of {other_file}"])
+    if any(name in machines or other in names for name, other in differing) and not all(
+        map(_counts, (names, machines))
+    ):
+        raise InputError(
+            f"{file}: has the machines {', '.join(names)}, and {other_file} has {', '.join(machines)}; "
+            "both must list the same machines, each once"
+        )
+    name, other = differing[0]
+    return Reading(
+        matrix, [f"{file}: has other labels than {other_file}, and is matched by position: {name} is {other}"]
+    )
 
 
 def _titles_and_rows(file: str, lines: list[Line]) -> tuple[list[Line], list[Line]]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
+from statistics import geometric_mean
 
 import pandas as pd
 import pytest
@@ -91,3 +92,69 @@ def test_the_answer_is_that_of_the_scenario_that_it_writes(advise, monkeypatch):
 def test_refusals(advise, arguments, words):
     done = advise(*arguments)
     assert (done.returncode, words in done.stderr) == (2, True)
+
+
+def times_by_arm(done):
+    assert done.returncode == 0, done.stderr
+    return {arm: float(time) for arm, time in re.findall(r"^ (\w+) +\d +([\d.]+) ", done.stdout, re.M)}
+
+
+def write_log(length, position, stalled):
+    """Write a log with steps of 0.2 s, and one stall that raises the mean to 0.25 s on each `stalled` worker."""
+    rows = (
+        f"{rank},{0.2 + 0.05 * length * (stalls and step == position)}\n"
+        for rank, stalls in enumerate(stalled)
+        for step in range(length)
+    )
+    Path("steps.csv").write_text("rank,seconds\n" + "".join(rows))
+
+
+@pytest.mark.parametrize(
+    ("length", "position", "stalled"),
+    [
+        (200, 50, [True, True]),
+        pytest.param(2000, 5, [False, True], marks=pytest.mark.slow),
+        pytest.param(500, 499, [False, True], marks=pytest.mark.slow),
+        pytest.param(1000, 200, [True, True, True], marks=pytest.mark.slow),
+        pytest.param(2000, 1999, [True, True], marks=pytest.mark.slow),
+    ],
+)
+def test_the_whole_log_counts(advise, length, position, stalled):
+    write_log(length, position, stalled)
+    times = times_by_arm(advise("steps.csv", *LINKS, "--bandwidth", "1GB/s", "--model-size", "1kB"))
+    assert times["allreduce"] == 0.25
+    independent_s = len(stalled) / sum(1 / (0.25 if stalls else 0.2) for stalls in stalled)
+    expected = {"gosgd_push": independent_s, "adpsgd": independent_s, "backup": 0.25 * 3 / 2}
+    assert times == pytest.approx({arm: expected.get(arm, 0.25) for arm in times}, rel=0.01)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("position", [5, 900])
+def test_the_time_to_the_target_includes_its_share_of_stalls(advise, position, monkeypatch):
+    for name, value in {"PILOT_ROUNDS": 30, "PROBES": 30, "FACTORS": (0.5, 1), "PILOT_FACTORS": (1, 10)}.items():
+        monkeypatch.setattr(f"gossim.decide.advise.{name}", value)
+    write_log(1000, position, [True, True])
+    scenario = "{workers: 2, compute: {time_s: {replay: steps.csv, worker: rank, column: seconds}}}"
+    Path("s.yaml").write_text(scenario)
+    done = advise("s.yaml", *LINKS, "--bandwidth", "1GB/s", "--model", "logistic", "--data", "digits")
+    results = Results.open("runs/advice/run")
+    reached = results.probes.query(f"arm == 'allreduce' and validation_loss <= {results.scenario.target.goal}")
+    rounds = geometric_mean(reached.groupby("seed")["gradient_steps"].first() / 2)
+    assert times_by_arm(done)["allreduce"] == pytest.approx(0.25 * rounds, rel=0.01)
+    assert "over the whole log" in done.stdout
+
+
+def test_two_matrices_are_matched_by_their_labels(advise):
+    Path("latency.csv").write_text("ms,a,b,c\na,0,1,100\nb,1,0,1\nc,100,1,0\n")
+    Path("rates.csv").write_text("Mbit/s,c,a,b\nc,0,80,8000\na,80,0,8000\nb,8000,8000,0\n")
+    options = [*LINKS, "--latency", "latency.csv", "--bandwidth", "rates.csv", "--model-size", "3MB"]
+    options += ["--step-time", "100ms", "--workers", "3"]
+    assert times_by_arm(advise(*options))["allreduce"] == 0.5  # 0.1 s, and twice 0.1 s + 1 MB at 10 MB/s from a to c
+    assert "would reorder the machines" in advise(*options, "--what-if", "network.latency_s=0").stderr
+
+
+def test_a_measured_allreduce_includes_its_reduction_time(advise):
+    rows = (f"point_to_point,2,{n},{1e-4 + n / 1e9}\nallreduce,4,{n},{6e-4 + 3 * n / 1e9}\n" for n in (1000, 10**8))
+    Path("times.csv").write_text("operation,workers,size_bytes,seconds\n" + "".join(rows))
+    options = ["--step-time", "100ms", "--workers", "4", "--model-size", "100MB", "--jobs", "1", "--seeds", "3"]
+    assert times_by_arm(advise("--network", "times.csv", *options))["allreduce"] == 0.401
