@@ -17,7 +17,7 @@ import pytest
 import gossim
 from gossim import InputError, Results, RunError
 from support.algorithms import ALGORITHMS, STREAMING
-from support.commands import gossim_command
+from support.commands import ROOT, gossim_command
 from support.drawing import figure_of
 from support.processes import ENVIRONMENT, ran, started
 from support.scenarios import DIGITS, scenario
@@ -197,7 +197,7 @@ def test_what_cannot_be_real_is_refused(sections, options, rule):
 @pytest.mark.parametrize("system", ["Darwin", "Windows"])
 def test_platforms_without_the_tcp_transport_get_a_one_line_error(system, tmp_path):
     with patch("gossim.real.wire.platform", system=lambda: system):
-        done = gossim_command("run", "straggler", "--real", cwd=tmp_path)
+        done = gossim_command("run", ROOT / "scenarios" / "straggler.yaml", "--real", cwd=tmp_path)
     assert (done.returncode, done.stderr.count("\n")) == (2, 1), done.stderr
     assert "--real: needs Linux" in done.stderr
     assert not list(tmp_path.iterdir())
