@@ -36,6 +36,7 @@ extra_css: [stylesheets/site.css]
 
 nav:
   - Start: index.md
+  - Installation: install.md
   - First run: first_run.md
   - Gallery: gallery.md
   - Use:
