@@ -20,10 +20,10 @@ from .errors import InputError
 from .scenario.arm import Arm
 from .scenario.derived import message_bytes, steps_limit
 from .scenario.scenario import Scenario
-from .sim.clock import Clock
-from .sim.fair_links import Fair
-from .sim.link_sharing import Transfer
-from .sim.timeline import TIMELINE_INTERVALS
+from .sim.core.clock import Clock
+from .sim.core.timeline import TIMELINE_INTERVALS
+from .sim.network.fair_links import Fair
+from .sim.network.link_sharing import Transfer
 from .sim.world import World
 
 __all__ = ["check_algorithm", "events", "trajectory", "transfer_times"]

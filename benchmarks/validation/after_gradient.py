@@ -6,7 +6,7 @@ from collections.abc import Generator
 from typing import Any
 
 from gossim.algorithms.adpsgd import ADPSGD
-from gossim.sim.worker import Worker
+from gossim.sim.nodes.worker import Worker
 
 
 class AveragesAfterGradient(ADPSGD):

@@ -8,7 +8,7 @@ from typing import Any
 
 from gossim.scenario.arm import Arm
 from gossim.scenario.scenario import Scenario
-from gossim.sim.timeline import Interval
+from gossim.sim.core.timeline import Interval
 from gossim.sim.world import World
 
 KEPT = 10**7

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ..sim.node import Node
+from ..sim.nodes.node import Node
 
 
 class UnitFunction(NamedTuple):

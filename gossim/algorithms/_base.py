@@ -8,10 +8,10 @@ from pydantic import model_validator
 
 from ..schema.fields import Frozen
 from ..settings import Settings
-from ..sim.message import Message
-from ..sim.peers import Process
-from ..sim.questions import Reply
-from ..sim.worker import Worker
+from ..sim.network.message import Message
+from ..sim.nodes.rpc import Reply
+from ..sim.nodes.worker import Worker
+from ..sim.state.protocols import Process
 
 
 class Algorithm(Frozen):
@@ -96,7 +96,7 @@ class Algorithm(Frozen):
         return [need for need, needed in needs.items() if needed]
 
     def worker(self, w: Worker) -> Process:
-        """Do what worker `w` does, from start to end, using the methods of `gossim.sim.worker.Worker`."""
+        """Do what worker `w` does, from start to end, using the methods of `gossim.sim.nodes.worker.Worker`."""
         raise NotImplementedError
 
     def give_half(self, other: Worker, message: Message | None, reply: Reply) -> None:

@@ -12,7 +12,7 @@ from ..errors import InputError, error_line, nearest
 from ..files import trust
 from ..files.process_state import module_named
 from ..schema.violations import broken_at
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Algorithm, Process
 
 _ready: dict[type[Algorithm], type[Algorithm]] = {}

@@ -8,7 +8,7 @@ from pydantic import model_validator
 
 from ..schema.fields import Probability
 from ..schema.violations import broken_at
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Algorithm
 from ._compression import AnyCompression, FragmentFunction, NoCompression, Quantize
 

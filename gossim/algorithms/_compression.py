@@ -12,8 +12,8 @@ from ..rng import Purpose, key
 from ..schema.bounds import Bounds
 from ..schema.chosen import ChosenBy
 from ..schema.fields import AS_WHOLE, Count, Frozen, SomeProbability
-from ..sim.node import Node
-from ..sim.worker import Worker
+from ..sim.nodes.node import Node
+from ..sim.nodes.worker import Worker
 
 
 class TopKFunction(NamedTuple):

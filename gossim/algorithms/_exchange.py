@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..sim.message import Message
-from ..sim.worker import Worker
+from ..sim.network.message import Message
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._compressing import Compressing
 

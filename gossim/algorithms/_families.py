@@ -11,8 +11,8 @@ from ..cluster.collectives import AnyCollective, Collective, RingCollective, Rin
 from ..schema.fields import Count, SomeProbability, Timeout
 from ..schema.violations import short
 from ..settings import Settings
-from ..sim.averaging import Averaging
-from ..sim.worker import Worker
+from ..sim.collectives.base import Averaging
+from ..sim.nodes.worker import Worker
 from ._base import Algorithm, Process
 from ._compressing import Compressing
 

@@ -11,9 +11,9 @@ from ..errors import InputError
 from ..schema.fields import Count, Fraction01
 from ..schema.violations import broken_at
 from ..settings import Settings
-from ..sim.message import Message
-from ..sim.server import Server
-from ..sim.worker import Worker
+from ..sim.network.message import Message
+from ..sim.nodes.server import Server
+from ..sim.nodes.worker import Worker
 from ._compressing import Compressor, WithErrorFeedback
 from ._compression import FragmentFunction
 

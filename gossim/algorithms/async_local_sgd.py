@@ -4,9 +4,9 @@ import math
 from typing import Literal
 
 from ..schema.fields import Count, Fraction01, NonNegative, Positive, Quantity
-from ..sim.message import Message
-from ..sim.questions import Reply
-from ..sim.server import Server
+from ..sim.network.message import Message
+from ..sim.nodes.rpc import Reply
+from ..sim.nodes.server import Server
 from ._compressing import WithErrorFeedback
 from ._local_steps import LocalStepsWithServer
 

@@ -6,7 +6,7 @@ from ..cluster.topology import TopologySettings
 from ..cluster.topology.spectral import smallest_eigenvalue
 from ..errors import RunError
 from ..settings import Settings
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BiasCorrected

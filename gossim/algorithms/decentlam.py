@@ -3,7 +3,7 @@ from __future__ import annotations
 from typing import Literal
 
 from ..schema.fields import Fraction01
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds

@@ -9,10 +9,10 @@ from pydantic import model_validator
 from ..schema.fields import Count, Fraction01, Positive, Quantity
 from ..schema.violations import broken_at
 from ..settings import Settings
-from ..sim.message import Message
-from ..sim.questions import Reply
-from ..sim.server import Server
-from ..sim.worker import Worker
+from ..sim.network.message import Message
+from ..sim.nodes.rpc import Reply
+from ..sim.nodes.server import Server
+from ..sim.nodes.worker import Worker
 from ._averages import mean, norm_and_direction
 from ._base import Process
 from ._fragments import Fragment, InFragments

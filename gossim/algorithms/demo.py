@@ -12,7 +12,7 @@ from ..program import Program
 from ..schema.fields import Count, Fraction01
 from ..schema.violations import broken_at
 from ..settings import Settings
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._blocks import Blocks, BlockTopKFunction, CosineFunction, InverseCosineFunction, NonzeroFunction
 from ._compression import TopK

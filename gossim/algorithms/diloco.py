@@ -8,7 +8,7 @@ from ..optimizers import SharedOptimizer
 from ..schema.fields import Index
 from ..schema.violations import broken_at
 from ..settings import Settings
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._families import Overlapping
 from ._fragments import Fragment, InFragments

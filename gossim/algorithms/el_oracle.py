@@ -5,7 +5,7 @@ from typing import ClassVar, Literal
 from ..cluster.topology.redrawn import RedrawnRegular
 from ..schema.fields import Count
 from ..settings import Settings
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds

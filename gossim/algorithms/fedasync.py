@@ -3,9 +3,9 @@ from __future__ import annotations
 from typing import ClassVar, Literal
 
 from ..schema.fields import Index, NonNegative, SomeProbability
-from ..sim.message import Message
-from ..sim.questions import Reply
-from ..sim.server import Server
+from ..sim.network.message import Message
+from ..sim.nodes.rpc import Reply
+from ..sim.nodes.server import Server
 from ._compressing import Compressing
 from ._local_steps import LocalStepsWithServer
 

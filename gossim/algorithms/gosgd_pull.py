@@ -4,9 +4,9 @@ from typing import ClassVar, Literal
 
 from ..schema.fields import Probability, Timeout
 from ..settings import Settings
-from ..sim.message import Message
-from ..sim.questions import Reply
-from ..sim.worker import Worker
+from ..sim.network.message import Message
+from ..sim.nodes.rpc import Reply
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange

@@ -7,7 +7,7 @@ import numpy as np
 
 from ..rng import Purpose, stream
 from ..settings import Settings
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds

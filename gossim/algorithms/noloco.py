@@ -7,7 +7,7 @@ from ..rng import Purpose, stream
 from ..schema.bounds import Bounds
 from ..schema.fields import AS_WHOLE, Count, Fraction01, NonNegative
 from ..settings import Settings
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import InRounds

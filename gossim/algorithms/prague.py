@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar, Literal
 from ..schema.bounds import Bounds
 from ..schema.fields import AS_WHOLE, Count, Index
 from ..settings import Settings
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import WithCollective

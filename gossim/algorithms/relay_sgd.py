@@ -6,7 +6,7 @@ from typing import ClassVar, Literal, NamedTuple
 
 from ..cluster.topology import Complete, Topology
 from ..settings import Settings
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._compression import FragmentFunction
 from ._families import BetweenExchanges, InRounds

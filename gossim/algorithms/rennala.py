@@ -3,10 +3,10 @@ from __future__ import annotations
 from typing import ClassVar, Literal
 
 from ..schema.fields import Count
-from ..sim.message import Message
-from ..sim.questions import Reply
-from ..sim.server import Server
-from ..sim.worker import Worker
+from ..sim.network.message import Message
+from ..sim.nodes.rpc import Reply
+from ..sim.nodes.server import Server
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._compressing import Compressor, WithErrorFeedback
 from ._families import THE_SERVER_STEPS, WithServer

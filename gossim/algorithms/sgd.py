@@ -2,7 +2,7 @@ from __future__ import annotations
 
 from typing import ClassVar, Literal
 
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Algorithm, Process
 
 

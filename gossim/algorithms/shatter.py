@@ -7,8 +7,8 @@ from ..cluster.topology.random_graphs import unfit_degree
 from ..cluster.topology.redrawn import regular_neighbours
 from ..schema.fields import Count
 from ..settings import Settings
-from ..sim.message import Message
-from ..sim.worker import Worker
+from ..sim.network.message import Message
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._compression import FragmentFunction
 from ._exchange import ParameterExchange

@@ -4,7 +4,7 @@ from typing import ClassVar, Literal
 
 from ..schema.fields import Count, Fraction01, Positive
 from ..settings import Settings
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds, WithCollective

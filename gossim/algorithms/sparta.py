@@ -5,7 +5,7 @@ from typing import ClassVar, Literal
 from ..rng import Purpose, key
 from ..schema.fields import SomeProbability
 from ..settings import Settings
-from ..sim.worker import Worker
+from ..sim.nodes.worker import Worker
 from ._base import Process
 from ._compression import RandomK, RandomKFunction
 from ._families import WithCollective

@@ -20,7 +20,7 @@ from ..errors import InputError, RunError, nearest
 from ..files.trust import Trust, trusting
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, steps_limit
-from ..sim.probe_facts import Facts
+from ..sim.state.probe_stats import Facts
 from ..sim.world import World
 from ..tables.run_data import RunData
 from .replay import RecordedRun, clock_tables, require_repeated, why_unended

@@ -7,7 +7,7 @@ from typing import Any
 import pandas as pd
 
 from ..errors import InputError
-from ..sim.probe_facts import Facts
+from ..sim.state.probe_stats import Facts
 from ..sim.world import World
 from ..tables.columns import LATER
 from ..tables.probe_rows import Observations, activities, exchanges

@@ -26,7 +26,7 @@ from .pair_rates import BandwidthMatrix, RegionBandwidth
 from .places import ByPlace, Places
 
 SHARINGS = ("none", "fifo", "fair")
-"""How simultaneous transfers of a worker share its links; implemented in `gossim.sim.link_sharing`."""
+"""How simultaneous transfers of a worker share its links; implemented in `gossim.sim.network.link_sharing`."""
 
 
 class NetworkSettings(Frozen):

@@ -12,7 +12,7 @@ from ..errors import Diverged
 from ..problems.metrics import Measure
 from ..problems.problem import Problem
 from ..settings import ProbeSettings, Settings
-from ..sim.probe_facts import Facts
+from ..sim.state.probe_stats import Facts
 from ..tables.probe_rows import Measurements, Observations
 
 

@@ -18,11 +18,11 @@ from ..cluster.faults import Crash
 from ..errors import ProcessLost, RunError
 from ..program import Probe, expanded
 from ..scenario.arm import Arm
-from ..sim.clock import Clock, Completion
-from ..sim.failures import lose_worker
-from ..sim.link_sharing import NEVER, Transfer
-from ..sim.machines import Average
-from ..sim.planned_steps import OneStep
+from ..sim.core.clock import Clock, Completion
+from ..sim.network.link_sharing import NEVER, Transfer
+from ..sim.network.transport import Average
+from ..sim.nodes.failures import lose_worker
+from ..sim.nodes.planned_steps import OneStep
 from ..sim.world import World
 from ..units import PER_SECOND, ticks
 from .contacts import Contacts

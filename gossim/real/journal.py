@@ -15,7 +15,7 @@ from ..errors import RunError
 from ..execute.recorder import Recorder
 from ..execute.reference import Reference
 from ..program import Probe
-from ..sim.probe_facts import Facts
+from ..sim.state.probe_stats import Facts
 from .plain import decoded, to_json
 
 SUM_TOLERANCE = 1e-6

@@ -11,7 +11,7 @@ import torch
 from ..algorithms._blocks import Blocks
 from ..execute.functions import FUNCTIONS
 from ..program import Apply, Combine, Grad, Probe
-from ..sim.probe_facts import ByWorker, Facts
+from ..sim.state.probe_stats import ByWorker, Facts
 
 TYPES = {kind.__name__: kind for kind in (*FUNCTIONS, Blocks, Grad, Combine, Apply, Probe, Facts, ByWorker)}
 

@@ -10,7 +10,7 @@ import pandas as pd
 
 from ..plots.losses import shown_loss
 from ..plots.style import of_first_seed
-from ..sim.timeline import TIMELINE_INTERVALS
+from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..tables.run_data import RunData
 from .places import places
 

@@ -16,8 +16,8 @@ from ..program import Op
 from ..program.lanes import ByLane, ops_in_lane
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes, steps_limit, window_size
-from ..sim.machines import Machines
-from ..sim.timeline import TIMELINE_INTERVALS
+from ..sim.core.timeline import TIMELINE_INTERVALS
+from ..sim.network.transport import Machines
 from ..sim.world import World
 from ..tables.parts import Part
 from ..tables.recording import Recording

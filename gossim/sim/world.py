@@ -11,17 +11,17 @@ from ..program import INITIAL_ROW, Op
 from ..program.program import PROBED_ROWS
 from ..settings import Settings
 from ..units import PER_SECOND, ticks
-from .accounts import Stalls, accounts, traffic_cost
-from .allreduces import AllReduces
-from .context import Context
-from .failures import start_job
-from .machines import Machines
-from .peers import DistributedAlgorithm, Peers
-from .probe_facts import Facts, by_worker
-from .server import Server
-from .traffic import total
-from .watched_worker import worker_class
-from .worker import Worker
+from .collectives.registry import AllReduces
+from .network.traffic import total
+from .network.transport import Machines
+from .nodes.checked_worker import worker_class
+from .nodes.failures import start_job
+from .nodes.server import Server
+from .nodes.worker import Worker
+from .state.accounting import Stalls, accounts, traffic_cost
+from .state.context import Context
+from .state.probe_stats import Facts, by_worker
+from .state.protocols import DistributedAlgorithm, Peers
 
 
 class World:
@@ -33,7 +33,7 @@ class World:
         one: The unit of weight, which a test may set to `Fraction(1)`.
         learns: Whether there are gradients. Without them, the program has only probes.
         stepwise: Whether every step is a separate event, and in the program when it happens. Otherwise steps between
-            exchanges may be planned together (`gossim.sim.planned_steps`).
+            exchanges may be planned together (`gossim.sim.nodes.planned_steps`).
         machines: Real processes, in place of the simulated clock and links.
     """
 

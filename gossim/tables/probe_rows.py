@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ..sim.probe_facts import Facts
-from ..sim.timeline import ActivityKind
-from ..sim.traffic import by_pair
+from ..sim.core.timeline import ActivityKind
+from ..sim.network.traffic import by_pair
+from ..sim.state.probe_stats import Facts
 from ..sim.world import World
 from .utilisation import BytesByNode, of_link, utilisation
 

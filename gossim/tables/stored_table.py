@@ -12,7 +12,7 @@ import numpy as np
 import pandas as pd
 
 from ..errors import InputError
-from ..sim.timeline import ActivityKind
+from ..sim.core.timeline import ActivityKind
 from .columns import LATER, columns_of
 from .pieces import PIECE_ROWS
 

@@ -8,8 +8,8 @@ from collections.abc import Iterator, Mapping
 
 from ..cluster.link_rates import End
 from ..cluster.message_rounds import bytes_by_place, ring
-from ..sim.network import Network
-from ..sim.traffic import Direction, Exchange
+from ..sim.network.network import Network
+from ..sim.network.traffic import Direction, Exchange
 from ..sim.world import World
 from ..units import readable_bytes
 

@@ -64,7 +64,7 @@ class Pretend:
 
     def pairs_are_counted_up_to(self, workers):
         for function in ("by_pair", "exchange_of"):
-            self._set(f"gossim.sim.traffic.{function}.__defaults__", (workers,))
+            self._set(f"gossim.sim.network.traffic.{function}.__defaults__", (workers,))
 
     def memory(self, size_bytes):
         self._set("gossim.estimates.limits.machine_bytes", lambda: size_bytes)
@@ -123,8 +123,8 @@ class Pretend:
 
     def a_push_keeps_a_quarter(self):
         """Change what the clock does, as another version of gossim may."""
-        real = resolve_name("gossim.sim.messaging.Messaging.halved")
-        self._set("gossim.sim.messaging.Messaging.halved", lambda worker: real(worker) and real(worker))
+        real = resolve_name("gossim.sim.nodes.messaging.Messaging.halved")
+        self._set("gossim.sim.nodes.messaging.Messaging.halved", lambda worker: real(worker) and real(worker))
 
     def spells(self, *spells):
         """Give each bursty straggler these spells: whether it is slow, and until when."""

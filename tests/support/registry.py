@@ -16,7 +16,7 @@ from gossim.plots import FIGURES
 from gossim.plots.comparable import COMPARED
 from gossim.problems import DATA, MODELS
 from gossim.problems.partition import PARTITIONS
-from gossim.sim.network import SHARING
+from gossim.sim.network.network import SHARING
 from gossim.tables.columns import DERIVED, LATER, OPTIONAL
 from gossim.tables.columns import TABLES as ALL_TABLES
 

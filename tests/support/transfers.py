@@ -8,9 +8,9 @@ from functools import partial
 from typing import Any
 
 from gossim.cluster.network import NetworkSettings
-from gossim.sim.clock import Clock
-from gossim.sim.network import Network
-from gossim.sim.timeline import Timeline
+from gossim.sim.core.clock import Clock
+from gossim.sim.core.timeline import Timeline
+from gossim.sim.network.network import Network
 
 Flow = tuple[int, int, float, float]
 """Sender, receiver, bytes, and the start in seconds."""

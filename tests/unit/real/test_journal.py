@@ -12,7 +12,7 @@ from gossim import RunError
 from gossim.program import Combine, Probe
 from gossim.real.journal import Journal
 from gossim.real.plain import encoded, packed, raw, unpacked
-from gossim.sim.probe_facts import Facts
+from gossim.sim.state.probe_stats import Facts
 
 
 def verified(total, snapshot):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from gossim.sim.fair_shares import Share, passages, settle
+from gossim.sim.network.max_min import Share, passages, settle
 from support.max_min import max_min_rates
 
 

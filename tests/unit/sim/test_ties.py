@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 import gossim
-from gossim.sim.ties import Ties
+from gossim.sim.core.tie_breaking import Ties
 from support.engine import random_stream
 from support.scenarios import only_arm, scenario, world_of
 from support.transfers import arrivals

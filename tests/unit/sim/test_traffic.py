@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 import gossim
 from gossim import InputError
-from gossim.sim.traffic import Direction, Exchange, by_pair, exchange_of, total
+from gossim.sim.network.traffic import Direction, Exchange, by_pair, exchange_of, total
 from support.algorithms import ALGORITHMS, WITH_COLLECTIVE
 from support.drawing import figure_of
 from support.files import of_earlier_version

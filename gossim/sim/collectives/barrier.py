@@ -1,0 +1,202 @@
+"""An all-reduce with a barrier: first all members arrive, then the collective runs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import cast
+
+import simpy
+
+from ...cluster.collectives import Collective
+from ...errors import RunError, format_workers
+from ..state.context import Context
+from ..state.protocols import Member
+from .base import Brought
+from .membership import Membership
+from .round import AllReduceRound
+from .row_mean import mean_row, share_weights
+from .timing import CollectiveRun
+
+
+class AllReduceMean(Membership):
+    """Every member brings a row, such as a gradient, and gets the mean of the rows that were in time.
+
+    A round closes when all workers but `backup` have arrived, or `timeout_s` after the first one. It ends after the
+    time of the collective.
+
+    - If several workers arrive at the tick at which the round closes, a random draw decides which of them are in time
+      (`sim.core.tie_breaking`). A worker that arrives at exactly the tick of the timeout is in time.
+    - Workers that are down when a round times out are not waited for any more.
+    - A worker that recovers has to `join`. At the end of a round it gets the parameters of the others, which all wait
+      for this message.
+    - A collective that has begun is finished, even if a worker fails or a partition delays it: the timeout is only for
+      the wait before it. Its members are the workers that are up when the round closes.
+    """
+
+    def __init__(
+        self,
+        context: Context,
+        members: Sequence[Member],
+        collective: Collective,
+        backup: int = 0,
+        reduction_s_per_byte: float = 0.0,
+        timeout_s: float | None = None,
+    ):
+        super().__init__(context, members)
+        self.collective = CollectiveRun(context, collective, reduction_s_per_byte)
+        self.backup = backup
+        self.timeout_s = timeout_s
+
+    def enter(self, worker: Member) -> AllReduceRound:
+        """Return the round for which `worker` begins its work now."""
+        self.awaited[worker] = None
+        self.round.entered[worker] = None
+        return self.round
+
+    def bring(self, now: AllReduceRound, worker: Member, brought: Brought) -> simpy.Event:
+        """Note what `worker` brings. A row that comes after the round has closed is not used."""
+        row, weighted, size_bytes, meanwhile = brought
+        if now.closed.triggered:
+            self._too_late(now, worker, row, meanwhile)
+            if now.weighted and now.done.triggered:
+                self._take(worker, cast(int, now.done.value))
+            return now.done
+        if meanwhile:
+            now.meanwhile[worker] = None
+        else:
+            worker.activity.enter("waiting")
+        now.size_bytes = size_bytes
+        worker.drafts.pop(row, None)
+        now.bring(worker, row, weighted)
+        if self.timeout_s is not None and not now.timed:
+            now.timed = True
+            self.context.clock.at_deadline(self.timeout_s, lambda: self._time_is_up(now))
+        self._close_if_complete()
+        return now.done
+
+    def wait_for(self, now: AllReduceRound, worker: Member) -> simpy.Event:
+        self._overlapped_until_now(now, worker)
+        now.meanwhile.pop(worker, None)
+        if not now.done.triggered:
+            worker.activity.enter("sending" if now.closed.triggered else "waiting")
+        return now.done
+
+    def _overlapped_until_now(self, now: AllReduceRound, worker: Member) -> None:
+        """Record that the collective was running while `worker` computed."""
+        if worker in now.meanwhile and now.closed.triggered:
+            size_bytes = self.context.message_bytes if now.size_bytes is None else now.size_bytes
+            self.context.timeline.add(
+                worker.index, "message", now.closed_at, self.context.clock.now, size_bytes=size_bytes
+            )
+
+    def _too_late(self, now: AllReduceRound, worker: Member, row: int, meanwhile: bool = False) -> None:
+        now.late[worker] = None
+        worker.give_back(row)
+        if not meanwhile:
+            worker.activity.enter("sending")
+
+    def _surplus(self, now: AllReduceRound) -> int:
+        """Return how many workers more than needed have arrived; negative if some are missing."""
+        return len(now.arrived) + len(self.joining) - (len(self.awaited) - self.backup)
+
+    def _close_if_complete(self) -> None:
+        now = self.round
+        if now.closed.triggered:
+            return
+        if now.arrived and self._surplus(now) >= 0:
+            if not self.backup:
+                self._close(now)
+            elif not now.closing:  # others that arrive at this tick have the same right to be in time
+                now.closing = True
+                self.context.clock.at_deadline(0, lambda: self._close_by_lot(now))
+        elif self.timeout_s is None and now.arrived and self._only_the_gone_are_missing(now):
+            waiting, missing = (format_workers(worker.index for worker in some) for some in (now.arrived, self.gone))
+            raise RunError(
+                f"at {self.context.clock.now_s:g} s {waiting} wait{'s' * (len(now.arrived) == 1)} for {missing}, "
+                "down for good: give the algorithm a timeout_s after which a round goes on without"
+            )
+
+    def _close_by_lot(self, now: AllReduceRound) -> None:
+        """Close the round, for which enough workers have arrived at this tick. If there are too many, some of the last
+        are dropped at random.
+        """
+        now.closing = False
+        if now.closed.triggered or not now.arrived or self._surplus(now) < 0:
+            return  # the round timed out, or a worker that had arrived has failed
+        self._drop_by_lot(now, self._surplus(now))
+        self._close(now)
+
+    def _drop_by_lot(self, now: AllReduceRound, surplus: int) -> None:
+        """Drop `surplus` random workers of those that arrived at this tick. At least one of all arrived workers is
+        left.
+        """
+        tied = now.came_now()
+        if surplus <= 0 or not tied:
+            return
+        surplus = min(surplus, len(tied), len(now.arrived) - 1)
+        for worker in self.context.ties.shuffled(tied)[:surplus]:
+            self._too_late(now, worker, now.arrived.pop(worker))
+
+    def _only_the_gone_are_missing(self, now: AllReduceRound) -> bool:
+        return bool(self.gone) and len(now.arrived) + len(self.joining) + len(self.gone) == len(self.awaited)
+
+    def _time_is_up(self, now: AllReduceRound) -> None:
+        if now.closed.triggered:
+            return
+        if not now.arrived:  # all that had arrived have failed; the next arrival starts the timeout again
+            now.timed = False
+            return
+        self._drop_by_lot(now, self._surplus(now))
+        for worker in [worker for worker in self.awaited if not worker.up]:
+            del self.awaited[worker]
+        self._close(now)
+
+    def _close(self, now: AllReduceRound) -> None:
+        arrived = sorted(now.arrived, key=lambda worker: worker.index)
+        now.closed_at = self.context.clock.now
+        for worker in arrived:
+            if worker not in now.meanwhile:
+                worker.activity.enter("sending")
+        mean = mean_row(self.context, now.arrived, now.weighted, self.decode)
+        now.closed.succeed()
+        now.joining, self.joining = self.joining, {}
+        for worker in now.joining:
+            worker.take_over(arrived[0])
+        members = sorted(worker.index for worker in (*now.entered, *now.joining))
+        then_s = self.collective.bring_in([worker.index for worker in now.joining], arrived[0].index)
+        self._run(members, then_s, mean)
+
+    def _run(self, members: list[int], then_s: Callable[[], float], mean: int) -> None:
+        """Run the collective of the round that has just closed."""
+        self.collective.begin(members, lambda: self._finish(mean), self.round.size_bytes, then_s=then_s, mean=mean)
+
+    def _finish(self, mean: int) -> None:
+        now, self.round = self.round, AllReduceRound(self.context.clock, self.round.number + 1)
+        for worker in now.meanwhile:
+            self._overlapped_until_now(now, worker)
+        now.meanwhile = {}
+        rows = self.context.program.rows
+        rows.hold(mean, len(now.entered) + len(now.joining))
+        for worker in now.entered:
+            worker.drafts[mean] = None
+        if now.weighted:
+            self._give(now, mean)
+        for worker, joined in now.joining.items():
+            worker.drafts[mean] = None
+            worker.step(mean, own=False)
+            self._settle(worker, joined)
+        rows.release(mean)
+        now.done.succeed(mean)
+        now.forget()
+        self._found()
+
+    def _give(self, now: AllReduceRound, mean: int) -> None:
+        """Give the mean of a weighted round to the waiting members, and the mean α to those that were in time."""
+        for worker in now.entered:
+            if worker in now.arrived or worker in now.late:
+                self._take(worker, mean)
+        share_weights(worker for worker in now.arrived if worker in now.entered)
+
+    def _take(self, worker: Member, mean: int) -> None:
+        worker.combine(worker.row, (1.0, mean))
+        worker.drop(mean)

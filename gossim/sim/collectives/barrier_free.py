@@ -1,0 +1,133 @@
+"""An all-reduce without a barrier: each member begins when it arrives, and continues when it has the sum."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Sequence
+from typing import Any
+
+import simpy
+
+from ...cluster.buckets import Bucket, Overlap
+from ...cluster.collectives import Collective
+from ..core.clock import Clock
+from ..state.context import Context
+from ..state.protocols import Member
+from .base import Averaging, Brought
+from .message_exchange import MessageExchange
+from .row_mean import mean_row, share_weights
+from .timing import CollectiveRun
+
+
+class UnbarredRound:
+    """One round of an all-reduce without a barrier.
+
+    `arrived` has the members that have arrived, with their rows. `ended` occurs for each member when it has the mean.
+    `number` and `size_bytes` are as in `AllReduceRound`.
+    """
+
+    size_bytes: int | None = None
+    weighted = False
+
+    def __init__(self, clock: Clock, members: Sequence[Member], number: int):
+        self.number = number
+        self.arrived: dict[Member, int] = {}
+        self.ended = {member: clock.event() for member in members}
+        self.complete = clock.event()
+        self.exchanges: dict[int, MessageExchange] = {}  # by bucket number
+        self.mean = -1
+        # As in `AllReduceRound`. No member can be too late, because the round waits for all.
+        self.closed = self.complete
+        self.late: dict[Member, None] = {}
+
+
+class UnbarredMean(Averaging):
+    """Every member brings a row and gets a row with the mean of all.
+
+    Its messages are sent over the simulated links. A member takes part in a round as soon as it arrives; early members
+    already pass on what they can. With `overlap`, it takes part with each bucket as soon as it has computed it and is
+    done with the one before. No worker may fail.
+    """
+
+    def __init__(
+        self,
+        context: Context,
+        members: Sequence[Member],
+        collective: Collective,
+        reduction_s_per_byte: float = 0.0,
+        overlap: Overlap | None = None,
+    ):
+        self.context = context
+        self.members = list(members)
+        self.numbers = [member.index for member in members]
+        self.collective = CollectiveRun(context, collective, reduction_s_per_byte)
+        size = context.message_bytes
+        self.parts = overlap.parts(size, context.settings.tensor_bytes) if overlap else [Bucket(size, 1.0)]
+        self.overlaps = overlap is not None
+        self._entered = dict.fromkeys(self.members, 0)
+        self._rounds: dict[int, UnbarredRound] = {}
+
+    def enter(self, worker: Member) -> UnbarredRound:
+        """Return the round for which `worker` begins its work now."""
+        number = self._entered[worker]
+        self._entered[worker] = number + 1
+        self._rounds.pop(number - 2, None)  # all members are done with it before any can reach the round after next
+        if number not in self._rounds:
+            self._rounds[number] = UnbarredRound(self.context.clock, self.members, number)
+        return self._rounds[number]
+
+    def computes(self, worker: Member) -> None:
+        """Record that `worker` has begun the last gradient before it arrives."""
+        now = self._rounds[self._entered[worker] - 1]
+        self.context.clock.process(self._take_part(now, worker, worker.spell))
+
+    def bring(self, now: UnbarredRound, worker: Member, brought: Brought) -> simpy.Event:
+        """Record what `worker` brings.
+
+        Weights α change when the last member has arrived, and the x of each member when its own part is over.
+        """
+        row, weighted, size_bytes, meanwhile = brought
+        clock = self.context.clock
+        if not meanwhile:
+            worker.activity.enter("sending")
+        now.size_bytes = size_bytes
+        worker.drafts.pop(row, None)
+        now.arrived[worker] = row
+        if not self.overlaps:
+            clock.process(self._take_part(now, worker, (clock.now, clock.now)))
+        if len(now.arrived) == len(self.members):
+            now.mean = mean_row(self.context, now.arrived, weighted, self.decode)
+            now.weighted = weighted
+            if weighted:
+                share_weights(now.arrived)
+            now.arrived = {}
+            self.context.program.rows.hold(now.mean, len(self.members))
+            self.context.program.rows.release(now.mean)
+            now.complete.succeed()
+        return now.ended[worker]
+
+    def wait_for(self, now: UnbarredRound, worker: Member) -> simpy.Event:
+        if not now.ended[worker].triggered:
+            worker.activity.enter("sending")
+        return now.ended[worker]
+
+    def _take_part(
+        self, now: UnbarredRound, worker: Member, span: tuple[int, int]
+    ) -> Generator[simpy.Event, Any, None]:
+        clock, (begin, end), place = self.context.clock, span, self.members.index(worker)
+        parts = self.parts if now.size_bytes is None else [Bucket(now.size_bytes, 1.0)]
+        for number, part in enumerate(parts):
+            ready = begin + round((end - begin) * part.ready_at)
+            if ready > clock.now:
+                yield clock.until(ready)
+            if number not in now.exchanges:
+                now.exchanges[number] = self.collective.exchange(self.numbers, part.size_bytes)
+            since = clock.now
+            yield clock.process(now.exchanges[number].part(place))
+            over = min(clock.now, end)
+            self.context.timeline.add(worker.index, "message", since, over, size_bytes=part.size_bytes)
+        yield now.complete
+        worker.drafts[now.mean] = None
+        if now.weighted:
+            worker.combine(worker.row, (1.0, now.mean))
+            worker.drop(now.mean)
+        now.ended[worker].succeed(now.mean)

@@ -1,0 +1,89 @@
+"""The interface between a worker and its all-reduce, of whatever kind."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from typing import Any, NamedTuple
+
+import simpy
+
+from ..state.protocols import Member
+from .row_mean import Decode
+
+
+class Brought(NamedTuple):
+    """What a worker brings to a round; see `Averaging.arrive`."""
+
+    row: int
+    weighted: bool = False
+    size_bytes: int | None = None
+    meanwhile: bool = False
+
+
+class Averaging(ABC):
+    """Every member brings a row and gets a row with the mean.
+
+    A worker `enter`s a round when it begins its work for it, and `arrive`s with the result.
+
+    Attributes:
+        decode: What is done to each mean before the members get it, once for all of them.
+    """
+
+    decode: Decode | None = None
+
+    @abstractmethod
+    def enter(self, worker: Member) -> Any:
+        """Return the round for which `worker` begins its work now."""
+
+    def computes(self, worker: Member) -> None:  # noqa: B027 (most do not overlap it)
+        """Record that `worker` has begun the last gradient before it arrives. Some all-reduces overlap with this
+        gradient.
+        """
+
+    def arrive(
+        self,
+        now: Any,
+        worker: Member,
+        row: int,
+        weighted: bool = False,
+        size_bytes: int | None = None,
+        meanwhile: bool = False,
+    ) -> simpy.Event:
+        """Bring a row to a round, and give it up.
+
+        If workers count by their samples, the mean is Σ n_m · row / Σ n_m. If it is `weighted`, the mean is Σ α · row /
+        Σ α; at the end of the round it becomes the x of all members, and those that were in time get the mean of their
+        α. There is then no row to drop.
+
+        Args:
+            now: The round, which the worker entered.
+            worker: The worker that arrives.
+            row: The row to average.
+            weighted: Whether to weight by α.
+            size_bytes: The size of the row on the network, if it is not a whole vector.
+            meanwhile: Whether the worker goes on computing, until it calls `wait_for`.
+
+        Returns:
+            An event whose value is the row of the mean. Each worker has to drop it.
+        """
+        return self.bring(now, worker, Brought(row, weighted, size_bytes, meanwhile))
+
+    @abstractmethod
+    def bring(self, now: Any, worker: Member, brought: Brought) -> simpy.Event:
+        """Do the work of `arrive`."""
+
+    @abstractmethod
+    def wait_for(self, now: Any, worker: Member) -> simpy.Event:
+        """Wait for the end of a round at which the worker arrived with `meanwhile`. Returns the event of `arrive`."""
+
+    def includes(self, worker: Member) -> bool:
+        """Return whether `worker` takes part without having to `join`. If workers cannot fail, all do."""
+        return True
+
+    def join(self, worker: Member) -> simpy.Event:
+        """Return an event for a recovering `worker`. It occurs when the worker has the parameters of the others."""
+        raise NotImplementedError
+
+    def crashed(self, worker: Member) -> None:
+        """Drop what `worker`, which is down, has brought to an open round."""
+        raise NotImplementedError

@@ -1,0 +1,88 @@
+"""An all-reduce in buckets that begins during the backward pass."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator
+from functools import partial
+from typing import Any
+
+import simpy
+
+from ...cluster.buckets import Overlap
+from ..state.protocols import Member
+from .barrier import AllReduceMean
+from .base import Brought
+from .round import AllReduceRound
+
+
+class OverlappedMean(AllReduceMean):
+    """An all-reduce whose vector is cut into buckets.
+
+    A bucket begins when all members have computed it and the one before is done, or, if the collective runs several at
+    a time, when fewer than that are running. The last bucket is ready with the whole gradient. So workers only wait for
+    what comes after it, and for what is left of the earlier buckets.
+    Source: Li et al. 2020, PyTorch Distributed, arXiv:2006.15704, 3.2.3.
+    """
+
+    def __init__(self, *args: Any, overlap: Overlap, **more: Any):
+        super().__init__(*args, **more)
+        self.parts = overlap.parts(self.context.message_bytes, self.context.settings.tensor_bytes)
+        self._spans: dict[Member, tuple[int, int]] = {}
+        self._under_way: dict[int, int] = {}  # the start of each running bucket, by its number
+        self._done: simpy.Event = self.context.clock.event()  # occurs when the next bucket is done
+        self._mean_row = -1
+
+    def computes(self, worker: Member) -> None:
+        """Record that `worker` has begun the last gradient before it arrives."""
+        self._spans[worker] = worker.spell
+        if len(self._spans) == len(self.awaited):
+            spans, self._spans = self._spans, {}
+            self.context.clock.process(self._go_on(self.round, list(spans.values())))
+
+    def bring(self, now: AllReduceRound, worker: Member, brought: Brought) -> simpy.Event:
+        for number in self._under_way:
+            self._overlapped(worker, number)
+        done = super().bring(now, worker, brought)
+        if self._under_way:
+            worker.activity.enter("sending")
+        return done
+
+    def _go_on(self, now: AllReduceRound, spans: list[tuple[int, int]]) -> Generator[simpy.Event, Any, None]:
+        clock, last = self.context.clock, len(self.parts) - 1
+        members = sorted(worker.index for worker in self.awaited)
+        for number, part in enumerate(self.parts):
+            ready = max(begin + round((end - begin) * part.ready_at) for begin, end in spans)
+            if number == last:
+                yield now.closed
+            elif ready > clock.now:
+                yield clock.until(ready)
+            while len(self._under_way) == self.collective.collective.at_once:
+                yield self._done
+            self._under_way[number] = clock.now
+            for worker in now.arrived:
+                worker.activity.enter("sending")
+            over = partial(self._end, now, number)
+            self.collective.begin(members, over, part.size_bytes, len(self._under_way))
+        while self._under_way:
+            yield self._done
+        self._finish(self._mean_row)
+
+    def _end(self, now: AllReduceRound, number: int) -> None:
+        """Finish a bucket."""
+        if not now.closed.triggered:
+            for worker in self.awaited:
+                if worker not in now.arrived:
+                    self._overlapped(worker, number)
+                elif len(self._under_way) == 1:
+                    worker.activity.enter("waiting")
+        del self._under_way[number]
+        done, self._done = self._done, self.context.clock.event()
+        done.succeed()
+
+    def _overlapped(self, worker: Member, number: int) -> None:
+        """Record the interval in which the bucket was averaged while `worker` computed."""
+        since, size_bytes = self._under_way[number], self.parts[number].size_bytes
+        self.context.timeline.add(worker.index, "message", since, self.context.clock.now, size_bytes=size_bytes)
+
+    def _run(self, members: list[int], then_s: Callable[[], float], mean: int) -> None:
+        self._mean_row = mean  # used by the last bucket

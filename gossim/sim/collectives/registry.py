@@ -1,0 +1,65 @@
+"""The all-reduces of one cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from ...cluster.buckets import Overlap
+from ...cluster.collectives import Collective
+from ..state.context import Context
+from ..state.protocols import Member
+from .barrier import AllReduceMean
+from .barrier_free import UnbarredMean
+from .base import Averaging
+from .bucketed import OverlappedMean
+from .groups import Groups
+from .partial import PartialMean
+
+
+class AllReduces:
+    """The all-reduces of one cluster, each with its own members."""
+
+    def __init__(self, context: Context, workers: Sequence[Member]):
+        self.context = context
+        self.workers = workers
+        self.by_members: dict[tuple[int, ...], Averaging] = {}
+        self.groups = Groups(context, workers, self.new)
+        self._partial: PartialMean | None = None
+
+    def among(self, members: tuple[int, ...], collective: Collective, **how: Any) -> Averaging:
+        """Return the all-reduce of these workers, the same object for each of them; `how` is what `new` takes."""
+        found = self.by_members.get(members)
+        if found is None:
+            found = self.new(members, collective, **how)
+            self.by_members[members] = found
+        return found
+
+    def new(
+        self,
+        members: Sequence[int],
+        collective: Collective,
+        backup: int = 0,
+        reduction_s_per_byte: float = 0.0,
+        timeout_s: float | None = None,
+        overlap: Overlap | None = None,
+    ) -> Averaging:
+        """Return a new all-reduce among these workers."""
+        own = (self.context, [self.workers[number] for number in members], collective)
+        if not collective.in_front and not self.context.machines:
+            return UnbarredMean(*own, reduction_s_per_byte, overlap)
+        if overlap is not None and not self.context.machines:
+            return OverlappedMean(*own, backup, reduction_s_per_byte, timeout_s, overlap=overlap)
+        return AllReduceMean(*own, backup, reduction_s_per_byte, timeout_s)
+
+    def partial(self, collective: Collective, majority: bool, size_bytes: int | None) -> PartialMean:
+        """Return the partial all-reduce of all workers."""
+        if self._partial is None:
+            self._partial = PartialMean(self.context, self.workers, collective, majority, size_bytes)
+        return self._partial
+
+    def crashed(self, worker: Member) -> None:
+        """Drop what `worker`, which is down, has brought; see `Averaging.crashed`."""
+        for group in list(self.by_members.values()):
+            group.crashed(worker)
+        self.groups.crashed(worker)

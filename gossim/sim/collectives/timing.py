@@ -1,0 +1,240 @@
+"""Runs a collective: how long it takes, and what is sent for it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Generator, Iterator, Sequence
+from typing import Any
+
+import simpy
+
+from ...cluster.collective import NOTHING
+from ...cluster.collectives import Collective, CollectiveCost, Link, RingEvents, RingGather
+from ...cluster.message_rounds import Links, Round, bytes_by_place, duration_s, ring
+from ...units import PER_SECOND, ticks
+from ..network.link_sharing import NEVER
+from ..network.transport import Average
+from ..state.context import Context
+from .message_exchange import MessageExchange
+
+MOST_MEMBERS = 10_000
+"""The most members whose single messages are timed if links differ. For a ring of 10,000, this takes about a second."""
+
+
+class CollectiveRun:
+    """Runs one `collective` whenever it is begun, with changing members.
+
+    A collective that `sends` has its messages on the simulated network. Any other takes the time of its formula. If
+    links differ, this is the time of its messages over the links that they use. Where these are unknown, and among more
+    than MOST_MEMBERS, the formula uses one latency and one bandwidth: those of a ring, the mean latency and the
+    smallest bandwidth. If latency or bandwidth changes meanwhile, the formula does a share of its work in each
+    interval: the length of the interval, divided by the time of the whole under its conditions.
+
+    Args:
+        context: The context of the cluster.
+        collective: The collective to run.
+        reduction_s_per_byte: The time to add up a byte.
+    """
+
+    def __init__(self, context: Context, collective: Collective, reduction_s_per_byte: float):
+        self.context = context
+        self.collective = collective
+        self.reduction_s_per_byte = reduction_s_per_byte
+        self._conditions: tuple[tuple[int, ...], int] = ((), 0)
+        self._costs: dict[tuple[int, int], CollectiveCost] = {}  # under these conditions, by the arguments of `cost`
+        self._bringing = 0  # bytes in flight to recovering workers
+        self._idle_since: int | None = None
+
+    def begin(
+        self,
+        members: list[int],
+        finish: Callable[[], Any],
+        size_bytes: int | None = None,
+        at_once: int = 1,
+        then_s: Callable[[], float] = lambda: 0.0,
+        mean: int = 0,
+    ) -> None:
+        """Run the collective among `members`. At the end, call `finish`.
+
+        Args:
+            members: The numbers of the workers.
+            finish: Called at the end.
+            size_bytes: The size of the vector; by default that of a message.
+            at_once: How many are running, this one included. A formula shares the bandwidth among them.
+            then_s: Called when the collective is over, for how many seconds are still to pass. See `bring_in`.
+            mean: The row of the result.
+        """
+        clock, size = self.context.clock, self.context.message_bytes if size_bytes is None else size_bytes
+        cost = self.cost(members, size, at_once)
+        self.context.network.count(cost.messages, cost.size_bytes, self._links(members, size))
+        brought, self._bringing = self._bringing, 0
+
+        def ended() -> None:
+            self.context.network.bytes_carried += brought
+            finish()
+
+        if len(members) > 1 and (machines := self.context.machines):
+            brought += cost.size_bytes
+            machines.average(Average(members, mean, size, isinstance(self.collective, RingGather)), ended)
+        elif len(members) > 1 and isinstance(self.collective, RingEvents):
+            clock.process(self._ring_of_messages(members, then_s, ended, size))
+        elif len(members) > 1 and self.collective.sends:
+            clock.process(self._messages(members, then_s, ended, size))
+        else:
+
+            def over() -> None:
+                self._idle_since = clock.now
+                self.context.network.bytes_carried += cost.size_bytes
+                if len(members) > 1:
+                    self.context.network.by_formula[self.collective, tuple(members), size] += 1
+                ended()
+
+            idle_s = self._after_idle_s(len(members))
+            if self.context.network.changes:
+                self._go_on(members, size, at_once, 1.0, lambda: clock.after(idle_s + then_s(), over))
+            else:
+                clock.after(cost.seconds + idle_s + then_s(), over)
+
+    def _go_on(
+        self, members: Sequence[int], size_bytes: int, at_once: int, left: float, finish: Callable[[], Any]
+    ) -> None:
+        """Do the share of a formula's work that is `left`, until the network changes; then continue with the rest."""
+        clock, whole_s = self.context.clock, self.cost(members, size_bytes, at_once).seconds
+        change = self.context.network.next_change(self._nodes(members))
+        if change is None or clock.now + ticks(left * whole_s) <= change:
+            clock.after(left * whole_s, finish)
+            return
+        left -= (change - clock.now) / PER_SECOND / whole_s
+        clock.at(change, lambda: self._go_on(members, size_bytes, at_once, left, finish))
+
+    def exchange(self, members: Sequence[int], size_bytes: int) -> MessageExchange:
+        """Return an exchange whose messages are sent when each member arrives. All of them are counted now."""
+        cost = self.cost(members, size_bytes)
+        self.context.network.count(cost.messages, cost.size_bytes, self._links(members, size_bytes))
+        return self._exchange(members, size_bytes)
+
+    def cost(self, members: Sequence[int], size_bytes: int, at_once: int = 1) -> CollectiveCost:
+        """Return the cost by formula among these members, for a vector of `size_bytes`, as one of `at_once`."""
+        members = tuple(members)
+        conditions = members, self.context.clock.now if self.context.network.changes else 0
+        if conditions != self._conditions:
+            self._conditions, self._costs = conditions, {}
+        if (size_bytes, at_once) not in self._costs:
+            self._costs[size_bytes, at_once] = self._reckoned(members, size_bytes, at_once)
+        return self._costs[size_bytes, at_once]
+
+    def bring_in(self, joining: Sequence[int], donor: int) -> Callable[[], float]:
+        """Count the parameters and the optimizer state that `donor` will send to the recovering workers, one after the
+        other.
+
+        Returns:
+            A function that says how many seconds this takes if it begins now.
+        """
+        network = self.context.network
+        settings = self.context.settings.optimizer
+        vectors = 1 + (settings.state_vectors if settings else 0)
+        size_bytes = vectors * self.context.message_bytes
+        network.count(len(joining), size_bytes * len(joining), [(donor, worker, size_bytes) for worker in joining])
+        self._bringing = size_bytes * len(joining)
+        overhead_s = network.settings.message_overhead_s
+
+        def takes_s() -> float:
+            sending_s = 0.0
+            for worker in joining:
+                sending_s += network.links.takes_s(donor, worker, size_bytes, after_s=sending_s)
+            return sending_s + max((network.latency_s(donor, worker) + overhead_s for worker in joining), default=0.0)
+
+        return takes_s
+
+    def _links(self, members: Sequence[int], size_bytes: int) -> Iterator[tuple[int, int, float]]:
+        """Yield the bytes from each node to each other. If the messages are unknown, they are those of a ring."""
+        if (count := len(members)) > 1:
+            nodes, rounds = self._nodes(members), self.collective.rounds(count, size_bytes)
+            for (sender, receiver), sent in bytes_by_place(rounds or ring(range(count), size_bytes)).items():
+                yield nodes[sender], nodes[receiver], sent
+
+    def _after_idle_s(self, count: int) -> float:
+        """Return the additional time of connections that have been idle and are used one after the other."""
+        settings, now = self.context.network.settings, self.context.clock.now
+        idle = self._idle_since is None or now - self._idle_since > ticks(settings.resend_timeout_s)
+        return settings.after_idle_s * self.collective.connections(count) if idle and count > 1 else 0.0
+
+    def _reckoned(self, members: tuple[int, ...], size_bytes: int, at_once: int) -> CollectiveCost:
+        count = len(members)
+        if count == 1:
+            return NOTHING
+        cost = self.collective.cost(count, size_bytes, self._link(members, at_once))
+        differs = self.context.network.settings.differs and count <= MOST_MEMBERS
+        rounds = self.collective.rounds(count, size_bytes) if differs else None
+        return cost if rounds is None else cost._replace(seconds=self._over_links_s(members, rounds))
+
+    def _link(self, members: Sequence[int], at_once: int) -> Link:
+        """Return one latency and one bandwidth for a formula, from the ring of these members."""
+        network = self.context.network
+        ring = list(zip(members, (*members[1:], members[0]), strict=True))
+        latency_s = self.collective.latency_s([network.latency_s(m, n) for m, n in ring])
+        shared = Counter(end for m, n in ring for end in network.links.uplinks(m, n))
+        regions = [network.links.capacity(end) / count for end, count in shared.items()]
+        slowest = min(*(network.links.one(m, n) for m, n in ring), *regions)
+        round_s = latency_s + network.settings.message_overhead_s
+        return Link(round_s, at_once / slowest, self.reduction_s_per_byte)
+
+    def _over_links_s(self, members: Sequence[int], rounds: Sequence[Round]) -> float:
+        network = self.context.network
+
+        def latency_s(sender: int, receiver: int) -> float:
+            return network.latency_s(sender, receiver) + network.settings.message_overhead_s
+
+        return duration_s(rounds, self._nodes(members), Links(latency_s, network.links, self.reduction_s_per_byte))
+
+    def _nodes(self, members: Sequence[int]) -> list[int]:
+        workers = self.context.settings.workers
+        return [*members, *range(workers, workers + self.collective.servers)]
+
+    def _exchange(self, members: Sequence[int], size_bytes: int) -> MessageExchange:
+        rounds = (self.collective.rounds(len(members), size_bytes) or []) if len(members) > 1 else []
+        exchange = MessageExchange(self.context, self._nodes(members), rounds, self.reduction_s_per_byte)
+        for place in range(len(members), len(exchange.nodes)):  # servers are always there
+            self.context.clock.process(exchange.part(place))
+        return exchange
+
+    def _messages(
+        self, members: Sequence[int], then_s: Callable[[], float], finish: Callable[[], None], size_bytes: int
+    ) -> Generator[simpy.Event, Any, None]:
+        clock, exchange = self.context.clock, self._exchange(members, size_bytes)
+        yield clock.all_of([clock.process(exchange.part(place)) for place in range(len(members))])
+        yield clock.wait(then_s())
+        finish()
+
+    def _ring_of_messages(
+        self, members: list[int], then_s: Callable[[], float], finish: Callable[[], None], size_bytes: int
+    ) -> Generator[simpy.Event, Any, None]:
+        clock, count = self.context.clock, len(members)
+        came = [[clock.event() for _ in range(2 * (count - 1))] for _ in members]
+        yield clock.all_of(
+            [clock.process(self._passing_on(members, place, came, size_bytes / count)) for place in range(count)]
+        )
+        reduction_s = (count - 1) / count * size_bytes * self.reduction_s_per_byte
+        yield clock.wait(reduction_s + then_s())
+        finish()
+
+    def _passing_on(
+        self, members: list[int], place: int, came: list[list[simpy.Event]], chunk_bytes: float
+    ) -> Generator[simpy.Event, Any, None]:
+        """In each round, send a chunk on, and wait until the chunk from behind has arrived and the own one has left."""
+        clock, network, count = self.context.clock, self.context.network, len(members)
+        following = (place + 1) % count
+        for number, event in enumerate(came[place]):
+            arrives = came[following][number]
+            sent = network.transfer(
+                members[place],
+                members[following],
+                chunk_bytes,
+                arrives.succeed,
+                reliable=True,
+                outlives=True,
+            )
+            yield event
+            # If transfers share a link, a chunk that has not left yet would otherwise slow down the next one.
+            if clock.now < sent.leaves < NEVER:
+                yield clock.until(sent.leaves)

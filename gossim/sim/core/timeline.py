@@ -1,0 +1,138 @@
+"""Records what each worker does."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from bisect import bisect_right
+from operator import itemgetter
+from typing import Any, Literal, NamedTuple
+
+from ...units import PER_SECOND
+from .clock import Clock
+
+ActivityKind = Literal["computing", "waiting", "sending", "down", "message"]
+
+TIMELINE_INTERVALS = 20_000
+"""The number of intervals that a run records, for the first seed of each arm."""
+
+
+class Interval(NamedTuple):
+    """The `worker` did `activity` from `start_s` to `end_s`.
+
+    `computing`, `waiting`, `sending` and `down` follow each other without a gap. `sending` is a collective, during
+    which the worker can do nothing else. `message` is a message in flight while its sender goes on: it has
+    `size_bytes`, a `receiver` and, if there are weights, a weight `alpha`. Other activities have none of these.
+    """
+
+    worker: int
+    activity: ActivityKind
+    start_s: float
+    end_s: float
+    receiver: int | None = None
+    size_bytes: int | None = None
+    alpha: float | None = None
+
+
+class Timeline:
+    """The first `limit` intervals of a run, in the order in which they ended. The limit bounds the memory.
+
+    Planned steps are added late. So even if it is `full`, it takes those that ended until the tick `open_until`.
+    """
+
+    def __init__(self, clock: Clock, limit: int):
+        self.clock, self.limit = clock, limit
+        self.full, self.open_until = not limit, math.inf if limit else -1
+        self._rows: list[tuple[Any, ...]] = []  # the tick and the turn of its end, then an Interval in ticks
+
+    def columns(self) -> dict[str, Any]:
+        """Return the intervals by the fields of `Interval`."""
+        rows = sorted(self._rows, key=itemgetter(0, 1))[: self.limit]
+        found = {name: [row[place] for row in rows] for place, name in enumerate(Interval._fields, 2)}
+        return found | {name: [tick / PER_SECOND for tick in found[name]] for name in ("start_s", "end_s")}
+
+    @property
+    def intervals(self) -> list[Interval]:
+        return list(map(Interval, *self.columns().values()))
+
+    def add(
+        self,
+        worker: int,
+        activity: ActivityKind,
+        start: int,
+        end: int,
+        receiver: int | None = None,
+        size_bytes: int | None = None,
+        alpha: float | None = None,
+    ) -> None:
+        """Add an interval from `start` to `end`, in ticks."""
+        if end > start and not self.full:
+            clock = self.clock
+            turn = clock.ended_node if clock.ended_tick == clock.now else -1
+            self._rows.append((clock.now, turn, worker, activity, start, end, receiver, size_bytes, alpha))
+            if len(self._rows) >= self.limit:
+                self.full, self.open_until = True, clock.now
+
+    def add_steps(self, worker: int, ticks: list[int]) -> None:
+        """Add the planned steps between these ticks. Each ended just before what followed from the worker's turn."""
+        steps = itertools.pairwise(ticks[: bisect_right(ticks, self.open_until)])
+        self._rows += [(end, worker - 0.5, worker, "computing", start, end, None, None, None) for start, end in steps]
+        if len(self._rows) >= self.limit and not self.full:
+            self.full, self.open_until = True, self.clock.now
+
+
+class Activity:
+    """The current activity of one worker, and the ticks that it has spent on each kind."""
+
+    __slots__ = ("computing", "down", "kind", "sending", "since", "timeline", "waiting", "worker")
+
+    def __init__(self, timeline: Timeline, worker: int):
+        self.timeline = timeline
+        self.worker = worker
+        self.kind: ActivityKind = "waiting"
+        self.since = timeline.clock.now
+        self.computing = self.waiting = self.sending = self.down = 0
+
+    def enter(self, kind: ActivityKind) -> None:
+        """Begin the activity `kind`. As long as the timeline is recorded, this begins a new interval."""
+        timeline = self.timeline
+        if kind == self.kind and timeline.full:
+            return
+        now = timeline.clock.now
+        if now > self.since:
+            setattr(self, self.kind, getattr(self, self.kind) + now - self.since)
+            timeline.add(self.worker, self.kind, self.since, now)
+            self.since = now
+        self.kind = kind
+
+    def began_late(self, ticks: int) -> int:
+        """Count the first `ticks` of the present computing as waiting. If they are negative, they are returned."""
+        if self.kind == "computing" and ticks > 0:
+            began = min(self.since + ticks, self.timeline.clock.now)
+            self.timeline.add(self.worker, "waiting", self.since, began)
+            self.waiting, self.since = self.waiting + began - self.since, began
+        return min(ticks, 0)
+
+    def stepped(self, ends: list[int]) -> None:
+        """Record that planned steps have ended at these ticks, and that the worker computes on."""
+        self.timeline.add_steps(self.worker, [self.since, *ends])
+        self.computing += ends[-1] - self.since
+        self.since = ends[-1]
+
+    @property
+    def busy_s(self) -> float:
+        """Seconds spent computing until now, including the current interval."""
+        return self.spent_s("computing")
+
+    @property
+    def waiting_s(self) -> float:
+        """Seconds spent on anything else until now."""
+        return (self.timeline.clock.now - self._ticks("computing")) / PER_SECOND
+
+    def spent_s(self, kind: ActivityKind) -> float:
+        """Return the seconds spent on `kind` until now, including the present interval."""
+        return self._ticks(kind) / PER_SECOND
+
+    def _ticks(self, kind: ActivityKind) -> int:
+        spent: int = getattr(self, kind)
+        return spent + self.timeline.clock.now - self.since if self.kind == kind else spent

@@ -1,0 +1,229 @@
+"""Links whose connections all send at the same time, at fair rates."""
+
+from __future__ import annotations
+
+import math
+from collections import deque
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+from ...cluster.link_rates import End, LinkRates
+from ...units import PER_SECOND, ticks
+from ..core.clock import Clock
+from .link_sharing import NEVER, Transfer, Unshared
+from .max_min import Others, Share, passages, settle
+from .traffic import PAIRS
+
+FOREVER = float(NEVER)
+
+CROWD = 32
+"""At an end with more flows, the changes of one instant are shared out together, and one event checks all flows."""
+
+
+@dataclass(eq=False, slots=True)
+class _Flow:
+    """A transfer in its connection.
+
+    `left` is the number of bytes that are still to be sent. `ends_at` is the end at the current rate, in ticks. `due`
+    is the tick at which the flow is checked next, which may be earlier.
+    """
+
+    transfer: Transfer
+    latency_s: float
+    arrive: Callable[[], Any]
+    left: float
+    shares: Sequence[Share[_Flow]] = ()
+    rate: float = 0.0
+    since: int = 0
+    ends_at: int = NEVER
+    due: int = NEVER
+    over: bool = False
+
+
+class _Route(NamedTuple):
+    """The ends that transfers of a connection pass, their shares, and each share with the others."""
+
+    ends: tuple[End, ...]
+    shares: tuple[Share[_Flow], ...]
+    passages: list[tuple[Share[_Flow], Share[_Flow] | Others[_Flow]]]
+
+
+class Fair(Unshared):
+    """Max-min fairness among connections. A sender and a receiver have one connection, which carries its transfers one
+    after the other.
+
+    All connections send at the same time. No rate can grow without lowering that of a connection that has no more.
+    Rates change whenever a transfer begins or ends, but only for the connections that this affects.
+
+    Source: Bertsekas and Gallager 1992, Data Networks, 6.5.2.
+    """
+
+    spares_receiver = True
+
+    def __init__(self, clock: Clock, links: LinkRates, jitters: bool = False, seed: int = 0):
+        super().__init__(clock, links, jitters, seed)
+        self._at: dict[End, Share[_Flow]] = {}
+        # The queue of each connection: the transfer that is being sent, and those after it, which have not begun.
+        self._connections: dict[tuple[int, int], deque[tuple[Transfer, Callable[[], None]]]] = {}
+        self._begun: Sequence[Share[_Flow]] = ()  # what the transfer uses that has just begun
+        self._arrived: dict[tuple[int, int], int] = {}
+        self._changing: set[End] = set()  # ends whose next change is planned
+        self._crowded: dict[Share[_Flow], None] = {}  # ends with changes that are not shared out yet
+        self._route = lru_cache(PAIRS)(self._find_route)
+
+    def start(self, transfer: Transfer, begin: Callable[[], None]) -> None:
+        link = transfer.sender, transfer.receiver
+        if not transfer.size_bytes or self._route(*link, False) is None:
+            begin()
+            return
+        if link in self._connections:
+            self._connections[link].append((transfer, begin))
+        else:
+            self._connections[link] = deque([(transfer, begin)])
+            self._share(self._begin_first(link))
+
+    def carry(self, transfer: Transfer, latency_s: float, arrive: Callable[[], Any]) -> None:
+        if not transfer.size_bytes or (route := self._route(transfer.sender, transfer.receiver, transfer.gone)) is None:
+            transfer.leaves = self.clock.now
+            self.clock.after(latency_s, arrive)
+            return
+        ends, self._begun, passed = route
+        for end in ends if self.links.measured else ():
+            self._follow(end)
+        flow = _Flow(transfer, latency_s, arrive, transfer.size_bytes, self._begun)
+        for share, others in passed:
+            share.flows[flow] = others
+
+    def drop(self, sender: int) -> None:
+        sending = self._at.get(("up", sender))
+        for head in list(sending.flows if sending else ()):
+            link = head.transfer.sender, head.transfer.receiver
+            first, *waiting = self._connections[link]
+            self._connections[link] = deque([first, *(place for place in waiting if not place[0].over)])
+            if head.transfer.over:
+                self._next(head)
+
+    def _find_route(self, sender: int, receiver: int, gone: bool) -> _Route | None:
+        """Return the route of a transfer, or None if nothing limits it."""
+        ends = self._ends(sender, receiver, gone)
+        shares = tuple([self._at.get(end) or self._at.setdefault(end, Share(self.links.capacity(end))) for end in ends])
+        return _Route(ends, shares, passages(shares)) if min([share.capacity for share in shares]) < math.inf else None
+
+    def _ends(self, sender: int, receiver: int, gone: bool) -> tuple[End, ...]:
+        """Return the ends of links that a transfer passes.
+
+        If it is lost before, these do not include the receiver's.
+        """
+        links = self.links
+        if not links.paired:
+            return (("up", sender),) if gone else (("up", sender), ("down", receiver))
+        ends: tuple[End, ...] = ("up", sender), ("pair", (sender, receiver)), *links.uplinks(sender, receiver)
+        return tuple(end for end in ends if end[0] != "in") if gone else (*ends, ("down", receiver))
+
+    def _begin_first(self, link: tuple[int, int]) -> Sequence[Share[_Flow]]:
+        """Begin the next transfer of a connection that takes time. Return the shares that it uses, if any."""
+        queue = self._connections[link]
+        while queue:
+            self._begun = ()
+            queue[0][1]()
+            if self._begun:
+                return self._begun
+            queue.popleft()
+        del self._connections[link]
+        return ()
+
+    def _follow(self, end: End) -> None:
+        """Follow the changing capacity of an end that is about to be used."""
+        share = self._at[end]
+        if not share.flows:
+            share.capacity = self.links.capacity(end)
+        self._plan_change(end, share)
+
+    def _plan_change(self, end: End, share: Share[_Flow]) -> None:
+        """Compute new rates when the capacity of an end in use changes."""
+        tick = self.links.over_time(*end).until(self.clock.now)
+        if tick is None or end in self._changing:
+            return
+
+        def change() -> None:
+            self._changing.discard(end)
+            if share.flows:
+                share.capacity = self.links.capacity(end)
+                self._plan_change(end, share)
+                self._share((share,))
+
+        self._changing.add(end)
+        self.clock.at(tick, change)
+
+    def _next(self, flow: _Flow) -> None:
+        """End `flow`, the first of its connection, and begin the next one."""
+        flow.over, link = True, (flow.transfer.sender, flow.transfer.receiver)
+        for share in flow.shares:
+            del share.flows[flow]
+        self._connections[link].popleft()
+        self._share((*flow.shares, *self._begin_first(link)))
+
+    def _finish(self, flow: _Flow) -> None:
+        transfer, clock = flow.transfer, self.clock
+        transfer.leaves = clock.now
+        if transfer.left is not None:
+            transfer.left()
+            transfer.left = None
+        arrives = clock.now + ticks(flow.latency_s)
+        if self.jitters:  # messages arrive in the order of sending
+            link = transfer.sender, transfer.receiver
+            arrives = self._arrived[link] = max(arrives, self._arrived.get(link, 0))
+        clock.at(arrives, flow.arrive)
+        self._next(flow)
+
+    def _share(self, shares: Sequence[Share[_Flow]]) -> None:
+        """Share the links again, after a change at these ends."""
+        for share in shares:
+            if len(share.flows) > CROWD or self._crowded:
+                if not self._crowded:
+                    self.clock.at(self.clock.now, self._share_crowded)
+                return self._crowded.update(dict.fromkeys(shares))
+        for flow in self._set_rates(shares):
+            flow.due = flow.ends_at
+            self.clock.at(flow.due, self._look, flow, flow.due)
+
+    def _share_crowded(self) -> None:
+        shares, self._crowded = self._crowded, {}
+        self._plan_together(self._set_rates(shares))
+
+    def _plan_together(self, flows: list[_Flow]) -> None:
+        if (due := min([flow.ends_at for flow in flows], default=NEVER)) < NEVER:
+            self.clock.at(due, self._look_together, flows, due)
+        for flow in flows:
+            flow.due = due
+
+    def _look_together(self, flows: list[_Flow], due: int) -> None:
+        flows = [flow for flow in flows if flow.due == due and not flow.over]
+        ending = [flow for flow in flows if flow.ends_at <= due]
+        self._plan_together([flow for flow in flows if flow.ends_at > due])
+        for flow in ending:
+            self._look(flow, due)
+
+    def _set_rates(self, shares: Iterable[Share[_Flow]]) -> list[_Flow]:
+        """Set new rates for all flows that a change at these ends affects. Returns those to check sooner."""
+        now, sooner = self.clock.now, []
+        for flow, rate in settle(shares):
+            left = flow.left - flow.rate * ((now - flow.since) / PER_SECOND)
+            flow.left, flow.rate, flow.since = left if left > 0 else 0.0, rate, now
+            lasts = flow.left / rate * PER_SECOND
+            flow.ends_at = ends_at = now + round(lasts) if lasts < FOREVER else NEVER
+            if ends_at < flow.due:
+                sooner.append(flow)
+        return sooner
+
+    def _look(self, flow: _Flow, due: int) -> None:
+        """Check a flow when it should end, because it may have slowed down."""
+        if flow.over or flow.due != due:
+            return
+        if flow.ends_at > due:
+            flow.due = flow.ends_at
+            self.clock.at(flow.due, self._look, flow, flow.due)
+        else:
+            self._finish(flow)

@@ -1,0 +1,278 @@
+"""The network: how long messages take, whether they arrive, and what has been sent so far."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from typing import Any
+
+from ...cluster.bandwidth import Rates
+from ...cluster.collective import Collective
+from ...cluster.device_trace import Device
+from ...cluster.latency import latency_s
+from ...cluster.link_rates import LinkRates
+from ...cluster.message_loss import Independent
+from ...cluster.network import NetworkSettings
+from ...cluster.over_time import LatencyOverTime
+from ...cluster.step_function import StepFunction, next_step
+from ...rng import Purpose
+from ...units import PER_SECOND
+from ..core.clock import Clock
+from ..core.timeline import Timeline
+from .fair_links import Fair
+from .fifo_links import Fifo
+from .link_sharing import NEVER, Transfer, Unshared
+from .message import Message
+from .slow_start import IdleConnections
+from .staleness import Ages
+from .traffic import Direction, Exchange, exchange_of
+
+SHARING: dict[str, type[Unshared]] = {"none": Unshared, "fifo": Fifo, "fair": Fair}
+"""The rules for sharing links, by the name in `network.sharing`."""
+
+
+class Network:
+    """Links between workers, and a count of everything on them.
+
+    The weight α of a message counts as in flight until it is merged or lost. Bytes and messages count only parameter
+    vectors; a request without any takes its latency and no bytes. `release` is called with each row of a message that
+    is lost.
+    """
+
+    def __init__(
+        self,
+        clock: Clock,
+        settings: NetworkSettings,
+        seed: int,
+        timeline: Timeline,
+        release: Callable[[int], None] = lambda row: None,
+        devices: tuple[Device, ...] = (),
+    ):
+        self.clock = clock
+        self.timeline = timeline
+        self.settings = settings
+        self.seed = seed
+        self.release = release
+        rates = settings.bandwidth_bytes_per_s
+        self.links = LinkRates(rates, seed, devices, settings.efficiency, lambda: clock.now)
+        self.rates: Callable[[int], Rates] = self.links.worker
+        self.sharing = SHARING[settings.shared](
+            clock, self.links, settings.jitter_s is not None or settings.latency_changes, seed
+        )
+        self._same_latency_s = float(settings.latency_s) if isinstance(settings.latency_s, int | float) else None
+        self._may_lose = settings.loss is not None or bool(settings.partitions)
+        self.idle = IdleConnections(clock, settings) if settings.after_idle_s else None
+        self.bytes_sent = 0
+        self.bytes_between_regions: float = 0
+        self.regions: dict[int, int] = {}  # of each node, if bytes between them have their own price
+        self.on_sent: Callable[[], None] | None = None
+        self.bytes_carried: float = 0  # bytes that have crossed their links
+        self.messages_sent = self.messages_lost = 0
+        self.alpha_lost: Any = 0
+        self.unit: Any = 1  # unit of the weights, so that they do not become too small
+        self.ages = Ages()
+        self.in_flight: dict[Message, None] = {}  # in order of sending, from sending until merged or lost
+        self.exchanges: dict[Direction, Exchange] = {}  # for links on which anything was sent
+        self.by_formula: Counter[tuple[Collective, tuple[int, ...], int]] = Counter()
+        """The number of finished collectives that are formulas, by members and size of the vector."""
+        self._transfers: dict[Transfer, None] = {}
+        self._latency_s: dict[tuple[int, int], float] = {}
+        self._latencies: dict[int, StepFunction] = {}  # for each sender, if latency changes
+        self._jitter_s: dict[tuple[int, int], Iterator[float]] = {}
+        self._losses: dict[tuple[int, int], Iterator[bool]] = {}
+
+    def latency_s(self, sender: int, receiver: int, tick: int | None = None) -> float:
+        """Return the latency of the directed link in seconds, now or at another tick. It does not depend on earlier
+        messages.
+        """
+        if self._same_latency_s is not None:
+            return self._same_latency_s
+        if isinstance(self.settings.latency_s, LatencyOverTime):
+            return self._latency(self.settings.latency_s, sender).at(self.clock.now if tick is None else tick)
+        link = (sender, receiver)
+        found = self._latency_s.get(link)
+        if found is None:
+            found = self._latency_s[link] = latency_s(self.settings.latency_s, sender, receiver, self.seed)
+        return found
+
+    def _latency(self, section: LatencyOverTime, sender: int) -> StepFunction:
+        if sender not in self._latencies:
+            self._latencies[sender] = section.of_worker(sender)
+        return self._latencies[sender]
+
+    @property
+    def changes(self) -> bool:
+        """Whether latency or bandwidth changes with time."""
+        return self.links.measured is not None or self.settings.latency_changes
+
+    def next_change(self, workers: Iterable[int]) -> int | None:
+        """Return the next tick at which the latency or the bandwidth of any of these workers changes, or None."""
+        section, measured = self.settings.latency_s, self.links.measured
+        found: list[StepFunction] = []
+        for worker in workers:
+            found += measured(worker) if measured else ()
+            found += [self._latency(section, worker)] if isinstance(section, LatencyOverTime) else ()
+        return next_step(found, self.clock.now)
+
+    def count(self, messages: int, size_bytes: int, links: Iterable[tuple[int, int, float]] = ()) -> None:
+        """Count `messages` of `size_bytes` in total. `links` has their senders, receivers and bytes."""
+        self.messages_sent += messages
+        self.bytes_sent += size_bytes
+        if regions := self.regions:
+            self.bytes_between_regions += sum(size for one, other, size in links if regions[one] != regions[other])
+        if self.on_sent:
+            self.on_sent()
+
+    def send(
+        self,
+        message: Message,
+        size_bytes: int,
+        deliver: Callable[[Message], Any],
+        reliable: bool = False,
+        lost: Callable[[], Any] = lambda: None,
+    ) -> None:
+        """Send `message`. `deliver` is called with it when it arrives, or `lost` when it is lost for good."""
+        self.count(1, size_bytes, ((message.sender, message.receiver, size_bytes),))
+        self.in_flight[message] = None
+        message.after = self.ages.now(self.clock)
+
+        arrive = partial(deliver, message) if self.timeline.full else partial(self._show, message, size_bytes, deliver)
+        lose = partial(self.lose, message, lost)
+        message.exchange = self.transfer(
+            message.sender, message.receiver, size_bytes, arrive, lose, reliable, rows=message.rows
+        ).exchange
+
+    def _show(self, message: Message, size_bytes: int, deliver: Callable[[Message], Any]) -> None:
+        """Deliver a message, and add its flight to the timeline."""
+        alpha = None if message.alpha is None else float(message.alpha * self.unit)
+        self.timeline.add(message.sender, "message", message.sent, self.clock.now, message.receiver, size_bytes, alpha)
+        deliver(message)
+
+    def transfer(
+        self,
+        sender: int,
+        receiver: int,
+        size_bytes: float,
+        deliver: Callable[[], Any],
+        lose: Callable[[], Any] = lambda: None,
+        reliable: bool = False,
+        outlives: bool = False,
+        rows: tuple[int, ...] = (),
+    ) -> Transfer:
+        """Carry `size_bytes` bytes without counting them; 0 bytes are a request.
+
+        A `reliable` transfer is repeated until it arrives; with `outlives`, even after its sender has failed.
+        """
+        transfer = Transfer(
+            sender, receiver, size_bytes, deliver, lose, reliable or self.settings.resend, outlives, rows
+        )
+        if size_bytes:
+            transfer.exchange = exchange_of(self.exchanges, sender, receiver)
+        self._transfers[transfer] = None
+        self._carry(transfer)
+        return transfer
+
+    def crashed(self, sender: int) -> None:
+        """Lose what `sender` has not sent completely, or would send again."""
+        for transfer in list(self._transfers):
+            if transfer.sender != sender or transfer.outlives:
+                continue
+            if transfer.leaves > self.clock.now:
+                if self.idle is not None:
+                    self.idle.ends(transfer)
+                self._end(transfer, transfer.lose)
+            else:
+                transfer.reliable = False  # it may still arrive, but nobody is left to send it again
+        self.sharing.drop(sender)
+
+    def merged(self, message: Message) -> None:
+        """Record that `message` has been merged, so that its weight now belongs to its receiver."""
+        del self.in_flight[message]
+        if message.exchange is not None:
+            message.exchange.merged += 1
+            self.ages.merged(message, self.ages.now(self.clock))
+            message.exchange.age_ticks += self.clock.now - message.sent
+
+    def lose(self, message: Message, then: Callable[[], Any] = lambda: None) -> None:
+        """Lose `message`, which will never be merged: count its weight as lost and free its rows."""
+        del self.in_flight[message]
+        self.messages_lost += 1
+        if message.alpha is not None:
+            self.alpha_lost += message.alpha * self.unit
+        for row in message.rows:
+            self.release(row)
+        then()
+
+    def parted(self, sender: int, receiver: int, tick: int) -> bool:
+        """Return whether a partition separates the two workers at this time."""
+        partitions = self.settings.partitions
+        return bool(partitions) and any(part.parts(sender, receiver, tick / PER_SECOND) for part in partitions)
+
+    def _carry(self, transfer: Transfer) -> None:
+        if transfer.exchange is not None:
+            transfer.exchange.messages += 1
+            transfer.exchange.size_bytes += transfer.size_bytes
+        self.sharing.start(transfer, partial(self._begin, transfer))
+
+    def _begin(self, transfer: Transfer) -> None:
+        if transfer.over:
+            return  # its sender has crashed at this instant
+        link, latency_s = (transfer.sender, transfer.receiver), self._same_latency_s
+        if self._may_lose:
+            transfer.gone = self._is_lost(*link) or self.parted(*link, self.sharing.begins(transfer))
+        if latency_s is None:
+            latency_s = self.latency_s(*link, self.sharing.begins(transfer))
+        if self.settings.jitter_s is not None:
+            if link not in self._jitter_s:
+                self._jitter_s[link] = self.settings.jitter_s.draws(self.seed, Purpose.JITTER, *link)
+            latency_s += next(self._jitter_s[link])
+        if transfer.size_bytes:
+            latency_s += self.settings.message_overhead_s
+            if self.idle is not None:
+                latency_s += self.idle.begins_s(transfer)
+        self.sharing.carry(transfer, latency_s, partial(self._arrive, transfer))
+        if transfer.left is not None and transfer.leaves < NEVER:
+            self.clock.at(transfer.leaves, transfer.left)
+            transfer.left = None
+
+    def _is_lost(self, sender: int, receiver: int) -> bool:
+        loss = self.settings.loss
+        if loss is None:
+            return False
+        link = (sender, receiver)
+        if link not in self._losses:
+            law = Independent(probability=loss) if isinstance(loss, float) else loss
+            self._losses[link] = law.losses(self.seed, sender, receiver)
+        return next(self._losses[link])
+
+    def _arrive(self, transfer: Transfer) -> None:
+        if self.idle is not None:
+            self.idle.ends(transfer)
+        if transfer.over:
+            return
+        if not (self._may_lose and (transfer.gone or self.parted(transfer.sender, transfer.receiver, self.clock.now))):
+            if transfer.exchange is not None:
+                transfer.exchange.carried += transfer.size_bytes
+                self.bytes_carried += transfer.size_bytes
+            self._end(transfer, transfer.deliver)
+        elif transfer.reliable:
+            transfer.leaves = NEVER
+            waits_s = self.sharing.expected_in_s(transfer) + self.settings.resend_timeout_s
+            self.clock.after(waits_s, lambda: self._again(transfer))
+        else:
+            self._end(transfer, transfer.lose)
+
+    def _again(self, transfer: Transfer) -> None:
+        if not transfer.over:
+            if transfer.size_bytes:
+                self.count(
+                    1, math.ceil(transfer.size_bytes), [(transfer.sender, transfer.receiver, transfer.size_bytes)]
+                )
+            self._carry(transfer)
+
+    def _end(self, transfer: Transfer, act: Callable[[], Any]) -> None:
+        transfer.over = True
+        del self._transfers[transfer]
+        act()

@@ -1,0 +1,63 @@
+"""What may take the place of the simulated links: real processes, or the times that those have measured."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from itertools import cycle
+from typing import Any, NamedTuple, Protocol
+
+from ...cluster.link_rates import LinkRates
+from ...cluster.times_of import Kind, TimesOf
+from ...units import ticks
+from ..core.clock import Clock
+from .link_sharing import Transfer, Unshared
+
+
+class Average(NamedTuple):
+    """An all-reduce that gives its members the `row` of a mean. If it `gathers`, each gets the vectors of all."""
+
+    members: Sequence[int]
+    row: int
+    size_bytes: int
+    gathers: bool
+
+
+class Machines(Protocol):
+    """Decides when messages arrive and all-reduces end. These begin when all members are there, without buckets."""
+
+    clock: Clock
+
+    def carry(self, transfer: Transfer, arrive: Callable[[], Any]) -> None: ...
+    def average(self, asked: Average, finish: Callable[[], Any]) -> None: ...
+
+
+class LinksOfMachines(Unshared):
+    def __init__(self, machines: Machines, links: LinkRates):
+        super().__init__(machines.clock, links)
+        self.machines = machines
+
+    def carry(self, transfer: Transfer, latency_s: float, arrive: Callable[[], Any]) -> None:
+        self.machines.carry(transfer, arrive)
+
+
+class MeasuredMachines:
+    """Messages and all-reduces of each kind take the times of a real run, one after the other."""
+
+    def __init__(self, times: TimesOf, seed: int):
+        self.clock, self.times, self.seed = Clock(), times, seed
+        self._seconds: dict[Kind, Iterator[float]] = {}
+        self._arrived: dict[tuple[int, int], int] = defaultdict(int)
+
+    def carry(self, transfer: Transfer, arrive: Callable[[], Any]) -> None:
+        link = transfer.sender, transfer.receiver
+        self._arrived[link] = max(self._arrived[link], self._end(Kind("message", *link, 2, int(transfer.size_bytes))))
+        self.clock.at(self._arrived[link], arrive)  # on one connection, none overtakes another
+
+    def average(self, asked: Average, finish: Callable[[], Any]) -> None:
+        self.clock.at(self._end(Kind("allreduce", asked.members[0], -1, len(asked.members), asked.size_bytes)), finish)
+
+    def _end(self, kind: Kind) -> int:
+        if kind not in self._seconds:
+            self._seconds[kind] = cycle(self.times.seconds(self.seed, kind).tolist())
+        return self.clock.now + ticks(next(self._seconds[kind]))

@@ -1,0 +1,103 @@
+"""The worker of your own algorithms, which notices a forgotten `yield` and steps along several gradients.
+
+Without `yield`, a worker goes on at the same instant, with wrong results or forever. Only sure mistakes are
+refused: an event may be kept and yielded later, as in `yield computed | w.wait(0.1)`.
+"""
+
+from __future__ import annotations
+
+import dis
+import inspect
+import sys
+from collections.abc import Callable
+from functools import lru_cache, wraps
+from pathlib import Path
+from types import CodeType
+from typing import Any
+
+from ...errors import RunError
+from ..state.protocols import DistributedAlgorithm, is_built_in
+from .worker import Worker
+from .yield_check import misused_in_source
+
+EVENTS = ("compute", "wait", "news", "pull", "find_group")
+"""The verbs that need `yield`. A worker may `ask` without waiting for the answer."""
+
+GENERATORS = [name for name, _ in inspect.getmembers(Worker, inspect.isgeneratorfunction) if not name.startswith("_")]
+"""The verbs that need `yield from`."""
+
+AT_ONCE = ("gradient", "receive", "push", "spread", "tell", "ask")
+"""Other verbs of which an endless loop has at least one."""
+
+MISUSES = {"yield": ("POP_TOP", "GET_YIELD_FROM_ITER"), "yield from": ("POP_TOP", "YIELD_VALUE")}
+"""Python's instructions that drop the value of a call, or wait for it in the wrong way."""
+
+MOST_CALLS = 100_000
+"""Of one worker at one instant, besides ten for each worker that it may talk to."""
+
+
+class WatchedWorker(Worker):
+    """A worker whose verbs raise RunError if their event is dropped, or if simulated time stands still."""
+
+    _instant, _calls = -1, 0
+    _surplus = 0  # gradients beyond one for each step
+
+    def count_step(self) -> None:
+        """Count a step, and for `until.epochs` the samples of all gradients since the last one."""
+        context, more = self.context, self.gradients - (self.taken + 1) - self._surplus
+        if context.steps_in_epochs is not None and more > 0:
+            self._surplus += more
+            context.steps_in_epochs -= more
+            context.steps.end_sooner(context.steps_in_epochs)
+        super().count_step()
+
+    def _is_stuck(self) -> bool:
+        """Count a call, and return whether there were too many at this instant."""
+        now = self.context.clock.now
+        self._instant, self._calls = now, self._calls + 1 if now == self._instant else 1
+        return self._calls > MOST_CALLS + 10 * self.workers
+
+
+def worker_class(algorithm: DistributedAlgorithm) -> type[Worker]:
+    """Return the class of an algorithm's workers. Raises RunError if its method `worker` can never yield."""
+    if is_built_in(algorithm):
+        return Worker
+    code = getattr(algorithm.worker, "__code__", None)
+    if code and not any(each.opname.startswith(("YIELD", "RETURN")) for each in dis.get_instructions(code)):
+        raise RunError(f"the algorithm '{algorithm.name}': its method `worker` must yield, as in `yield w.compute()`")
+    if mistake := misused_in_source(algorithm):
+        raise RunError(f"the algorithm '{algorithm.name}': {mistake}")
+    return WatchedWorker
+
+
+def _watched(name: str, keyword: str = "") -> Callable[..., Any]:
+    """Return a verb that checks each of its calls. `keyword` must stand before it."""
+    verb = getattr(Worker, name)
+
+    @wraps(verb)
+    def checked(worker: WatchedWorker, *arguments: Any, **options: Any) -> Any:
+        caller = sys._getframe(1)
+        if keyword and _instruction_after(caller.f_code, caller.f_lasti) in MISUSES[keyword]:
+            call = f"w.{name}({'…' if arguments or options else ''})"
+            mistake = f"`{call}` takes simulated time: write `{keyword} {call}`"
+        elif worker._is_stuck():
+            mistake = (
+                f"worker {worker.index} goes on and on at {worker.now_s:g} s, and no simulated time passes: "
+                "is a `yield` missing, as in `yield w.compute()`?"
+            )
+        else:
+            return verb(worker, *arguments, **options)
+        place = f"{Path(caller.f_code.co_filename).name}, line {caller.f_lineno}"
+        raise RunError(f"the algorithm '{worker.context.algorithm.name}': {place}: {mistake}")
+
+    return checked
+
+
+@lru_cache(maxsize=1024)
+def _instruction_after(code: CodeType, offset: int) -> str:
+    return next((each.opname for each in dis.get_instructions(code) if each.offset > offset), "")
+
+
+for _names, _keyword in ((EVENTS, "yield"), (GENERATORS, "yield from"), (AT_ONCE, "")):
+    for _name in _names:
+        setattr(WatchedWorker, _name, _watched(_name, _keyword))

@@ -1,0 +1,57 @@
+"""A second parameter vector of a worker. As time passes, the two flow into each other."""
+
+from __future__ import annotations
+
+import math
+
+from ...units import PER_SECOND
+from .computing import Computing
+
+
+class WithCompanion(Computing):
+    """Has a second row x̃ in addition to its parameters x, if the algorithm uses it.
+
+    `companion` is that row. `flowed` is the tick up to which the two have been mixed.
+    """
+
+    companion: int
+    flowed = 0
+    _flow_rate = 0.0
+
+    def accompany(self, rate: float) -> None:
+        """Start with x̃ = x. From then on, the two flow into each other.
+
+        Args:
+            rate: η, for `flow`.
+        """
+        self.companion, self.flowed, self._flow_rate = self.draft(self.row), self.context.clock.now, rate
+
+    def flow(self) -> None:
+        """Mix x and x̃ for the time since they were last mixed: (x, x̃) ← exp(sη [[−1, 1], [1, −1]]) (x, x̃).
+
+        s is the elapsed time in units of `mean_gradient_s`. The coefficients depend only on time, so no tensor is read.
+        """
+        clock, unit_s, rate = self.context.clock, self.mean_gradient_s, self._flow_rate
+        elapsed_s, self.flowed = (clock.now - self.flowed) / PER_SECOND, clock.now
+        if not (rate and elapsed_s and unit_s):
+            return
+        over = -math.expm1(-2 * rate * elapsed_s / unit_s) / 2
+        self.move_both(((1 - over, self.row), (over, self.companion)), ((over, self.row), (1 - over, self.companion)))
+
+    def step_both(self, gradient: int) -> None:
+        """Take a step along a gradient, like `step`, and move x̃ by the same step."""
+        before = self.draft(self.row)
+        self.step(gradient)
+        self.combine(self.companion, (1.0, self.companion), (1.0, self.row), (-1.0, before))
+        self.drop(before)
+
+    def move_both(self, own: tuple[tuple[float, int], ...], companion: tuple[tuple[float, int], ...]) -> None:
+        """Set x and x̃ to linear combinations of rows, each given as pairs `(coefficient, row)`.
+
+        Both combinations use the rows as they were before.
+        """
+        moved = self.draft()
+        self.combine(moved, *own)
+        self.combine(self.companion, *companion)
+        self.combine(self.row, (1.0, moved))
+        self.drop(moved)

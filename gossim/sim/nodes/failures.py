@@ -1,0 +1,111 @@
+"""Runs a worker's process, and stops and restarts it when the worker fails and recovers."""
+
+from __future__ import annotations
+
+import heapq
+import math
+from collections.abc import Generator, Iterator
+from typing import Any
+
+import simpy
+
+from ...cluster.faults import Outage, outages_of
+from ...errors import RunError
+from ...units import ticks
+from ..state.restarts import Restarts
+from .worker import Worker
+
+
+def start_job(workers: list[Worker]) -> None:
+    """Start all workers, and their failures."""
+    context = workers[0].context
+    if context.restarts:
+        context.clock.process(_restart_together(workers, context.restarts))
+    else:
+        for worker in workers:
+            _start_worker(worker)
+
+
+def _outages(worker: Worker) -> Iterator[Outage]:
+    settings = worker.context.settings
+    return outages_of(settings.faults, worker.context.seed, worker.index, settings.workers, settings.until.time_s)
+
+
+def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[simpy.Event, Any, None]:
+    """Stop all workers at each outage. One that begins while the job loads makes it load again."""
+    clock, outages = restarts.clock, heapq.merge(*map(_outages, workers))
+    running, outage = [clock.process(_work(worker)) for worker in workers], next(outages, None)
+    while outage:
+        yield clock.until(max(clock.now, ticks(outage.down_s)))
+        for worker, process in zip(workers, running, strict=True):
+            process.interrupt()
+            worker.crash(for_good=False)
+            worker.allreduces.crashed(worker)
+        workers[0].allreduces.by_members.clear()
+        workers[0].context.steps.limit += restarts.go_back(workers)
+        ready = clock.now
+        while outage and ticks(outage.down_s) <= ready:
+            yield clock.until(max(clock.now, ticks(outage.down_s)))
+            if outage.up_s == math.inf:
+                raise RunError(f"at {clock.now_s:g} s a worker is down for good, and the job restarts only with all")
+            ready, outage = max(ready, ticks(outage.up_s + restarts.settings.load_s)), next(outages, None)
+        yield clock.until(ready)
+        for worker in workers:
+            worker.up = worker.takes_part = True
+        running, restarts.since = [clock.process(_work(worker)) for worker in workers], clock.now
+
+
+def _start_worker(worker: Worker) -> None:
+    context, outages = worker.context, _outages(worker)
+    first = next(outages, None)
+    if first is None:
+        worker.running = context.clock.process(context.algorithm.worker(worker))
+    else:
+        context.clock.process(_fail(worker, first, outages))
+
+
+def lose_worker(worker: Worker, for_good: bool = True) -> None:
+    """Let a worker crash now."""
+    if worker.gone:
+        return
+    if worker.running.is_alive:
+        worker.running.defused = True  # the interrupt need not be caught
+        worker.running.interrupt()
+    if worker.context.stalls:
+        worker.context.stalls.mark(worker.index, is_down=True)
+    worker.crash(for_good)
+    worker.allreduces.crashed(worker)
+
+
+def _fail(worker: Worker, outage: Outage | None, more: Iterator[Outage]) -> Generator[simpy.Event, Any, None]:
+    """Start the worker's process, and stop and restart it at its outages."""
+    clock = worker.context.clock
+    worker.running = clock.process(_work(worker))
+    while outage:
+        yield clock.until(max(clock.now, ticks(outage.down_s)))
+        lose_worker(worker, for_good=outage.up_s == math.inf)
+        if worker.gone:
+            if all(other.gone for other in worker.peers.workers):
+                raise RunError(f"at {clock.now_s:g} s every worker is down, and none comes back")
+            return
+        yield clock.until(max(clock.now, ticks(outage.up_s)))
+        if worker.gone:
+            return
+        if worker.context.stalls:
+            worker.context.stalls.mark(worker.index, is_down=False)
+        worker.up, worker.returns = True, outage.parameters
+        worker.activity.enter("waiting")
+        worker.running = clock.process(_work(worker))
+        outage = next(more, None)
+
+
+def _work(worker: Worker) -> Generator[simpy.Event, Any, None]:
+    algorithm = worker.context.algorithm
+    try:
+        if not algorithm.brings_back:
+            yield from worker.come_back()
+        for server in worker.peers.servers:
+            server.catch_up(worker.index)
+        yield from algorithm.worker(worker)
+    except simpy.Interrupt:
+        """The worker crashed: what its process knew is gone."""

@@ -1,0 +1,195 @@
+"""Gossip: messages that no node waits for, and the weight α that travels with them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cached_property
+from typing import Any
+
+import simpy
+
+from ..core.timeline import Activity
+from ..network.message import Message
+from ..state.context import Context
+from ..state.protocols import Peers
+from .node import Node
+from .round_ledger import RoundLedger
+from .weights import enlarge_weights
+
+TINY = 2.0**-600
+"""A weight this small may mean that all of them are."""
+
+
+class Messaging(Node):
+    """A node with a mailbox and, if the algorithm has weights, a weight α. Its methods act at the current instant."""
+
+    activity: Activity
+    version = 0  # of the server's parameters that it has
+    _news: simpy.Event | None = None
+    mailbox: list[Message] | tuple[()] = ()
+
+    def __init__(self, context: Context, index: int, alpha: Any, peers: Peers):
+        super().__init__(context, index, peers)
+        self.alpha = alpha
+
+    @cached_property
+    def rounds(self) -> RoundLedger:
+        """The ledger of its rounds, created at the first use, because most workers have no rounds."""
+        return RoundLedger()
+
+    def neighbours(self) -> Sequence[int]:
+        """Return the nodes to which it may send in this round."""
+        return self.context.topology.neighbours(self.index, self._round)
+
+    def weights(self, before: int = 0) -> dict[int, float]:
+        """Return its row of the mixing matrix W without the diagonal: the weight of each neighbour that sends to it.
+
+        Args:
+            before: The number of rounds before the current one.
+        """
+        return self.context.topology.weights(self.index, self._round - before)
+
+    def push(self, peer: int, row: int | None = None, size_bytes: int | None = None) -> None:
+        """Halve α and send (x, α) to a peer: α_s ← α_s/2. The sender does not wait, and does not know whether the
+        message arrives.
+
+        Args:
+            peer: The number of a worker.
+            row: A row to send instead of x, such as a rounded copy.
+            size_bytes: The size of each row on the network, if it is not a whole vector.
+        """
+        self.post(self.pack(peer, self.row if row is None else row, alpha=self.halved()), size_bytes)
+
+    def spread(
+        self, peers: Sequence[int], round: int | None = None, row: int | None = None, size_bytes: int | None = None
+    ) -> None:
+        """Split α into equal parts: keep one, and send one with x to each of `peers`.
+
+        Args:
+            peers: The numbers of workers.
+            round: The round to which the messages belong, if the receivers wait for rounds.
+            row: As in `push`.
+            size_bytes: As in `push`.
+        """
+        part = None if self.alpha is None else self.alpha / (len(peers) + 1)
+        for peer in peers:
+            self.post(self.pack(peer, self.row if row is None else row, alpha=part, round=round), size_bytes)
+        self.alpha = part
+
+    def post(self, message: Message, size_bytes: int | None = None) -> None:
+        """Send a message to its receiver's mailbox.
+
+        Args:
+            message: A message, made by `pack`.
+            size_bytes: The size of each row on the network, if it is not a whole vector.
+        """
+        self.context.network.send(
+            message, self._size(len(message.rows), size_bytes), self.peers.workers[message.receiver].take_in
+        )
+
+    def receive(self) -> list[Message]:
+        """Return the messages that have arrived since the last call, in order of arrival."""
+        arrived, self.mailbox = self.mailbox, ()
+        for message in arrived:
+            self.in_hand[message] = None
+        return list(arrived)
+
+    def merge(self, message: Message) -> None:
+        """Merge a message by weight: x ← (αx + α'x')/(α + α'), α ← α + α'. Its rows are freed."""
+        total = self.alpha + message.alpha
+        # Weights may be exact fractions, but the program's coefficients are floats. If both weights are 0 in comparison
+        # with others, they count the same.
+        mine, theirs = (float(self.alpha / total), float(message.alpha / total)) if total else (0.5, 0.5)
+        self.combine(self.row, (mine, self.row), (theirs, message.row))
+        self.alpha = total
+        self.use_up(message)
+
+    def average(
+        self, row: int, mixed: Sequence[tuple[float, Message]], place: int = 0, sent: int | None = None
+    ) -> None:
+        """Average a row with those in messages: row ← (1 − Σw) row + Σ w · (the row at `place` of each message).
+
+        Args:
+            row: The row to change.
+            mixed: The weight w of each message, and the message.
+            place: Which of the rows in a message is meant.
+            sent: What this worker has sent instead of the row, such as a rounded copy. Then row ← row + Σ w · (the row
+                of the message − `sent`).
+        """
+        total = sum([weight for weight, _ in mixed])
+        own = [(1 - total, row)] if sent is None else [(1.0, row), (-total, sent)]
+        self.combine(row, *own, *[(weight, message.rows[place]) for weight, message in mixed])
+
+    def use_up_all(self, mixed: Sequence[tuple[float, Message]]) -> None:
+        """Free the rows of messages that have been used."""
+        for _, message in mixed:
+            self.use_up(message)
+
+    def halved(self) -> Any:
+        """Halve α and return the other half, or None without weights."""
+        if self.alpha is not None:
+            self.alpha = self.alpha / 2
+            if self.alpha < TINY:
+                enlarge_weights(self.context, self.peers.workers)
+        return self.alpha
+
+    def take_in(self, message: Message) -> None:
+        """Put a `message` that has arrived into the mailbox. It is lost if the worker is down."""
+        if not self.up:
+            self.context.network.lose(message)
+            return
+        if self.mailbox:
+            self.mailbox.append(message)
+        else:
+            self.mailbox = [message]
+        self.heard()
+        if self._news is not None and not self._news.triggered:
+            self._news.succeed()
+        if message.round is not None:
+            self.rounds.hear(message.sender, message.round)
+
+    def news(self) -> simpy.Event:
+        """Return an event that occurs once there is a message in the mailbox, as in `yield computed | w.news()`."""
+        if self._news is None or self._news.triggered:
+            self._news = self.context.clock.event()
+        if self.mailbox and not self._news.triggered:
+            self._news.succeed()
+        return self._news
+
+    def accept(self, answer: Message | None) -> Any:
+        """Take over a server's parameters in the order in which they came: x ← what has arrived, then `answer`.
+
+        Returns:
+            The plain values that came with the last of them, if any did.
+        """
+        note = None
+        for fresh in [*self.receive(), *([answer] if answer else [])]:
+            self.combine(self.row, (1.0, fresh.row))
+            self.version, note = fresh.version or 0, fresh.note
+            self.use_up(fresh)
+        return note
+
+    def adopt(self, answer: Message | None = None) -> bool:
+        """Take over a server's newest parameters: x ← those with the highest version that have arrived.
+
+        Args:
+            answer: What the server has answered, if it did.
+
+        Returns:
+            Whether they were newer than the worker's own.
+        """
+        messages = [*self.receive(), *([answer] if answer else [])]
+        newest = max(messages, key=lambda message: message.version or 0, default=None)
+        newer = newest is not None and (newest.version or 0) > self.version
+        if newest is not None and newer:
+            self.combine(self.row, (1.0, newest.row))
+            self.version = newest.version or 0
+        for message in messages:
+            self.use_up(message)
+        return newer
+
+    def heard(self) -> None:
+        """Called when a message has arrived in the mailbox."""
+
+    def _size(self, vectors: int, size_bytes: int | None = None) -> int:
+        return vectors * (self.context.message_bytes if size_bytes is None else size_bytes)

@@ -1,0 +1,45 @@
+"""What a run has used so far: money, energy, and the time that failures did not take."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from ...cluster.prices import of_all
+from ...settings import Settings
+from ..network.network import Network
+
+
+class Stalls:
+    """The time that workers have waited while another was down. `waited_s` returns all their waiting so far."""
+
+    def __init__(self, waited_s: Callable[[], float]):
+        self.waited_s, self.down, self._before_s = waited_s, set[int](), 0.0
+
+    def mark(self, worker: int, is_down: bool) -> None:
+        before = bool(self.down)
+        (self.down.add if is_down else self.down.discard)(worker)
+        if before != bool(self.down):
+            self._before_s += self.waited_s() if before else -self.waited_s()
+
+    @property
+    def seconds(self) -> float:
+        return self._before_s + (self.waited_s() if self.down else 0)
+
+
+def traffic_cost(settings: Settings, network: Network) -> float:
+    """Return the price of all bytes sent."""
+    if (prices := settings.prices) is None:
+        return 0.0
+    within = network.bytes_sent - network.bytes_between_regions
+    return (within * prices.sent_per_gb + network.bytes_between_regions * (prices.between_regions_per_gb or 0)) / 1e9
+
+
+def accounts(settings: Settings, network: Network, time_s: float, lost_s: float) -> dict[str, float]:
+    """Return the values of `settings.accounts`. `lost_s` is what failures have taken of a worker, on average."""
+    hourly = of_all(settings.prices.worker_per_hour, settings.workers) if settings.prices else 0
+    found = {
+        "cost": hourly * time_s / 3600 + traffic_cost(settings, network),
+        "energy_kwh": of_all(settings.watts or 0, settings.workers) * time_s / 3.6e6,
+        "goodput": 1 - lost_s / time_s if time_s else 1.0,
+    }
+    return {name: found[name] for name in settings.accounts}

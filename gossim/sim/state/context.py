@@ -1,0 +1,99 @@
+"""What all parts of a simulated cluster share: settings, clock, network and counters."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from ...cluster.network import NetworkSettings
+from ...program import NoProgram, Program
+from ...settings import Settings
+from ..core.clock import Clock
+from ..core.failure_detector import Watches
+from ..core.tie_breaking import Lottery, Ties, Turns
+from ..core.timeline import Timeline
+from ..network.network import Network
+from ..network.transport import LinksOfMachines, Machines, MeasuredMachines
+from .accounting import Stalls
+from .protocols import DistributedAlgorithm, is_built_in
+from .restarts import Restarts
+from .step_count import Steps
+
+
+class Context:
+    """What every node needs to know. The world builds and runs the nodes; the context knows no node.
+
+    `program` receives the operations on rows, and `steps` counts gradient steps. `ties`, `turns` and `lottery` break
+    ties at the same tick. `watches` are for nodes that wait with a timeout.
+
+    Args:
+        settings: The sections of the scenario.
+        algorithm: The algorithm that the workers run.
+        seed: The seed of all random numbers.
+        message_bytes: The size of one parameter vector on the network.
+        learns: Whether there are gradients. Without them, the program has only probes.
+        stepwise: Whether every local step is a separate event. Always true for user-defined algorithms.
+        gradient_steps: The number of steps of all workers together that ends the run, or None.
+        timeline_limit: The number of intervals of the timeline to record.
+        finish: Called with the time, in seconds, of the last of the `gradient_steps`.
+        machines: Real processes, in place of the simulated clock and links.
+    """
+
+    def __init__(
+        self,
+        settings: Settings,
+        algorithm: DistributedAlgorithm,
+        seed: int,
+        message_bytes: int,
+        *,
+        learns: bool,
+        stepwise: bool,
+        gradient_steps: int | None,
+        timeline_limit: int,
+        finish: Callable[[float], None],
+        machines: Machines | None = None,
+    ):
+        self.settings = settings
+        self.algorithm = algorithm
+        self.seed = seed
+        self.message_bytes = message_bytes
+        self.learns = learns
+        self.machines = machines or (MeasuredMachines(settings.times_of, seed) if settings.times_of else None)
+        self.clock = self.machines.clock if self.machines else Clock()
+        self.program = Program() if learns else NoProgram()
+        self.topology = settings.topology.build(settings.workers, seed)
+        self.timeline = Timeline(self.clock, timeline_limit)
+        # A single worker has no network, and sends nothing through this one.
+        links = settings.network or NetworkSettings(latency_s=0.0, bandwidth_bytes_per_s=None)
+        devices = settings.trace.devices() if settings.trace else ()
+        own_links = links.model_copy(update={"bandwidth_bytes_per_s": None}) if self.machines else links
+        self.network = Network(self.clock, own_links, seed, self.timeline, self.program.rows.release, devices)
+        if self.machines:
+            self.network.sharing = LinksOfMachines(self.machines, self.network.links)
+        if settings.prices and settings.prices.between_regions_per_gb is not None:
+            self.network.regions = links.regions()
+        # Your own algorithm may step along several gradients at once. Then the epochs have fewer steps, as it goes.
+        own = not algorithm.worker.__module__.startswith("gossim.")
+        self.steps_in_epochs = settings.gradients_in_epochs() if own else None
+        # Planned steps bypass the worker's methods and defer updates of its state, which user code could observe.
+        stepwise = stepwise or machines is not None or own or not is_built_in(algorithm)
+        self.steps = Steps(self.clock, self.network, gradient_steps, stepwise, finish)
+        self.restarts = (
+            Restarts(settings.restart, self.clock, self.program)
+            if settings.restart and algorithm.uses_restart()
+            else None
+        )
+        self.stalls: Stalls | None = None
+        self.watches = Watches(self.clock)
+        self.ties = Ties(seed)
+        self.turns = Turns(self.clock, self.ties)
+        self.lottery = Lottery(self.clock, self.ties)
+        self.counts_for = _counts_for(settings, seed) if learns else None
+        self.weights_due = 0  # the number of steps at which `enlarge_weights` checks again
+
+
+def _counts_for(settings: Settings, seed: int) -> list[float] | None:
+    """Return M n_m/n for each worker if workers count by the size of their share of the samples, otherwise None."""
+    if settings.problem is None or settings.problem.weighting != "samples":
+        return None
+    counts = settings.problem.sample_counts(settings.workers, seed)
+    return [settings.workers * count / sum(counts) for count in counts]

@@ -1,0 +1,82 @@
+"""The checkpoint of a simulated job, to which all its workers go back after a failure."""
+
+from __future__ import annotations
+
+from collections.abc import Generator
+from typing import Any, NamedTuple
+
+import simpy
+
+from ...cluster.faults import Restart
+from ...program import Program
+from ...units import ticks
+from ..core.clock import Clock
+
+
+class Saved(NamedTuple):
+    """Copies of a worker's parameters and optimizer, and of the rows that its algorithm holds; and its counts."""
+
+    own: list[int]
+    held: list[int]
+    gradients: int
+    optimizer_steps: int
+    taken: int
+
+
+class Restarts:
+    """`lost` counts the ticks of work that was repeated, and of saving. Work `since` a tick is in no checkpoint."""
+
+    def __init__(self, settings: Restart, clock: Clock, program: Program):
+        self.settings, self.clock, self.program = settings, clock, program
+        self.lost = self.since = 0
+        self._saved: dict[int, Saved] = {}
+        self._loading: set[int] = set()
+        self._saving: simpy.Event | None = None
+
+    def between_rounds(self, worker: Any) -> Generator[simpy.Event, Any, None]:
+        """Save if that is due, or after a restart load what the algorithm held. All workers come at the same tick."""
+        if worker.index in self._loading:
+            self._loading.remove(worker.index)
+            self._copy(self._held(worker), self._saved[worker.index].held)
+        elif worker.index not in self._saved:
+            self._save(worker)
+        elif self.clock.now - self.since >= ticks(self.settings.checkpoint_every_s):
+            worker.activity.enter("waiting")
+            self._saving = self._saving or self.clock.wait(self.settings.save_s)
+            yield self._saving
+            if self._saving:
+                self._saving, self.since, self.lost = None, self.clock.now, self.lost + ticks(self.settings.save_s)
+            self._save(worker)
+
+    def go_back(self, workers: list[Any]) -> int:
+        """Give all workers the parameters and the next minibatch of the checkpoint. Returns the steps that are lost."""
+        self.lost, self._saving, steps = self.lost + self.clock.now - self.since, None, 0
+        for worker in workers:
+            saved = self._saved[worker.index]
+            self._copy(_own(worker), saved.own)
+            worker.gradients, steps = saved.gradients, steps + worker.taken - saved.taken
+            if worker.optimizer:
+                worker.optimizer.steps = saved.optimizer_steps
+            self._saved[worker.index] = saved._replace(taken=worker.taken)
+            self._loading.add(worker.index)
+        return steps
+
+    def _save(self, worker: Any) -> None:
+        if before := self._saved.get(worker.index):
+            for row in before.own + before.held:
+                self.program.rows.release(row)
+        own, held = ([self.program.copy(row) for row in rows] for rows in (_own(worker), self._held(worker)))
+        steps = worker.optimizer.steps if worker.optimizer else 0
+        self._saved[worker.index] = Saved(own, held, worker.gradients, steps, worker.taken)
+
+    @staticmethod
+    def _held(worker: Any) -> list[int]:
+        return list(worker.drafts) if worker.context.learns else []
+
+    def _copy(self, rows: list[int], saved: list[int]) -> None:
+        for row, copy in zip(rows, saved, strict=True):
+            self.program.combine(row, [(1.0, copy)])
+
+
+def _own(worker: Any) -> list[int]:
+    return [worker.row, *(worker.optimizer.state if worker.optimizer else ())]

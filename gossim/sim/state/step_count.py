@@ -1,0 +1,111 @@
+"""The number of gradient steps of all workers together, and how many steps each worker may plan ahead."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+
+import numpy as np
+
+from ..core.clock import Clock
+from ..network.network import Network
+from .protocols import Stepping
+
+UNLIMITED = 2**30
+"""Steps."""
+
+LATEST = 2**61
+"""A tick after about a month of simulated time. Later planned steps might not fit into the numbers of an array."""
+
+MANY_STEPS, OF_EACH = 2**16, 8
+"""Steps and merges that are stored before they are processed: this many in total, or for each worker, whichever is
+more.
+"""
+
+
+class Steps:
+    """Counts the steps of a run. If there is a `limit`, it calls `finish` with the last step.
+
+    `taken` steps are counted. `ahead` is the number of steps that are planned and not counted yet. If steps are taken
+    `stepwise`, none are planned.
+    """
+
+    def __init__(
+        self,
+        clock: Clock,
+        network: Network,
+        limit: int | None,
+        stepwise: bool,
+        finish: Callable[[float], None],
+    ):
+        self.clock, self.network, self.finish = clock, network, finish
+        self.limit = math.inf if limit is None else limit
+        self.stepwise, self.ages = stepwise, network.ages
+        self.taken = self.ahead = 0
+        self.workers: Sequence[Stepping] = ()
+        self._reckoning = self._last = False
+
+    def plannable(self, worker: Stepping) -> int:
+        """Return how many steps `worker` may plan at once; 0 if none.
+
+        The last step of the run must not be among several planned ones, so towards the end steps are taken one at a
+        time.
+        """
+        plain = worker.optimizer is None or worker.optimizer.plain
+        if self.stepwise or not plain or self.clock.now > LATEST:
+            return 0
+        if self.limit == math.inf:
+            return UNLIMITED
+        return 1 if self._last else max(0, int(self._room()) // len(self.workers) - 1)
+
+    def stepped(self, worker: int) -> None:
+        """Count a step of this worker. The last requested step ends the run at the end of this instant.
+
+        The run does not end immediately, so that all workers that step at the same instant do so, as in a synchronous
+        round.
+        """
+        self.ages.stepped(self.clock, worker)
+        self._count(1)
+
+    def end_sooner(self, steps: int) -> None:
+        """Let the run end after at most these steps, but not before the next one."""
+        self.limit = min(self.limit, max(steps, self.taken + 1))
+
+    def stepped_at(self, ends: np.ndarray, origin: int) -> None:
+        """Record that planned steps have ended at these ticks after the `origin`."""
+        self.ages.stepped_at(ends, origin)
+        self.ahead -= len(ends)
+        self._count(len(ends))
+
+    def end(self) -> None:
+        """End the run once this instant is over."""
+        self.clock.after_all(self.clock.now_s, lambda: self.finish(self.clock.now_s))
+
+    def settle(self) -> None:
+        """Count every worker's steps up to now."""
+        for worker in self.workers:
+            if worker.stretch is not None:
+                worker.stretch.settle()
+
+    def reckon(self) -> None:
+        """Count every worker's steps up to now, and compute the ages of merged messages."""
+        self._reckoning = False
+        self.settle()
+        self.ages.reckon(self.network.in_flight)
+
+    def _room(self) -> float:
+        """Return the number of steps before the run ends that are neither taken nor planned."""
+        return self.limit - self.taken - self.ahead
+
+    def _count(self, steps: int) -> None:
+        before, self.taken = self.taken, self.taken + steps
+        if self.limit < math.inf and not self._last and self._room() <= 3 * len(self.workers):
+            self._last = True
+            for worker in self.workers:
+                if worker.stretch is not None:
+                    worker.stretch.cut()
+        if before < self.limit <= self.taken:
+            self.end()
+        if self.ages.kept > MANY_STEPS and self.ages.kept > OF_EACH * len(self.workers) and not self._reckoning:
+            self._reckoning = True
+            self.clock.after_all(self.clock.now_s, self.reckon)
