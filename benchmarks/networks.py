@@ -18,7 +18,7 @@ import torch
 
 from benchmarks.clock import RATE, arm_of
 from benchmarks.whole import prepared, simulate
-from gossim.problems.network_problem import initial_network
+from gossim.problems.gradients.network_problem import initial_network
 from gossim.problems.problem import Losses
 from gossim.scenario.arm import Arm
 

@@ -102,7 +102,7 @@ class Gradients:
     def check(self, arm: Arm, seeds: Sequence[int]) -> None:
         """Raise InputError unless the arm's model and data can be loaded and fit together."""
         from ..problems.build import check_gradients, check_partitions
-        from ..problems.check import unused_parameters
+        from ..problems.checks.check import unused_parameters
         from .runtime import repeatable, threads_for
 
         assert arm.problem is not None
@@ -168,7 +168,7 @@ class Executed:
             )
 
     def _fingerprint(self) -> Any:
-        from ..problems.check import fingerprint
+        from ..problems.checks.check import fingerprint
         from ..problems.threads import one_thread
         from .runtime import repeatable
 

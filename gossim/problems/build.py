@@ -8,15 +8,15 @@ from collections.abc import Iterable
 import torch
 
 from ..errors import InputError, nearest
-from .check import check_gradients as check_gradients
+from .checks.check import check_gradients as check_gradients
 from .data import load_data, worker_indices
 from .data._precision import refuse_rounded
+from .gradients.supervised import SupervisedProblem
 from .models.noise import Noise
 from .models.quadratic import Quadratic
 from .problem import NoiseProblem, Problem, QuadraticProblem
 from .samples import Samples
 from .settings import ProblemSettings
-from .supervised import SupervisedProblem
 
 DTYPES = {"float32": torch.float32, "float64": torch.float64, "tf32": torch.float32}
 """The type in which numbers are stored; `execute.runtime` sets how products are rounded."""

@@ -235,7 +235,7 @@ class ProblemSettings(Frozen):
 
     def built(self, seed: int = 0) -> nn.Module:
         """Build the model with the initial weights of a seed."""
-        from .network_problem import initial_network
+        from .gradients.network_problem import initial_network
 
         assert self.data is not None
         data = self.data

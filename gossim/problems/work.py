@@ -14,7 +14,7 @@ from torch.utils.flop_counter import FlopCounterMode
 
 from ..errors import InputError
 from ..files.process_state import seeded
-from .layers import real_as
+from .gradients.layers import real_as
 from .losses import Loss
 from .samples import Samples
 

@@ -11,7 +11,8 @@ from ..collector import collect_seldom
 collect_seldom()  # before the imports, for which it counts; the others inherit it
 
 from ..execute import batched, recorder, reference, runtime
-from ..problems import build, check
+from ..problems import build
+from ..problems.checks import check
 from . import executors
 
 __all__ = ["batched", "build", "check", "executors", "recorder", "reference", "runtime"]

@@ -8,9 +8,10 @@ from typing import Any, ClassVar, Literal
 import numpy as np
 import pooch
 
-from gossim.problems import build, dropout, network_problem, norms
+from gossim.problems import build
 from gossim.problems.data import DataFactory, Dataset, DataSpec, load_data
 from gossim.problems.data.fashion_mnist import DEBIAN
+from gossim.problems.gradients import dropout, network_problem, norms
 from support.registry import DATA
 from support.scenarios import DIGITS
 

@@ -47,7 +47,9 @@ def problem_of(name: str) -> dict[str, Any]:
 
 def run_elsewhere(arm):
     """Carry the program of an arm out there, and return how many probes there were."""
-    with patch("gossim.problems.supervised.is_close", lambda *_: True):  # a check before the run, which needs values
+    with patch(
+        "gossim.problems.gradients.supervised.is_close", lambda *_: True
+    ):  # a check before the run, which needs values
         problem = gradients_of(arm, device=ELSEWHERE)
     probed: list[str] = []
     executor = Batched(problem, lambda rows, facts: probed.append(rows.device.type))

@@ -10,7 +10,7 @@ import torch
 from torch import nn
 from torch.nn.utils import parametrizations, prune
 
-from gossim.problems.dense import Dense
+from gossim.problems.gradients.dense import Dense
 from support.engine import gradients_of
 from support.present import present
 from support.scenarios import DIGITS, only_arm

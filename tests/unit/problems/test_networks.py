@@ -13,7 +13,7 @@ from torch.nn import functional
 from torch.nn.functional import cross_entropy
 
 from gossim import InputError, ScenarioError
-from gossim.problems.supervised import SupervisedProblem
+from gossim.problems.gradients.supervised import SupervisedProblem
 from gossim.testing import trajectory
 from support.engine import by_the_reference, bytes_of_a_message, gradients_of
 from support.problems import check_network, initial_network, same_dropout

@@ -16,7 +16,7 @@ from gossim import InputError, RunError
 from gossim.problems.build import device_named
 from gossim.problems.data import Dataset
 from gossim.problems.data.cifar10 import CIFAR10, read_cifar_binary
-from gossim.problems.dropout import make_reproducible
+from gossim.problems.gradients.dropout import make_reproducible
 from gossim.problems.partition import IID, Dirichlet
 from gossim.problems.samples import Samples
 from support.engine import gradients_of, random_stream

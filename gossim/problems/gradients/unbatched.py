@@ -16,12 +16,12 @@ from typing import Any, NamedTuple, TypeVar
 import torch
 from torch import nn
 
-from ..errors import InputError, RunError, error_line
+from ...errors import InputError, RunError, error_line
+from ..losses import Loss
+from ..threads import one_thread
 from .dropout import Draws, keyed_draws
 from .layers import learned_parameters
-from .losses import Loss
 from .norms import Norms, Statistics
-from .threads import one_thread
 
 Tensors = Sequence[torch.Tensor]
 """Parameters or their gradients, in the shapes and the order of the network."""

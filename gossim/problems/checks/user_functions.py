@@ -10,13 +10,13 @@ from typing import Any
 
 import torch
 
-from ..errors import InputError
-from .generators import generator_moved_by, refuse_kept_draws
-from .losses import OwnLoss
-from .meters import Own
-from .samples import as_int64, evenly_spaced
-from .supervised import SupervisedProblem
-from .tolerance import identical
+from ...errors import InputError
+from ..gradients.generators import generator_moved_by, refuse_kept_draws
+from ..gradients.supervised import SupervisedProblem
+from ..losses import OwnLoss
+from ..meters import Own
+from ..samples import as_int64, evenly_spaced
+from ..tolerance import identical
 
 SAMPLES = 1000
 """The most samples with which a loss is checked."""

@@ -10,9 +10,9 @@ import torch
 from torch import nn
 from torch.overrides import TorchFunctionMode
 
+from ..losses import Loss
 from .dropout import Draws, Masks, keyed_draws
 from .generators import generator_states
-from .losses import Loss
 
 
 class Trial(NamedTuple):

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 import torch
 from torch import nn
 
-from .counter_random import mix, uniforms
+from ..counter_random import mix, uniforms
 from .generators import torch_seeded
 from .layers import refuse_unfit
 from .norms import replace_layer

@@ -17,8 +17,8 @@ from collections.abc import Iterator
 import torch
 from torch import nn
 
+from ..problem import Factor, move
 from .layers import is_changed
-from .problem import Factor, move
 
 
 class Dense:

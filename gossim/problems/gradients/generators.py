@@ -10,10 +10,10 @@ from typing import Any, TypeVar
 import numpy as np
 import torch
 
-from ..errors import InputError
-from ..files.process_state import PROCESS, seeded
-from ..rng import Purpose
-from ..rng import key as key_of
+from ...errors import InputError
+from ...files.process_state import PROCESS, seeded
+from ...rng import Purpose
+from ...rng import key as key_of
 
 Returned = TypeVar("Returned")
 

@@ -1,9 +1,9 @@
 """The gradients of a network for many workers, on minibatches.
 
-There are three ways to compute them. Networks of linear layers with ReLU have explicit formulas (`problems.dense`). For
+There are three ways to compute them. Networks of linear layers with ReLU have explicit formulas (`problems.gradients.dense`). For
 others, `vmap` computes many gradients in one call, if this gives the same gradients and each of them is small: on a
 CPU, at most TOGETHER_BYTES of activations and no convolutions. All others are computed one network at a time
-(`problems.one_by_one`).
+(`problems.gradients.unbatched`).
 
 The choice depends only on the scenario and the network, never on the speed of the machine. Each way rounds sums
 differently, and a run must give the same bytes everywhere.
@@ -18,24 +18,24 @@ import numpy as np
 import torch
 from torch.func import functional_call, vmap
 
-from ..rng import Purpose
-from .counter_random import StepKeys, normals
+from ...rng import Purpose
+from ..counter_random import StepKeys, normals
+from ..losses import CrossEntropy, Loss
+from ..memory_mapped import Mapped
+from ..metrics import Metric
+from ..minibatches import SAMPLINGS, OfEachSize, Sampling
+from ..models import ModelSpec
+from ..problem import Factor, Losses, Numbers, move
+from ..samples import Samples
+from ..threads import one_thread
+from ..tolerance import is_close
 from .dense import Dense
 from .dropout import keyed_draws
 from .generators import refuse_kept_draws
-from .losses import CrossEntropy, Loss
-from .memory_mapped import Mapped
-from .metrics import Metric
-from .minibatches import SAMPLINGS, OfEachSize, Sampling
-from .models import ModelSpec
 from .network_problem import NetworkProblem
 from .norms import Statistics
-from .one_by_one import CONVOLUTIONS, Batch, Copies, Copy
-from .problem import Factor, Losses, Numbers, move
-from .samples import Samples
-from .threads import one_thread
-from .tolerance import is_close
 from .trial import Trial, try_gradient
+from .unbatched import CONVOLUTIONS, Batch, Copies, Copy
 
 CONVOLUTION_CHUNK = 50
 """Samples that networks with convolutions evaluate at a time on a CPU, so that activations stay in its cache."""

@@ -8,25 +8,25 @@ import torch
 from torch import nn
 from torch.func import functional_call
 
-from ..errors import InputError
-from ..files.one_call import call_cache
-from ..files.process_state import seeded
-from ..rng import Purpose, key
-from .counter_random import mix
+from ...errors import InputError
+from ...files.one_call import call_cache
+from ...files.process_state import seeded
+from ...rng import Purpose, key
+from ..counter_random import mix
+from ..losses import Loss, OwnLoss
+from ..memory_mapped import Mapped
+from ..meters import Meter, meter_of
+from ..metrics import Metric, on_part
+from ..models import ModelSpec
+from ..problem import Losses, Problem
+from ..samples import Samples, as_int64
+from ..threads import one_thread
 from .dropout import Draws, FromTorch, keyed_draws, make_reproducible
 from .generators import KeepsDraws, refuse_kept_draws
 from .layers import in_train_mode, real_as, refuse_unfit
 from .lazy import give_shapes, not_taken
-from .losses import Loss, OwnLoss
-from .memory_mapped import Mapped
-from .meters import Meter, meter_of
-from .metrics import Metric, on_part
-from .models import ModelSpec
 from .norms import Statistics, replace_norms, statistics_batches
-from .one_by_one import Copies, Copy
-from .problem import Losses, Problem
-from .samples import Samples, as_int64
-from .threads import one_thread
+from .unbatched import Copies, Copy
 
 EVALUATION_CHUNK = 1000
 """Samples that are evaluated at a time."""
@@ -97,7 +97,7 @@ class NetworkProblem(Problem):
     def statistics(self, x: torch.Tensor) -> Statistics:
         """Return the statistics of BatchNorm at `x`, from a pass in train mode over `statistics_batches`.
 
-        See `problems.norms`.
+        See `problems.gradients.norms`.
         """
         if self.norms is None:
             return ()

@@ -6,12 +6,12 @@ from typing import Any, NamedTuple
 
 import torch
 
-from .counter_random import normals
-from .dropout import keyed_draws
-from .layers import learned_parameters
-from .norms import KINDS
-from .supervised import SupervisedProblem
-from .tolerance import identical
+from ..counter_random import normals
+from ..gradients.dropout import keyed_draws
+from ..gradients.layers import learned_parameters
+from ..gradients.norms import KINDS
+from ..gradients.supervised import SupervisedProblem
+from ..tolerance import identical
 
 MOVES = 3
 """How many times parameters are moved to see how large the rounding errors of a gradient are."""

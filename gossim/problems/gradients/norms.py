@@ -15,8 +15,8 @@ import torch
 from torch import nn
 from torch.nn.functional import batch_norm
 
-from ..errors import InputError
-from ..rng import Purpose, stream
+from ...errors import InputError
+from ...rng import Purpose, stream
 
 SAMPLES, BATCH = 1000, 100
 

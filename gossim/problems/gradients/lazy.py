@@ -9,7 +9,7 @@ import torch
 from torch import nn
 from torch.nn.modules.lazy import LazyModuleMixin
 
-from ..errors import InputError, error_line
+from ...errors import InputError, error_line
 from .layers import layer_name
 
 

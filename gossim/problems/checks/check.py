@@ -1,7 +1,7 @@
 """Check that gossim trains a network exactly as torch's own training loop does. If not, it is refused before anything
 runs.
 
-A second network from the same factory is trained as torch's users do it (`problems.torch_loop`). All of
+A second network from the same factory is trained as torch's users do it (`problems.checks.torch_loop`). All of
 gossim's ways to compute gradients and outputs must agree with it: at the initial parameters, near them and far away,
 and on several minibatches. Only behaviour counts: a network may keep whatever changes no number.
 """
@@ -15,17 +15,17 @@ from functools import cache, partial
 import torch
 from torch import nn
 
-from ..errors import InputError, error_line
-from ..files.process_state import PROCESS
-from .counter_random import normals
-from .generators import generator_moved_by
-from .layers import refuse_unfit
-from .one_by_one import not_always_reached
-from .own_functions import check_functions
-from .problem import Problem
-from .supervised import SupervisedProblem
-from .tolerance import different_layer, identical, is_close
+from ...errors import InputError, error_line
+from ...files.process_state import PROCESS
+from ..counter_random import normals
+from ..gradients.generators import generator_moved_by
+from ..gradients.layers import refuse_unfit
+from ..gradients.supervised import SupervisedProblem
+from ..gradients.unbatched import not_always_reached
+from ..problem import Problem
+from ..tolerance import different_layer, identical, is_close
 from .torch_loop import Case, TorchLoop
+from .user_functions import check_functions
 
 FAR = 100.0
 """Factor by which the far parameters are larger than those near the initial ones."""
