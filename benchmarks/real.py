@@ -20,7 +20,7 @@ import torch.distributed as dist
 import gossim
 from gossim.analysis.fidelity import totals
 from gossim.decide.entrants import read_entrants
-from gossim.runner.processes import process_context
+from gossim.runner.backends.processes import process_context
 
 from .validation import cases
 from .validation.processes import of_pairs, of_rounds, run_workers

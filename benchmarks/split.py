@@ -22,7 +22,7 @@ from rich.table import Table
 from benchmarks.clock import arm_of
 from gossim.execute.division import Division
 from gossim.execute.planes import Gradients
-from gossim.runner.torchrun import ProcessGroup
+from gossim.runner.backends.torchrun import ProcessGroup
 from gossim.scenario.arm import Arm
 from gossim.scenario.derived import message_bytes, parameter_bytes, steps_limit, window_size
 from gossim.sim.world import World

@@ -114,8 +114,8 @@ def tune(
         The `chosen` values, the `results` with them, and all `trials`.
     """
     from .cli.options import new_console, show_warnings
-    from .cli.progress import LiveProgress
     from .runner import tune as tuning
+    from .runner.progress_bars import LiveProgress
 
     quiet = options.get("quiet", False)
     console = new_console(stderr=True, quiet=quiet, force_jupyter=False, force_terminal=sys.stderr.isatty())

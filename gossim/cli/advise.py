@@ -144,7 +144,7 @@ def _complete(question: Question, changes: dict[str, Any], logs: list[Path], out
 def _answer(advisor: Advisor, what_if: dict[str, Any], quiet: bool) -> None:
     from ..files.atomic import write_text
     from ..report.page import write_report
-    from .progress import StageProgress
+    from ..runner.progress_bars import StageProgress
     from .tables import show, terminal_table
 
     console, notes = (new_console(stderr=each, quiet=quiet, highlight=False, markup=not each) for each in (False, True))

@@ -15,7 +15,7 @@ from ..errors import InputError
 from .options import INTERRUPTED
 
 if TYPE_CHECKING:  # slow to import, and not needed for help
-    from ..runner.collect import AnyCluster
+    from ..runner.scheduler import AnyCluster
     from ..scenario.scenario import Scenario
 
 SHARED = ("run", "sweep", "tune")
@@ -36,7 +36,7 @@ def join_cluster(cluster: str | None, context: typer.Context, split: bool = Fals
         raise InputError("--split: divides a simulation among processes of torchrun, and there is one process")
     if cluster is not None or world_size() == 1:
         return cluster
-    from ..runner.torchrun import Ranks, Split
+    from ..runner.backends.torchrun import Ranks, Split
 
     ranks = context.with_resource(Ranks.of_torchrun())
     return Split(ranks) if split else ranks
@@ -77,7 +77,7 @@ def follow_rank_0(arguments: list[str]) -> bool:
         raise InputError(f"gossim {arguments[0]} uses one process; call it without torchrun")
     if is_first:
         return False
-    from ..runner.torchrun import Ranks
+    from ..runner.backends.torchrun import Ranks
 
     try:
         Ranks.of_torchrun().follow()

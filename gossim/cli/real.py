@@ -14,7 +14,7 @@ from ..errors import InputError, ProcessLost
 from .options import INTERRUPTED, number_in
 
 if TYPE_CHECKING:
-    from ..runner.real import RealProcesses
+    from ..runner.backends.real import RealProcesses
     from ..scenario.scenario import Scenario
 
 Real = Annotated[bool, typer.Option("--real", help="Run on real processes, one for each worker, in real time.")]
@@ -34,7 +34,7 @@ def real_processes(context: typer.Context, verify: bool, patience_s: float, is_d
         raise InputError("--real: has a process for each worker, and takes neither --jobs, --cluster nor --split")
     os.environ.setdefault("TORCH_CPP_LOG_LEVEL", "ERROR")  # a lost connection gets a sentence, not a stack of C++
     from ..real.launch import Launched
-    from ..runner.real import RealProcesses, start_member
+    from ..runner.backends.real import RealProcesses, start_member
 
     processes = RealProcesses(verify, patience_s)
     names = next((pair for pair in LAUNCHERS.items() if {*pair} <= {*os.environ}), ())

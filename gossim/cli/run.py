@@ -140,7 +140,7 @@ def _run_with_bars(
     running: partial[Results], path: Path, settings: Scenario, store: RunDirectory, notes: Console
 ) -> tuple[Results, BaseException | None]:
     """Return what was recorded, and the error that the run ended with, if any."""
-    from .progress import LiveProgress
+    from ..runner.progress_bars import LiveProgress
 
     bars, broken = LiveProgress(settings, notes, running.keywords["real"]), None
     try:

@@ -71,7 +71,7 @@ def sweep_command(
     if long:
         notes.print(f"estimated: {long}", highlight=False, markup=False)
     from ..runner import sweep as sweeping
-    from .progress import SweepBar
+    from ..runner.progress_bars import SweepBar
 
     try:
         with SweepBar(notes) as progress:

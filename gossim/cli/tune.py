@@ -80,7 +80,7 @@ def tune_command(
 
 def _show(tuning: Callable[..., Any], store: Path, quiet: bool) -> None:
     """Tune with progress bars, and print what was found."""
-    from .progress import LiveProgress
+    from ..runner.progress_bars import LiveProgress
     from .tables import comparison, show
 
     console, notes = new_console(quiet=quiet), new_console(stderr=True, quiet=quiet)

@@ -22,7 +22,7 @@ from ..estimates.machine import cores, machine_bytes
 from ..files.atomic import write_text
 from ..files.guards import path_errors
 from ..files.lock import locked
-from ..runner.processes import Pool, preload_packages, process_context
+from ..runner.backends.processes import Pool, preload_packages, process_context
 from ..runner.run import run
 from ..runner.tune import tune
 from ..scenario.input_hashes import inputs

@@ -11,7 +11,7 @@ from ..errors import FiguresFailed, InputError
 from ..files.one_call import call_cache
 from ..results import Results
 from ..tables.run_directory import RunDirectory
-from .processes import Pool
+from .backends.processes import Pool
 
 
 def draw_run(results: Results, directory: RunDirectory, jobs: int = 1) -> None:

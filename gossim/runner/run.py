@@ -18,11 +18,11 @@ from ..scenario.scenario import Scenario, load
 from ..scenario.typed_code import refuse_redefined
 from ..scenario.vary import vary_arms
 from ..tables.run_directory import RunDirectory
-from .collect import AnyCluster, check_executor, collect, open_executor
+from .backends.processes import preload_packages
 from .figures import draw_run
 from .manifest import stored_state, task_errors
-from .processes import preload_packages
 from .progress import NoProgress, Progress
+from .scheduler import AnyCluster, check_executor, collect, open_executor
 from .task import CHECKPOINT_EVERY_S, Identity, Resources
 from .task_store import TaskStore, check_arms
 
@@ -138,7 +138,7 @@ def _real_processes(
 ) -> AnyCluster:
     if identity.executor != "real":
         raise InputError("--verify: checks a real run, and needs --real")
-    from .real import RealProcesses  # imports torch
+    from .backends.real import RealProcesses  # imports torch
 
     processes = cluster or RealProcesses(verify)
     if not isinstance(processes, RealProcesses) or jobs not in (None, 1):

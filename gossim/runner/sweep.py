@@ -20,10 +20,10 @@ from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point, Sweep
 from ..scenario.yaml_file import read_scenario
 from ..signals import signals_deferred
-from .collect import AnyCluster, check_executor, collect, open_executor
+from .backends.processes import preload_packages
 from .manifest import stored_state
-from .processes import preload_packages
 from .progress import NoProgress, NoSweepProgress, SweepProgress
+from .scheduler import AnyCluster, check_executor, collect, open_executor
 from .sweep_directory import SweepDirectory
 from .task import Identity, Resources
 from .task_store import WRITING, TaskStore, check_arms

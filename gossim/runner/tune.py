@@ -23,11 +23,11 @@ from ..scenario.cautions import log_warnings
 from ..scenario.scenario import Scenario, load
 from ..scenario.vary import Values, Variant
 from ..tables.run_directory import TRIALS, RunDirectory
-from .collect import AnyCluster, check_executor, open_executor
 from .figures import draw_run
 from .manifest import is_finished, refuse_replacing, stored_state, task_errors
 from .progress import Progress
 from .run import run, usable_directory
+from .scheduler import AnyCluster, check_executor, open_executor
 from .task import Identity
 
 Bars = Callable[[Scenario], AbstractContextManager[Progress]]

@@ -132,21 +132,21 @@ class Pretend:
 
     def processes_are_forked(self, then=lambda: None):
         """Let jobs be copies of this process, which saves the seconds of their imports. Each first calls `then`."""
-        begin = resolve_name("gossim.runner.processes.begin_process")
-        self._set("gossim.runner.processes.process_context", lambda: multiprocessing.get_context("fork"))
-        self._set("gossim.runner.processes.begin_process", lambda *arguments: (then(), begin(*arguments)))
+        begin = resolve_name("gossim.runner.backends.processes.begin_process")
+        self._set("gossim.runner.backends.processes.process_context", lambda: multiprocessing.get_context("fork"))
+        self._set("gossim.runner.backends.processes.begin_process", lambda *arguments: (then(), begin(*arguments)))
 
     def torchrun_has_started(self, processes):
         """Let a command be the first of these processes, none of which answers."""
         from torch.distributed import HashStore
 
-        from gossim.runner.torchrun import Ranks
+        from gossim.runner.backends.torchrun import Ranks
 
         self._set(Ranks, "of_torchrun", lambda: Ranks(HashStore(), 0, processes))
 
     def the_cluster_was_called_from(self, device, **versions):
         """Let the machine of the command differ from those of the cluster."""
-        from gossim.runner.executors import Order
+        from gossim.runner.backends.base import Order
 
         real = Order.of
 

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from gossim.runner.processes import Pool, starting_processes
+from gossim.runner.backends.processes import Pool, starting_processes
 from support.processes import usual_signals
 from support.speed import LONGEST_S
 

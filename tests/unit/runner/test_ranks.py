@@ -11,7 +11,7 @@ import pytest
 import torch.distributed as dist
 
 from gossim import RunError
-from gossim.runner.torchrun import Ranks
+from gossim.runner.backends.torchrun import Ranks
 from support.speed import LONGEST_S
 
 

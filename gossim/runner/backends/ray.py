@@ -18,11 +18,11 @@ from unittest.mock import patch
 import ray
 from ray._private import ray_constants, services
 
-from ..errors import InputError, ProcessLost, error_line
-from ..estimates.machine import cores
-from ..scenario.cautions import log_warnings
-from ..signals import ASKING
-from .executors import TaskExecutor
+from ...errors import InputError, ProcessLost, error_line
+from ...estimates.machine import cores
+from ...scenario.cautions import log_warnings
+from ...signals import ASKING
+from .base import TaskExecutor
 
 RETRIES = 3
 """How often a task is repeated if its process or machine is lost, or it is killed for its memory."""

@@ -19,16 +19,16 @@ from typing import Any
 
 import numpy as np
 
-from ..errors import InputError, RunError, error_line
-from ..estimates.grouping import MOST_RUNS
-from ..estimates.machine import cores
-from ..files.one_call import call_cache, one_call_until_the_end
-from ..scenario.typed_code import define_code, packed_code
-from ..signals import ENDING, kept_from_children, signals_deferred
-from .executors import Order, TaskExecutor
-from .progress import NoProgress, Progress, announce
-from .simulate import Job, simulate, simulate_group
-from .task import Outcome, Resources, Task, list_changes
+from ...errors import InputError, RunError, error_line
+from ...estimates.grouping import MOST_RUNS
+from ...estimates.machine import cores
+from ...files.one_call import call_cache, one_call_until_the_end
+from ...scenario.typed_code import define_code, packed_code
+from ...signals import ENDING, kept_from_children, signals_deferred
+from ..progress import NoProgress, Progress, announce
+from ..simulate import Job, simulate, simulate_group
+from ..task import Outcome, Resources, Task, list_changes
+from .base import Order, TaskExecutor
 
 FIELDS = 3
 """The numbers that a task shares: its simulated time, its steps, and the wall time before its checkpoint."""
@@ -173,7 +173,7 @@ def preload_packages(learns: bool) -> None:
         return
     from multiprocessing import forkserver
 
-    chosen.set_forkserver_preload(["gossim.runner.preload" if learns else "gossim.runner.executors"])
+    chosen.set_forkserver_preload(["gossim.runner.backends.preload" if learns else "gossim.runner.backends.base"])
     with starting_processes():
         forkserver.ensure_running()
 

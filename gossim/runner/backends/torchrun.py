@@ -14,12 +14,12 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from ..errors import InputError, ProcessLost, error_line
-from .executors import Order, TaskExecutor, ThisProcess
+from ...errors import InputError, ProcessLost, error_line
+from ..progress import NoProgress, Progress
+from ..simulate import simulate
+from ..task import Outcome, Resources, Task
+from .base import Order, TaskExecutor, ThisProcess
 from .processes import Pool, process_context
-from .progress import NoProgress, Progress
-from .simulate import simulate
-from .task import Outcome, Resources, Task
 
 PIECE_BYTES = 2**22
 """The size of the pieces of a message. torchrun's store refuses values above 8 MiB."""

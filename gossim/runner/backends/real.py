@@ -16,32 +16,32 @@ from typing import Any
 
 import torch
 
-from ..errors import InputError, ProcessLost, RunError, error_line
-from ..estimates.machine import cores
-from ..execute.planes import Gradients
-from ..execute.recorder import Recorder
-from ..execute.runtime import repeatable
-from ..files.process_state import PROCESS
-from ..problems.problem import Problem
-from ..problems.threads import one_thread
-from ..real.contacts import Contacts
-from ..real.controller import Controller
-from ..real.journal import Journal
-from ..real.launch import Launched, on_this_machine, say_ready
-from ..real.member import Member
-from ..real.wire import SWITCH_S, Meeting, require_tcp_transport
-from ..scenario.scenario import Scenario
-from ..scenario.typed_code import define_code, packed_code, refuse_redefined
-from ..tables.columns import TIMES
-from ..tables.frames import concat_tables, table
-from ..tables.pieces import PIECE_ROWS
-from ..tables.recording import Recording
-from ..units import readable_bytes
-from .executors import Order, ThisProcess
+from ...errors import InputError, ProcessLost, RunError, error_line
+from ...estimates.machine import cores
+from ...execute.planes import Gradients
+from ...execute.recorder import Recorder
+from ...execute.runtime import repeatable
+from ...files.process_state import PROCESS
+from ...problems.problem import Problem
+from ...problems.threads import one_thread
+from ...real.contacts import Contacts
+from ...real.controller import Controller
+from ...real.journal import Journal
+from ...real.launch import Launched, on_this_machine, say_ready
+from ...real.member import Member
+from ...real.wire import SWITCH_S, Meeting, require_tcp_transport
+from ...scenario.scenario import Scenario
+from ...scenario.typed_code import define_code, packed_code, refuse_redefined
+from ...tables.columns import TIMES
+from ...tables.frames import concat_tables, table
+from ...tables.pieces import PIECE_ROWS
+from ...tables.recording import Recording
+from ...units import readable_bytes
+from ..progress import Progress, announce
+from ..simulate import add_totals, new_world, simulate
+from ..task import Identity, Outcome, Resources, Task
+from .base import Order, ThisProcess
 from .processes import begin_process, preload_packages, process_context, same_task_here, starting_processes
-from .progress import Progress, announce
-from .simulate import add_totals, new_world, simulate
-from .task import Identity, Outcome, Resources, Task
 
 MOST_HERE = 64
 """The most members on a machine with fewer cores. Each has two threads and three connections for every other."""

@@ -15,8 +15,8 @@ from ..errors import InputError, ProcessLost
 from ..estimates.grouping import Kinship, groups_of, kinship
 from ..estimates.machine import under_torchrun
 from ..signals import signals_deferred
-from .executors import Cluster, OwnCluster, TaskExecutor, ThisProcess
-from .processes import Processes
+from .backends.base import Cluster, OwnCluster, TaskExecutor, ThisProcess
+from .backends.processes import Processes
 from .progress import Progress, announce
 from .task import Outcome, Task
 from .task_store import TaskStore
@@ -58,7 +58,7 @@ def open_executor(cluster: AnyCluster, jobs: int, on_gpu: bool) -> AbstractConte
     if cluster is None:
         return Processes(jobs) if jobs > 1 else ThisProcess()
     if isinstance(cluster, str):
-        from .ray import RayCluster
+        from .backends.ray import RayCluster
 
         return RayCluster(cluster, on_gpu)
     return nullcontext(cluster) if isinstance(cluster, TaskExecutor) else OwnCluster(cluster)

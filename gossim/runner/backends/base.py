@@ -9,14 +9,14 @@ from collections.abc import Callable, Generator, Mapping, Sequence
 from concurrent.futures import Executor, Future
 from typing import Any, NamedTuple, Protocol, Self
 
-from ..errors import InputError, RunError, error_line
-from ..execute.planes import Gradients
-from ..files.one_call import one_call
-from ..scenario.scenario import Scenario
-from ..tables.recording import Recording
-from .progress import NoProgress, Progress, announce
-from .simulate import Job, simulate, simulate_group
-from .task import Identity, Outcome, Resources, Task, list_changes
+from ...errors import InputError, RunError, error_line
+from ...execute.planes import Gradients
+from ...files.one_call import one_call
+from ...scenario.scenario import Scenario
+from ...tables.recording import Recording
+from ..progress import NoProgress, Progress, announce
+from ..simulate import Job, simulate, simulate_group
+from ..task import Identity, Outcome, Resources, Task, list_changes
 
 
 class TaskExecutor(Executor):
