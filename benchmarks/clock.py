@@ -13,8 +13,8 @@ from typing import Any
 
 import simpy
 
-from gossim.collector import collector_resting
 from gossim.execute.planes import Nothing
+from gossim.process.gc_control import collector_resting
 from gossim.scenario.arm import Arm
 from gossim.scenario.derived import window_size
 from gossim.scenario.scenario import Scenario

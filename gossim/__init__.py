@@ -113,7 +113,7 @@ def tune(
     Returns:
         The `chosen` values, the `results` with them, and all `trials`.
     """
-    from .cli.options import new_console, show_warnings
+    from .process.console import new_console, show_warnings
     from .runner import tune as tuning
     from .runner.progress_bars import LiveProgress
 

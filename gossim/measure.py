@@ -28,7 +28,7 @@ import torch.distributed as dist
 from .errors import InputError
 from .files.atomic import write_text
 from .files.guards import refuse_other_ending, refuse_special
-from .files.one_call import one_call
+from .process.call_cache import one_call
 from .schema.quantities import in_unit
 
 SIZES = (1_000, 10_000, 100_000, 1_000_000, 10_000_000)

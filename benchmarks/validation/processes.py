@@ -20,7 +20,7 @@ from typing import Any
 
 from gossim.cluster.calibration import fit, network_section
 from gossim.cluster.collectives import COLLECTIVES
-from gossim.files.message_times import read_times
+from gossim.readers.message_times import read_times
 
 from .cases import CASES, ROUNDS, SEEDS, UNTIL_S, WORKERS, arm_for
 from .recorded import ROOT

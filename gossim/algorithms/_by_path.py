@@ -10,7 +10,7 @@ from pydantic import ConfigDict, create_model
 
 from ..errors import InputError, error_line, nearest
 from ..files import trust
-from ..files.process_state import module_named
+from ..process.global_rng import module_named
 from ..schema.violations import broken_at
 from ..sim.nodes.worker import Worker
 from ._base import Algorithm, Process

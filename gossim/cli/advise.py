@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from ..errors import InputError
-from .options import Changes, Jobs, Quiet, new_console, permit_imports, set_values
+from ..process.console import new_console
+from .options import Changes, Jobs, Quiet, permit_imports, set_values
 
 if TYPE_CHECKING:
     from ..decide.advise import Advisor

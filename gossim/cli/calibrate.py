@@ -8,7 +8,8 @@ from typing import Annotated
 import typer
 
 from ..errors import InputError, nearest
-from .options import new_console, number_in, show_warnings
+from ..process.console import new_console, show_warnings
+from .options import number_in
 
 FAR_OFF = 0.5
 """Relative residual from which a warning says that the fit does not explain a measurement."""
@@ -36,7 +37,7 @@ def calibrate_command(
 
     from ..cluster.calibration import fit, network_section, predicted_times
     from ..cluster.collectives import COLLECTIVES
-    from ..files.message_times import read_times
+    from ..readers.message_times import read_times
 
     if bandwidth is not None and not 0 < bandwidth <= 1e100:
         raise InputError(f"--bandwidth {bandwidth}: must be > 0, at most 1e100")

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import cache
 from types import FrameType
 
-from ..signals import ASKING, Terminated
+from ..process.signals import ASKING, Terminated
 from . import watchdog
 from .options import INTERRUPTED
 

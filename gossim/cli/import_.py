@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from ..errors import InputError
-from .options import show_warnings
+from ..process.console import show_warnings
 
 
 class Profiler(StrEnum):
@@ -31,9 +31,9 @@ def import_command(
     """
     from ..files.atomic import write_text
     from ..files.guards import refuse_other_ending
-    from ..files.kineto import read_kineto
-    from ..files.nsys import read_nsys
-    from ..files.profiler_steps import by_rank, steps_csv
+    from ..readers.kineto import read_kineto
+    from ..readers.nsys import read_nsys
+    from ..readers.profiler_steps import by_rank, steps_csv
 
     if (name is None) == (profiler is Profiler.NSYS):
         raise InputError("--range NAME: is required for nsys" if name is None else f"--range {name}: is only for nsys")

@@ -6,7 +6,8 @@ from typing import Annotated
 
 import typer
 
-from .options import Changes, Quiet, ScenarioFile, permit_imports, set_values, show_warnings
+from ..process.console import show_warnings
+from .options import Changes, Quiet, ScenarioFile, permit_imports, set_values
 
 
 def lab_command(

@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from ..errors import InputError
-from .options import new_console
+from ..process.console import new_console
 
 
 class Topic(StrEnum):

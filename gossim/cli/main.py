@@ -10,9 +10,10 @@ import typer
 from typer.core import TyperGroup
 
 from .. import __version__
-from ..collector import collect_seldom
 from ..errors import InputError, RunError, printable
-from ..files.one_call import one_call
+from ..process.call_cache import one_call
+from ..process.console import configure_streams, new_console
+from ..process.gc_control import collect_seldom
 from .advise import advise_command
 from .calibrate import calibrate_command
 from .ending import handle_signals
@@ -22,7 +23,7 @@ from .lab import lab_command
 from .list_ import list_command
 from .merge import merge_command
 from .new import new_command
-from .options import INTERRUPTED, configure_streams, new_console
+from .options import INTERRUPTED
 from .plot import plot_command
 from .rank import rank_command
 from .report import report_command

@@ -1,21 +1,16 @@
-"""Options that several commands share, and how commands print."""
+"""Options that several commands share."""
 
 from __future__ import annotations
 
-import io
-import os
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
 
 from ..errors import InputError
 from ..files.shipped import scenario_file, shipped_scenarios
-
-if TYPE_CHECKING:
-    from rich.console import Console
 
 INTERRUPTED = 130
 """The exit status that shells use for a process ended by Ctrl-C."""
@@ -156,30 +151,6 @@ def say_what_is_read(path: Path, quiet: bool) -> None:
     """Show on a terminal that work has begun, because the first imports are slow."""
     if not quiet and sys.stderr.isatty():
         print(f"reading {path}", file=sys.stderr, flush=True)
-
-
-def show_warnings(warnings: list[str], quiet: bool = False) -> None:
-    """Print warnings on the standard error stream."""
-    console = new_console(stderr=True, quiet=quiet, soft_wrap=True)
-    for warning in warnings:
-        console.print(f"warning: {warning}", highlight=False, markup=False)
-
-
-def configure_streams() -> None:
-    """Let the standard streams print any string, escaping the characters that their encoding lacks.
-
-    On Windows, redirected output defaults to a legacy code page. Use UTF-8 there, unless PYTHONIOENCODING is set.
-    """
-    encoding = "utf-8" if sys.platform == "win32" and not os.environ.get("PYTHONIOENCODING") else None
-    for stream in (sys.stdout, sys.stderr):
-        if isinstance(stream, io.TextIOWrapper):
-            stream.reconfigure(encoding=encoding, errors="backslashreplace")
-
-
-def new_console(**options: Any) -> Console:
-    from rich.console import Console
-
-    return Console(emoji=False, **options)
 
 
 Jobs = Annotated[int | None, typer.Option(metavar="N", min=1, help="Runs at the same time  [default: one per core]")]

@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from ..errors import InputError
+from ..process.console import new_console
 from .drawing import Arms, Around, Band, Drawing, For, Formats, LatexFonts, Style, Width, drawing_options
-from .options import Imports, new_console, permit_imports
+from .options import Imports, permit_imports
 
 if TYPE_CHECKING:
     from ..results import Results

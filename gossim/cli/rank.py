@@ -8,7 +8,8 @@ from typing import Annotated
 
 import typer
 
-from .options import Changes, Jobs, Quiet, new_console, permit_imports, set_values
+from ..process.console import new_console
+from .options import Changes, Jobs, Quiet, permit_imports, set_values
 
 Named = Annotated[
     list[str] | None,

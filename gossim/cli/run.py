@@ -12,8 +12,9 @@ import typer
 import gossim
 
 from ..errors import InputError, RunError
+from ..process.console import new_console, show_warnings
+from ..process.signals import Terminated
 from ..profiling import Stopwatch, Unwatched
-from ..signals import Terminated
 from .changes import default_name, load_with_changes
 from .joined import join_cluster, refuse_too_many, world_size
 from .options import (
@@ -25,11 +26,9 @@ from .options import (
     Quiet,
     ScenarioFile,
     Varied,
-    new_console,
     number_in,
     permit_imports,
     say_what_is_read,
-    show_warnings,
     varied_values,
 )
 from .outcome import show_arms, write_files

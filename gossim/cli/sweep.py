@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from ..errors import InputError, RunError
+from ..process.console import new_console, show_warnings
 from .changes import default_name
 from .joined import join_cluster
 from .options import (
@@ -19,11 +20,9 @@ from .options import (
     NoLimits,
     Quiet,
     ScenarioFile,
-    new_console,
     permit_imports,
     say_what_is_read,
     set_values,
-    show_warnings,
 )
 
 if TYPE_CHECKING:

@@ -10,6 +10,7 @@ from typing import Annotated, Any
 import typer
 
 from ..errors import InputError
+from ..process.console import new_console, show_warnings
 from .changes import default_name, load_with_changes
 from .joined import join_cluster, refuse_too_many
 from .options import (
@@ -20,10 +21,8 @@ from .options import (
     NoLimits,
     Quiet,
     ScenarioFile,
-    new_console,
     permit_imports,
     set_values,
-    show_warnings,
     varied_values,
 )
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from .options import Imports, ScenarioFile, permit_imports, show_warnings
+from ..process.console import show_warnings
+from .options import Imports, ScenarioFile, permit_imports
 
 if TYPE_CHECKING:
     from ..scenario.scenario import Scenario

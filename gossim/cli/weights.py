@@ -9,7 +9,8 @@ import typer
 
 from ..errors import InputError
 from ..files.guards import refuse_other_ending
-from .options import Imports, new_console, permit_imports
+from ..process.console import new_console
+from .options import Imports, permit_imports
 
 if TYPE_CHECKING:
     from ..results import Results

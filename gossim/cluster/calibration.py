@@ -13,7 +13,7 @@ from typing import NamedTuple
 import numpy as np
 
 from ..errors import InputError
-from ..files.message_times import MeasuredCase
+from ..readers.message_times import MeasuredCase
 from .collectives import Collective, Link, RingCollective
 
 ROUNDING = 1e-9

@@ -7,9 +7,9 @@ from math import ceil
 from typing import Annotated, Literal
 
 from ..errors import InputError
-from ..files.column_units import unit_validator
-from ..files.from_file import FromFile, Reading
-from ..files.message_times import MeasuredCase, read_times
+from ..readers.column_units import unit_validator
+from ..readers.from_file import FromFile, Reading
+from ..readers.message_times import MeasuredCase, read_times
 from ..schema.fields import Count, FileName
 from ..schema.unit_names import SIZE, TIME
 from .collective import Collective, CollectiveCost, Link, ring_cost

@@ -11,11 +11,11 @@ import numpy as np
 from pydantic import AfterValidator, ConfigDict, PrivateAttr, model_validator
 
 from ..errors import RunError, nearest
-from ..files.column_units import stated_units, unit_validator
-from ..files.from_file import Reading, cache_by_file, try_reading
-from ..files.numerals import POSITIVE
-from ..files.step_logs import doubts
-from ..files.table import Table
+from ..readers.column_units import stated_units, unit_validator
+from ..readers.from_file import Reading, cache_by_file, try_reading
+from ..readers.numerals import POSITIVE
+from ..readers.step_logs import doubts
+from ..readers.table import Table
 from ..rng import Purpose, in_blocks
 from ..schema.chosen import ChosenBy
 from ..schema.fields import FileName, Frozen, PositiveQuantity, Quantity

@@ -11,11 +11,11 @@ from typing import Annotated, ClassVar, Literal, NamedTuple
 from pydantic import model_validator
 
 from ..errors import InputError, RunError
-from ..files.column_units import unit_validator
-from ..files.from_file import FromFile, Reading, cache_by_file
-from ..files.header import Wanted
-from ..files.numerals import RANK, SECONDS
-from ..files.table import Table
+from ..readers.column_units import unit_validator
+from ..readers.from_file import FromFile, Reading, cache_by_file
+from ..readers.header import Wanted
+from ..readers.numerals import RANK, SECONDS
+from ..readers.table import Table
 from ..rng import Purpose, stream
 from ..schema.chosen import ChosenBy
 from ..schema.fields import Count, FileName, Frozen, Lasting, Quantity, named

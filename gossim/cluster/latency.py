@@ -8,9 +8,9 @@ from typing import Annotated, Any
 
 from pydantic import Discriminator, Tag, model_validator
 
-from ..files.column_units import unit_validator
-from ..files.from_file import FromFile, Reading
-from ..files.matrix import Matrix, read_matrix
+from ..readers.column_units import unit_validator
+from ..readers.from_file import FromFile, Reading
+from ..readers.matrix import Matrix, read_matrix
 from ..rng import Purpose
 from ..schema.fields import AS_TUPLE, FileName, Frozen, Indices, Quantity
 from ..schema.unit_names import TIME

@@ -8,11 +8,11 @@ from pydantic import model_validator
 
 from ..errors import InputError
 from ..files import trust
-from ..files.column_units import SAMPLES, unit_validator
-from ..files.from_file import FromFile, Reading, cache_by_file
-from ..files.header import Wanted
-from ..files.numerals import POSITIVE, RANK, SECONDS, Rule
-from ..files.table import Table
+from ..readers.column_units import SAMPLES, unit_validator
+from ..readers.from_file import FromFile, Reading, cache_by_file
+from ..readers.header import Wanted
+from ..readers.numerals import POSITIVE, RANK, SECONDS, Rule
+from ..readers.table import Table
 from ..schema.fields import FileName, Lasting
 from ..schema.unit_names import RATE, TIME
 from ..schema.violations import broken_at

@@ -6,9 +6,9 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Discriminator, PrivateAttr, Tag, model_validator
 
-from ..files.column_units import unit_validator
-from ..files.from_file import FromFile, Reading, cache_by_file, try_reading
-from ..files.matrix import Matrix, align_matrix, read_matrix
+from ..readers.column_units import unit_validator
+from ..readers.from_file import FromFile, Reading, cache_by_file, try_reading
+from ..readers.matrix import Matrix, align_matrix, read_matrix
 from ..schema.fields import AS_TUPLE, FileName, Frozen, Indices, PositiveQuantity
 from ..schema.unit_names import RATE
 from ..schema.violations import broken_at

@@ -6,11 +6,11 @@ from typing import Annotated, NamedTuple
 
 import numpy as np
 
-from ..files.column_units import unit_validator
-from ..files.from_file import FromFile, Reading, cache_by_file
-from ..files.numerals import POSITIVE, RANK
-from ..files.step_logs import doubts
-from ..files.table import Table
+from ..readers.column_units import unit_validator
+from ..readers.from_file import FromFile, Reading, cache_by_file
+from ..readers.numerals import POSITIVE, RANK
+from ..readers.step_logs import doubts
+from ..readers.table import Table
 from ..schema.fields import FileName, named
 from ..schema.unit_names import TIME
 from .selection import from_one

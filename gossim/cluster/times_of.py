@@ -7,7 +7,7 @@ from typing import NamedTuple
 import numpy as np
 
 from ..errors import InputError, RunError, error_line
-from ..files.from_file import FromFile, Reading, cache_by_file
+from ..readers.from_file import FromFile, Reading, cache_by_file
 from ..schema.fields import FileName
 
 NEAR = 1.25

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from ..algorithms import ALGORITHMS, Algorithm
 from ..errors import InputError, error_line, nearest
-from ..files.process_state import module_named
+from ..process.global_rng import module_named
 from ..scenario.overrides import set_path
 from ..scenario.yaml_file import read_scenario
 from .candidates import Sections

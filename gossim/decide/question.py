@@ -16,13 +16,13 @@ from ..cluster.collectives import RingCollective
 from ..cluster.places import Places
 from ..errors import InputError
 from ..files import yaml12
-from ..files.header import fold_name
-from ..files.kineto import read_kineto
-from ..files.machine_times import read_machine_times
-from ..files.matrix import read_matrix
-from ..files.message_times import read_times
-from ..files.numerals import number_or_nan
-from ..files.profiler_steps import by_rank
+from ..readers.header import fold_name
+from ..readers.kineto import read_kineto
+from ..readers.machine_times import read_machine_times
+from ..readers.matrix import read_matrix
+from ..readers.message_times import read_times
+from ..readers.numerals import number_or_nan
+from ..readers.profiler_steps import by_rank
 from ..scenario.overrides import get_path, set_path
 from ..schema.violations import violations
 

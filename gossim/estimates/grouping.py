@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from typing import NamedTuple, TypeVar
 
-from ..files.one_call import call_cache
+from ..process.call_cache import call_cache
 from ..scenario.arm import Arm
 from ..scenario.derived import parameter_bytes
 from .cost import cost

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import numpy as np
 
-from ..collector import collector_resting
 from ..errors import InputError, RunError
-from ..files.process_state import PROCESS
+from ..process.gc_control import collector_resting
+from ..process.global_rng import PROCESS
 from ..profiling import Stopwatch
 from ..program import Op, Probe
 from ..scenario.arm import Arm

@@ -9,8 +9,8 @@ import numpy as np
 import torch
 
 from ..errors import Diverged
-from ..files.process_state import PROCESS
 from ..problems.problem import Problem
+from ..process.global_rng import PROCESS
 from ..profiling import Stopwatch
 from ..program import Op
 from ..scenario.arm import Arm

@@ -8,7 +8,7 @@ from typing import Any
 
 from ..errors import InputError, error_line
 from ..files import trust
-from ..files.process_state import module_named
+from ..process.global_rng import module_named
 
 
 def import_named(path: str, name: str) -> Any:

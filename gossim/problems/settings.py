@@ -9,7 +9,7 @@ import numpy as np
 from pydantic import model_validator
 
 from ..errors import InputError
-from ..files.one_call import call_cache
+from ..process.call_cache import call_cache
 from ..schema.fields import AS_TUPLE, Count, Frozen, must, one_or_each
 from ..schema.violations import MISSING, broken_at
 from .data import AnyData, load_data, outputs_of, task_of, worker_indices

@@ -13,7 +13,7 @@ from torch.nn.attention import SDPBackend, sdpa_kernel
 from torch.utils.flop_counter import FlopCounterMode
 
 from ..errors import InputError
-from ..files.process_state import seeded
+from ..process.global_rng import seeded
 from .gradients.layers import real_as
 from .losses import Loss
 from .samples import Samples

@@ -19,7 +19,7 @@ from typing import Any
 import torch.distributed as dist
 
 from ..errors import InputError, ProcessLost
-from ..signals import signals_deferred
+from ..process.signals import signals_deferred
 from .rendezvous import Rendezvous
 from .wire import Meeting, start_thread
 

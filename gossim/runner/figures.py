@@ -8,7 +8,7 @@ from concurrent.futures import BrokenExecutor
 from contextlib import suppress
 
 from ..errors import FiguresFailed, InputError
-from ..files.one_call import call_cache
+from ..process.call_cache import call_cache
 from ..results import Results
 from ..tables.run_directory import RunDirectory
 from .backends.processes import Pool

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any, Literal
 
 from ..errors import InputError
-from ..files.one_call import call_cache
 from ..files.schema_version import SCHEMA_VERSION
+from ..process.call_cache import call_cache
 from ..scenario.cautions import log_warnings
 from ..scenario.input_hashes import changed_weights, initial_weights
 from ..scenario.scenario import Scenario

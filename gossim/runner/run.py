@@ -10,7 +10,7 @@ from typing import Any
 from ..analysis.trackers import require_trackers, write_logs
 from ..errors import InputError, RunError
 from ..estimates.limits import affordable_jobs, default_jobs, likely_device, refuse_the_impossible
-from ..files.one_call import one_call
+from ..process.call_cache import one_call
 from ..profiling import Stopwatch, Unwatched
 from ..results import Results
 from ..scenario.cautions import log_warnings, not_real

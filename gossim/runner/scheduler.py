@@ -14,7 +14,7 @@ from typing import Any
 from ..errors import InputError, ProcessLost
 from ..estimates.grouping import Kinship, groups_of, kinship
 from ..estimates.machine import under_torchrun
-from ..signals import signals_deferred
+from ..process.signals import signals_deferred
 from .backends.base import Cluster, OwnCluster, TaskExecutor, ThisProcess
 from .backends.processes import Processes
 from .progress import Progress, announce

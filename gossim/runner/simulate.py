@@ -8,9 +8,9 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Any, NamedTuple
 
-from ..collector import collector_resting
 from ..errors import Diverged, ProcessLost, RunError
 from ..execute.planes import Gradients, Nothing, Plane
+from ..process.gc_control import collector_resting
 from ..profiling import Unwatched
 from ..program import Op
 from ..program.lanes import ByLane, ops_in_lane

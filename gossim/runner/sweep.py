@@ -13,13 +13,13 @@ from typing import Any
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import likely_device, refuse_impossible_points
 from ..estimates.machine import cores
-from ..files.one_call import one_call
+from ..process.call_cache import one_call
+from ..process.signals import signals_deferred
 from ..results import SweepResults
 from ..scenario.cautions import log_warnings
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point, Sweep
 from ..scenario.yaml_file import read_scenario
-from ..signals import signals_deferred
 from .backends.processes import preload_packages
 from .manifest import stored_state
 from .progress import NoProgress, NoSweepProgress, SweepProgress

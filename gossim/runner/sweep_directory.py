@@ -19,9 +19,9 @@ from ..files import yaml12
 from ..files.atomic import atomic_path, drafts, write_text
 from ..files.guards import path_errors, refuse_links, refuse_unwritable
 from ..files.lock import LOCK
-from ..files.one_call import one_call
 from ..files.trust import Trust, trusting
 from ..problems.data._targets import Tasks, found_tasks
+from ..process.call_cache import one_call
 from ..results import SweepResults
 from ..scenario.input_hashes import changed_weights, inputs
 from ..scenario.scenario import load

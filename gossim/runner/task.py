@@ -11,12 +11,12 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ..files.code_hashes import EDITED, IN_NO_FILE
-from ..files.one_call import call_cache
 from ..files.trust import Trust, trusting
+from ..process.call_cache import call_cache
 from ..profiling import Stopwatch
 from ..scenario.arm import Arm
 from ..scenario.cautions import log_warnings
+from ..scenario.code_hashes import EDITED, IN_NO_FILE
 from ..scenario.input_hashes import changed_weights, initial_weights, inputs
 from ..scenario.scenario import Scenario, load
 from ..scenario.yaml_file import read_scenario

@@ -17,7 +17,7 @@ from ..analysis.search import Search
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device, refuse_the_impossible
 from ..files.atomic import atomic_path
-from ..files.one_call import one_call
+from ..process.call_cache import one_call
 from ..results import Results
 from ..scenario.cautions import log_warnings
 from ..scenario.scenario import Scenario, load

@@ -15,9 +15,9 @@ from ..cluster.topology import Complete
 from ..cluster.work_time import ByOperations
 from ..errors import MANY
 from ..files import trust
-from ..files.from_file import FromFile
 from ..problems.data._base import ReadSpec
 from ..problems.metrics import MaskedMetric
+from ..readers.from_file import FromFile
 from ..schema.violations import Violation
 from .arm import Arm
 from .compared import Compared

@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import InputError
-from ..files.code_hashes import code_digests, file_digest
-from ..files.one_call import call_cache
 from ..problems import DataSpec, ModelSpec, ProblemSettings
 from ..problems.data import load_data, outputs_of
+from ..process.call_cache import call_cache
 from .arm import Arm
+from .code_hashes import code_digests, file_digest
 from .scenario import Scenario
 
 

@@ -11,9 +11,9 @@ from pydantic import PrivateAttr
 
 from ..errors import ScenarioError
 from ..files import yaml12
-from ..files.one_call import one_call
 from ..files.trust import OWN, Trust, current_trust, trusting
 from ..problems.metrics import Measure
+from ..process.call_cache import one_call
 from ..schema.violations import Violation
 from ..settings import Settings, Target
 from .cautions import cautions

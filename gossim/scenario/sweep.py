@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import ScenarioError, nearest
-from ..files.one_call import one_call
 from ..problems.data._targets import Tasks, found_tasks
+from ..process.call_cache import one_call
 from ..schema.quantities import tried_values
 from ..schema.violations import Violation, short
 from .compared import unlike

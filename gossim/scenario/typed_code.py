@@ -12,8 +12,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..errors import InputError, error_line
-from ..files.code_hashes import is_in_no_file
 from .cautions import log_warnings
+from .code_hashes import is_in_no_file
 from .scenario import Scenario
 
 

@@ -21,7 +21,7 @@ from gossim.cli.main import app, main
 from gossim.errors import InputError
 from gossim.files import atomic
 from gossim.measure import measure_cluster
-from gossim.signals import ASKING
+from gossim.process.signals import ASKING
 
 ROOT = Path(__file__).parents[2]
 FLUSH = atomic.to_disk

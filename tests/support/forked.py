@@ -12,10 +12,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from gossim.cli.main import main
+from gossim.process.signals import ASKING
 from gossim.runner import figures
 from gossim.runner.backends import preload, processes
 from gossim.runner.sweep_directory import SweepDirectory
-from gossim.signals import ASKING
 from support.commands import gossim_command
 from support.speed import LONGEST_S
 

@@ -17,8 +17,8 @@ import yaml
 
 from gossim.cli.options import INTERRUPTED
 from gossim.errors import InputError
+from gossim.process.signals import ASKING
 from gossim.results import Results
-from gossim.signals import ASKING
 from support.commands import GOSSIM, ROOT
 from support.interrupted import table_bytes
 from support.killed import die_at

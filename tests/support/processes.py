@@ -12,7 +12,7 @@ from pathlib import Path
 
 import psutil
 
-from gossim.signals import ASKING
+from gossim.process.signals import ASKING
 from support.commands import ENVIRONMENT, ROOT
 from support.speed import LONGEST_S
 

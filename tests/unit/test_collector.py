@@ -5,7 +5,7 @@ from __future__ import annotations
 import gc
 import threading
 
-from gossim.collector import collector_resting
+from gossim.process.gc_control import collector_resting
 from support.speed import LONGEST_S
 
 

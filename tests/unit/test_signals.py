@@ -7,7 +7,7 @@ import signal
 
 import pytest
 
-from gossim.signals import ASKING, signals_deferred
+from gossim.process.signals import ASKING, signals_deferred
 
 pytestmark = pytest.mark.skipif(os.name != "posix", reason="sends signals")
 

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from pydantic import model_validator
 
-from ...files.edges import Edge, read_edges
-from ...files.from_file import FromFile, Reading
+from ...readers.edges import Edge, read_edges
+from ...readers.from_file import FromFile, Reading
 from ...schema.fields import FileName
 from ...schema.violations import broken_at
 from ..selection import from_one

@@ -16,7 +16,7 @@ import torch
 from torch import nn
 
 from ...errors import InputError, error_line
-from ...files.process_state import PROCESS
+from ...process.global_rng import PROCESS
 from ..counter_random import normals
 from ..gradients.generators import generator_moved_by
 from ..gradients.layers import refuse_unfit

@@ -13,8 +13,8 @@ import numpy as np
 from pydantic import model_validator
 
 from ...errors import InputError
-from ...files.one_call import call_cache
-from ...files.process_state import PROCESS
+from ...process.call_cache import call_cache
+from ...process.global_rng import PROCESS
 from ...schema.fields import Frozen
 from ...schema.violations import broken_at
 from ..partition import IID, AnyPartition

@@ -11,8 +11,8 @@ import numpy as np
 from pydantic import ConfigDict, model_serializer
 
 from ...errors import InputError, error_line
-from ...files.one_call import call_cache
-from ...files.process_state import UNSEEDED, seeded
+from ...process.call_cache import call_cache
+from ...process.global_rng import UNSEEDED, seeded
 from ..imported import import_named
 from ..task import Task
 from ._arrays import Pair, from_arrays, is_mapped, with_validation

@@ -9,7 +9,7 @@ from decimal import Decimal
 import numpy as np
 
 from ...errors import InputError
-from ...files.numerals import number_or_nan
+from ...readers.numerals import number_or_nan
 
 MISSING = ("", "nan", "na", "n/a", "null", "none", "-", "?")
 """What programs and people write where there is no value, in small letters."""

@@ -7,8 +7,8 @@ from typing import NamedTuple
 import numpy as np
 
 from ...errors import InputError
-from ...files.header import fold_name
-from ...files.one_call import call_cache
+from ...process.call_cache import call_cache
+from ...readers.header import fold_name
 from ..task import Task
 
 

@@ -11,10 +11,10 @@ from typing import ClassVar, Literal
 import numpy as np
 
 from ...errors import InputError
-from ...files.from_file import cache_by_file
-from ...files.numerals import number_or_nan, readings
-from ...files.plain_table import read_samples
-from ...files.table import Table
+from ...readers.from_file import cache_by_file
+from ...readers.numerals import number_or_nan, readings
+from ...readers.plain_table import read_samples
+from ...readers.table import Table
 from ...schema.fields import FileName
 from ._arrays import file_version, from_arrays, refuse_unreadable, standardize_columns, with_validation
 from ._base import Dataset, ReadSpec

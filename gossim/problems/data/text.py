@@ -7,7 +7,7 @@ from typing import ClassVar, Literal
 import numpy as np
 
 from ...errors import InputError
-from ...files.cells import is_utf16
+from ...readers.cells import is_utf16
 from ...schema.fields import FileName
 from ._arrays import file_version, refuse_unreadable
 from ._base import Dataset

@@ -11,7 +11,7 @@ import numpy as np
 import torch
 
 from ...errors import InputError
-from ...files.process_state import PROCESS, seeded
+from ...process.global_rng import PROCESS, seeded
 from ...rng import Purpose
 from ...rng import key as key_of
 

@@ -9,8 +9,8 @@ from torch import nn
 from torch.func import functional_call
 
 from ...errors import InputError
-from ...files.one_call import call_cache
-from ...files.process_state import seeded
+from ...process.call_cache import call_cache
+from ...process.global_rng import seeded
 from ...rng import Purpose, key
 from ..counter_random import mix
 from ..losses import Loss, OwnLoss

@@ -18,7 +18,7 @@ import numpy as np
 import torch
 from torch import nn
 
-from ...files.process_state import PROCESS
+from ...process.global_rng import PROCESS
 from ..threads import one_thread
 
 PROJECTIONS = 4

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, Protocol, Self
 
 from ...errors import InputError, RunError, error_line
 from ...execute.planes import Gradients
-from ...files.one_call import one_call
+from ...process.call_cache import one_call
 from ...scenario.scenario import Scenario
 from ...tables.recording import Recording
 from ..progress import NoProgress, Progress, announce

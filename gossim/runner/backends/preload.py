@@ -6,13 +6,12 @@ forked.
 
 from __future__ import annotations
 
-from ...collector import collect_seldom
+from ...process.gc_control import collect_seldom
 
 collect_seldom()  # before the imports, for which it counts; the others inherit it
 
 from ...execute import batched, recorder, reference, runtime
 from ...problems import build
 from ...problems.checks import check
-from . import base as executors
 
-__all__ = ["batched", "build", "check", "executors", "recorder", "reference", "runtime"]
+__all__ = ["base", "batched", "build", "check", "recorder", "reference", "runtime"]

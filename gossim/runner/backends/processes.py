@@ -22,9 +22,9 @@ import numpy as np
 from ...errors import InputError, RunError, error_line
 from ...estimates.grouping import MOST_RUNS
 from ...estimates.machine import cores
-from ...files.one_call import call_cache, one_call_until_the_end
+from ...process.call_cache import call_cache, one_call_until_the_end
+from ...process.signals import ENDING, kept_from_children, signals_deferred
 from ...scenario.typed_code import define_code, packed_code
-from ...signals import ENDING, kept_from_children, signals_deferred
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate, simulate_group
 from ..task import Outcome, Resources, Task, list_changes

@@ -21,9 +21,9 @@ from ...estimates.machine import cores
 from ...execute.planes import Gradients
 from ...execute.recorder import Recorder
 from ...execute.runtime import repeatable
-from ...files.process_state import PROCESS
 from ...problems.problem import Problem
 from ...problems.threads import one_thread
+from ...process.global_rng import PROCESS
 from ...real.contacts import Contacts
 from ...real.controller import Controller
 from ...real.journal import Journal

@@ -94,7 +94,7 @@ class Asking(Rounds):
             reliable: Whether messages are sent until they arrive. If `peer` is down, or fails while it answers, a
                 reliable request is answered with None at once, and an unreliable one gets no answer.
             by_lot: Whether requests that reach `peer` at the same tick are served in a random order
-                (`gossim.sim.core.tie_breaking`). If not, they are served in the order in which they were sent, which is only right
+                (`tie_breaking`). If not, they are served in the order in which they were sent, which is only right
                 if the order does not decide whose work counts.
             version: The version of a server's parameters from which the rows were computed.
             meanwhile: Whether the worker goes on computing, and does not count as waiting yet.

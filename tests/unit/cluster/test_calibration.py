@@ -12,7 +12,7 @@ import yaml
 
 from gossim.cluster.calibration import Fit, fit, network_section, predicted_times
 from gossim.cluster.collectives import COLLECTIVES, Link, RingCollective, Tree
-from gossim.files.message_times import MeasuredCase, read_times
+from gossim.readers.message_times import MeasuredCase, read_times
 from support.commands import ROOT, gossim_command
 from support.processes import ran
 from support.scenarios import scenario

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from gossim import ScenarioError
-from gossim.files.column_units import refusal
+from gossim.readers.column_units import refusal
 from gossim.schema.unit_names import UNITS, unit_key
 from support.present import present
 from support.scenarios import only_arm, scenario, world_of

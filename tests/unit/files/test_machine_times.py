@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from gossim import InputError
-from gossim.files.machine_times import read_machine_times
+from gossim.readers.machine_times import read_machine_times
 
 
 def read(*texts):

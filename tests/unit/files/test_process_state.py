@@ -14,7 +14,7 @@ import pytest
 import torch
 
 import gossim
-from gossim.files.process_state import UNSEEDED, module_named, seeded
+from gossim.process.global_rng import UNSEEDED, module_named, seeded
 from support.problems import samples_of
 from support.scenarios import scenario
 

@@ -10,9 +10,9 @@ from typing import Any, Generic, NamedTuple, Self, TypeVar
 from pydantic import model_validator
 
 from ..errors import InputError
+from ..files import trust
 from ..schema.fields import Frozen
 from ..schema.violations import broken_at, rule_error
-from . import trust
 from .table import UnitError
 
 T = TypeVar("T")

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 from uuid import uuid4
 
-from .from_file import cache_by_file
+from ..readers.from_file import cache_by_file
 
 IN_NO_FILE = "in no file: "
 """Begins the digest of code that nobody can compare, such as that of a notebook's cells. It equals no other digest."""

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import InputError
+from ..files.guards import refuse_pipes
 from ..schema.violations import short
-from .guards import refuse_pipes
 from .numerals import Rule, number_or_nan, require
 from .profiler_steps import DURATION, INSTANT, Profile, ProfiledStep, in_order, on_device
 

@@ -13,7 +13,7 @@ from statistics import mode
 from typing import NamedTuple
 
 from ..errors import InputError
-from .guards import refuse_pipes
+from ..files.guards import refuse_pipes
 
 SEPARATORS = ";\t,| "
 """In the order in which they are tried. Between semicolons or tabs, a comma is part of a number."""
