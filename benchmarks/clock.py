@@ -56,7 +56,7 @@ def clock_alone(arm: Arm) -> int:
     """Run the timing plane as `--no-gradients` does. Returns gradient steps."""
     plane = Nothing().plane(arm, 0, Observations("gossip", 0))
     with plane.tuned():
-        world = World(arm, arm.algorithm, 0, 2600, learns=False)
+        world = World(arm, arm.algorithm, 0, 2600, with_gradients=False)
         for window in world.windows(*window_size(arm.workers, 1)):
             plane.run(window)
     return world.gradient_steps
@@ -94,7 +94,7 @@ def resident_growth(whose: str) -> int:
     before = _resident()
     if whose == "clock":
         many = timing(MANY, 2)
-        kept: Any = World(many, many.algorithm, 0, 2600, learns=False)
+        kept: Any = World(many, many.algorithm, 0, 2600, with_gradients=False)
         for window in kept.windows(*window_size(MANY, 1)):
             window.clear()  # as in the simulator
     else:

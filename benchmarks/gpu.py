@@ -43,7 +43,7 @@ WORK: list[tuple[str, dict[str, Any], int, int]] = [
 """Name, problem, number of workers, steps of each."""
 
 
-def one_by_one(problem: Problem, arm: Arm, steps: int) -> int:
+def unbatched(problem: Problem, arm: Arm, steps: int) -> int:
     """Compute gradients and take steps for at most eight models, one after the other. Returns gradient steps."""
     x = problem.initial().repeat(arm.workers, 1)
     for step in range(steps):
@@ -116,7 +116,7 @@ def measured(device: torch.device, dtype: str, small: bool) -> Table:
         problem = build(arm.problem, workers, 0, dtype, device)
         simulate(problem, arm)  # once to warm up
         pairs = [
-            (rate(device, lambda: simulate(problem, arm)), rate(device, lambda: one_by_one(problem, arm, steps)))  # noqa: B023
+            (rate(device, lambda: simulate(problem, arm)), rate(device, lambda: unbatched(problem, arm, steps)))  # noqa: B023
             for _ in range(2 if small else REPETITIONS)
         ]
         ours, theirs = (statistics.median(column) for column in zip(*pairs, strict=True))

@@ -27,7 +27,7 @@ import torch.distributed as dist
 
 from .errors import InputError
 from .files.atomic import write_text
-from .files.guards import refuse_other_ending, refuse_special
+from .files.guards import reject_special_file, require_suffix
 from .process.call_cache import one_call
 from .schema.quantities import in_unit
 
@@ -195,8 +195,8 @@ def _check(options: argparse.Namespace) -> None:
         raise InputError("--repeats must be at least 1, and each of --sizes at least 8 bytes")
     if not options.out.parent.is_dir():
         raise InputError(f"--out {options.out}: there is no folder {options.out.parent}")
-    refuse_other_ending(options.out, ".csv")
-    refuse_special(options.out)
+    require_suffix(options.out, ".csv")
+    reject_special_file(options.out)
 
 
 def size_bytes(text: str) -> int:

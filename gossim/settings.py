@@ -178,7 +178,7 @@ class Settings(Frozen):
         for key in ("gradient_gap", "layers", "own_models"):
             if self.problem is None and getattr(self.probe, key):
                 raise broken_at(("probe", key), True, "there is no problem, so this cannot be measured")
-        if self.probe.own_models and not self.own_measures:
+        if self.probe.own_models and not self.custom_measures:
             raise broken_at(("probe", "own_models"), True, "this model has no loss by which to score them")
         if self.workers > 1 and self.network is None:
             raise broken_at(("network",), None, "is required if there is more than one worker", MISSING)
@@ -302,15 +302,15 @@ class Settings(Frozen):
         return measure in self.probed_measures
 
     @property
-    def own_measures(self) -> dict[str, Measure]:
+    def custom_measures(self) -> dict[str, Measure]:
         """The losses and metrics in the table `own_models`, by column."""
-        return self.problem.own_measures if self.problem and self.probe.own_models else {}
+        return self.problem.custom_measures if self.problem and self.probe.own_models else {}
 
     @property
     def probed_measures(self) -> dict[str, Measure]:
         """The losses and metrics in the table `probes`, by column."""
         found = dict(self.problem.measures) if self.problem else {}
-        for column, measure in self.own_measures.items():
+        for column, measure in self.custom_measures.items():
             found |= {f"own_{column}": measure} | ({f"worst_{column}": measure} if measure.better else {})
         return found
 

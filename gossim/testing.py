@@ -152,27 +152,27 @@ def check_executors(arm: Arm, seed: int = 0) -> None:
     """Check that the batched executor, in small windows, agrees with the reference, which has an event per step."""
     from .execute.reference import Reference
 
-    _, facts, rows = trajectory(arm, Reference, seed, window=10**9, stepwise=True)
-    _, same_facts, same_rows = trajectory(arm, seed=seed)
-    assert facts == same_facts, "a probe differs between the executors"
+    _, stats, rows = trajectory(arm, Reference, seed, window=10**9, stepwise=True)
+    _, same_stats, same_rows = trajectory(arm, seed=seed)
+    assert stats == same_stats, "a probe differs between the executors"
     check_close(rows, same_rows, "the parameters differ between the executors")
 
 
 def check_recording(arm: Arm, seed: int = 0) -> None:
     """Check that a run is the same with no timeline, a complete one, and one that fills up halfway through."""
-    world, facts, rows = trajectory(arm, seed=seed, timeline_limit=TIMELINE_INTERVALS)
+    world, stats, rows = trajectory(arm, seed=seed, timeline_limit=TIMELINE_INTERVALS)
     rule = "the run depends on whether the timeline is recorded, or on state left by an earlier run"
     for limit in (0, len(world.timeline.intervals) // 2):
-        _, other_facts, other_rows = trajectory(arm, seed=seed, timeline_limit=limit)
-        assert facts == other_facts, f"{rule}: a probe differs"
+        _, other_stats, other_rows = trajectory(arm, seed=seed, timeline_limit=limit)
+        assert stats == other_stats, f"{rule}: a probe differs"
         check_close(rows, other_rows, f"{rule}: the parameters differ")
 
 
 def check_alone(arm: Arm, plain: Arm, seed: int = 0) -> None:
     """Check that a single worker sends nothing and does what `plain` does."""
-    (_, facts, rows), (_, plain_facts, plain_rows) = (trajectory(each, seed=seed) for each in (arm, plain))
-    steps, plain_steps = facts[-1].gradient_steps, plain_facts[-1].gradient_steps
-    assert not facts[-1].bytes_sent, f"a worker that is alone sends {facts[-1].bytes_sent} bytes"
+    (_, stats, rows), (_, plain_stats, plain_rows) = (trajectory(each, seed=seed) for each in (arm, plain))
+    steps, plain_steps = stats[-1].gradient_steps, plain_stats[-1].gradient_steps
+    assert not stats[-1].bytes_sent, f"a worker that is alone sends {stats[-1].bytes_sent} bytes"
     assert steps == plain_steps, f"a worker that is alone takes {steps} steps where SGD takes {plain_steps}"
     check_close(rows, plain_rows, "the parameters of a worker that is alone are not those of SGD")
 
@@ -238,17 +238,17 @@ def trajectory(
 
     assert arm.problem is not None
     problem = problem or build(arm.problem, arm.workers, seed, arm.dtype, device_named("cpu"))
-    facts, rows = [], []
+    stats, rows = [], []
 
     def measure(probed: Any, known: Any) -> None:
-        facts.append(known)
+        stats.append(known)
         rows.append(probed.clone())
 
     world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), **more)
     numeric = (executor or Batched)(problem, measure)
     for ops in world.windows(window, 10**9):
         numeric.run(ops)
-    return world, facts, rows
+    return world, stats, rows
 
 
 def events(arm: Arm, seed: int = 0, problem: Any = None) -> Iterator[tuple[World, dict[int, Any]]]:
@@ -272,7 +272,7 @@ def events(arm: Arm, seed: int = 0, problem: Any = None) -> Iterator[tuple[World
     assert arm.problem is not None
     problem = problem or build(arm.problem, arm.workers, seed, arm.dtype, device_named("cpu"))
     world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), stepwise=True)
-    executor = Reference(problem, lambda rows, facts: None)
+    executor = Reference(problem, lambda rows, stats: None)
     executor.run(world.program.take())
     yield world, executor.rows
     while not world.finished:

@@ -93,10 +93,10 @@ def order_statistic_rows() -> Iterator[Row]:
         yield Row("order statistics", f"lognormal times, M = {workers}", "round [s]", expected, found, TOTAL)
 
 
-def _round_s(workers: int, law: dict[str, Any], backup: int) -> float:
+def _round_s(workers: int, distribution: dict[str, Any], backup: int) -> float:
     algorithm = {"name": "allreduce", "collective": "ring", "backup": backup}
     links = {"latency_s": 0.0, "bandwidth_bytes_per_s": None, "message_bytes": 8}
-    arm = arm_of(workers, algorithm, links, ROUNDS * 0.2, {"time_s": law})
+    arm = arm_of(workers, algorithm, links, ROUNDS * 0.2, {"time_s": distribution})
     world = ran(arm, 0, timeline=False)
     rounds = world.gradient_steps / (workers - backup)
     return world.clock.now_s / rounds

@@ -20,7 +20,7 @@ from ..errors import InputError, RunError, nearest
 from ..files.trust import Trust, trusting
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, steps_limit
-from ..sim.state.probe_stats import Facts
+from ..sim.state.probe_stats import ProbeStats
 from ..sim.world import World
 from ..tables.run_data import RunData
 from .replay import RecordedRun, clock_tables, require_repeated, why_unended
@@ -41,7 +41,7 @@ class Unrolled(NamedTuple):
     used_s: Sequence[float]
     coefficient: Sequence[float]
     initial: float
-    facts: Facts
+    stats: ProbeStats
     recorded: RecordedRun
 
 
@@ -78,16 +78,16 @@ def unroll(arm: Arm, seed: int, limit: int = LARGEST_TAPE) -> Unrolled:
         if world.program.ops:
             tape.record(world.program.take(), world.clock.now_s)
     assert tape.probe is not None
-    rows, facts = tape.probe.rows, tape.probe.facts
-    present = facts.participants
+    rows, stats = tape.probe.rows, tape.probe.stats
+    present = stats.participants
     final = (
         [(1.0, rows[-1])]
-        if facts.served
-        else [(share, rows[m]) for share, m in zip(facts.shares, present, strict=True)]
+        if stats.served
+        else [(share, rows[m]) for share, m in zip(stats.shares, present, strict=True)]
     )
     found, initial = tape.coefficients(final)
-    known = clock_tables(world, facts)
-    return Unrolled(tape.workers, tape.steps, tape.time_s, tape.used_s, found, initial, facts, known)
+    known = clock_tables(world, stats)
+    return Unrolled(tape.workers, tape.steps, tape.time_s, tape.used_s, found, initial, stats, known)
 
 
 def rate(arm: Arm, worker: int, step: int, used_s: float) -> float:

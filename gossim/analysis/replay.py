@@ -7,7 +7,7 @@ from typing import Any
 import pandas as pd
 
 from ..errors import InputError
-from ..sim.state.probe_stats import Facts
+from ..sim.state.probe_stats import ProbeStats
 from ..sim.world import World
 from ..tables.columns import LATER
 from ..tables.probe_rows import Observations, activities, exchanges
@@ -22,7 +22,7 @@ NUMERIC = {"consensus_distance", "consensus_max", "distance", "train_loss", "tes
 UNENDED = {"diverged": "diverged", "failed": "failed", "interrupted": "was interrupted"}
 
 
-def clock_tables(world: World, last: Facts) -> RecordedRun:
+def clock_tables(world: World, last: ProbeStats) -> RecordedRun:
     """Return what a finished clock knows: its last probe, the exchanges and the activities."""
     from ..tables.frames import stack_columns, table
 

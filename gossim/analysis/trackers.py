@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 import pandas as pd
 
 from ..errors import InputError, RunError, nearest
-from ..files.guards import refuse_links
+from ..files.guards import reject_symlinks
 from ..tables.frames import write_frames
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
@@ -128,7 +128,7 @@ def write_logs(results: RunData, names: Iterable[str], store: RunDirectory) -> l
         folder = store.logs / name
         try:
             with store.reserved():
-                refuse_links(store.logs, folder)
+                reject_symlinks(store.logs, folder)
                 shutil.rmtree(folder, ignore_errors=True)
                 TRACKERS[name].write(results, folder)
         except (OSError, InputError) as error:

@@ -51,12 +51,14 @@ def catalogue(topic: str, workers: int = 16) -> Table:
 
 def overview(topics: list[str]) -> Table:
     """Return all names by topic, on one page."""
-    from ..cluster.durations import LAWS
+    from ..cluster.durations import DISTRIBUTIONS
 
     caption = "`gossim list TOPIC` adds the parameters, and `gossim list NAME` explains one"
     shown = Table(box=None, show_header=False, pad_edge=False, padding=(0, 1, 1, 0), caption=caption)
     for topic in topics:
-        names = [*LAWS, "and the continuous ones of scipy.stats"] if topic == "distributions" else _things(topic)
+        names = (
+            [*DISTRIBUTIONS, "and the continuous ones of scipy.stats"] if topic == "distributions" else _things(topic)
+        )
         shown.add_row(f"[bold]{topic}[/]", ", ".join(names))
     return shown
 
@@ -116,8 +118,8 @@ def _things(topic: str) -> Mapping[str, Any]:
     from ..algorithms import ALGORITHMS
     from ..algorithms._compression import COMPRESSIONS
     from ..cluster.collectives import COLLECTIVES
-    from ..cluster.durations import LAWS
-    from ..cluster.scipy_laws import continuous_distributions
+    from ..cluster.durations import DISTRIBUTIONS
+    from ..cluster.scipy_distributions import continuous_distributions
     from ..cluster.topology import TOPOLOGIES
     from ..optimizers import OPTIMIZERS, SCHEDULES
     from ..problems import DATA, MODELS
@@ -126,7 +128,7 @@ def _things(topic: str) -> Mapping[str, Any]:
     from ..problems.partition import PARTITIONS
 
     if topic == "distributions":  # scipy is slow to import
-        return {**LAWS, **dict(sorted(continuous_distributions().items()))}
+        return {**DISTRIBUTIONS, **dict(sorted(continuous_distributions().items()))}
     things: dict[str, Mapping[str, Any]] = {
         "scenarios": shipped_scenarios(),
         "algorithms": ALGORITHMS,

@@ -30,7 +30,7 @@ def import_command(
     A scenario uses it as `compute.time_s: {replay: CSV, …}`.
     """
     from ..files.atomic import write_text
-    from ..files.guards import refuse_other_ending
+    from ..files.guards import require_suffix
     from ..readers.kineto import read_kineto
     from ..readers.nsys import read_nsys
     from ..readers.profiler_steps import by_rank, steps_csv
@@ -46,7 +46,7 @@ def import_command(
             raise InputError(f"{file}: is given twice; each rank needs its own file")
         if out.exists() and file.exists() and out.samefile(file):
             raise InputError(f"--out {out}: is one of the files to be read")
-    refuse_other_ending(out, ".csv")
+    require_suffix(out, ".csv")
     found = by_rank([read_kineto(str(file)) if name is None else read_nsys(str(file), name) for file in files])
     write_text(out, steps_csv(found))
     for profile in found:
@@ -55,6 +55,8 @@ def import_command(
         print(f"rank {profile.rank}: {len(steps)} steps of {mean_s:.4g} s on average, {profile.file}")
         show_warnings(list(profile.warnings))
     if len(found) < (ranks := max(profile.world_size or 0 for profile in found)):
-        law = f"{{distribution: empirical, file: {out}, column: seconds}}"
-        show_warnings([f"these are {len(found)} of {ranks} ranks: too few for `replay`; use compute.time_s: {law}"])
+        distribution = f"{{distribution: empirical, file: {out}, column: seconds}}"
+        show_warnings(
+            [f"these are {len(found)} of {ranks} ranks: too few for `replay`; use compute.time_s: {distribution}"]
+        )
     print(out)

@@ -42,7 +42,7 @@ def join_cluster(cluster: str | None, context: typer.Context, split: bool = Fals
     return Split(ranks) if split else ranks
 
 
-def refuse_too_many(settings: Scenario, gradients: bool, split: bool = False) -> None:
+def require_memory_for_ranks(settings: Scenario, gradients: bool, split: bool = False) -> None:
     """Raise InputError if this machine has too little memory for the processes that torchrun started on it, unless they
     split each simulation.
     """

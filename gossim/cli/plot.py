@@ -62,7 +62,7 @@ def plot_command(
     store = RunDirectory(directory)
     store.manifest()  # reports a directory that is not a run's
     if out is not None:
-        RunDirectory.refuse_figures(out)
+        RunDirectory.reject_figure_folder(out)
     with store.reserved(create=False) if out is None else nullcontext():
         results = Results.of(store.read_recorded(imports))
         if compare is None:

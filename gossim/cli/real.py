@@ -58,7 +58,7 @@ def real_processes(context: typer.Context, verify: bool, patience_s: float, is_d
 def preface(scenario: Scenario, times_of: Path | None) -> str:
     """Return how long a real run takes, and what it or a simulation with its times does not take from the scenario."""
     from ..estimates.cost import run_length
-    from ..scenario.cautions import not_real
+    from ..scenario.warnings import not_real
 
     if times_of:
         return (

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from ..files.guards import refuse_other_ending
+from ..files.guards import require_suffix
 
 
 def report_command(
@@ -22,11 +22,11 @@ def report_command(
     from ..tables.run_directory import RunDirectory
 
     if out is not None:
-        refuse_other_ending(out, ".html")
+        require_suffix(out, ".html")
     store = RunDirectory(directory)
     store.manifest()  # reports a directory that is not a run's
     if out is not None:
-        RunDirectory.refuse_own_file(out)
+        RunDirectory.reject_run_file(out)
         Results.of(store.read_recorded()).report(out)
     else:
         with store.reserved(create=False):

@@ -16,7 +16,7 @@ from ..process.console import new_console, show_warnings
 from ..process.signals import Terminated
 from ..profiling import Stopwatch, Unwatched
 from .changes import default_name, load_with_changes
-from .joined import join_cluster, refuse_too_many, world_size
+from .joined import join_cluster, require_memory_for_ranks, world_size
 from .options import (
     INTERRUPTED,
     Changes,
@@ -125,11 +125,11 @@ def _directory(out: Path | None, scenario: Path, changes: list[str], log: list[s
 
 def _check_limits(path: Path, settings: Scenario, gradients: bool, split: bool, notes: Console) -> None:
     """Refuse an impossible run before the slow imports, and print the estimate of a long one."""
-    from ..estimates.limits import refuse_the_impossible
+    from ..estimates.limits import require_feasible
 
-    refuse_too_many(settings, gradients, split)
+    require_memory_for_ranks(settings, gradients, split)
     try:
-        if long := refuse_the_impossible(settings, gradients, stored=True):
+        if long := require_feasible(settings, gradients, stored=True):
             notes.print(f"estimated: {long}", highlight=False, markup=False)
     except InputError as error:
         raise InputError(f"{path}: {error}") from None

@@ -59,14 +59,14 @@ def sweep_command(
     wanted, place = set_values(changes), None if part is None else _part(part)
     source = f"{scenario} with {', '.join(wanted)}" if wanted else str(scenario)
     described = Sweep.parse(override_sweep(read_scenario(scenario), wanted, source), source)
-    from ..estimates.limits import refuse_impossible_points
+    from ..estimates.limits import require_feasible_points
 
     show_warnings(described.warnings, quiet)
     part_name = f",part={place[0]}of{place[1]}" if place else ""
     store = out or Path("runs") / f"{default_name(scenario, changes)}{part_name}"
     notes = new_console(stderr=True, quiet=quiet)
     points = described.part(*place) if place else described.points
-    long = None if no_limits or not points else refuse_impossible_points(points)
+    long = None if no_limits or not points else require_feasible_points(points)
     if long:
         notes.print(f"estimated: {long}", highlight=False, markup=False)
     from ..runner import sweep as sweeping

@@ -9,7 +9,7 @@ from typing import Annotated
 
 import typer
 
-from ..files.guards import refuse_other_ending
+from ..files.guards import require_suffix
 from .options import Imports, permit_imports
 
 
@@ -27,13 +27,13 @@ def trace_command(
     from ..tables.run_directory import RunDirectory
 
     if out is not None:
-        refuse_other_ending(out, ".json")
+        require_suffix(out, ".json")
     if imports:
         permit_imports()
     store = RunDirectory(directory)
     store.manifest()  # reports a directory that is not a run's
     if out is not None:
-        RunDirectory.refuse_own_file(out)
+        RunDirectory.reject_run_file(out)
     with store.reserved(create=False) if out is None else nullcontext():
         results = store.read(imports)
         arrows = write_trace(results, out or store.trace, arm)

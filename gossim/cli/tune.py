@@ -12,7 +12,7 @@ import typer
 from ..errors import InputError
 from ..process.console import new_console, show_warnings
 from .changes import default_name, load_with_changes
-from .joined import join_cluster, refuse_too_many
+from .joined import join_cluster, require_memory_for_ranks
 from .options import (
     INTERRUPTED,
     Changes,
@@ -70,7 +70,7 @@ def tune_command(
     show_warnings(settings.warnings, quiet)
     store = out or Path("runs") / f"{default_name(scenario, changes)},tuned"
     if not no_limits:
-        refuse_too_many(settings, True)
+        require_memory_for_ranks(settings, True)
     from ..runner.tune import tune as tuning
 
     searching = partial(tuning, settings, grid, seeds=seeds, metric=metric, widen=widen)

@@ -74,10 +74,10 @@ def _reads_by_code(scenario: Scenario) -> bool:
 def _cost(settings: Scenario, points: tuple[Point, ...]) -> list[str]:
     """Return a warning if a run takes long, or is impossible on this machine."""
     from ..errors import InputError
-    from ..estimates.limits import refuse_impossible_points, refuse_the_impossible
+    from ..estimates.limits import require_feasible, require_feasible_points
 
     try:
-        long = refuse_impossible_points(points) if points else refuse_the_impossible(settings, stored=True)
+        long = require_feasible_points(points) if points else require_feasible(settings, stored=True)
     except InputError as error:
         return [f"this machine cannot run it: {error}"]
     return [f"estimated: {long}"] if long else []

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from ..errors import InputError
-from ..files.guards import refuse_other_ending
+from ..files.guards import require_suffix
 from ..process.console import new_console
 from .options import Imports, permit_imports
 
@@ -36,13 +36,13 @@ def weights_command(
     from ..tables.run_directory import RunDirectory
 
     if out is not None:
-        refuse_other_ending(out, ".csv", ".parquet")
+        require_suffix(out, ".csv", ".parquet")
     if imports:
         permit_imports()
     store = RunDirectory(directory)
     store.manifest()  # reports a directory that is not a run's
     for path in () if out is None else (out, out.with_stem(f"{out.stem}_sums")):
-        RunDirectory.refuse_own_file(path)
+        RunDirectory.reject_run_file(path)
     with store.reserved(create=False):
         _weights(store, Results.of(store.read(imports)), arm, seed, out)
 

@@ -12,7 +12,7 @@ from pydantic import Discriminator, Tag
 from ..rng import Purpose
 from ..schema.fields import AS_TUPLE, Frozen, PositiveQuantity
 from .device_trace import Device
-from .durations import Law, LawOfRates
+from .durations import Distribution, RateDistribution
 from .over_time import RateOverTime
 from .step_function import StepFunction, constant
 
@@ -30,7 +30,7 @@ def _kind(value: Any) -> str:
         return "one per worker"
     if isinstance(value, RateOverTime) or (isinstance(value, dict) and "replay" in value):
         return "measurements"
-    if isinstance(value, dict | Law):
+    if isinstance(value, dict | Distribution):
         return "a distribution"
     return "the same for all"
 
@@ -38,7 +38,7 @@ def _kind(value: Any) -> str:
 Rate = Annotated[
     Annotated[PositiveQuantity | None, Tag("the same for all")]
     | Annotated[tuple[PositiveQuantity, ...], AS_TUPLE, Tag("one per worker")]
-    | Annotated[LawOfRates, Tag("a distribution")]
+    | Annotated[RateDistribution, Tag("a distribution")]
     | Annotated[RateOverTime, Tag("measurements")],
     Discriminator(_kind),
 ]
@@ -140,7 +140,7 @@ def rate_of(rate: Any, seed: int, worker: int, way: int) -> float:
         worker: The number of the worker.
         way: 0 to send, 1 to receive.
     """
-    if isinstance(rate, Law):
+    if isinstance(rate, Distribution):
         return next(rate.draws(seed, Purpose.BANDWIDTH, worker, way))
     if isinstance(rate, tuple):
         return rate[worker]

@@ -12,7 +12,7 @@ from pydantic import Discriminator, Tag
 from ..rng import LARGEST_BLOCK, Blocks, Purpose
 from ..schema.fields import AS_TUPLE, AtLeastATick, Frozen, tagged
 from ..units import PER_SECOND
-from .durations import AnyLaw, Law
+from .durations import Distribution, DurationDistribution
 from .replay import Recorded, Replay
 from .stragglers import AnyStraggler, Lengthen
 from .work_time import ByOperations, PerSample, WorkTime
@@ -41,7 +41,7 @@ def _kind(value: Any) -> str:
 
 
 _Drawn = Annotated[
-    Annotated[AnyLaw, Tag("a distribution")]
+    Annotated[DurationDistribution, Tag("a distribution")]
     | Annotated[Replay, Tag("recorded times")]
     | Annotated[PerSample, Tag("by samples")]
     | Annotated[ByOperations, Tag("by operations")],
@@ -81,9 +81,9 @@ class ComputeSettings(Frozen):
                 timeless &= rule.timeless
         if isinstance(self.time_s, Replay):
             return ReplayedPace(seed, worker, self.time_s.of_worker(worker), rules, timeless)
-        law = work_s if isinstance(self.time_s, str | WorkTime) else self.time_s
-        assert law is not None
-        return Pace(seed, worker, law, rules, timeless)
+        distribution = work_s if isinstance(self.time_s, str | WorkTime) else self.time_s
+        assert distribution is not None
+        return Pace(seed, worker, distribution, rules, timeless)
 
 
 class Uneven(NamedTuple):
@@ -106,11 +106,13 @@ class Pace(Blocks):
     and `place` is that of the next gradient. Raises RunError if a draw is not a duration.
     """
 
-    __slots__ = ("_uneven", "law", "place", "rules", "sums", "timeless")
+    __slots__ = ("_uneven", "distribution", "place", "rules", "sums", "timeless")
 
-    def __init__(self, seed: int, worker: int, law: Law | float, rules: list[Lengthen], timeless: bool):
+    def __init__(
+        self, seed: int, worker: int, distribution: Distribution | float, rules: list[Lengthen], timeless: bool
+    ):
         super().__init__(seed, Purpose.COMPUTE, worker)
-        self.law, self.rules, self.timeless = law, rules or NO_RULES, timeless
+        self.distribution, self.rules, self.timeless = distribution, rules or NO_RULES, timeless
         self._uneven: Uneven | None = None
         self.sums = _no_ticks()
         self.place = 0
@@ -121,8 +123,8 @@ class Pace(Blocks):
         if self._uneven is None:
             return int(self.sums.item(place) - (self.sums.item(place - 1) if place else 0)) / PER_SECOND
         work_s = float(self._uneven.work_s[place])
-        if isinstance(self.law, Law):
-            self.law.duration(work_s)
+        if isinstance(self.distribution, Distribution):
+            self.distribution.duration(work_s)
         return float(self._uneven.seconds[place]) if self.timeless else self._lengthened(work_s, now_s)
 
     def ahead(self) -> int:
@@ -146,10 +148,14 @@ class Pace(Blocks):
         if self.place < len(self.sums):
             return
         self.place = 0
-        if not (isinstance(self.law, Law) or self.rules):
-            self.sums, self._uneven = _constant(self.law)
+        if not (isinstance(self.distribution, Distribution) or self.rules):
+            self.sums, self._uneven = _constant(self.distribution)
             return
-        self._lengthen(self.take(self.law.draw) if isinstance(self.law, Law) else np.full(LARGEST_BLOCK, self.law))
+        self._lengthen(
+            self.take(self.distribution.draw)
+            if isinstance(self.distribution, Distribution)
+            else np.full(LARGEST_BLOCK, self.distribution)
+        )
 
     def _lengthen(self, work_s: np.ndarray) -> None:
         """Take these times as the block that comes next."""

@@ -21,12 +21,12 @@ from ..schema.chosen import ChosenBy
 from ..schema.fields import FileName, Frozen, PositiveQuantity, Quantity
 from ..schema.unit_names import RATE, TIME, UNITS
 from ..schema.violations import broken_at, rule_error
-from .scipy_laws import SIMPLE_DRAWS, SIMPLE_QUANTILES, SIMPLE_SHAPES, continuous_distributions, surely_valid
+from .scipy_distributions import SIMPLE_DRAWS, SIMPLE_QUANTILES, SIMPLE_SHAPES, continuous_distributions, surely_valid
 
 POSITIVE_INSTEAD = "lognorm, gamma, expon, weibull_min or truncnorm"
 
 
-class Law(Frozen):
+class Distribution(Frozen):
     """A probability distribution of durations in seconds."""
 
     distribution: str
@@ -55,7 +55,7 @@ class Law(Frozen):
         return seconds
 
 
-class Distribution(Law):
+class ScipyDistribution(Distribution):
     """Any continuous distribution of `scipy.stats` on the non-negative numbers, in seconds.
 
     `{distribution: lognorm, s: 0.25, scale: 0.1}` has scipy's name, its shape parameters, and `loc` and `scale`.
@@ -65,12 +65,14 @@ class Distribution(Law):
     __pydantic_extra__: dict[str, float]
 
     @model_validator(mode="after")
-    def _is_a_delay(self) -> Distribution:
+    def _is_a_delay(self) -> ScipyDistribution:
         if surely_valid(self.distribution, self.__pydantic_extra__):
             return self
         known = continuous_distributions()
         if self.distribution not in known:
-            raise rule_error(f"unknown distribution '{self.distribution}'{nearest(self.distribution, [*LAWS, *known])}")
+            raise rule_error(
+                f"unknown distribution '{self.distribution}'{nearest(self.distribution, [*DISTRIBUTIONS, *known])}"
+            )
         family, given = known[self.distribution], self.__pydantic_extra__
         shapes = [shape.strip() for shape in (family.shapes or "").split(",") if shape.strip()]
         for parameter in given:
@@ -120,7 +122,7 @@ class Distribution(Law):
         return standard * given.get("scale", 1.0) + given.get("loc", 0.0)
 
 
-class ShiftedExponential(Law):
+class ShiftedExponential(Distribution):
     """X = Δ + Exp(μ): at least `shift_s`, plus an exponentially distributed time with rate `rate_per_s`. The mean is Δ
     + 1/μ.
 
@@ -139,7 +141,7 @@ class ShiftedExponential(Law):
         return self.shift_s + generator.exponential(1 / self.rate_per_s, size=count)
 
 
-class Empirical(Law):
+class Empirical(Distribution):
     """Measured durations: the numbers in one column of a CSV file, drawn with replacement.
 
     They are in seconds (bandwidths in bytes per second), unless the name of the column or `unit` states another unit.
@@ -176,30 +178,32 @@ def _sorted_column(file: str, column: str, usual: str | None, unit: str | None) 
     return sorted(_column(file, column, usual, unit).content)
 
 
-LAWS: dict[str, type[Law]] = {"shifted_exponential": ShiftedExponential, "empirical": Empirical}
+DISTRIBUTIONS: dict[str, type[Distribution]] = {"shifted_exponential": ShiftedExponential, "empirical": Empirical}
 """Distributions that scipy does not have. Any other name is looked up in `scipy.stats`."""
 
 
 def measured_in(wanted: str | None) -> AfterValidator:
     """Return the type of a distribution whose numbers from a file are in the unit `wanted`; None means pure numbers."""
 
-    def check(law: Law) -> Law:
-        if not isinstance(law, Empirical):
-            return law
-        if wanted is None and (says := law.unit or next(iter(stated_units(law.column).units), None)):
+    def check(distribution: Distribution) -> Distribution:
+        if not isinstance(distribution, Empirical):
+            return distribution
+        if wanted is None and (says := distribution.unit or next(iter(stated_units(distribution.column).units), None)):
             raise broken_at(
-                ("unit" if law.unit else "column",), law.column, f"says {says}, in {law.file}, and a factor has no unit"
+                ("unit" if distribution.unit else "column",),
+                distribution.column,
+                f"says {says}, in {distribution.file}, and a factor has no unit",
             )
-        if wanted and law.unit and UNITS[law.unit].quantity != UNITS[wanted].quantity:
-            raise broken_at(("unit",), law.unit, f"is no unit of {UNITS[wanted].quantity}")
-        law._usual = wanted
-        try_reading(law, law.read)
-        return law
+        if wanted and distribution.unit and UNITS[distribution.unit].quantity != UNITS[wanted].quantity:
+            raise broken_at(("unit",), distribution.unit, f"is no unit of {UNITS[wanted].quantity}")
+        distribution._usual = wanted
+        try_reading(distribution, distribution.read)
+        return distribution
 
     return AfterValidator(check)
 
 
-_CHOSEN = ChosenBy("distribution", LAWS, Distribution.model_validate, listed=continuous_distributions)
-AnyLaw = Annotated[Law, _CHOSEN, measured_in("s")]
-LawOfRates = Annotated[Law, _CHOSEN, measured_in("B/s")]
-LawOfNumbers = Annotated[Law, _CHOSEN, measured_in(None)]
+_CHOSEN = ChosenBy("distribution", DISTRIBUTIONS, ScipyDistribution.model_validate, listed=continuous_distributions)
+DurationDistribution = Annotated[Distribution, _CHOSEN, measured_in("s")]
+RateDistribution = Annotated[Distribution, _CHOSEN, measured_in("B/s")]
+NumberDistribution = Annotated[Distribution, _CHOSEN, measured_in(None)]

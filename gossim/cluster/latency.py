@@ -15,7 +15,7 @@ from ..rng import Purpose
 from ..schema.fields import AS_TUPLE, FileName, Frozen, Indices, Quantity
 from ..schema.unit_names import TIME
 from ..schema.violations import rule_error
-from .durations import AnyLaw, Law
+from .durations import Distribution, DurationDistribution
 from .over_time import LatencyOverTime
 from .places import PlaceLatency
 
@@ -97,12 +97,12 @@ def in_no_region(regions: Sequence[Sequence[int]], workers: int) -> str | None:
 
 
 def latency_s(
-    model: float | Law | LatencyMatrix | Regions | PlaceLatency, sender: int, receiver: int, seed: int
+    model: float | Distribution | LatencyMatrix | Regions | PlaceLatency, sender: int, receiver: int, seed: int
 ) -> float:
     """Return the latency of a link. With a distribution, each link draws its own latency once."""
     if isinstance(model, LatencyMatrix | Regions | PlaceLatency):
         return model.between(sender, receiver, seed)
-    if isinstance(model, Law):
+    if isinstance(model, Distribution):
         return next(model.draws(seed, Purpose.NETWORK, sender, receiver))
     return model
 
@@ -118,12 +118,18 @@ def _kind(value: Any) -> str:
         return "some places"
     if isinstance(value, LatencyOverTime):
         return "measurements"
-    return "some regions" if isinstance(value, Regions) else "a distribution" if isinstance(value, Law) else "a number"
+    return (
+        "some regions"
+        if isinstance(value, Regions)
+        else "a distribution"
+        if isinstance(value, Distribution)
+        else "a number"
+    )
 
 
 Latency = Annotated[
     Annotated[Quantity, Tag("a number")]
-    | Annotated[AnyLaw, Tag("a distribution")]
+    | Annotated[DurationDistribution, Tag("a distribution")]
     | Annotated[LatencyMatrix, Tag("a matrix")]
     | Annotated[Regions, Tag("some regions")]
     | Annotated[PlaceLatency, Tag("some places")]

@@ -17,7 +17,7 @@ from ..schema.fields import (
 )
 from ..schema.violations import broken_at, violations
 from .bandwidth import UpDown
-from .durations import AnyLaw
+from .durations import DurationDistribution
 from .latency import Latency, LatencyMatrix, Regions
 from .link_rates import PAIRED, Bandwidth
 from .message_loss import AnyLoss, MessageLoss, NetworkPartition
@@ -51,7 +51,7 @@ class NetworkSettings(Frozen):
     """
 
     latency_s: Latency
-    jitter_s: AnyLaw | None = None
+    jitter_s: DurationDistribution | None = None
     bandwidth_bytes_per_s: Bandwidth
     efficiency: Annotated[float, Bounds("> 0 and <= 1", gt=0, le=1)] = 1.0
     sharing: Annotated[str, named("sharing", SHARINGS)] | None = None

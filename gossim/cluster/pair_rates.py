@@ -13,7 +13,7 @@ from ..schema.fields import AS_TUPLE, FileName, Frozen, Indices, PositiveQuantit
 from ..schema.unit_names import RATE
 from ..schema.violations import broken_at
 from .bandwidth import too_few, too_many
-from .durations import Law, LawOfRates
+from .durations import Distribution, RateDistribution
 from .latency import LatencyMatrix, beyond_regions, check_regions, in_no_region
 from .places import GBIT_PER_S, ByPlace
 
@@ -27,13 +27,13 @@ def _kind(value: Any) -> str:
         return "a word"
     if isinstance(value, list | tuple):
         return "one per worker"
-    return "a distribution" if isinstance(value, dict | Law) else "the same for all"
+    return "a distribution" if isinstance(value, dict | Distribution) else "the same for all"
 
 
 OwnRate = Annotated[
     Annotated[PositiveQuantity | None, Tag("the same for all")]
     | Annotated[tuple[PositiveQuantity, ...], AS_TUPLE, Tag("one per worker")]
-    | Annotated[LawOfRates, Tag("a distribution")]
+    | Annotated[RateDistribution, Tag("a distribution")]
     | Annotated[Literal["fastest"], Tag("a word")],
     Discriminator(_kind),
 ]

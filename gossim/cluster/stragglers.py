@@ -11,7 +11,7 @@ from ..errors import RunError
 from ..rng import Purpose, draw_uniform, in_blocks, stream
 from ..schema.chosen import ChosenBy
 from ..schema.fields import Lasting, PositiveQuantity, Probability
-from .durations import LawOfNumbers
+from .durations import NumberDistribution
 from .selection import Chosen
 
 Lengthen = Callable[[float, float], float]
@@ -58,7 +58,7 @@ class RandomSlowdown(Straggler):
         return lambda work_s, now_s: work_s * self.factor if drawn() < self.probability else work_s
 
 
-MOST_SPELLS = 300_000
+MAX_INTERVALS = 300_000
 """Slow spells, and times between them, that one gradient may pass through."""
 
 
@@ -77,7 +77,7 @@ class Bursty(Straggler):
     factor: PositiveQuantity
 
     def lengthen(self, seed: int, number: int, worker: int) -> Lengthen:
-        spells = self.spells(seed, number, worker)
+        intervals = self.intervals(seed, number, worker)
         # Spells that end after the latest beginning of a gradient. A dropped gradient may begin again at the same time.
         ahead: deque[tuple[bool, float]] = deque()
 
@@ -87,7 +87,7 @@ class Bursty(Straggler):
             at_s = now_s
             for place in itertools.count():
                 if place == len(ahead):
-                    ahead.append(next(spells))
+                    ahead.append(next(intervals))
                 slow, end_s = ahead[place]
                 if end_s <= at_s:
                     continue
@@ -96,16 +96,16 @@ class Bursty(Straggler):
                     break
                 work_s -= (end_s - at_s) / pace
                 at_s = end_s
-                if place >= MOST_SPELLS:
+                if place >= MAX_INTERVALS:
                     raise RunError(
-                        f"a gradient that begins at {now_s:g} s passes through more than {MOST_SPELLS:,} spells of a "
+                        f"a gradient that begins at {now_s:g} s passes through more than {MAX_INTERVALS:,} spells of a "
                         f"bursty straggler, and {work_s:g} s of work are left: its compute time is too long for them"
                     )
             return at_s + work_s * pace - now_s
 
         return finish
 
-    def spells(self, seed: int, number: int, worker: int) -> Iterator[tuple[bool, float]]:
+    def intervals(self, seed: int, number: int, worker: int) -> Iterator[tuple[bool, float]]:
         """Yield endless spells in turn: whether the worker is slow, and until when, in seconds."""
         random = stream(seed, Purpose.STRAGGLERS, number, worker)
         slow = random.random() < self.mean_length_s / (self.mean_length_s + self.mean_between_s)
@@ -120,7 +120,7 @@ class Heterogeneous(Straggler):
     """Each worker has its own factor, drawn once from the distribution `factor`, whose values are pure numbers."""
 
     name: Literal["heterogeneous"] = "heterogeneous"
-    factor: LawOfNumbers
+    factor: NumberDistribution
 
     def lengthen(self, seed: int, number: int, worker: int) -> Lengthen:
         factor = next(self.factor.draws(seed, Purpose.STRAGGLERS, number, worker))

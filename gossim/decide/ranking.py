@@ -148,7 +148,7 @@ class Ranking:
         if jobs < 2:
             yield from ((key, score()) for key, score in todo.items())
             return
-        preload_packages(learns=True)
+        preload_packages(with_gradients=True)
         pool = Pool(jobs, process_context())
         try:
             futures = {key: pool.submit(score) for key, score in todo.items()}

@@ -95,14 +95,14 @@ def _ranked(scores: Scores, column: str) -> str:
 
 
 def _details(task: str, name: str, score: Score) -> str:
-    facts = []
+    stats = []
     if score.spent:
-        facts.append(f"To the target: {', '.join(dict.fromkeys(in_words(score, column) for column in MEASURES))}.")
-        facts.append(f"Chosen learning rate: {get_path(score.scenario, RATE):g}.")
+        stats.append(f"To the target: {', '.join(dict.fromkeys(in_words(score, column) for column in MEASURES))}.")
+        stats.append(f"Chosen learning rate: {get_path(score.scenario, RATE):g}.")
     return (
         f'<aside id="{task}-{html.escape(name)}" tabindex="-1"><a href="#closed">Close</a>'
         f"<h2>{html.escape(name)}: {task.replace('_', ' ')}</h2>"
-        f"<ul>{''.join(f'<li>{html.escape(fact)}' for fact in facts + score.notes)}</ul>{_curves(score)}"
+        f"<ul>{''.join(f'<li>{html.escape(fact)}' for fact in stats + score.notes)}</ul>{_curves(score)}"
         f"<p>The scenario, for <code>gossim run</code>:<pre>{html.escape(yaml12.write(score.scenario))}</pre></aside>"
     )
 

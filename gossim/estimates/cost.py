@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
-from ..cluster.durations import Law
+from ..cluster.durations import Distribution
 from ..cluster.faults import Churn, Failures
 from ..cluster.replay import Replay
 from ..cluster.stragglers import Bursty, Persistent
@@ -105,7 +105,7 @@ def mean_gradient_s(arm: Arm, end_s: float) -> float:
         return float(arm.times_of.seconds(0, Kind("gradient", 0)).mean())
     if own == "measured":
         return MEASURED_S
-    if isinstance(own, Law):
+    if isinstance(own, Distribution):
         times_s = [min(own.quantile((place + 0.5) / QUANTILES), end_s) for place in range(QUANTILES)]
     elif isinstance(own, Replay):
         times_s = [float(each.mean()) for each in own.recorded().values()]
@@ -128,13 +128,13 @@ def mean_gradient_s(arm: Arm, end_s: float) -> float:
 def _changes(arm: Arm, end_s: float) -> float:
     """Return how often a worker fails or recovers, and begins or ends a slow spell."""
     failures = [(rule, rule.mean_up_s + rule.mean_down_s) for rule in arm.faults if isinstance(rule, Churn)]
-    spells = [(r, r.mean_length_s + r.mean_between_s) for r in arm.compute.stragglers if isinstance(r, Bursty)]
+    intervals = [(r, r.mean_length_s + r.mean_between_s) for r in arm.compute.stragglers if isinstance(r, Bursty)]
     machines = [
         (r, r.mean_time_to_failure_s / r.machines_per_worker + r.repair_s)
         for r in arm.faults
         if isinstance(r, Failures)
     ]
-    return sum(2 * rule.count(arm.workers) * end_s / cycle_s for rule, cycle_s in failures + spells + machines)
+    return sum(2 * rule.count(arm.workers) * end_s / cycle_s for rule, cycle_s in failures + intervals + machines)
 
 
 def _learning_memory(arm: Arm, dim: int, steps: float) -> Amounts:

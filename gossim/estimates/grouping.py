@@ -26,7 +26,7 @@ ROOM = {"cpu": (512, 2**22), "cuda": (8192, 2**27)}
 """The most workers in a bank, and bytes of their parameters: on a CPU, about what its cache holds."""
 
 
-class Kinship(NamedTuple):
+class BatchingKey(NamedTuple):
     """Runs with the same `problem` can share a bank, at `most` this many; with the same `clock` too, a clock."""
 
     problem: Hashable
@@ -34,18 +34,18 @@ class Kinship(NamedTuple):
     most: int
 
 
-def kinship(arm: Arm, seed: int, has_timeline: bool, device: str) -> Kinship | None:
+def batching_key(arm: Arm, seed: int, has_timeline: bool, device: str) -> BatchingKey | None:
     """Return what a run with gradients can share with others, or None if it runs alone."""
-    if ("kinship", id(arm)) not in call_cache():
-        call_cache()["kinship", id(arm)] = arm, _of_arm(arm, device)  # with the arm, so that its id stays its own
-    if (found := call_cache()["kinship", id(arm)][1]) is None:
+    if ("batching key", id(arm)) not in call_cache():
+        call_cache()["batching key", id(arm)] = arm, _of_arm(arm, device)  # with the arm, so that its id stays its own
+    if (found := call_cache()["batching key", id(arm)][1]) is None:
         return None
     # Your own network may have frozen parameters or constants that depend on the seed.
     is_own = arm.problem is not None and ":" in arm.problem.model.name
-    return Kinship((found.problem, seed if is_own else None), (found.clock, seed, has_timeline), found.most)
+    return BatchingKey((found.problem, seed if is_own else None), (found.clock, seed, has_timeline), found.most)
 
 
-def _of_arm(arm: Arm, device: str) -> Kinship | None:
+def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
     # A single worker's gradients are rounded in another way, and your own algorithm may keep a state outside its run.
     if (
         not (arm.problem and arm.optimizer)
@@ -61,12 +61,14 @@ def _of_arm(arm: Arm, device: str) -> Kinship | None:
     if most < 2 or estimate.steps < LEAST_STEPS or is_slow:
         return None
     rate = None if isinstance(arm.optimizer.learning_rate, tuple) else {"optimizer": {"learning_rate"}}
-    return Kinship(arm.model_dump_json(include={"problem", "dtype", "device"}), arm.model_dump_json(exclude=rate), most)
+    return BatchingKey(
+        arm.model_dump_json(include={"problem", "dtype", "device"}), arm.model_dump_json(exclude=rate), most
+    )
 
 
-def groups_of(runs: Sequence[tuple[Run, Kinship]], processes: int) -> Iterator[list[list[Run]]]:
+def groups_of(runs: Sequence[tuple[Run, BatchingKey]], processes: int) -> Iterator[list[list[Run]]]:
     """Yield groups of clocks, each with the same number of lanes. There are enough groups for all `processes`."""
-    by_clock: dict[Kinship, list[Run]] = defaultdict(list)
+    by_clock: dict[BatchingKey, list[Run]] = defaultdict(list)
     for run, kin in runs:
         by_clock[kin].append(run)
     banks: dict[tuple[Hashable, int, int], list[list[Run]]] = defaultdict(list)

@@ -26,7 +26,7 @@ LONG_S = 3600.0
 """Seconds of work above which the estimate is shown."""
 
 
-def refuse_the_impossible(
+def require_feasible(
     scenario: Scenario, gradients: bool = True, stored: bool = False, dims: Mapping[str, int] | None = None
 ) -> str | None:
     """Raise InputError if the run is impossible on this machine, with the estimate and the keys that decide it.
@@ -88,14 +88,14 @@ def work_s(scenario: Scenario, gradients: bool = True) -> float:
     return scenario.repeats * sum(cost(arm, 1, gradients).work_s for arm in scenario.arms.values())
 
 
-def refuse_impossible_points(points: Iterable[Point]) -> str | None:
+def require_feasible_points(points: Iterable[Point]) -> str | None:
     """Refuse a sweep if one of its points is impossible by itself. Returns the first estimate of a point that takes
     long.
     """
     long = None
     for point in points:
         try:
-            told = refuse_the_impossible(point.scenario, stored=True)
+            told = require_feasible(point.scenario, stored=True)
         except InputError as error:
             raise InputError(f"{point}: {error}") from None
         long = long or (told and f"{told} at {point}")

@@ -9,7 +9,7 @@ from pathlib import Path, PurePosixPath
 
 CGROUP = Path("/sys/fs/cgroup")
 
-OWN_CGROUP = Path("/proc/self/cgroup")
+PROCESS_CGROUP = Path("/proc/self/cgroup")
 """The file in which Linux states the control group of this process."""
 
 MEMORY_LIMITS = ("memory.max", "memory.limit_in_bytes")
@@ -53,7 +53,7 @@ def _cgroups(controller: str) -> set[Path]:
     cgroup v2 has a single hierarchy, and v1 one per controller. A container may see its own group as the root.
     """
     groups = {CGROUP, CGROUP / controller}
-    for controllers, name in re.findall(r"^\d+:([^:]*):/(.*)$", _read(OWN_CGROUP), re.MULTILINE):
+    for controllers, name in re.findall(r"^\d+:([^:]*):/(.*)$", _read(PROCESS_CGROUP), re.MULTILINE):
         if not controllers or controller in controllers.split(","):
             root, path = CGROUP / controller if controllers else CGROUP, PurePosixPath(name)
             groups.update(root / ancestor for ancestor in (path, *path.parents))

@@ -25,7 +25,7 @@ MANY_TERMS = 4
 """A combination with more terms is computed by its own matrix product."""
 
 
-class Bank:
+class ParameterBuffer:
     """The rows of one or more programs, each with the same number of `lanes`. `slots` is `(slots, lanes, dim)`."""
 
     watch: Stopwatch | Unwatched = Unwatched()
@@ -157,17 +157,17 @@ class Batched:
     """Executes the windows of one program, in a bank of its own."""
 
     def __init__(self, problem: Problem, measure: OnProbe):
-        self.bank = Bank(problem)
-        self.tenant = self.bank.admit(problem.initial(), [measure])
+        self.buffer = ParameterBuffer(problem)
+        self.tenant = self.buffer.admit(problem.initial(), [measure])
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         """Execute a window. If the rows that are `live` after it are given, the others are forgotten."""
-        self.bank.run([(self.tenant, ops, live)])
+        self.buffer.run([(self.tenant, ops, live)])
 
     def values(self, rows: Sequence[int]) -> torch.Tensor:
         """Return the contents of these rows, `(rows, dim)`."""
-        return self.bank.read(self.tenant, rows)
+        return self.buffer.read(self.tenant, rows)
 
     def restore(self, rows: Sequence[int], values: torch.Tensor) -> None:
         """Set these rows to `values`, `(rows, dim)`."""
-        self.bank.write(self.tenant, rows, values)
+        self.buffer.write(self.tenant, rows, values)

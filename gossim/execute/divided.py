@@ -156,7 +156,7 @@ class Divided:
 
     def _measure(self, rows: torch.Tensor, number: int) -> None:
         try:
-            measured = self.recorder.measured(rows, self._probes[number].facts)
+            measured = self.recorder.measured(rows, self._probes[number].stats)
             self._found[number] = measured._replace(layers=dict(measured.layers))
         except Diverged:
             self._found[number] = None
@@ -168,8 +168,8 @@ class Divided:
             if number not in measured:
                 break
             if (numbers := measured[number]) is None:
-                raise Diverged(probe.facts.time_s, probe.facts.gradient_steps)
+                raise Diverged(probe.stats.time_s, probe.stats.gradient_steps)
             if self.exchange.rank == 0:
-                self.recorder.observed.add(probe.facts, numbers)
+                self.recorder.observed.add(probe.stats, numbers)
         if broke := next((each.broke for each in found if each.broke is not None), None):
             raise RunError(broke)

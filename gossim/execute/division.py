@@ -16,7 +16,7 @@ from typing import NamedTuple
 from ..program import INITIAL_ROW, Apply, Combine, Grad, LocalSteps, Op, Probe
 from .phases import Phases
 from .schedule import WAVE
-from .slots import Bank, Parcel
+from .slots import ParameterBuffer, Parcel
 
 AT_LAST = 1 << 100
 """The phase, after all others of a window, in which rows are sent for probes. They are measured in the next."""
@@ -59,7 +59,7 @@ class Division:
 
     def __init__(self, workers: int, ranks: int):
         self.rank_of = [worker * ranks // workers for worker in range(workers)]
-        self.banks = [Bank() for _ in range(ranks)]
+        self.banks = [ParameterBuffer() for _ in range(ranks)]
         self.homes = {INITIAL_ROW: 0}
         self.parcels: dict[tuple[int, int, int], Parcel] = {}
         self._probes = 0
@@ -76,7 +76,7 @@ class Division:
                 rank = self.rank_of[op.worker]
             elif isinstance(op, Probe):  # in turns, because evaluating the model takes time
                 rank = self._probes % len(self.banks)
-                op, probes, self._probes = op._replace(facts=probes), probes + 1, self._probes + 1
+                op, probes, self._probes = op._replace(stats=probes), probes + 1, self._probes + 1
             else:
                 rank = self._place(reads, op.out, future)
             ready = [phases.written[row] for row in reads]
@@ -90,9 +90,9 @@ class Division:
                 self._write(rank, out)
             own = renumber_rows(op, slots, -1 if out is None else self.banks[rank].put(out, first - 1))
             for row in future.spent:
-                for bank in self.banks:
-                    if row in bank.came:
-                        bank.spend(row)
+                for buffer in self.banks:
+                    if row in buffer.came:
+                        buffer.spend(row)
             placed[rank] += steps_of(own, first) if isinstance(own, LocalSteps) else [(first, own)]
         found = [self._stages(rank, sorted(own, key=itemgetter(0))) for rank, own in enumerate(placed)]
         self._end_window()
@@ -101,9 +101,9 @@ class Division:
     def move(self, rows: Sequence[int]) -> list[list[int]]:
         """Divide these rows among the processes, and drop all others. Returns their slots in each process."""
         self.homes = {row: place * len(self.banks) // len(rows) for place, row in enumerate(rows)}
-        for bank in self.banks:
-            bank.drop(list(bank.slot_of))
-        return [[bank.put(row) for row in rows if self.homes[row] == rank] for rank, bank in enumerate(self.banks)]
+        for buffer in self.banks:
+            buffer.drop(list(buffer.slot_of))
+        return [[buffer.put(row) for row in rows if self.homes[row] == rank] for rank, buffer in enumerate(self.banks)]
 
     def _futures(self, ops: Sequence[Op]) -> Iterator[Future]:
         """Return the future of each operation, found by going through the window backwards."""
@@ -147,21 +147,21 @@ class Division:
 
     def _read(self, rank: int, row: int, written: int, phase: int) -> int:
         """Return the slot from which process `rank` reads a row in `phase`. If another process has it, it is sent."""
-        home, bank = self.homes[row], self.banks[rank]
+        home, buffer = self.homes[row], self.banks[rank]
         if home == rank:
-            return bank.slot_of[row]
-        if row not in bank.came:
+            return buffer.slot_of[row]
+        if row not in buffer.came:
             parcel = self.parcels.setdefault((home, rank, written), Parcel(home, rank, written, phase))
             parcel.taken.append(self.banks[home].slot_of[row])
-            parcel.put.append(bank.put(row, written))
-            bank.came[row], bank.read[row] = parcel, phase
-        parcel = bank.came[row]
-        parcel.needed, bank.read[row] = min(parcel.needed, phase), max(bank.read[row], phase)
-        return bank.slot_of[row]
+            parcel.put.append(buffer.put(row, written))
+            buffer.came[row], buffer.read[row] = parcel, phase
+        parcel = buffer.came[row]
+        parcel.needed, buffer.read[row] = min(parcel.needed, phase), max(buffer.read[row], phase)
+        return buffer.slot_of[row]
 
     def _write(self, rank: int, row: int) -> None:
-        for bank in self.banks:
-            bank.came.pop(row, None)
+        for buffer in self.banks:
+            buffer.came.pop(row, None)
         self.homes[row] = rank
 
     def _stages(self, rank: int, placed: Sequence[tuple[int, Op]]) -> list[Stage]:
@@ -189,9 +189,9 @@ class Division:
 
     def _end_window(self) -> None:
         """Drop the copies of rows that another process holds."""
-        for rank, bank in enumerate(self.banks):
-            bank.end_window()
-            bank.drop([row for row in bank.slot_of if self.homes[row] != rank])
+        for rank, buffer in enumerate(self.banks):
+            buffer.end_window()
+            buffer.drop([row for row in buffer.slot_of if self.homes[row] != rank])
 
 
 def rows_of(op: Op) -> tuple[Sequence[int], int | None]:

@@ -57,7 +57,7 @@ class _ProbesOnly:
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         for op in ops:
             if isinstance(op, Probe):
-                self.observed.add(op.facts)
+                self.observed.add(op.stats)
 
     def values(self, rows: Sequence[int]) -> np.ndarray:
         return np.zeros((len(rows), 0))

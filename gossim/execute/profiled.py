@@ -52,7 +52,7 @@ class TimedGradients(Problem):
 class ProfiledBatched(Batched):
     def __init__(self, watch: Stopwatch, problem: Problem, measure: OnProbe):
         super().__init__(TimedGradients(watch, problem), _timed(watch, measure))
-        self.bank.watch = settle_with(watch, problem.device)
+        self.buffer.watch = settle_with(watch, problem.device)
 
 
 class ProfiledReference(Reference):
@@ -64,9 +64,9 @@ class ProfiledReference(Reference):
 
 
 def _timed(watch: Stopwatch, measure: OnProbe) -> OnProbe:
-    def timed(rows: torch.Tensor, facts: Any) -> None:
+    def timed(rows: torch.Tensor, stats: Any) -> None:
         with watch.share("probes"):
-            measure(rows, facts)
+            measure(rows, stats)
 
     return timed
 

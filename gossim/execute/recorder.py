@@ -12,7 +12,7 @@ from ..errors import Diverged
 from ..problems.metrics import Measure
 from ..problems.problem import Problem
 from ..settings import ProbeSettings, Settings
-from ..sim.state.probe_stats import Facts
+from ..sim.state.probe_stats import ProbeStats
 from ..tables.probe_rows import Measurements, Observations
 
 
@@ -36,38 +36,38 @@ class Recorder:
 
     @classmethod
     def of(cls, problem: Problem, observed: Observations, arm: Settings, seed: int) -> Recorder:
-        return cls(problem, observed, arm.probe, arm.probe.scored_workers(arm.workers, seed), arm.own_measures)
+        return cls(problem, observed, arm.probe, arm.probe.scored_workers(arm.workers, seed), arm.custom_measures)
 
-    def measure(self, rows: torch.Tensor, facts: Facts) -> None:
+    def measure(self, rows: torch.Tensor, stats: ProbeStats) -> None:
         """Record a probe of `rows`. Raises Diverged, and records nothing, if the measurements are not finite."""
-        self.observed.add(facts, self.measured(rows, facts))
+        self.observed.add(stats, self.measured(rows, stats))
 
-    def measured(self, rows: torch.Tensor, facts: Facts) -> Measurements:
+    def measured(self, rows: torch.Tensor, stats: ProbeStats) -> Measurements:
         """Measure `rows`, `(workers, dim)`, or `(workers + 1, dim)` with a server's.
 
         These are the distances from the mean of the workers that are up, each with its share, and the losses of this
         mean or of the server's parameters. Raises Diverged if they are not finite.
         """
-        present = facts.participants
+        present = stats.participants
         # Offsets from the first row, so that equal rows have a distance of exactly 0, whatever their number.
         first = rows[present[0]].double()
-        model = rows[-1] if facts.served else None
-        rows = rows[: len(facts.by_worker.steps)]
+        model = rows[-1] if stats.served else None
+        rows = rows[: len(stats.by_worker.steps)]
         offsets = rows.to(torch.float64, copy=True).sub_(first)
         among = offsets if len(present) == len(rows) else offsets[present]
-        if facts.counts_for is None:
+        if stats.counts_for is None:
             drift = among.mean(dim=0)
         else:
-            drift = torch.tensor(facts.shares, dtype=among.dtype, device=among.device) @ among
+            drift = torch.tensor(stats.shares, dtype=among.dtype, device=among.device) @ among
         mean = first + drift
         offsets.sub_(drift)  # in place, as above: with many rows, a copy takes longer than the arithmetic
         distances = torch.linalg.vector_norm(offsets, dim=1).tolist()
         losses = self.problem.losses(mean.to(rows.dtype) if model is None else model)
         if losses.diverged or not all(map(math.isfinite, distances)):
-            raise Diverged(facts.time_s, facts.gradient_steps)
+            raise Diverged(stats.time_s, stats.gradient_steps)
         measured = Measurements(distances, losses.columns())
         if self.probe.gradient_gap:
-            measured = measured._replace(gaps=self._gaps(rows, mean.to(rows.dtype), facts))
+            measured = measured._replace(gaps=self._gaps(rows, mean.to(rows.dtype), stats))
         if self.probe.layers:
             measured = measured._replace(layers=self._layers(offsets[present]))
         scored = sorted(self.scored.intersection(present)) if self.scored else []
@@ -86,14 +86,14 @@ class Recorder:
                 found[f"worst_{column}"] = sign * float(np.sort(sign * values)[-math.ceil(len(values) / 10) :].mean())
         return found
 
-    def _gaps(self, rows: torch.Tensor, mean: torch.Tensor, facts: Facts) -> list[tuple[float, float]]:
+    def _gaps(self, rows: torch.Tensor, mean: torch.Tensor, stats: ProbeStats) -> list[tuple[float, float]]:
         """Return ‖∇L^m(x_m) − ∇L^m(x̄)‖ and ‖∇L^m(x̄)‖ on each worker's next minibatch.
 
         Gradients depend only on (seed, worker, step), so the worker's own gradient on the same minibatch is not
         affected.
         """
-        present = facts.participants
-        steps = [facts.by_worker.gradients[worker] for worker in present]
+        present = stats.participants
+        steps = [stats.by_worker.gradients[worker] for worker in present]
         # Two calls with the same shape, so that equal parameters have equal gradients, to the bit.
         own = self.problem.gradients(rows[present], present, steps).double()
         common = self.problem.gradients(mean.expand(len(present), -1).contiguous(), present, steps).double()

@@ -44,8 +44,8 @@ class Reference:
                     rows[out] = total
                 case Apply(out, function, read):
                     rows[out] = apply([function], *[rows[row].unsqueeze(0) for row in read])[0]
-                case Probe(probed, facts):
-                    self.measure(torch.stack([rows[row] for row in probed]), facts)
+                case Probe(probed, stats):
+                    self.measure(torch.stack([rows[row] for row in probed]), stats)
 
     def values(self, rows: Sequence[int]) -> torch.Tensor:
         """Return the contents of these rows, `(rows, dim)`."""

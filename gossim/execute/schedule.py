@@ -108,7 +108,7 @@ class Schedule:
             elif type(op) is Probe:
                 reads = [rows[row] for row in op.rows]
                 probed = max(probed, 1 + max([phases[read] for read in reads]))
-                self._probes.append(Batch(probed, Probe, (), reads, (tenant, op.facts)))
+                self._probes.append(Batch(probed, Probe, (), reads, (tenant, op.stats)))
                 continue
             rows[out] = value
             phases.append(phase)

@@ -24,7 +24,7 @@ class Parcel:
     put: list[int] = field(default_factory=list)
 
 
-class Bank:
+class ParameterBuffer:
     """The slots of one process.
 
     A free slot is used again in the next window, or already in this one if it held a row from another process. `came`

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from .guards import refuse_special
+from .guards import reject_special_file
 
 DRAFT = re.compile(r"\.[a-z_]+-[a-z0-9_]{8}\.(html|json|parquet|pdf|png|svg|yaml)")
 """The names of the temporary files of `atomic_path` in a run or sweep directory. A kill leaves them behind."""
@@ -33,7 +33,7 @@ def atomic_path(path: Path, lasting: bool = False) -> Iterator[Path]:
     Raises:
         InputError: If `path` is a device or a pipe.
     """
-    refuse_special(path)
+    reject_special_file(path)
     descriptor, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.stem}-", suffix=path.suffix)
     os.close(descriptor)
     draft = Path(name)

@@ -10,7 +10,7 @@ from pathlib import Path
 from ..errors import InputError
 
 
-def refuse_unwritable(path: Path) -> None:
+def require_writable(path: Path) -> None:
     """Raise InputError for a path to which nothing can be written.
 
     pyarrow accepts only UTF-8. If there is no folder `new`, there is no `new/..` either, and to create it would leave
@@ -27,21 +27,21 @@ def refuse_unwritable(path: Path) -> None:
             raise InputError(f"{path}: cannot be used: there is no folder {before}")
 
 
-def refuse_links(*paths: Path) -> None:
+def reject_symlinks(*paths: Path) -> None:
     """Raise InputError if one of `paths` is a symbolic link, because files elsewhere would be replaced."""
     for path in paths:
         if path.is_symlink():
             raise InputError(f"{path}: is a symbolic link, which is not followed; remove it")
 
 
-def refuse_special(path: Path) -> None:
+def reject_special_file(path: Path) -> None:
     """Raise InputError if `path` is a device, a pipe or a socket, which a file with the same name would replace."""
     with path_errors(path):
         if path.exists() and not (path.is_file() or path.is_dir()):
             raise InputError(f"{path}: is not a regular file, and would be replaced by one; name another")
 
 
-def refuse_other_ending(out: Path, *endings: str) -> None:
+def require_suffix(out: Path, *endings: str) -> None:
     """Raise InputError if `--out` does not end in one of these, so that it replaces no other kind of file."""
     if out.suffix not in endings:
         raise InputError(f"--out {out}: must end in {' or '.join(endings)}")
@@ -56,7 +56,7 @@ def path_errors(path: Path) -> Iterator[None]:
         raise InputError(f"{path}: cannot be used: {error.strerror or error}") from None
 
 
-def refuse_pipes(file: str) -> None:
+def require_regular_file(file: str) -> None:
     """Raise InputError if `file` exists and is not a regular file, because reading it might never end."""
     if os.path.exists(file) and not os.path.isfile(file):
         raise InputError(f"{file}: cannot be read: it is not a regular file")

@@ -19,11 +19,11 @@ HALF = {"flex": "1 1 440px", "min-width": "min(300px, 100%)", "max-width": "620p
 WIDE = "stretch_width"
 
 
-class FilmFrame(JSComponent):
+class AnimationFrame(JSComponent):
     """The animation of the report."""
 
     page = param.String()
-    _esm = Path(__file__).with_name("film.js")
+    _esm = Path(__file__).with_name("animation.js")
 
 
 class Figures:
@@ -38,12 +38,12 @@ class Figures:
         self._error = panel.pane.Alert(alert_type="danger", sizing_mode=WIDE)
         self._charts: dict[str, _Pane] = {}
         self._columns = [panel.Column(styles=HALF), panel.Column(styles=HALF)]
-        self._film = FilmFrame(sizing_mode=WIDE, margin=(0, 10))
-        self.whole = panel.Column(self._error, self._film, self._note, panel.FlexBox(*self._columns), styles=ALL)
+        self._animation = AnimationFrame(sizing_mode=WIDE, margin=(0, 10))
+        self.whole = panel.Column(self._error, self._animation, self._note, panel.FlexBox(*self._columns), styles=ALL)
 
     def show(self, found: Redrawn) -> None:
         """Show what a run gave, instead of what was there."""
-        self._film.param.update(page=found.film, visible=bool(found.film))
+        self._animation.param.update(page=found.animation, visible=bool(found.animation))
         self._note.object = html.escape(found.note)
         self._error.param.update(object=html.escape(found.error).replace("\n", "<br>"), visible=bool(found.error))
         # Charts are hidden, not removed: plotly reports an error if a chart disappears while it is drawn.

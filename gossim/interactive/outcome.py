@@ -43,7 +43,7 @@ class Redrawn(NamedTuple):
     charts: list[Chart]
     note: str = ""
     error: str = ""
-    film: str = ""
+    animation: str = ""
     is_whole: bool = True
 
 

@@ -10,7 +10,7 @@ import matplotlib as mpl
 from matplotlib.figure import Figure
 
 from ..files.atomic import atomic_path
-from ..files.guards import path_errors, refuse_links, refuse_unwritable
+from ..files.guards import path_errors, reject_symlinks, require_writable
 from .fitting import NO_LAYOUT, named_in
 from .style import Look, style
 
@@ -47,9 +47,9 @@ def write_figures(
     """
     written = []
     with path_errors(folder):
-        refuse_unwritable(folder)
+        require_writable(folder)
         if folder == home or home in folder.parents:
-            refuse_links(home, folder)
+            reject_symlinks(home, folder)
         folder.mkdir(parents=folder != home, exist_ok=True)
         for name, figure in figures.items():
             for suffix in formats:

@@ -10,7 +10,7 @@ import torch
 from ..errors import InputError, nearest
 from .checks.check import check_gradients as check_gradients
 from .data import load_data, worker_indices
-from .data._precision import refuse_rounded
+from .data._precision import require_float32_precision
 from .gradients.supervised import SupervisedProblem
 from .models.noise import Noise
 from .models.quadratic import Quadratic
@@ -64,7 +64,7 @@ def build(
     else:
         data = load_data(settings.data)
         if kind == torch.float32:
-            refuse_rounded(f"problem.data = {settings.data.name}", data)
+            require_float32_precision(f"problem.data = {settings.data.name}", data)
         samples = Samples(data, settings.data.crop, kind, device)
         samples.measure_on(dict(settings.evaluate))
     drawing = settings.batch_sizes(workers), settings.sampling

@@ -70,7 +70,7 @@ FEW = 7
 """Samples in the smaller parts with which your own loss is checked."""
 
 
-class OwnLoss(Loss):
+class CustomLoss(Loss):
     """Your own function `f(outputs, targets)`, which returns the loss of each sample, `(B,)`."""
 
     known: ClassVar[bool] = False
@@ -128,4 +128,4 @@ def loss_named(name: str) -> Loss:
     """Return the loss with this name. Raises InputError if a function cannot be imported or used, or may not be."""
     if name in LOSSES:
         return LOSSES[name]()
-    return OwnLoss(name, function_of_outputs("problem.loss", name))
+    return CustomLoss(name, function_of_outputs("problem.loss", name))

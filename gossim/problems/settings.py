@@ -161,7 +161,7 @@ class ProblemSettings(Frozen):
         return found | (_also_on("validation", found) if self.data.validates else {})
 
     @property
-    def own_measures(self) -> dict[str, Measure]:
+    def custom_measures(self) -> dict[str, Measure]:
         """What can be measured of a worker's own parameters, by column."""
         return self.measures | (_also_on("share", self.measures) if self.data else {})
 

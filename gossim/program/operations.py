@@ -63,12 +63,12 @@ class Apply(NamedTuple):
 
 
 class Probe(NamedTuple):
-    """Measure `rows`, the parameters of the workers in order, as they are at this point. `facts` is passed on
+    """Measure `rows`, the parameters of the workers in order, as they are at this point. `stats` is passed on
     unchanged.
     """
 
     rows: tuple[int, ...]
-    facts: Any
+    stats: Any
 
 
 Op = Grad | LocalSteps | Combine | Apply | Probe

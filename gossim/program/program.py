@@ -67,15 +67,15 @@ class Program:
         self.ops.append(_new(Combine, (out, ((1.0, row),))))
         return out
 
-    def probe(self, rows: Sequence[int], facts: Any) -> None:
+    def probe(self, rows: Sequence[int], stats: Any) -> None:
         for row in rows:
             self._read(row)
-        self.ops.append(Probe(tuple(rows), facts))
+        self.ops.append(Probe(tuple(rows), stats))
 
-    def probe_copies(self, rows: Iterable[int], facts: Any) -> None:
+    def probe_copies(self, rows: Iterable[int], stats: Any) -> None:
         """Emit a probe of copies, so that the rows can be overwritten before all workers have reached this point."""
         copies = [self.copy(row) for row in rows]
-        self.probe(copies, facts)
+        self.probe(copies, stats)
         for copy in copies:
             self.rows.release(copy)
         self._of_a_probe = len(copies)
@@ -125,5 +125,5 @@ class NoProgram(Program):
     def copy(self, row: int) -> int:
         return row
 
-    def probe(self, rows: Sequence[int], facts: Any) -> None:
-        self.ops.append(Probe((), facts))
+    def probe(self, rows: Sequence[int], stats: Any) -> None:
+        self.ops.append(Probe((), stats))

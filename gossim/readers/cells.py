@@ -13,7 +13,7 @@ from statistics import mode
 from typing import NamedTuple
 
 from ..errors import InputError
-from ..files.guards import refuse_pipes
+from ..files.guards import require_regular_file
 
 SEPARATORS = ";\t,| "
 """In the order in which they are tried. Between semicolons or tabs, a comma is part of a number."""
@@ -80,7 +80,7 @@ class TableText:
 
 def _decoded(file: str) -> str:
     """Return the text of a file in UTF-8 or UTF-16, or else in Windows-1252, which can misspell only names."""
-    refuse_pipes(file)
+    require_regular_file(file)
     try:
         content = Path(file).read_bytes()
         if is_utf16(content):

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import InputError
-from ..files.guards import refuse_pipes
+from ..files.guards import require_regular_file
 from ..schema.violations import short
 from .numerals import Rule, number_or_nan, require
 from .profiler_steps import DURATION, INSTANT, Profile, ProfiledStep, in_order, on_device
@@ -81,7 +81,7 @@ def read_kineto(file: str) -> Profile:
 
 
 def _text(file: str) -> str:
-    refuse_pipes(file)
+    require_regular_file(file)
     try:
         content = Path(file).read_bytes()
         return (gzip.decompress(content) if file.endswith(".gz") else content).decode()

@@ -10,7 +10,7 @@ from typing import Any
 
 import torch.distributed as dist
 
-from .wire import Meeting, Wire
+from .wire import RendezvousInfo, Wire
 
 PINGS = 32
 """Of this many last pings, the quickest gives the offset of a member's clock."""
@@ -19,7 +19,7 @@ PINGS = 32
 class Contacts:
     """`keep` is called with the slot and the bytes of each snapshot. Those that are `owed` have not come yet."""
 
-    def __init__(self, meeting: Meeting, store: dist.Store, keep: Callable[[int, memoryview], None]):
+    def __init__(self, meeting: RendezvousInfo, store: dist.Store, keep: Callable[[int, memoryview], None]):
         nodes, self.patience_s, self.keep = range(meeting.nodes), meeting.patience_s, keep
         control, data = (meeting.group(store, name, len(nodes), len(nodes) + 1) for name in ("control", "data"))
         self.inbox = SimpleQueue[tuple[int, Any]]()

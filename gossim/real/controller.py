@@ -29,7 +29,7 @@ from .contacts import Contacts
 from .journal import Journal
 from .placement import Placement
 from .plain import encoded
-from .stepper import Sequel
+from .stepper import SpeculativeStep
 
 PING_S, FIRST_PINGS = 0.25, 5
 
@@ -136,16 +136,16 @@ class Controller:
             Clock.schedule(self.clock, event, event.PRIORITY + event.node, tick - self.clock.now)  # type: ignore[arg-type]
 
         ticket = self._await("gradient", [event.node], None, ended, drawn_s)
-        self.placement.commands[event.node].append(["work", ticket, drawn_s, self._sequel(event)])
+        self.placement.commands[event.node].append(["work", ticket, drawn_s, self._speculative_step(event)])
 
-    def _sequel(self, event: Completion) -> Sequel:
+    def _speculative_step(self, event: Completion) -> SpeculativeStep:
         worker = self.world.workers[event.node]
         step = worker.optimizer.plain if worker.optimizer else (1.0, 0.0)
         if self._averages_ahead():
-            return Sequel(step, average=(1 / worker.workers, worker.context.message_bytes))
+            return SpeculativeStep(step, average=(1 / worker.workers, worker.context.message_bytes))
         only_pushes = worker.listens and isinstance(self.arm.algorithm, GoSGDPush)  # which leaves x as it is
         goes_on = isinstance(event, OneStep) and (only_pushes or not event.is_last)
-        return Sequel(step, worker.listens) if goes_on else Sequel()
+        return SpeculativeStep(step, worker.listens) if goes_on else SpeculativeStep()
 
     def _averages_ahead(self) -> bool:
         """Return whether every gradient is sure to be averaged with all others, as it is."""
@@ -163,13 +163,13 @@ class Controller:
         if transfer.receiver in self.lost:
             return self.clock.after(self.longest_s["message"], arrive)
         ticket = self._await("message", link, size_bytes, lambda tick, _: self.clock.at(tick, arrive))
-        self.placement.send(*link, transfer.rows if self.world.context.learns else (), size_bytes, ticket)
+        self.placement.send(*link, transfer.rows if self.world.context.with_gradients else (), size_bytes, ticket)
         transfer.rows = ()  # if the scenario loses it and sends it again, only its size travels
 
     def average(self, asked: Average, finish: Callable[[], Any]) -> None:
         members, row, size_bytes, gathers = asked
         ticket = self._await("allreduce", members, size_bytes, lambda tick, _: self.clock.at(tick, finish))
-        if not self.world.context.learns:  # there are no rows, and only the bytes travel
+        if not self.world.context.with_gradients:  # there are no rows, and only the bytes travel
             row, gathers, size_bytes = -1, False, size_bytes * len(members) // 2 if gathers else size_bytes
             self.placement.rows[row] = self.placement.rows[0]
         if gathers:

@@ -15,7 +15,7 @@ from ..errors import RunError
 from ..execute.recorder import Recorder
 from ..execute.reference import Reference
 from ..program import Probe
-from ..sim.state.probe_stats import Facts
+from ..sim.state.probe_stats import ProbeStats
 from .plain import decoded, to_json
 
 SUM_TOLERANCE = 1e-6
@@ -66,16 +66,16 @@ class Journal:
             data, mark = bytearray(file.read(self.like.nbytes)), file.read(1)
         return torch.frombuffer(data, dtype=self.like.dtype).to(self.like.device, copy=True) if mark == b"!" else None
 
-    def probes(self, lost: set[int]) -> Iterator[tuple[list[torch.Tensor], Facts]]:
+    def probes(self, lost: set[int]) -> Iterator[tuple[list[torch.Tensor], ProbeStats]]:
         """Yield the probes until one lacks a snapshot. A `lost` worker without one takes no part."""
         for _, probe, first in self.read("probe"):
-            rows, facts = decoded(probe)
+            rows, stats = decoded(probe)
             found = [self.snapshot(first + node) for node in range(len(rows))]
             if not (missing := {node for node, row in enumerate(found) if row is None}) <= lost:
                 return
             for worker in missing:
-                facts.by_worker.takes_part[worker] = False
-            yield [self.like if row is None else row for row in found], facts
+                stats.by_worker.takes_part[worker] = False
+            yield [self.like if row is None else row for row in found], stats
 
     def verify(self, recorder: Recorder) -> dict[str, float]:
         """Replay the program, and return what was compared. Raises RunError unless all snapshots have the same bits.
@@ -101,7 +101,7 @@ class Journal:
         for node, row in real.items():
             if not torch.equal(row, own := replay.rows[probe.rows[node]]):
                 raise RunError(
-                    f"not verified: at {probe.facts.time_s:g} s, node {node} is "
+                    f"not verified: at {probe.stats.time_s:g} s, node {node} is "
                     f"{float((row - own).abs().max()):.2g} away "
                     "from its replay; the network must compute the same in every process and on every machine"
                 )

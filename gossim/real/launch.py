@@ -21,9 +21,9 @@ import torch.distributed as dist
 from ..errors import InputError, ProcessLost
 from ..process.signals import signals_deferred
 from .rendezvous import Rendezvous
-from .wire import Meeting, start_thread
+from .wire import RendezvousInfo, start_thread
 
-Start = Callable[[Any, Meeting, int], BaseProcess]
+Start = Callable[[Any, RendezvousInfo, int], BaseProcess]
 """Starts the process of a node, for an order in plain data."""
 
 PAUSE_S, SETTING_UP = 0.05, 30
@@ -41,10 +41,10 @@ def _ended(process: BaseProcess) -> Iterator[BaseProcess]:
 
 
 @contextmanager
-def on_this_machine(start: Start, order: Any, nodes: int, patience_s: float) -> Iterator[tuple[Meeting, float]]:
+def on_this_machine(start: Start, order: Any, nodes: int, patience_s: float) -> Iterator[tuple[RendezvousInfo, float]]:
     """Run the members during a `with` block. It gets where they are, and the longest of their first gradients."""
     with tempfile.TemporaryDirectory() as folder, ExitStack() as ends:
-        meeting = Meeting(os.path.join(folder, "store"), "", nodes, patience_s)
+        meeting = RendezvousInfo(os.path.join(folder, "store"), "", nodes, patience_s)
         processes = [ends.enter_context(_ended(start(order, meeting, node))) for node in range(nodes)]
         yield meeting, _wait_until_ready(meeting, meeting.open_store(), lambda node: processes[node].is_alive())
 
@@ -56,7 +56,7 @@ def say_ready(store: dist.Store, node: int, gradient_s: float | str) -> None:
         time.sleep(PAUSE_S)
 
 
-def _wait_until_ready(meeting: Meeting, store: dist.Store, is_there: Callable[[int], bool]) -> float:
+def _wait_until_ready(meeting: RendezvousInfo, store: dist.Store, is_there: Callable[[int], bool]) -> float:
     is_local = os.path.isabs(meeting.store)
     hint = "a script needs `if __name__ == '__main__':`" if is_local else "start all ranks again"
     longest_s, end_s = 0.0, time.monotonic() + SETTING_UP * meeting.patience_s
@@ -90,10 +90,10 @@ class Launched(AbstractContextManager["Launched"]):
                 time.sleep(PAUSE_S)
 
     @contextmanager
-    def members(self, order: Any, nodes: int, patience_s: float) -> Iterator[tuple[Meeting, float]]:
+    def members(self, order: Any, nodes: int, patience_s: float) -> Iterator[tuple[RendezvousInfo, float]]:
         """Do what `on_this_machine` does, through the other ranks."""
         meeting, begun_s = (
-            Meeting(self.address, f"{self.prefix}/{next(self.tasks)}", nodes, patience_s),
+            RendezvousInfo(self.address, f"{self.prefix}/{next(self.tasks)}", nodes, patience_s),
             time.monotonic(),
         )
         self.store.set(f"order/{meeting.prefix}", json.dumps(order))
@@ -135,7 +135,7 @@ class Launched(AbstractContextManager["Launched"]):
                 if before != (before := now):
                     self._process = self._task = None
                     if now:
-                        meeting = Meeting(*now)._replace(store=self.address)
+                        meeting = RendezvousInfo(*now)._replace(store=self.address)
                         self._task = json.loads(self.store.get(f"order/{meeting.prefix}")), meeting
                         self.store.set(mark := f"{meeting.prefix}/{self.rank - 1}", "")
                 elif (process := self._process) and wait([process.sentinel], 0):

@@ -22,13 +22,13 @@ from .plain import decoded, filling, packed, raw, unpacked
 from .stepper import Stepper
 from .sums import Sums
 from .vectors import Vectors
-from .wire import SWITCH_S, Heard, Meeting, Wire, start_thread
+from .wire import SWITCH_S, Heard, RendezvousInfo, Wire, start_thread
 
 
 class Member:
     """Joins the other processes of a task. Commands are lists: a key of `commands`, and its arguments."""
 
-    def __init__(self, node: int, workers: int, problem: Problem | None, meeting: Meeting, store: dist.Store):
+    def __init__(self, node: int, workers: int, problem: Problem | None, meeting: RendezvousInfo, store: dist.Store):
         self.node, self.controller, self.patience_s = node, meeting.nodes, meeting.patience_s
         self.vectors = Vectors(problem.initial() if problem else torch.zeros(1))
         self.surplus_bytes, self.heard_s = 0, time.monotonic()
@@ -55,7 +55,7 @@ class Member:
             self.data = Wire(data, {*range(meeting.nodes + 1)} - {node}, self._guarded(self._received))
             self.control = Wire(control, [self.controller], self._guarded(self._obey))
 
-    def _group_of_workers(self, workers: int, meeting: Meeting, store: dist.Store) -> Any:
+    def _group_of_workers(self, workers: int, meeting: RendezvousInfo, store: dist.Store) -> Any:
         """Join the group for all-reduces: nccl if each worker has a GPU to itself, or else gloo."""
         device = self.vectors.like.device
         if device.type == "cuda" and dist.is_nccl_available():

@@ -21,7 +21,7 @@ from .sums import Sums
 from .vectors import Vectors
 
 
-class Sequel(NamedTuple):
+class SpeculativeStep(NamedTuple):
     """What follows a gradient g at x.
 
     Attributes:
@@ -63,11 +63,11 @@ class Stepper:
         self.vectors.when([at], read.put)
         self._todo.put(lambda: self._gradient(out, read.get(), number))
 
-    def work(self, ticket: int, seconds: float, sequel: Sequel) -> None:
+    def work(self, ticket: int, seconds: float, speculative_step: SpeculativeStep) -> None:
         """Let the gradients since the last call last at least `seconds`. Earlier work that still sleeps is given up."""
         self._given_up.set()
         self._given_up = threading.Event()
-        self._todo.put(partial(self._work, ticket, seconds, Sequel(*sequel), self._given_up))
+        self._todo.put(partial(self._work, ticket, seconds, SpeculativeStep(*speculative_step), self._given_up))
 
     def _gradient(self, out: int, at: torch.Tensor, number: int) -> None:
         if self._guess and self._guess.number == number and torch.equal(self._guess.at, at):
@@ -86,7 +86,7 @@ class Stepper:
             torch.cuda.synchronize(vector.device)
         return _Gradient(number, at, vector, begun_s, time.monotonic() - begun_s)
 
-    def _work(self, ticket: int, seconds: float, sequel: Sequel, given_up: threading.Event) -> None:
+    def _work(self, ticket: int, seconds: float, speculative_step: SpeculativeStep, given_up: threading.Event) -> None:
         begun_s = self._guess.begun_s if self._guess else time.monotonic() - self._spent_s
         seconds, self._spent_s, self._guess = max(seconds, self._spent_s), 0.0, None
         if (left_s := begun_s + seconds - time.monotonic()) > 0:
@@ -96,9 +96,9 @@ class Stepper:
             has_news, self.has_news, now_s = self.has_news, False, time.monotonic()
             self.report("ended", ticket, now_s - seconds, now_s)
         number, at, vector, _, _ = self._last
-        if sequel.average:
-            vector = self.sums.add_ahead(sequel.average[0] * vector, sequel.average[1])
-        if sequel.step and not (sequel.listens and has_news) and not given_up.is_set():
-            begun_s, (keep, rate) = time.monotonic(), sequel.step
+        if speculative_step.average:
+            vector = self.sums.add_ahead(speculative_step.average[0] * vector, speculative_step.average[1])
+        if speculative_step.step and not (speculative_step.listens and has_news) and not given_up.is_set():
+            begun_s, (keep, rate) = time.monotonic(), speculative_step.step
             guess = self._computed(self.vectors.combined([keep, -rate], at, vector), number + 1)
             self._guess = guess._replace(begun_s=begun_s, seconds=time.monotonic() - begun_s)

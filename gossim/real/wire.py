@@ -50,7 +50,7 @@ def require_tcp_transport() -> None:
         raise InputError("--real: needs Linux (gloo's tcp transport); use WSL 2 or a container")
 
 
-class Meeting(NamedTuple):
+class RendezvousInfo(NamedTuple):
     """Where the processes of one task find each other. The controller's number follows those of the `nodes`.
 
     Attributes:

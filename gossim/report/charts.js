@@ -41,7 +41,7 @@ run.arms.forEach((line, place) => {
   })
 })
 
-addEventListener("filmtime", ({detail: time}) => {
+addEventListener("animationtime", ({detail: time}) => {
   for (const {box, line} of cursors) {
     const {xaxis, _size} = box._fullLayout
     const x = xaxis.l2p(time)

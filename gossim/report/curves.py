@@ -61,7 +61,7 @@ def charts(results: RunData) -> list[Chart]:
     return [chart for chart in _charts(results) if chart is not None]
 
 
-def film_charts(results: RunData, end_s: float) -> list[Chart]:
+def animation_charts(results: RunData, end_s: float) -> list[Chart]:
     """Return the curves beside an animation that ends at `end_s`: loss, consensus distance, weight in flight."""
     measure = shown_loss(results)
     made = [
@@ -72,7 +72,7 @@ def film_charts(results: RunData, end_s: float) -> list[Chart]:
     found = [chart for chart in made if chart is not None]
     for chart in found:
         chart.figure.update_xaxes(range=[0, end_s], autorange=False)
-    return [chart._replace(key=f"film_{chart.key}", has_cursor=True) for chart in found]
+    return [chart._replace(key=f"animation_{chart.key}", has_cursor=True) for chart in found]
 
 
 def over_time(results: RunData) -> list[Chart]:

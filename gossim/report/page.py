@@ -15,8 +15,8 @@ from ..analysis.summary import summarise
 from ..errors import InputError
 from ..files.atomic import write_text
 from ..tables.run_data import RunData
-from .curves import Chart, arm_lines, charts, film_charts
-from .film import film, script_json
+from .animation import animation, script_json
+from .curves import Chart, animation_charts, arm_lines, charts
 
 WORDS = {"accur.": "accuracy", "consens.": "consensus"}
 """The words that headings of the table abbreviate, because a terminal is narrow."""
@@ -42,8 +42,8 @@ def page(results: RunData, lead: str = "") -> str:
     """Return the report of a run as HTML. All names are escaped, and nothing is loaded. Raises InputError."""
     if results.is_empty:
         raise InputError("the run was stopped before it recorded anything: there is nothing to report")
-    moving = film(results)
-    still, aside = charts(results), film_charts(results, moving["end_s"]) if moving else []
+    moving = animation(results)
+    still, aside = charts(results), animation_charts(results, moving["end_s"]) if moving else []
     shown = [chart.data() for chart in [*aside, *still]]
     name = results.scenario.title or ", ".join(results.scenario.arms)
     parts = {
@@ -52,32 +52,32 @@ def page(results: RunData, lead: str = "") -> str:
         "about": html.escape(_about(results)),
         "table": html_table(shown_table(summarise(results), results.scenario)),
         "sentences": "".join(f"<li>{html.escape(sentence)}</li>" for sentence in sentences(results)),
-        "film": asset("film.html") if moving else "",
+        "animation": asset("animation.html") if moving else "",
         "beside": _boxes(aside),
         "charts": _boxes(still),
-        "data": script_json({"film": moving, "charts": shown, "arms": arm_lines(results)}),
+        "data": script_json({"animation": moving, "charts": shown, "arms": arm_lines(results)}),
         "style": asset("page.css"),
         "plotly": get_plotlyjs().replace("</script", "<\\/script"),
-        "script": asset("run.js") + asset("charts.js") + asset("film.js"),
+        "script": asset("run.js") + asset("charts.js") + asset("animation.js"),
         "scenario": html.escape(results.scenario.to_yaml()),
     }
-    parts["film"] = Template(parts["film"]).substitute(beside=parts.pop("beside"))
+    parts["animation"] = Template(parts["animation"]).substitute(beside=parts.pop("beside"))
     return Template(asset("page.html")).substitute(parts)
 
 
 def film_page(results: RunData) -> str:
     """Return the animation alone as a small page, or nothing if no activity was recorded.
 
-    In a frame, it sends its height to the page around it, as a message `{filmHeight: pixels}`.
+    In a frame, it sends its height to the page around it, as a message `{animationHeight: pixels}`.
     """
-    if (moving := film(results)) is None:
+    if (moving := animation(results)) is None:
         return ""
-    return Template(asset("film_page.html")).substitute(
+    return Template(asset("animation_page.html")).substitute(
         title=html.escape(results.scenario.title or "gossim"),
-        film=Template(asset("film.html")).substitute(beside=""),
-        data=script_json({"film": moving, "arms": arm_lines(results)}),
+        animation=Template(asset("animation.html")).substitute(beside=""),
+        data=script_json({"animation": moving, "arms": arm_lines(results)}),
         style=asset("page.css"),
-        script=asset("run.js") + asset("film.js"),
+        script=asset("run.js") + asset("animation.js"),
     )
 
 

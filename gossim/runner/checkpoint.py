@@ -160,7 +160,7 @@ class Checkpoints:
 def _digest_with(digest: int, window: Sequence[Op], world: World) -> int:
     """Return the digest of all windows up to `window`, given that of the earlier ones."""
     ops = tuple([_as_numbers(op) if type(op) is Apply else op for op in window if type(op) is not Probe])
-    probes = tuple([op.facts[:4] for op in window if type(op) is Probe])
+    probes = tuple([op.stats[:4] for op in window if type(op) is Probe])
     network = world.network
     return hash((digest, ops, probes, world.clock.now, network.bytes_sent, network.messages_sent))
 

@@ -13,9 +13,9 @@ from typing import Any, Literal
 from ..errors import InputError
 from ..files.schema_version import SCHEMA_VERSION
 from ..process.call_cache import call_cache
-from ..scenario.cautions import log_warnings
 from ..scenario.input_hashes import changed_weights, initial_weights
 from ..scenario.scenario import Scenario
+from ..scenario.warnings import log_warnings
 from ..tables.run_directory import RunDirectory
 from .task import Identity, list_changes, versions, warn_of_another_gossim
 
@@ -27,9 +27,9 @@ def timestamp() -> str:
 
 def new_manifest(scenario: Scenario, identity: Identity, device_name: str) -> dict[str, Any]:
     """Return the manifest of a run that starts now."""
-    arms = scenario.arms.items() if identity.learns else ()
+    arms = scenario.arms.items() if identity.with_gradients else ()
     classes = {name: names for name, arm in arms if arm.problem and (names := arm.problem.class_names())}
-    weights = initial_weights(scenario, scenario.seeds) if identity.learns else {}
+    weights = initial_weights(scenario, scenario.seeds) if identity.with_gradients else {}
     optional = {"classes": classes, "initial_weights": weights}
     return {
         "schema_version": SCHEMA_VERSION,
@@ -70,7 +70,7 @@ def stored_state(
     asked = identity._replace(device=None) if finished else identity
     changes = asked.changes(Identity.stored(directory, manifest)) or stale_weights(directory.path, manifest, scenario)
     if changes:
-        refuse_replacing(directory, f"; what you ask for differs: {list_changes(changes)}")
+        reject_overwrite(directory, f"; what you ask for differs: {list_changes(changes)}")
         return "none"
     warn_of_another_gossim(directory.path, manifest)
     return "finished" if finished else "unfinished"
@@ -90,7 +90,7 @@ def stale_weights(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -
     return changed_weights(stored, current)
 
 
-def refuse_replacing(directory: RunDirectory, why: str = "") -> None:
+def reject_overwrite(directory: RunDirectory, why: str = "") -> None:
     """Raise InputError if the directory has a run of which any task has finished, or can continue."""
     if (manifest := directory.begun) is None:
         return

@@ -12,7 +12,7 @@ from ..files.trust import ASK, Trust, trusting
 from ..results import SweepResults
 from ..scenario.sweep import Point, Sweep
 from ..schema.violations import short
-from .sweep_directory import SweepDirectory, refuse_mixtures
+from .sweep_directory import SweepDirectory, require_same_inputs
 
 
 def merge(directories: Sequence[str | Path], out: str | Path, imports: bool = False) -> SweepResults:
@@ -47,7 +47,7 @@ def merge(directories: Sequence[str | Path], out: str | Path, imports: bool = Fa
         if not imports and (own := sorted({name for point in described.points for name in point.scenario.own_code()})):
             raise InputError(f"{stores[0].path}: names {', '.join(own)}, which has not been imported: {ASK}")
         found = _found(described, stores)
-    refuse_mixtures(found)
+    require_same_inputs(found)
     with target.begin(described):
         for point, (store, _) in zip(described.points, found, strict=True):
             _copy(store.run_directory(point).path, target.run_directory(point).path)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Protocol
 
 from ..scenario.arm import Arm
-from ..scenario.cautions import log_warnings
 from ..scenario.derived import steps_limit
 from ..scenario.sweep import Point
+from ..scenario.warnings import log_warnings
 
 
 class Progress(Protocol):

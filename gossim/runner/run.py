@@ -9,14 +9,14 @@ from typing import Any
 
 from ..analysis.trackers import require_trackers, write_logs
 from ..errors import InputError, RunError
-from ..estimates.limits import affordable_jobs, default_jobs, likely_device, refuse_the_impossible
+from ..estimates.limits import affordable_jobs, default_jobs, likely_device, require_feasible
 from ..process.call_cache import one_call
 from ..profiling import Stopwatch, Unwatched
 from ..results import Results
-from ..scenario.cautions import log_warnings, not_real
 from ..scenario.scenario import Scenario, load
-from ..scenario.typed_code import refuse_redefined
+from ..scenario.typed_code import reject_redefined_classes
 from ..scenario.vary import vary_arms
+from ..scenario.warnings import log_warnings, not_real
 from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages
 from .figures import draw_run
@@ -143,7 +143,7 @@ def _real_processes(
     processes = cluster or RealProcesses(verify)
     if not isinstance(processes, RealProcesses) or jobs not in (None, 1):
         raise InputError("--real: has a process for each worker, and takes neither --jobs nor --cluster")
-    processes.check(settings, identity.learns)
+    processes.check(settings, identity.with_gradients)
     log_warnings([] if quiet else not_real(settings.arms))
     return processes
 
@@ -162,7 +162,7 @@ def usable_directory(out: str | Path | None) -> RunDirectory | None:
     """Return the run directory, if there is to be one. Raises InputError if it cannot be used."""
     directory = None if out is None else RunDirectory(Path(out))
     if directory:
-        directory.refuse_unusable()
+        directory.require_usable()
     return directory
 
 
@@ -186,15 +186,15 @@ def _prepare(
 ) -> tuple[TaskStore, int]:
     """Refuse everything that can be refused, and return the store of the tasks and the number of processes."""
     if limits:
-        refuse_the_impossible(settings, identity.learns, directory is not None)
-    count = 1 if cluster else jobs or default_jobs(settings, identity.learns, likely_device(settings))
+        require_feasible(settings, identity.with_gradients, directory is not None)
+    count = 1 if cluster else jobs or default_jobs(settings, identity.with_gradients, likely_device(settings))
     count = min(count, len(settings.arms) * settings.repeats)
-    if limits and count > 1 and (most := affordable_jobs(settings, identity.learns, count)) < count:
+    if limits and count > 1 and (most := affordable_jobs(settings, identity.with_gradients, count)) < count:
         progress.warn(f"{most} at a time instead of {count}: memory is too small for more")
         count = most
     if count > 1:
-        refuse_redefined(settings)
-        preload_packages(identity.learns)
+        reject_redefined_classes(settings)
+        preload_packages(identity.with_gradients)
     device = check_arms(
         settings, identity, limits, directory is not None, cluster is not None and identity.executor != "real"
     )

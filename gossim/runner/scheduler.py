@@ -12,10 +12,10 @@ from queue import Empty, SimpleQueue
 from typing import Any
 
 from ..errors import InputError, ProcessLost
-from ..estimates.grouping import Kinship, groups_of, kinship
+from ..estimates.grouping import BatchingKey, batching_key, groups_of
 from ..estimates.machine import under_torchrun
 from ..process.signals import signals_deferred
-from .backends.base import Cluster, OwnCluster, TaskExecutor, ThisProcess
+from .backends.base import Cluster, CustomCluster, TaskExecutor, ThisProcess
 from .backends.processes import Processes
 from .progress import Progress, announce
 from .task import Outcome, Task
@@ -61,7 +61,7 @@ def open_executor(cluster: AnyCluster, jobs: int, on_gpu: bool) -> AbstractConte
         from .backends.ray import RayCluster
 
         return RayCluster(cluster, on_gpu)
-    return nullcontext(cluster) if isinstance(cluster, TaskExecutor) else OwnCluster(cluster)
+    return nullcontext(cluster) if isinstance(cluster, TaskExecutor) else CustomCluster(cluster)
 
 
 def collect(
@@ -122,9 +122,9 @@ class _Loop:
 
     def _grouped(self, todo: Iterator[Stored]) -> Iterator[list[list[Stored]]]:
         """Yield groups of clocks, each with the tasks of its lanes. A task that shares nothing comes at once."""
-        waiting: list[tuple[Stored, Kinship]] = []
+        waiting: list[tuple[Stored, BatchingKey]] = []
         for store, task in todo:
-            if not (self.executor.processes and (kin := _kinship(store, task))):
+            if not (self.executor.processes and (kin := _batching_key(store, task))):
                 yield [[(store, task)]]
                 continue
             if len(waiting) == AHEAD:
@@ -133,7 +133,7 @@ class _Loop:
             waiting.append(((store, task), kin))
         yield from self._groups(waiting)
 
-    def _groups(self, waiting: list[tuple[Stored, Kinship]]) -> Iterator[list[list[Stored]]]:
+    def _groups(self, waiting: list[tuple[Stored, BatchingKey]]) -> Iterator[list[list[Stored]]]:
         groups = groups_of(waiting, self.executor.processes)
         return (clocks for clocks in groups if any(store in self.begun for lanes in clocks for store, _ in lanes))
 
@@ -194,12 +194,12 @@ class _Loop:
                     self._keep(group, future)
 
 
-def _kinship(store: TaskStore, task: Task) -> Kinship | None:
+def _batching_key(store: TaskStore, task: Task) -> BatchingKey | None:
     parts, identity = store.resources.parts, task.identity
     if (
-        not task.learns
+        not task.with_gradients
         or identity.executor != "batched"
         or (parts and parts.checkpoint(task.place, task.seed).exists())
     ):
         return None
-    return kinship(task.arm, task.seed, task.has_timeline, identity.device or "cpu")
+    return batching_key(task.arm, task.seed, task.has_timeline, identity.device or "cpu")

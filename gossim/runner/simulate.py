@@ -76,7 +76,7 @@ def _run_planes(task: Task, resources: Resources, progress: Progress, record: Re
     arm, watch = task.arm, resources.stopwatch or Unwatched()
     with watch.share("preparing"):
         planes: Gradients | Nothing = Nothing()
-        if task.learns:
+        if task.with_gradients:
             planes = Gradients({task.name: arm}, task.identity.executor, resources.stopwatch, resources.exchange)
         plane = planes.plane(arm, task.seed, record.observed)
     with plane.tuned(), _threads(task, resources.threads):
@@ -103,11 +103,11 @@ def _run_windows(
         progress.resumed(world.clock.now_s, world.gradient_steps, seconds)
 
     # Without gradients a checkpoint would save nothing, because the clock has to run again anyway.
-    if task.learns and (resources.parts or exchange):
+    if task.with_gradients and (resources.parts or exchange):
         saved = Checkpoints(world, plane, record, resources.checkpoint_every_s, agreed, resumed)
-    size = window_size(task.arm.workers, parameter_bytes(task.arm) if task.learns else 1)
+    size = window_size(task.arm.workers, parameter_bytes(task.arm) if task.with_gradients else 1)
     for window in watch.each("events", world.windows(*size)):
-        with watch.share("combining" if task.learns else "probes"):
+        with watch.share("combining" if task.with_gradients else "probes"):
             if saved is None:
                 plane.run(window, rows_in_use(world))
             elif not saved.run(window):
@@ -168,7 +168,7 @@ class _Member:
         self.job.progress.advance(world.clock.now_s, world.gradient_steps)
         self.record.spill()
         if self.saved:
-            self.saved.count(ops_in_lane(window, self.lane.lane) if self.lane.bank.lanes > 1 else window)
+            self.saved.count(ops_in_lane(window, self.lane.lane) if self.lane.buffer.lanes > 1 else window)
 
     def save_if_due(self) -> None:
         """Save a checkpoint or, once, the outcome, which the store gets only when the whole group has ended."""
@@ -190,24 +190,24 @@ class _Member:
 
 
 def _run_together(clocks: list[list[_Member]]) -> None:
-    from ..execute.shared_bank import SharedBank  # imports torch
+    from ..execute.shared_buffer import SharedBuffer  # imports torch
 
     task, resources, _ = clocks[0][0].job
     watch, row_bytes = resources.stopwatch or Unwatched(), parameter_bytes(task.arm)
     with watch.share("preparing"):
         described = [(own[0].task.arm, own[0].task.seed, [each.record.observed for each in own]) for own in clocks]
-        bank = SharedBank(described, resources.stopwatch)
+        buffer = SharedBuffer(described, resources.stopwatch)
         worlds = [new_world(own[0].task, _with_rates([each.task.arm for each in own])) for own in clocks]
-        for own, world, lanes in zip(clocks, worlds, bank.lanes, strict=True):
+        for own, world, lanes in zip(clocks, worlds, buffer.lanes, strict=True):
             for each, lane in zip(own, lanes, strict=True):
                 each.begin(world, lane)
     ahead = [world.windows(*window_size(len(world.workers), row_bytes)) for world in worlds]
     while going := [clock for clock, own in enumerate(clocks) if not all(each.outcome for each in own)]:
-        with bank.tuned(), _threads(task, resources.threads):
+        with buffer.tuned(), _threads(task, resources.threads):
             with watch.share("events"):
                 windows = {clock: window for clock in going if (window := next(ahead[clock], None)) is not None}
             with watch.share("combining"):
-                bank.run((clock, window, rows_in_use(worlds[clock])) for clock, window in windows.items())
+                buffer.run((clock, window, rows_in_use(worlds[clock])) for clock, window in windows.items())
         with watch.share("writing"):
             for clock, own in enumerate(clocks):
                 for each in own:
@@ -235,7 +235,7 @@ def new_world(task: Task, arm: Arm, machines: Machines | None = None) -> World:
         message_bytes(arm),
         steps_limit(arm),
         intervals,
-        learns=task.learns,
+        with_gradients=task.with_gradients,
         machines=machines,
     )
 
@@ -247,7 +247,7 @@ def _diverged(task: Task, error: Diverged) -> dict[str, Any]:
 def _threads(task: Task, threads: int | None) -> AbstractContextManager[None]:
     """Set torch's threads. A single worker has one, because rounding would depend on how convolutions are divided."""
     count = 1 if task.arm.workers == 1 else threads
-    if not task.learns or count is None:
+    if not task.with_gradients or count is None:
         return nullcontext()
     from ..problems.threads import threads_for_torch
 

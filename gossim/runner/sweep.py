@@ -11,14 +11,14 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from ..errors import InputError, RunError, error_line
-from ..estimates.limits import likely_device, refuse_impossible_points
+from ..estimates.limits import likely_device, require_feasible_points
 from ..estimates.machine import cores
 from ..process.call_cache import one_call
 from ..process.signals import signals_deferred
 from ..results import SweepResults
-from ..scenario.cautions import log_warnings
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point, Sweep
+from ..scenario.warnings import log_warnings
 from ..scenario.yaml_file import read_scenario
 from .backends.processes import preload_packages
 from .manifest import stored_state
@@ -104,7 +104,7 @@ def _points(described: Sweep, part: tuple[int, int] | None, limits: bool) -> Seq
         raise InputError(f"part = {part}: must be two whole numbers (i, n) with 1 <= i <= n")
     points = described.points if part is None else described.part(*part)
     if limits:
-        refuse_impossible_points(points)
+        require_feasible_points(points)
     return points
 
 

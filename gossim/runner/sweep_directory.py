@@ -17,7 +17,7 @@ from ..analysis.summary import final_columns, per_seed, to_target_columns
 from ..errors import InputError, RunError
 from ..files import yaml12
 from ..files.atomic import atomic_path, drafts, write_text
-from ..files.guards import path_errors, refuse_links, refuse_unwritable
+from ..files.guards import path_errors, reject_symlinks, require_writable
 from ..files.lock import LOCK
 from ..files.trust import Trust, trusting
 from ..problems.data._targets import Tasks, found_tasks
@@ -51,7 +51,7 @@ class SweepDirectory:
         If there is another sweep, its finished points are used and its figures deleted. Raises InputError, also if a
         sweep is running here.
         """
-        refuse_unwritable(self.path)
+        require_writable(self.path)
         try:
             left = {draft.name for draft in drafts(self.path)} if self.path.is_dir() else set()
             there = {file.name for file in self.path.iterdir()} if self.path.is_dir() else set()
@@ -59,7 +59,7 @@ class SweepDirectory:
                 raise InputError(f"{self.path}: holds other files and no sweep; choose another directory with --out")
             points = self.path / "points"
             self._find(sweep)
-            refuse_links(self.figures, points, *(self.run_directory(point).path for point in sweep.points))
+            reject_symlinks(self.figures, points, *(self.run_directory(point).path for point in sweep.points))
             self.path.mkdir(parents=True, exist_ok=True)
             held = FileLock(self.path / LOCK).acquire(timeout=0)
             for folder in (self.path, self.figures):
@@ -212,7 +212,7 @@ def points_together(directory: Path) -> tuple[RunData, list[str]]:
     return combine_runs(runs), missing
 
 
-def refuse_mixtures(found: Iterable[tuple[SweepDirectory, dict[str, Any]]]) -> None:
+def require_same_inputs(found: Iterable[tuple[SweepDirectory, dict[str, Any]]]) -> None:
     """Raise InputError unless all points ran with the same packages, file contents and initial weights."""
     seen: dict[tuple[str, str], tuple[str, Path]] = {}
     weights: dict[str, str] = {}

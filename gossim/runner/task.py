@@ -15,10 +15,10 @@ from ..files.trust import Trust, trusting
 from ..process.call_cache import call_cache
 from ..profiling import Stopwatch
 from ..scenario.arm import Arm
-from ..scenario.cautions import log_warnings
 from ..scenario.code_hashes import EDITED, IN_NO_FILE
 from ..scenario.input_hashes import changed_weights, initial_weights, inputs
 from ..scenario.scenario import Scenario, load
+from ..scenario.warnings import log_warnings
 from ..scenario.yaml_file import read_scenario
 from ..schema.violations import short
 from ..tables.parts import Parts, RecordedTables
@@ -40,7 +40,7 @@ class Identity(NamedTuple):
     """Two runs with the same identity have the same tables.
 
     `scenario` is the resolved scenario, `inputs` has the digests of the files that it names, and `versions` those of
-    the packages. `learns` says whether there are gradients, and `executor` is the name of their executor. The kind of
+    the packages. `with_gradients` says whether gradients are computed, and `executor` names their executor. The kind of
     `device` is None until it is known. The number of processes and of checkpoints does not matter.
 
     `weights` has the fingerprints of user-defined models for the first seed, which other machines of a run verify.
@@ -50,7 +50,7 @@ class Identity(NamedTuple):
     scenario: Mapping[str, Any]
     inputs: Mapping[str, str]
     versions: Mapping[str, str]
-    learns: bool
+    with_gradients: bool
     executor: str
     device: str | None = None
     weights: Mapping[str, str] | None = None
@@ -58,9 +58,9 @@ class Identity(NamedTuple):
     @classmethod
     def of(cls, scenario: Scenario, gradients: bool = True, executor: str = "batched") -> Identity:
         """Return the identity of a run of `scenario` that would start now."""
-        learns = gradients and any(arm.problem is not None for arm in scenario.arms.values())
-        weights = initial_weights(scenario, [scenario.seed]) if learns else None
-        return cls(scenario.to_data(), inputs(scenario), versions(), learns, executor, weights=weights)
+        with_gradients = gradients and any(arm.problem is not None for arm in scenario.arms.values())
+        weights = initial_weights(scenario, [scenario.seed]) if with_gradients else None
+        return cls(scenario.to_data(), inputs(scenario), versions(), with_gradients, executor, weights=weights)
 
     @classmethod
     def stored(cls, store: RunDirectory, manifest: Mapping[str, Any]) -> Identity:
@@ -79,21 +79,21 @@ class Identity(NamedTuple):
 
         The files of unfinished runs state it, so it must stay the same in every later version: see `stored_digest`.
         """
-        fields = self.scenario, self.inputs, self.versions, self.learns, self.executor, self.device
+        fields = self.scenario, self.inputs, self.versions, self.with_gradients, self.executor, self.device
         return hashlib.sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()
 
     def changes(self, before: Identity) -> list[str]:
         """Describe the differences from an earlier identity, key by key. The version of gossim does not count."""
         found = [*_differences(before.scenario, self.scenario)]
-        if before.learns != self.learns:
-            found.append(f"there are {'gradients' if self.learns else 'no gradients'} now")
+        if before.with_gradients != self.with_gradients:
+            found.append(f"there are {'gradients' if self.with_gradients else 'no gradients'} now")
         if before.executor != self.executor:
             found.append(f"executor was {before.executor} and is {self.executor}")
         found += _changed_inputs(before.inputs, self.inputs)
         found += changed_weights(before.weights or {}, self.weights or {})
         packages = package_versions(before.versions), package_versions(self.versions)
         found += [f"version of {change}" for change in _differences(*packages)]
-        if before.learns and self.learns and self.device not in (None, before.device):
+        if before.with_gradients and self.with_gradients and self.device not in (None, before.device):
             found.append(f"device was {before.device} and is {self.device}")
         return found
 
@@ -116,9 +116,9 @@ class Task(NamedTuple):
         return list(self.scenario.arms).index(self.name)
 
     @property
-    def learns(self) -> bool:
+    def with_gradients(self) -> bool:
         """Whether it has gradients. Otherwise only the clock runs."""
-        return self.identity.learns and self.arm.problem is not None
+        return self.identity.with_gradients and self.arm.problem is not None
 
     @property
     def has_timeline(self) -> bool:

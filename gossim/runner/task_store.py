@@ -11,7 +11,7 @@ from typing import Any
 import pandas as pd
 
 from ..errors import InputError, RunError, error_line
-from ..estimates.limits import refuse_the_impossible
+from ..estimates.limits import require_feasible
 from ..execute.planes import Gradients, Nothing
 from ..profiling import Unwatched
 from ..results import Results
@@ -105,7 +105,11 @@ class TaskStore:
         if is_saved and self.resources.parts and self._rows > IN_MEMORY_ROWS:
             recorded = RecordedTables((*recorded.pieces, self.resources.parts.ended(task.place, task.seed)), {})
         self._recorded[task.place, task.seed] = recorded
-        if task.learns and task.arm.problem and (counts := task.arm.problem.class_counts(task.arm.workers, task.seed)):
+        if (
+            task.with_gradients
+            and task.arm.problem
+            and (counts := task.arm.problem.class_counts(task.arm.workers, task.seed))
+        ):
             label = {"arm": task.name, "seed": task.seed}
             self._class_counts[task.place, task.seed] = table("class_counts", (label | row for row in counts))
         self.manifest["runs"].append(entry)
@@ -140,7 +144,7 @@ class TaskStore:
     def _pieces(self) -> dict[str, Iterator[pd.DataFrame]]:
         """Return the rows of each table in pieces, in the scenario's order of arms, then by seed."""
         metrics = {"probes": self.scenario.metric_columns, "own_models": self.scenario.own_columns}
-        is_scored = self.identity.learns and any(arm.own_measures for arm in self.scenario.arms.values())
+        is_scored = self.identity.with_gradients and any(arm.custom_measures for arm in self.scenario.arms.values())
 
         def pieces(name: str) -> Iterator[pd.DataFrame]:
             recorded = (frame for key in sorted(self._recorded) for frame in self._recorded[key].of(name))
@@ -185,7 +189,7 @@ def check_arms(scenario: Scenario, identity: Identity, limits: bool, stored: boo
         stored: Whether long tables go to the disk.
         remote: Whether tasks run on a cluster. This machine then needs no GPU, even if they do.
     """
-    learning = {name: arm for name, arm in scenario.arms.items() if identity.learns and arm.problem}
+    learning = {name: arm for name, arm in scenario.arms.items() if identity.with_gradients and arm.problem}
     on_gpus = {name: arm for name, arm in learning.items() if remote and arm.device == "cuda"}
     for name, arm in on_gpus.items():
         learning[name] = arm.model_copy(update={"device": "auto", "dtype": f"float{arm.number_bits}"})
@@ -206,5 +210,5 @@ def check_arms(scenario: Scenario, identity: Identity, limits: bool, stored: boo
         except (MemoryError, RuntimeError) as error:
             raise InputError(f"arm '{name}': problem: cannot be set up: {error_line(error)}") from None
     if limits and any(arm.problem and arm.problem.parameters() is None for arm in learning.values()):
-        refuse_the_impossible(scenario, identity.learns, stored, dims)
+        require_feasible(scenario, identity.with_gradients, stored, dims)
     return ("cuda", "a GPU of the cluster") if on_gpus else (planes.device, planes.device_name)

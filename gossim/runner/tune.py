@@ -15,16 +15,16 @@ import pandas as pd
 
 from ..analysis.search import Search
 from ..errors import InputError, RunError
-from ..estimates.limits import likely_device, refuse_the_impossible
+from ..estimates.limits import likely_device, require_feasible
 from ..files.atomic import atomic_path
 from ..process.call_cache import one_call
 from ..results import Results
-from ..scenario.cautions import log_warnings
 from ..scenario.scenario import Scenario, load
 from ..scenario.vary import Values, Variant
+from ..scenario.warnings import log_warnings
 from ..tables.run_directory import TRIALS, RunDirectory
 from .figures import draw_run
-from .manifest import is_finished, refuse_replacing, stored_state, task_errors
+from .manifest import is_finished, reject_overwrite, stored_state, task_errors
 from .progress import Progress
 from .run import run, usable_directory
 from .scheduler import AnyCluster, check_executor, open_executor
@@ -136,7 +136,7 @@ def _recorded(
     """Return the results of a round of trials, or of the final run. Errors of tasks are in the manifest."""
     folder = RunDirectory(home.path / TRIALS / trial) if home and trial else home
     if home and folder and trial and not force and stored_state(folder, settings, Identity.of(settings)) != "finished":
-        refuse_replacing(home)  # before the trials, because their outcome might not be the run that is there
+        reject_overwrite(home)  # before the trials, because their outcome might not be the run that is there
     try:
         with progress(settings) if progress else nullcontext() as bar:
             return running(settings, folder and folder.path, progress=bar)
@@ -148,7 +148,7 @@ def _recorded(
 
 def _refuse_impossible_trials(search: Search) -> None:
     try:
-        refuse_the_impossible(search.trial(search.first))
+        require_feasible(search.trial(search.first))
     except InputError as error:
         raise InputError(f"the trials, with seeds = {search.seeds}: {error}") from None
 

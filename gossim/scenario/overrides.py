@@ -107,7 +107,7 @@ def set_path(data: Any, path: str, value: Any, source: str) -> None:
         here[last] = plain_copy(value)
 
 
-def refuse_misspelled_arms(data: Any, paths: Collection[str], source: str) -> None:
+def reject_misspelled_arms(data: Any, paths: Collection[str], source: str) -> None:
     """Raise ScenarioError if one of the `paths` that were set has made an arm without an algorithm's name."""
     arms = data["arms"] if isinstance(get_path(data, "arms"), Mapping) else {}
     whole = [str(name) for name, arm in arms.items() if _has_algorithm(arm)]

@@ -14,7 +14,7 @@ from .overrides import merged_arm
 from .shared import ARM_RULE, Shared, names_an_arm
 
 
-def refuse_other_kinds(data: Any, source: str) -> None:
+def require_scenario_data(data: Any, source: str) -> None:
     """Raise ScenarioError if the data are not a scenario of this version."""
     if not isinstance(data, Mapping):
         raise ScenarioError(source, ["must be a mapping of keys to values, as `title: ...` makes one"])

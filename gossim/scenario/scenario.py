@@ -16,13 +16,13 @@ from ..problems.metrics import Measure
 from ..process.call_cache import one_call
 from ..schema.violations import Violation
 from ..settings import Settings, Target
-from .cautions import cautions
 from .compared import Compared
-from .overrides import difference, get_path, plain_copy, refuse_misspelled_arms, set_path
-from .own_objects import with_names
-from .parsing import refuse_other_kinds, shared_and_arms
+from .overrides import difference, get_path, plain_copy, reject_misspelled_arms, set_path
+from .parsing import require_scenario_data, shared_and_arms
 from .shared import Shared
 from .unused import unused_settings
+from .user_objects import with_names
+from .warnings import scenario_warnings
 from .yaml_file import read_scenario
 
 
@@ -47,7 +47,7 @@ class Scenario(Compared):
     def warnings(self) -> list[str]:
         """Settings that are valid but probably not intended, as `path = value: what follows from it`."""
         with trusting(self._trust):
-            return [str(caution) for caution in cautions(self)]
+            return [str(warning) for warning in scenario_warnings(self)]
 
     @classmethod
     @one_call()
@@ -62,7 +62,7 @@ class Scenario(Compared):
         Raises:
             ScenarioError: With all errors in it.
         """
-        refuse_other_kinds(data, source)
+        require_scenario_data(data, source)
         data = with_names(data)
         shared, merged = shared_and_arms(data, source)
         scenario = cls.model_validate({**shared, "arms": merged})
@@ -106,7 +106,7 @@ class Scenario(Compared):
         data = self.written()
         for path, value in with_names(changes).items():
             set_path(data, path, value, source)
-        refuse_misspelled_arms(data, changes, source)
+        reject_misspelled_arms(data, changes, source)
         with trusting(self._trust):
             changed = Scenario.parse(data, source)
         idle = changed._kept_out(self, changes)
@@ -152,7 +152,7 @@ class Scenario(Compared):
     @property
     def own_columns(self) -> list[str]:
         """The same for the table `own_models`."""
-        return _beyond_the_usual(arm.own_measures for arm in self.arms.values())
+        return _beyond_the_usual(arm.custom_measures for arm in self.arms.values())
 
     def _of_two_kinds(self) -> Violation | None:
         """Return a metric whose column has another unit, or another better direction, in a different arm."""

@@ -18,10 +18,10 @@ from ..process.call_cache import one_call
 from ..schema.quantities import tried_values
 from ..schema.violations import Violation, short
 from .compared import unlike
-from .overrides import overlapping_keys, plain_copy, refuse_misspelled_arms, set_path
-from .own_objects import with_names
+from .overrides import overlapping_keys, plain_copy, reject_misspelled_arms, set_path
 from .scenario import Scenario
 from .unused import unused_settings
+from .user_objects import with_names
 from .yaml_file import read_scenario
 
 LARGEST_GRID = 10_000
@@ -169,7 +169,7 @@ def override_sweep(data: Any, changes: Mapping[str, Any], source: str) -> Any:
             what = "this key itself" if taken == [path] else f"{taken[0]}, one of which contains the other"
             raise ScenarioError(source, [f"{path} = {short(value)}: the sweep sets {what}"])
         set_path(data, path, value, source)
-    refuse_misspelled_arms(data, changes, source)
+    reject_misspelled_arms(data, changes, source)
     return data
 
 

@@ -12,9 +12,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..errors import InputError, error_line
-from .cautions import log_warnings
 from .code_hashes import is_in_no_file
 from .scenario import Scenario
+from .warnings import log_warnings
 
 
 def packed_code(scenario: Mapping[str, Any]) -> bytes:
@@ -46,7 +46,7 @@ def define_code(packed: bytes) -> None:
         vars(sys.modules["__main__"]).update(pickle.loads(packed))
 
 
-def refuse_redefined(scenario: Scenario) -> None:
+def reject_redefined_classes(scenario: Scenario) -> None:
     """Raise InputError if other processes would find another class by the name of an algorithm."""
     for arm in scenario.arms.values():
         module, _, name = arm.algorithm.name.partition(":")

@@ -16,8 +16,8 @@ from ..schema.quantities import tried_values
 from ..schema.violations import Violation
 from ..settings import Settings
 from .overrides import difference, get_path, overlapping_keys, plain_copy
-from .own_objects import with_names
 from .scenario import Scenario
+from .user_objects import with_names
 
 MOST_ARMS = 200
 """The most arms of a run. Figures and tables with more would be unreadable."""

@@ -20,7 +20,7 @@ from .nodes.server import Server
 from .nodes.worker import Worker
 from .state.accounting import Stalls, accounts, traffic_cost
 from .state.context import Context
-from .state.probe_stats import Facts, by_worker
+from .state.probe_stats import ProbeStats, by_worker
 from .state.protocols import DistributedAlgorithm, Peers
 
 
@@ -46,7 +46,7 @@ class World:
         gradient_steps: int | None = None,
         timeline_limit: int = 0,
         one: Any = 1.0,
-        learns: bool = True,
+        with_gradients: bool = True,
         stepwise: bool = False,
         machines: Machines | None = None,
     ):
@@ -55,7 +55,7 @@ class World:
             algorithm,
             seed,
             message_bytes,
-            learns=learns,
+            with_gradients=with_gradients,
             stepwise=stepwise,
             gradient_steps=gradient_steps,
             timeline_limit=timeline_limit,
@@ -176,7 +176,7 @@ class World:
     def _probe(self, time_s: float) -> None:
         self._probed_at = self.clock.now
         self.steps.reckon()
-        facts = Facts(
+        stats = ProbeStats(
             time_s,
             self.gradient_steps,
             self.network.bytes_sent,
@@ -189,4 +189,4 @@ class World:
             self.context.counts_for,
             self._accounts(time_s),
         )
-        self.program.probe_copies((node.row for node in (*self.workers, *self.servers)), facts)
+        self.program.probe_copies((node.row for node in (*self.workers, *self.servers)), stats)

@@ -18,7 +18,7 @@ from .columns import OPTIONAL
 
 Status = Literal["running", "complete", "interrupted", "failed"]
 
-Texts = dict[str, str]
+StringMap = dict[str, str]
 Number = Annotated[float, AllowInfNan(True)]
 
 
@@ -50,7 +50,7 @@ class Manifest(Frozen):
     status: Status
     runs: Annotated[tuple[Entry, ...], AS_TUPLE]
     recorded: int | None = None
-    files: Texts | None = None
+    files: StringMap | None = None
     command: Annotated[tuple[str, ...], AS_TUPLE] = ()
     seed: int | None = None
     repeats: int | None = None
@@ -61,9 +61,9 @@ class Manifest(Frozen):
     error: str | None = None
     figures_drawn: bool | None = None
     failed_in: Literal["figures"] | None = None
-    inputs: Texts | None = None
-    initial_weights: Texts | None = None
-    versions: Texts | None = None
+    inputs: StringMap | None = None
+    initial_weights: StringMap | None = None
+    versions: StringMap | None = None
     platform: str | None = None
 
 
@@ -102,7 +102,7 @@ def status(path: Path) -> str | None:
     return found if found in Status.__args__ else None  # type: ignore[attr-defined]
 
 
-def refuse_other_version(path: Path) -> None:
+def require_supported_version(path: Path) -> None:
     """Check the version of a manifest, whatever else is in it.
 
     Raises:

@@ -11,7 +11,7 @@ import numpy as np
 
 from ..sim.core.timeline import ActivityKind
 from ..sim.network.traffic import by_pair
-from ..sim.state.probe_stats import Facts
+from ..sim.state.probe_stats import ProbeStats
 from ..sim.world import World
 from .utilisation import BytesByNode, of_link, utilisation
 
@@ -61,22 +61,22 @@ class Observations:
         self.seen: list[ProbeRows] = []
         self.rows_seen = 0
 
-    def add(self, facts: Facts, measured: Measurements | None = None) -> None:
+    def add(self, stats: ProbeStats, measured: Measurements | None = None) -> None:
         """Add a probe: what the timing plane knows and, if parameters are computed, what was measured.
 
         Workers that are down or recovering are left out.
         """
-        label = {**self.label, "time_s": facts.time_s}
-        gaps = zip(facts.participants, measured.gaps, strict=True) if measured and measured.gaps else ()
+        label = {**self.label, "time_s": stats.time_s}
+        gaps = zip(stats.participants, measured.gaps, strict=True) if measured and measured.gaps else ()
         layers = measured.layers.items() if measured else ()
         own = measured.own_models if measured else ()
         self.rows_seen += (
-            1 + len(facts.by_worker.steps) + len(own) + (len(measured.gaps) + len(layers) if measured else 0)
+            1 + len(stats.by_worker.steps) + len(own) + (len(measured.gaps) + len(layers) if measured else 0)
         )
         self.seen.append(
             ProbeRows(
-                probes=[label | _probe(facts, measured)],
-                workers=label | _workers(facts, measured),
+                probes=[label | _probe(stats, measured)],
+                workers=label | _workers(stats, measured),
                 gaps=[label | _gap(worker, *gap) for worker, gap in gaps],
                 layers=[label | {"layer": layer, "consensus_distance": distance} for layer, distance in layers],
                 own_models=[label | {"worker": worker, **scores} for worker, scores in own],
@@ -129,26 +129,26 @@ def activities(world: World) -> Iterator[dict[str, Any]]:
         }
 
 
-def _probe(facts: Facts, measured: Measurements | None) -> Row:
-    away = [measured.distances[worker] for worker in dict.fromkeys(facts.participants)] if measured else None
+def _probe(stats: ProbeStats, measured: Measurements | None) -> Row:
+    away = [measured.distances[worker] for worker in dict.fromkeys(stats.participants)] if measured else None
     return {
-        "gradient_steps": facts.gradient_steps,
-        "bytes_sent": facts.bytes_sent,
-        "bytes_carried": round(facts.bytes_carried),
-        "messages_sent": facts.messages_sent,
+        "gradient_steps": stats.gradient_steps,
+        "bytes_sent": stats.bytes_sent,
+        "bytes_carried": round(stats.bytes_carried),
+        "messages_sent": stats.messages_sent,
         "consensus_distance": math.fsum(away) / len(away) if away else None,
         "consensus_max": max(away) if away else None,
-        **_weights(facts),
-        **(facts.accounts or {}),
+        **_weights(stats),
+        **(stats.accounts or {}),
         **(measured.losses if measured else {}),
     }
 
 
-def _workers(facts: Facts, measured: Measurements | None) -> Columns:
-    workers, count = facts.by_worker, len(facts.by_worker.steps)
+def _workers(stats: ProbeStats, measured: Measurements | None) -> Columns:
+    workers, count = stats.by_worker, len(stats.by_worker.steps)
     distance = np.full(count, np.nan)
     if measured:
-        present = facts.participants
+        present = stats.participants
         distance[present] = np.asarray(measured.distances)[present]
     return {
         "worker": np.arange(count),
@@ -164,12 +164,12 @@ def _gap(worker: int, gap: float, norm: float) -> Row:
     return {"worker": worker, "gradient_gap": gap, "gradient_norm": norm, "ratio": gap / norm if norm else None}
 
 
-def _weights(facts: Facts) -> dict[str, float | None]:
-    if facts.alpha_in_flight is None:
+def _weights(stats: ProbeStats) -> dict[str, float | None]:
+    if stats.alpha_in_flight is None:
         return {"alpha_sum": None, "alpha_in_flight": None, "alpha_lost": None}
-    total = math.fsum([*map(float, facts.by_worker.alpha), float(facts.alpha_in_flight)])
+    total = math.fsum([*map(float, stats.by_worker.alpha), float(stats.alpha_in_flight)])
     return {
         "alpha_sum": total,
-        "alpha_in_flight": float(facts.alpha_in_flight),
-        "alpha_lost": float(facts.alpha_lost),
+        "alpha_in_flight": float(stats.alpha_in_flight),
+        "alpha_lost": float(stats.alpha_lost),
     }

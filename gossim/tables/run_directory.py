@@ -16,10 +16,10 @@ import pandas as pd
 from ..errors import InputError
 from ..files import trust
 from ..files.atomic import atomic_path, drafts, write_text
-from ..files.guards import path_errors, refuse_links, refuse_unwritable
+from ..files.guards import path_errors, reject_symlinks, require_writable
 from ..files.lock import LOCK, locked
-from ..scenario.cautions import log_warnings
 from ..scenario.scenario import Scenario, load
+from ..scenario.warnings import log_warnings
 from . import manifest as manifests
 from . import parquet
 from .belonging import SCENARIO, digest, foreign_files, of_one_moment
@@ -79,10 +79,10 @@ class RunDirectory(RunPaths):
             finally:
                 self._reserved = False
 
-    def refuse_unusable(self) -> None:
+    def require_usable(self) -> None:
         """Raise InputError if no run can be written here, even if the one that is here may be replaced."""
         with path_errors(self.path):
-            refuse_unwritable(self.path)
+            require_writable(self.path)
             folder = next(filter(Path.exists, [self.path, *self.path.absolute().parents]), None)
         if folder is None:
             raise InputError(f"{self.path}: cannot be created: there is no drive {self.path.drive}")
@@ -97,7 +97,7 @@ class RunDirectory(RunPaths):
         if (self.path / LOCK).exists():
             with self.reserved():
                 pass
-        refuse_links(self.figures)
+        reject_symlinks(self.figures)
 
     def _others(self) -> bool:
         """Return whether there is anything but the remains of a killed gossim."""
@@ -111,7 +111,7 @@ class RunDirectory(RunPaths):
         There are no tables until a task has ended.
         """
         with path_errors(self.path):
-            refuse_links(self.figures)
+            reject_symlinks(self.figures)
             if self.figures.exists() and not self.figures.is_dir():
                 raise InputError(f"{self.figures}: cannot be written to, because it is not a directory")
             # From here on, remains of an earlier run cannot be mistaken for this one, nor this one for other files.
@@ -124,7 +124,7 @@ class RunDirectory(RunPaths):
     def go_on(self, manifest: Mapping[str, Any], tables: Tables) -> None:
         """Prepare the directory to continue the same run, of which `tables` are known. Raises InputError."""
         with path_errors(self.path):
-            refuse_links(self.figures)
+            reject_symlinks(self.figures)
             self.figures.mkdir(parents=True, exist_ok=True)
             for path in drafts(self.path):
                 path.unlink(missing_ok=True)
@@ -192,7 +192,7 @@ class RunDirectory(RunPaths):
         """Read manifest.json. Raises InputError, also if it is missing."""
         path = self._manifest_file()
         if path:
-            manifests.refuse_other_version(path)
+            manifests.require_supported_version(path)
         if path is None or manifests.status(path) is None:
             raise InputError(f"{self.path}: is not a run directory (it has no readable manifest.json)")
         return manifests.read_manifest(path)

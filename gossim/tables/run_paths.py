@@ -6,7 +6,7 @@ import stat
 from pathlib import Path
 
 from ..errors import InputError
-from ..files.guards import path_errors, refuse_special
+from ..files.guards import path_errors, reject_special_file
 from . import manifest as manifests
 from .columns import TABLES
 
@@ -24,16 +24,16 @@ class RunPaths:
         return self.path / "figures"
 
     @classmethod
-    def refuse_figures(cls, folder: Path) -> None:
+    def reject_figure_folder(cls, folder: Path) -> None:
         """Raise InputError if figures in `folder` would replace those of a run, or be among its tables."""
         inside = folder.resolve()
         if any(cls(run)._status() for run in (inside, inside.parent if inside.name == "figures" else inside)):
             raise InputError(f"--out {folder}: is where a run keeps its own files; choose another directory")
 
     @classmethod
-    def refuse_own_file(cls, path: Path) -> None:
+    def reject_run_file(cls, path: Path) -> None:
         """Raise InputError if writing to `path` would replace a file of a run, or a device."""
-        refuse_special(path)
+        reject_special_file(path)
         own = {"manifest.json", "scenario.yaml", *(f"{name}.parquet" for name in TABLES)}
         if path.name in own and cls(path.resolve().parent)._status():
             raise InputError(f"--out {path}: is a file of a run's own; choose another")

@@ -25,8 +25,8 @@ from support.registry import (
     COLLECTIVES,
     COMPRESSIONS,
     DATA,
+    DISTRIBUTIONS,
     FAULTS,
-    LAWS,
     LOSSES,
     MIXING,
     MODELS,
@@ -41,7 +41,7 @@ from support.shown import listed_parameters
 
 REGISTRIES: dict[str, list[Mapping[str, Any]]] = {
     "api/algorithms.html": [ALGORITHMS, COMPRESSIONS],
-    "api/times.html": [LAWS, STRAGGLERS, FAULTS],
+    "api/times.html": [DISTRIBUTIONS, STRAGGLERS, FAULTS],
     "api/network.html": [LOSSES, SHARING, COLLECTIVES],
     "api/topologies.html": [TOPOLOGIES, MIXING],
     "api/problems.html": [MODELS, DATA, PARTITIONS],

@@ -167,7 +167,7 @@ def test_messages_are_as_large_as_in_a_run(said: int | None, dtype: str) -> None
     network = {"latency_s": 0.01, "bandwidth_bytes_per_s": 1e5, "sharing": "none", "message_bytes": said}
     whole = scenario(network=network, dtype=dtype)
     probes = gossim.run(whole).probes
-    _, facts, _ = trajectory(whole.arms["arm"])
-    assert [fact.bytes_sent for fact in facts] == probes["bytes_sent"].to_list()
-    assert [fact.time_s for fact in facts] == probes["time_s"].to_list()
+    _, stats, _ = trajectory(whole.arms["arm"])
+    assert [fact.bytes_sent for fact in stats] == probes["bytes_sent"].to_list()
+    assert [fact.time_s for fact in stats] == probes["time_s"].to_list()
     assert probes["bytes_sent"].iloc[-1] > 0

@@ -289,7 +289,7 @@ def test_after_a_crash_diloco_comes_together_again() -> None:
         until={"gradient_steps": 800},
     )
     problem = Several(4, noise=0.0)
-    _, facts, rows = by_the_reference(arm, problem=problem)
-    apart = [spread(row) for fact, row in zip(facts, rows, strict=True) if fact.time_s > 2]
+    _, stats, rows = by_the_reference(arm, problem=problem)
+    apart = [spread(row) for fact, row in zip(stats, rows, strict=True) if fact.time_s > 2]
     assert max(apart) > 0.1, "between two averagings each goes its own way"
     assert min(apart) < 1e-9

@@ -24,17 +24,17 @@ from support.scenarios import only_arm
 
 def check_every_second_is_accounted_for(arm, run):
     """Check that busy + waiting = time at each probe, and that intervals cover the run without gaps."""
-    for probe in run.facts:
+    for probe in run.stats:
         assert probe.gradient_steps == sum(worker.steps for worker in probe.workers)
         for worker in probe.workers:
             assert worker.busy_s + worker.waiting_s == pytest.approx(probe.time_s, abs=1e-9)
     for index in range(arm.workers):
         own = [each for each in run.intervals if each.worker == index and each.activity != "message"]
         assert own[0].start_s == 0
-        assert own[-1].end_s == pytest.approx(run.facts[-1].time_s)
+        assert own[-1].end_s == pytest.approx(run.stats[-1].time_s)
         assert all(earlier.end_s == later.start_s for earlier, later in itertools.pairwise(own))
         computing = sum(each.end_s - each.start_s for each in own if each.activity == "computing")
-        assert computing == pytest.approx(run.facts[-1].workers[index].busy_s)
+        assert computing == pytest.approx(run.stats[-1].workers[index].busy_s)
 
 
 @pytest.mark.sample("any")
@@ -85,8 +85,8 @@ def test_convolutions_agree_with_the_reference_when_batched_as_on_a_gpu(name: st
     """On a CPU, convolutions are computed one by one. Here they are batched."""
     arm = only_arm(algorithm=ALGORITHMS[name], problem=PROBLEMS["conv"])
     problem: Any = gradients_of(arm)
-    assert problem.one_by_one
-    problem.one_by_one = None
+    assert problem.unbatched
+    problem.unbatched = None
     _, _, together = trajectory(arm, problem=problem)
     _, _, plain = by_the_reference(arm)
     torch.testing.assert_close(together[-1], plain[-1], rtol=1e-10, atol=1e-12)

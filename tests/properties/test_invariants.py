@@ -98,21 +98,21 @@ def test_a_probe_changes_nothing_else(algorithm: dict[str, Any], run) -> None:
     arms = [
         only_arm(**common, until={"gradient_steps": steps}, probe={"every_s": every_s}) for every_s in (1000.0, often_s)
     ]
-    (_, facts, rows), (_, more_facts, more_rows) = (run(arm, window=50) for arm in arms)
+    (_, stats, rows), (_, more_facts, more_rows) = (run(arm, window=50) for arm in arms)
     assert len(more_rows) > 10 * len(rows)
-    assert more_facts[-1] == facts[-1]
+    assert more_facts[-1] == stats[-1]
     assert torch.equal(more_rows[-1], rows[-1])
 
 
 @pytest.mark.sample("decoupled_diloco", "eager_sgd", "gosgd_pull", "rennala", "slowmo")
 def test_a_timeline_changes_nothing_else(algorithm: dict[str, Any]) -> None:
     arm = only_arm(algorithm=algorithm)
-    (without, facts, rows), (with_it, same_facts, same_rows) = (
+    (without, stats, rows), (with_it, same_stats, same_rows) = (
         by_the_reference(arm, timeline_limit=limit) for limit in (0, 10_000)
     )
     assert not without.timeline.intervals
     assert len(with_it.timeline.intervals) > 40
-    assert same_facts == facts
+    assert same_stats == stats
     assert all(map(torch.equal, rows, same_rows))
 
 

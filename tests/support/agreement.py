@@ -21,7 +21,7 @@ class Outcome(NamedTuple):
     probe."""
 
     error: str | None
-    facts: list[Any]
+    stats: list[Any]
     recorded: tuple[Any, ...]
     intervals: list[Any]
     rows: list[torch.Tensor]
@@ -33,11 +33,11 @@ def event_by_event(arm, seed):
     Checks besides that time does not decrease and that no message on its way has lost its rows.
     """
     assert arm.problem is not None
-    facts: list[Any] = []
+    stats: list[Any] = []
     probed: list[torch.Tensor] = []
 
     def measure(rows: torch.Tensor, known: Any) -> None:
-        facts.append(known)
+        stats.append(known)
         probed.append(rows.clone())
 
     problem = gradients_of(arm, seed)
@@ -59,7 +59,7 @@ def event_by_event(arm, seed):
             if not (rows.holders[row] and rows.written[row]):
                 reference.rows[row] = nothing
     reference.run(world.program.take())
-    return Outcome(error, facts, recorded(world), world.timeline.intervals, probed)
+    return Outcome(error, stats, recorded(world), world.timeline.intervals, probed)
 
 
 def by_the_batched(arm, seed, window, timeline_limit):
@@ -68,7 +68,7 @@ def by_the_batched(arm, seed, window, timeline_limit):
     outcome = Outcome(None, [], (), [], [])
 
     def measure(rows: torch.Tensor, known: Any) -> None:
-        outcome.facts.append(known)
+        outcome.stats.append(known)
         outcome.rows.append(rows.clone())
 
     world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), timeline_limit=timeline_limit)
@@ -84,16 +84,16 @@ def by_the_batched(arm, seed, window, timeline_limit):
 
 def by_the_clock(arm, seed, timeline_limit):
     """Run the clock alone, without gradients and rows."""
-    options: dict[str, Any] = {"learns": False, "timeline_limit": timeline_limit}
+    options: dict[str, Any] = {"with_gradients": False, "timeline_limit": timeline_limit}
     world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), **options)
-    facts: list[Any] = []
+    stats: list[Any] = []
     error = None
     try:
         for ops in world.windows(10**9, 10**9):
-            facts += [op.facts for op in ops if isinstance(op, Probe)]
+            stats += [op.stats for op in ops if isinstance(op, Probe)]
     except RunError as broken:
         error = str(broken)
-    return Outcome(error, facts, recorded(world), world.timeline.intervals, [])
+    return Outcome(error, stats, recorded(world), world.timeline.intervals, [])
 
 
 def agree(arm, seed, window, timeline_limit=0):
@@ -102,8 +102,8 @@ def agree(arm, seed, window, timeline_limit=0):
     fast = by_the_batched(arm, seed, window, timeline_limit)
     clock = by_the_clock(arm, seed, timeline_limit)
     assert clock[:-1] == fast[:-1]
-    assert (fast.error, fast.facts, fast.recorded) == (plain.error, plain.facts, plain.recorded)
-    assert len(fast.rows) == len(plain.rows) == len(plain.facts)
+    assert (fast.error, fast.stats, fast.recorded) == (plain.error, plain.stats, plain.recorded)
+    assert len(fast.rows) == len(plain.rows) == len(plain.stats)
     assert plain.error or len(plain.rows) >= 2
     for one, other in zip(fast.rows, plain.rows, strict=True):
         torch.testing.assert_close(one, other, rtol=1e-10, atol=1e-12)

@@ -82,7 +82,7 @@ def over_time(arm: Any, seeds: int, begin_s: float) -> tuple[float, float]:
     """Return E (1/M) Σ ‖x_m − x̄‖² per dimension after `begin_s`, and its standard error over the seeds."""
     found = []
     for seed in range(seeds):
-        _, facts, rows = trajectory(arm, Batched, seed, window=4000)
-        seen = [apart(at) for fact, at in zip(facts, rows, strict=True) if fact.time_s >= begin_s]
+        _, stats, rows = trajectory(arm, Batched, seed, window=4000)
+        seen = [apart(at) for fact, at in zip(stats, rows, strict=True) if fact.time_s >= begin_s]
         found.append(np.mean(seen) / arm.problem.model.dim)
     return mean_and_error(found)

@@ -80,20 +80,20 @@ class Seen:
         self.problem, self.observed = problem, self
         self.probes: list[tuple[Any, torch.Tensor]] = []
 
-    def measure(self, rows: torch.Tensor, facts: Any) -> None:
-        self.add(facts, self.measured(rows, facts))
+    def measure(self, rows: torch.Tensor, stats: Any) -> None:
+        self.add(stats, self.measured(rows, stats))
 
-    def measured(self, rows: torch.Tensor, facts: Any) -> Measurements:
+    def measured(self, rows: torch.Tensor, stats: Any) -> Measurements:
         distances: Any = rows.clone()
         return Measurements(distances, {})
 
-    def add(self, facts: Any, measured: Any) -> None:
-        self.probes.append((facts, measured.distances))
+    def add(self, stats: Any, measured: Any) -> None:
+        self.probes.append((stats, measured.distances))
 
 
 def same(one: Sequence[tuple[Any, torch.Tensor]], other: Sequence[tuple[Any, torch.Tensor]]) -> bool:
     """Return whether both have the same probes, to the byte."""
-    return [facts for facts, _ in one] == [facts for facts, _ in other] and all(
+    return [stats for stats, _ in one] == [stats for stats, _ in other] and all(
         torch.equal(rows, others) for (_, rows), (_, others) in zip(one, other, strict=True)
     )
 

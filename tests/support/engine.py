@@ -44,7 +44,7 @@ def random_key(seed, purpose, *index):
 
 def rows_following(world, arm, seed=0):
     """Return the rows of a world that has not begun, by number, and a function that runs its next event."""
-    reference = Reference(gradients_of(arm, seed), lambda rows, facts: None)
+    reference = Reference(gradients_of(arm, seed), lambda rows, stats: None)
     reference.run(world.program.take())
 
     def next_event():
@@ -56,7 +56,7 @@ def rows_following(world, arm, seed=0):
 
 def probes_of(world):
     """Run the clock of a world to its end, and return the facts of each probe."""
-    return [op.facts for ops in world.windows(1000, 10**9) for op in ops if isinstance(op, Probe)]
+    return [op.stats for ops in world.windows(1000, 10**9) for op in ops if isinstance(op, Probe)]
 
 
 def table_rows(world, table):
@@ -78,8 +78,8 @@ def applied(functions, rows):
     return apply(functions, rows)
 
 
-def recorded_at_a_probe(arm, problem, rows, facts, table):
+def recorded_at_a_probe(arm, problem, rows, stats, table):
     """Return what a probe adds to a table if the workers have these rows."""
     observed = probe_rows.Observations("arm", 0)
-    Recorder(problem, observed, arm.probe).measure(rows, facts)
+    Recorder(problem, observed, arm.probe).measure(rows, stats)
     return list(observed.rows(table))

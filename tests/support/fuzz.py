@@ -227,11 +227,11 @@ def _trajectory(
             return found + 2 * torch.finfo(found.dtype).eps * found.abs().max() * signs
 
         problem.gradient = rounded  # type: ignore
-    facts: list[Any] = []
+    stats: list[Any] = []
     rows: list[Any] = []
 
     def measure(probed: Any, known: Any) -> None:
-        facts.append(known)
+        stats.append(known)
         rows.append(probed.clone())
 
     numeric = executor(problem, measure)
@@ -240,14 +240,14 @@ def _trajectory(
         for ops in world.windows(window, 10**9):
             numeric.run(ops)
     except RunError as error:
-        return str(error), facts, rows
-    return None, facts, rows
+        return str(error), stats, rows
+    return None, stats, rows
 
 
 def _check_ledgers(arm: Any, seed: int, window: int) -> None:
     from support.ledger import ledger
 
-    full, alone = (ledger(arm, seed, learns, n) for learns, n in ((True, window), (False, 10**9)))
+    full, alone = (ledger(arm, seed, with_gradients, n) for with_gradients, n in ((True, window), (False, 10**9)))
     assert full == alone, "the clock alone is another clock"
 
 

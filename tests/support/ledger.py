@@ -12,18 +12,20 @@ from gossim.sim.world import World
 from gossim.tables.probe_rows import activities, exchanges
 
 
-def ledger(arm: Arm, seed: int, learns: bool, window: int) -> Any:
+def ledger(arm: Arm, seed: int, with_gradients: bool, window: int) -> Any:
     """Return everything that the timing plane records in a run, or its error. The program is not executed."""
-    world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), timeline_limit=60, learns=learns)
-    facts: list[Any] = []
+    world = World(
+        arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), timeline_limit=60, with_gradients=with_gradients
+    )
+    stats: list[Any] = []
     error = None
     try:
         for ops in world.windows(window, 10**9):
             # By how much each worker counts in x̄ is no part of the clock.
-            facts += [op.facts._replace(counts_for=None) for op in ops if isinstance(op, Probe)]
+            stats += [op.stats._replace(counts_for=None) for op in ops if isinstance(op, Probe)]
     except RunError as broken:
         error = str(broken)
-    return (error, facts, world.timeline.intervals, *recorded(world))
+    return (error, stats, world.timeline.intervals, *recorded(world))
 
 
 def recorded(world: World) -> tuple[Any, ...]:

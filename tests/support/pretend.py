@@ -18,11 +18,11 @@ LIMITS = {
     "timeline_intervals": ["runner.simulate.TIMELINE_INTERVALS"],
     "steps_to_share": ["estimates.grouping.LEAST_STEPS"],
     "step_s_to_share": ["estimates.grouping.LONGEST_STEP_S"],
-    "bytes_of_a_large_table": ["files.plain_table.LARGE_BYTES"],
-    "characters_of_a_line": ["files.cells.LONGEST_LINE"],
-    "flows_of_a_crowd": ["sim.fair_links.CROWD"],
+    "bytes_of_a_large_table": ["readers.plain_table.LARGE_BYTES"],
+    "characters_of_a_line": ["readers.cells.LONGEST_LINE"],
+    "flows_of_a_crowd": ["sim.network.fair_links.CROWD"],
     "drawn_probes": ["plots.thinning.MOST_PROBES"],
-    "film_characters": ["report.film.MOST_CHARACTERS"],
+    "animation_characters": ["report.animation.MOST_CHARACTERS"],
     "dense_eigenvalues": ["cluster.topology.spectral.DENSE"],
     "random_numbers_at_once": ["problems.counter_random.AT_ONCE"],
     "looks_at_a_run": ["tables.run_directory.LOOKS"],
@@ -73,14 +73,14 @@ class Pretend:
         """Let the machine have these cores, and its control groups in this folder. The file `own` there names ours."""
         self._set(os, "sched_getaffinity", lambda _: range(count), raising=False)
         self._set("gossim.estimates.machine.CGROUP", control_groups)
-        self._set("gossim.estimates.machine.OWN_CGROUP", control_groups / "own")
+        self._set("gossim.estimates.machine.PROCESS_CGROUP", control_groups / "own")
 
     def versions(self, **versions):
         others = {**task.versions(), **versions}
         self._set(task, "_versions", lambda: others)
 
     def no_extras_are_installed(self):
-        for module in ("runner.collect", "analysis.trackers"):
+        for module in ("runner.scheduler", "analysis.trackers"):
             self._set(f"gossim.{module}.find_spec", lambda _: None)
 
     def no_libyaml(self):
@@ -126,9 +126,9 @@ class Pretend:
         real = resolve_name("gossim.sim.nodes.messaging.Messaging.halved")
         self._set("gossim.sim.nodes.messaging.Messaging.halved", lambda worker: real(worker) and real(worker))
 
-    def spells(self, *spells):
+    def intervals(self, *intervals):
         """Give each bursty straggler these spells: whether it is slow, and until when."""
-        self._set("gossim.cluster.stragglers.Bursty.spells", lambda *_: iter(spells))
+        self._set("gossim.cluster.stragglers.Bursty.intervals", lambda *_: iter(intervals))
 
     def processes_are_forked(self, then=lambda: None):
         """Let jobs be copies of this process, which saves the seconds of their imports. Each first calls `then`."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from gossim.algorithms import ALGORITHMS
 from gossim.algorithms._compression import COMPRESSIONS
 from gossim.cluster.collectives import COLLECTIVES
-from gossim.cluster.durations import LAWS
+from gossim.cluster.durations import DISTRIBUTIONS
 from gossim.cluster.faults import FAULTS
 from gossim.cluster.message_loss import LOSSES
 from gossim.cluster.stragglers import STRAGGLERS
@@ -31,10 +31,10 @@ __all__ = [
     "COMPRESSIONS",
     "DATA",
     "DERIVED",
+    "DISTRIBUTIONS",
     "FAULTS",
     "FIGURES",
     "LATER",
-    "LAWS",
     "LOSSES",
     "MIXING",
     "MODELS",

@@ -70,7 +70,7 @@ def scattered(arm: Any, seed: int, start: torch.Tensor | None = None, noise: flo
     """A world that has not begun, and its rows: each node has a start of its own, `(nodes, dim)`, or random."""
     problem = Several(arm.workers, seed, noise, DIM if start is None else start.shape[1])
     world = World(arm, arm.algorithm, seed, problem.dim * 8, arm.until.gradient_steps)
-    reference = Reference(problem, lambda rows, facts: None)
+    reference = Reference(problem, lambda rows, stats: None)
     reference.run(world.program.take())
     nodes = [*world.workers, *world.servers]
     if start is None:

@@ -32,7 +32,7 @@ class Given:
         self.program = Program()
         self.clock = SimpleNamespace(now_s=0.0)
         problem: Any = self
-        self.reference = Reference(problem, lambda rows, facts: None)
+        self.reference = Reference(problem, lambda rows, stats: None)
 
     def initial(self) -> torch.Tensor:
         return torch.ones(6, dtype=torch.float64)

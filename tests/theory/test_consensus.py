@@ -34,7 +34,7 @@ def ends(algorithm: dict[str, Any], workers: int, steps: int, seeds: int) -> lis
     """Return facts and x, `(workers, workers)`, after `steps` steps without gradients, starting from unit vectors."""
     arm = noise_arm(algorithm, workers, dim=workers, rate=1e-100, until={"gradient_steps": steps})
     runs = [trajectory(arm, Apart, seed) for seed in range(seeds)]
-    return [(facts[-1], rows[-1].numpy()) for _, facts, rows in runs]
+    return [(stats[-1], rows[-1].numpy()) for _, stats, rows in runs]
 
 
 @pytest.mark.parametrize(
@@ -43,8 +43,8 @@ def ends(algorithm: dict[str, Any], workers: int, steps: int, seeds: int) -> lis
 )
 def test_weighted_differences_decay_under_push(workers: int, probability: float, steps: int) -> None:
     found = []
-    for facts, x in ends({"name": "gosgd_push", "push_probability": probability}, workers, steps, 200):
-        alpha = np.array([worker.alpha for worker in facts.workers])
+    for stats, x in ends({"name": "gosgd_push", "push_probability": probability}, workers, steps, 200):
+        alpha = np.array([worker.alpha for worker in stats.workers])
         found.append(np.square(alpha[:, None] * (x - 1 / workers)).sum())
     mean, error = mean_and_error(found)
     expected = theory.push_decay(workers, probability, steps)
@@ -161,17 +161,17 @@ def test_paths_are_those_of_steps_one_by_one(workers: int, probability: float, m
         assert math.hypot(error, spread) < mean / 8
 
 
-@pytest.mark.parametrize("law", ["expon", pytest.param("constant", marks=pytest.mark.slow)])
-def test_local_sgd_has_the_closed_form_consensus_distance(law: str) -> None:
+@pytest.mark.parametrize("distribution", ["expon", pytest.param("constant", marks=pytest.mark.slow)])
+def test_local_sgd_has_the_closed_form_consensus_distance(distribution: str) -> None:
     workers, period, latency_s = 4, 5, 0.3
     collective_s = 2 * (workers - 1) * latency_s
     longest_s = 5.0
-    if law == "expon":
+    if distribution == "expon":
         longest_s, _ = theory.maximum_moments(scipy.stats.gamma(a=period), workers)
     arm = noise_arm(
         {"name": "local_sgd", "period": period},
         workers,
-        compute=EXPONENTIAL if law == "expon" else {"time_s": 1.0},
+        compute=EXPONENTIAL if distribution == "expon" else {"time_s": 1.0},
         network={"latency_s": latency_s, "bandwidth_bytes_per_s": None},
         until={"time_s": 40.0 + 27 * 6.8},  # whole cycles of 5 steps and an average, if times are constant
         probe={"every_s": 0.517},

@@ -44,8 +44,8 @@ def test_dpsgd_has_the_closed_form_consensus_distance(workers: int, topology: di
     first = order == "adapt_then_combine"
     ratios = []
     for seed in range(8):
-        _, facts, rows = trajectory(arm, seed=seed, window=4000)
-        found = np.mean([apart(at) for fact, at in zip(facts, rows, strict=True) if fact.time_s >= 30]) / DIM
+        _, stats, rows = trajectory(arm, seed=seed, window=4000)
+        found = np.mean([apart(at) for fact, at in zip(stats, rows, strict=True) if fact.time_s >= 30]) / DIM
         expected = theory.mixing_consensus(eigenvalues(arm, seed), 1.0, first)
         assert found == pytest.approx(expected, abs=1e-12) or expected > 1e-12
         ratios.append(found / expected if expected > 1e-12 else 1.0)

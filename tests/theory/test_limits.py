@@ -20,10 +20,10 @@ PLAIN = {"name": "sgd"}
 def test_alone_every_algorithm_is_sgd(algorithm: dict[str, Any]) -> None:
     plain = PLAIN_ALONE.get(algorithm["name"], {})  # some have steps of their own besides
     arms = [only_arm(algorithm=each, workers=1) for each in ({**algorithm, **plain}, PLAIN)]
-    (_, facts, rows), (_, plain_facts, plain_rows) = (trajectory(arm) for arm in arms)
-    assert [f.time_s for f in facts] == [f.time_s for f in plain_facts]
-    assert facts[-1].gradient_steps == plain_facts[-1].gradient_steps == 40
-    assert facts[-1].bytes_sent == 0
+    (_, stats, rows), (_, plain_stats, plain_rows) = (trajectory(arm) for arm in arms)
+    assert [f.time_s for f in stats] == [f.time_s for f in plain_stats]
+    assert stats[-1].gradient_steps == plain_stats[-1].gradient_steps == 40
+    assert stats[-1].bytes_sent == 0
     for row, plain in zip(rows, plain_rows, strict=True):
         torch.testing.assert_close(row, plain, rtol=1e-13, atol=0)
 
@@ -32,8 +32,8 @@ def test_alone_every_algorithm_is_sgd(algorithm: dict[str, Any]) -> None:
     "silent", [{"name": "gosgd_push", "push_probability": 0.0}, {"name": "gosgd_pull", "pull_probability": 0.0}]
 )
 def test_gossip_that_never_speaks_is_sgd(silent: dict[str, Any]) -> None:
-    (_, facts, rows), (_, _, plain_rows) = (trajectory(only_arm(algorithm=each)) for each in (silent, PLAIN))
-    assert facts[-1].messages_sent == 0
+    (_, stats, rows), (_, _, plain_rows) = (trajectory(only_arm(algorithm=each)) for each in (silent, PLAIN))
+    assert stats[-1].messages_sent == 0
     assert all(map(torch.equal, rows, plain_rows))
 
 
@@ -67,7 +67,7 @@ def test_synchronous_workers_are_one_worker_with_a_batch_as_large_as_theirs(
         until={"gradient_steps": rounds},
         **common,
     )
-    _, facts, rows = trajectory(together)
+    _, stats, rows = trajectory(together)
     small: Any = gradients_of(together, workers=workers)
     of_all = small.minibatches
     large: Any = gradients_of(alone, workers=1)
@@ -80,7 +80,7 @@ def test_synchronous_workers_are_one_worker_with_a_batch_as_large_as_theirs(
 
     large.minibatches = Joined()
     _, single_facts, single_rows = by_the_reference(alone, problem=large)
-    assert facts[-1].gradient_steps == workers * rounds
+    assert stats[-1].gradient_steps == workers * rounds
     assert single_facts[-1].gradient_steps == rounds
     for row in rows[-1]:
         torch.testing.assert_close(row, single_rows[-1][0], rtol=1e-9, atol=1e-12)
@@ -89,10 +89,10 @@ def test_synchronous_workers_are_one_worker_with_a_batch_as_large_as_theirs(
 
 def test_synchronous_workers_always_agree_exactly() -> None:
     arm = only_arm(algorithm={"name": "allreduce"}, workers=7, dtype="float32")
-    _, facts, rows = trajectory(arm)
+    _, stats, rows = trajectory(arm)
     for probed in rows:
         assert all(torch.equal(row, probed[0]) for row in probed)
-    assert facts[-1].gradient_steps == 42  # the first whole round with at least 40
+    assert stats[-1].gradient_steps == 42  # the first whole round with at least 40
 
 
 @pytest.mark.sample("gosgd_pull", "gossipgrad", "sgd")

@@ -120,7 +120,7 @@ def versions(algorithm: dict[str, Any], workers: int, time_s: Any, end_s: float)
         algorithm=algorithm, workers=workers, compute={"time_s": time_s}, network=IMMEDIATE, until={"time_s": end_s},
         probe={"every_s": 1e6},
     )  # fmt: skip
-    world = world_of(arm, learns=False)
+    world = world_of(arm, with_gradients=False)
     for _ in world.windows(10**6, 10**9):
         pass
     return world.servers[0].version
@@ -144,7 +144,7 @@ def test_with_constant_times_ringmaster_of_one_is_the_fastest_worker_alone() -> 
     arm = only_arm(
         algorithm={"name": "ringmaster", "delay_bound": 1}, compute=compute, network=IMMEDIATE, until={"time_s": 5.05}
     )
-    world = world_of(arm, learns=False)
+    world = world_of(arm, with_gradients=False)
     for _ in world.windows(10**6, 10**9):
         pass
     assert [worker.steps for worker in world.workers] == [50, 0, 0, 0]
@@ -241,7 +241,7 @@ def changes_sent(time_s: float, end_s: float, factors: list[float], **sections: 
         algorithm={**algorithm, **sections.pop("algorithm", {})}, workers=len(factors),
         compute={"time_s": time_s, "stragglers": slower}, until={"time_s": end_s}, **{"network": IMMEDIATE, **sections},
     )  # fmt: skip
-    world = world_of(arm, learns=False)
+    world = world_of(arm, with_gradients=False)
     for _ in world.windows(10**6, 10**9):
         pass
     sent = {row["sender"]: row["messages"] for row in table_rows(world, "exchanges") if row["receiver"] == len(factors)}
@@ -296,10 +296,10 @@ def test_a_change_at_the_end_of_the_grace_period_is_in_time() -> None:
 def test_k_batch_async_takes_the_published_time() -> None:
     """E[T] = K E[X]/P for every law of X (arXiv:1803.01113), here a log-normal one: nobody is ever stopped."""
     workers, batch, end_s = 5, 3, 60.0
-    law = {"distribution": "lognorm", "s": 1.0, "scale": 0.1}
+    distribution = {"distribution": "lognorm", "s": 1.0, "scale": 0.1}
     algorithm = {"name": "fedbuff", "local_steps": 1, "buffer": batch, "staleness_weight": "none"}
     expected = batch * 0.1 * math.exp(0.5) / workers
-    count = versions(algorithm, workers, law, end_s)
+    count = versions(algorithm, workers, distribution, end_s)
     spread = math.sqrt(math.e - 1)  # of X, in units of its mean
     assert end_s / count == pytest.approx(expected, abs=5 * expected * spread / math.sqrt(batch * count))
 

@@ -90,9 +90,9 @@ def test_same_trajectory_as_the_pseudo_code(form: str) -> None:
         optimizer={"learning_rate": RATE},
         network={"latency_s": 0.0, "bandwidth_bytes_per_s": None},
     )
-    _, facts, rows = trajectory(arm, seed=SEED)
+    _, stats, rows = trajectory(arm, seed=SEED)
     start = gradients_of(arm, SEED, workers=WORKERS).initial().numpy()
     x, alpha = rewritten(form, start, Draws())
-    assert facts[-1].messages_sent > 80
-    np.testing.assert_allclose([worker.alpha for worker in facts[-1].workers], alpha, rtol=1e-12)
+    assert stats[-1].messages_sent > 80
+    np.testing.assert_allclose([worker.alpha for worker in stats[-1].workers], alpha, rtol=1e-12)
     np.testing.assert_allclose(rows[-1].numpy(), x, rtol=1e-9, atol=1e-12)

@@ -16,7 +16,7 @@ from support.scenarios import only_arm, world_of
 
 SEEDS = (0, 1, 2)
 ONE_AND_SLOWLY_MORE = (0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in SEEDS[1:]))
-LAWS = {
+DISTRIBUTIONS = {
     "expon": {"distribution": "expon", "scale": 0.1},
     "lognorm": {"distribution": "lognorm", "s": 0.5, "scale": 0.1},
 }
@@ -33,7 +33,7 @@ def finished(arm: Any, seed: int) -> Any:
 @pytest.mark.sample("expon-2-0")
 @pytest.mark.parametrize("seed", ONE_AND_SLOWLY_MORE)
 @pytest.mark.parametrize(
-    ("law", "workers"),
+    ("distribution", "workers"),
     [
         ("expon", 2),
         ("lognorm", 8),
@@ -43,21 +43,21 @@ def finished(arm: Any, seed: int) -> Any:
         ),
     ],
 )
-def test_a_synchronous_round_lasts_as_long_as_its_slowest_gradient(law: str, workers: int, seed: int) -> None:
+def test_a_synchronous_round_lasts_as_long_as_its_slowest_gradient(distribution: str, workers: int, seed: int) -> None:
     rounds, size_bytes = 2000, 40_000
     arm = only_arm(
         algorithm={"name": "allreduce"},
         workers=workers,
         until={"gradient_steps": rounds * workers},
-        compute={"time_s": LAWS[law]},
+        compute={"time_s": DISTRIBUTIONS[distribution]},
         network={"latency_s": 0.004, "bandwidth_bytes_per_s": 1e6, "sharing": "none"},
         probe={"every_s": 1e6},
     )
     world = world_of(arm, seed, message_bytes=size_bytes)
     for _ in world.windows(10_000, 10**9):
         pass
-    parameters = {key: value for key, value in LAWS[law].items() if key != "distribution"}
-    slowest, deviation = theory.maximum_moments(getattr(scipy.stats, law)(**parameters), workers)
+    parameters = {key: value for key, value in DISTRIBUTIONS[distribution].items() if key != "distribution"}
+    slowest, deviation = theory.maximum_moments(getattr(scipy.stats, distribution)(**parameters), workers)
     expected = slowest + theory.ring_allreduce_s(workers, size_bytes, 0.004, 1e6)
     assert world.clock.now_s / rounds == pytest.approx(expected, abs=5 * deviation / math.sqrt(rounds))
     assert world.network.bytes_sent == rounds * 2 * (workers - 1) * size_bytes
@@ -102,7 +102,7 @@ def test_a_slow_worker_holds_more_weight_under_push(factor: float) -> None:
     arm = only_arm(
         algorithm={"name": "gosgd_push", "push_probability": 0.5},
         workers=workers,
-        compute={"time_s": LAWS["expon"], "stragglers": [{"workers": [3], "factor": factor}]},
+        compute={"time_s": DISTRIBUTIONS["expon"], "stragglers": [{"workers": [3], "factor": factor}]},
         network={"latency_s": 0.001, "bandwidth_bytes_per_s": None},
         until={"time_s": 60.0},
         probe={"every_s": 1.0},
@@ -110,7 +110,7 @@ def test_a_slow_worker_holds_more_weight_under_push(factor: float) -> None:
     shares = theory.push_weights(np.array([0.1, 0.1, 0.1, 0.1 * factor]))
     excess = []
     for seed in range(60):
-        held = [[w.alpha for w in facts.workers] for facts in probes_of(world_of(arm, seed)) if facts.time_s > 15]
+        held = [[w.alpha for w in stats.workers] for stats in probes_of(world_of(arm, seed)) if stats.time_s > 15]
         mean = np.mean(held, axis=0)
         excess.append(mean[3] - shares[3] / shares[0] * mean[:3].mean())
     error = np.std(excess, ddof=1) / math.sqrt(len(excess))
@@ -138,12 +138,12 @@ def test_compute_times_follow_their_distribution(name: str, parameters: dict[str
             "stragglers": [{"workers": [1], "factor": 3.0}, {"workers": [1, 2], "factor": 0.5}],
         }
     )
-    law = getattr(scipy.stats, name)(**parameters)
+    distribution = getattr(scipy.stats, name)(**parameters)
     for worker, factor in enumerate([1.0, 1.5, 0.5, 1.0]):
         pace = arm.compute.pace(seed, worker, 4)
         drawn = np.array([pace(0.0) for _ in range(3000)]) / factor
-        assert scipy.stats.kstest(drawn, law.cdf).pvalue > 1e-6
-        assert drawn.mean() == pytest.approx(law.mean(), abs=5 * law.std() / math.sqrt(len(drawn)))
+        assert scipy.stats.kstest(drawn, distribution.cdf).pvalue > 1e-6
+        assert drawn.mean() == pytest.approx(distribution.mean(), abs=5 * distribution.std() / math.sqrt(len(drawn)))
 
 
 def test_latency_is_the_links_own() -> None:
@@ -163,7 +163,7 @@ def rate_of(algorithm: dict[str, Any], factors: list[float], seed: int, time_s: 
         workers=len(factors),
         until={"time_s": time_s},
         compute={
-            "time_s": LAWS["lognorm"],
+            "time_s": DISTRIBUTIONS["lognorm"],
             "stragglers": [{"workers": [m], "factor": factor} for m, factor in enumerate(factors)],
         },
         network={"latency_s": 0.02, "bandwidth_bytes_per_s": 20_000, "sharing": "none"},

@@ -9,7 +9,7 @@ from typing import NamedTuple
 import numpy as np
 
 from ...algorithms._by_path import Unimported
-from ...cluster.durations import Distribution
+from ...cluster.durations import ScipyDistribution
 from ...errors import InputError
 from ...optimizers.schedules import Constant
 from ...optimizers.sgd import SGDSettings
@@ -72,7 +72,7 @@ def unfit(arm: Arm) -> str | None:
         (plain is not None and plain.one_rate, "the learning rates differ"),
         (plain is not None and isinstance(plain.schedule, Constant), "the learning rate is not constant"),
         (not arm.faults and not (network and network.uneven), "workers fail, or messages are lost or late"),
-        (isinstance(own, float | int | Distribution), "the mean compute time is not known"),
+        (isinstance(own, float | int | ScipyDistribution), "the mean compute time is not known"),
     ]
     for holds, reason in checks:
         if not holds:

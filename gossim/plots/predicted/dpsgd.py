@@ -13,7 +13,7 @@ import numpy as np
 
 from ... import theory
 from ...algorithms.dpsgd import DPSGD
-from ...cluster.durations import Distribution
+from ...cluster.durations import ScipyDistribution
 from ...cluster.topology.spectral import DENSE, spectrum
 from ...scenario.arm import Arm
 from .base import Formula
@@ -54,4 +54,4 @@ class DPSGDFormula(Formula):
         return over_seeds(arm, seeds, mixing, value) + not_averaged
 
     def assumed(self, arm: Arm) -> list[str]:
-        return ["constant times"] * isinstance(arm.compute.time_s, Distribution)
+        return ["constant times"] * isinstance(arm.compute.time_s, ScipyDistribution)

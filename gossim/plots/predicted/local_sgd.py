@@ -16,8 +16,8 @@ import numpy as np
 
 from ... import theory
 from ...algorithms.local_sgd import LocalSGD
-from ...cluster.durations import Distribution
-from ...cluster.scipy_laws import continuous_distributions
+from ...cluster.durations import ScipyDistribution
+from ...cluster.scipy_distributions import continuous_distributions
 from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes
 from .base import Formula
@@ -33,7 +33,7 @@ class LocalSGDFormula(Formula):
 
     def unfit(self, arm: Arm) -> str | None:
         own = arm.compute.time_s
-        if isinstance(own, Distribution) and (
+        if isinstance(own, ScipyDistribution) and (
             own.distribution not in ("expon", "gamma") or own.__pydantic_extra__.get("loc")
         ):
             return f"the law of a sum of '{own.distribution}' times is not known"
@@ -43,17 +43,17 @@ class LocalSGDFormula(Formula):
         assert isinstance(arm.algorithm, LocalSGD)
         own, period = arm.compute.time_s, arm.algorithm.period
         longest_s = period * mean_compute_s(arm)
-        if isinstance(own, Distribution):
+        if isinstance(own, ScipyDistribution):
             longest_s, _ = theory.maximum_moments(sum_of(own, period), arm.workers)
         collective_s = arm.algorithm.collective.cost(arm.workers, message_bytes(arm), link(arm)).seconds
         mean = theory.local_sgd_consensus(arm.workers, period, 1.0, mean_compute_s(arm), longest_s, collective_s)
         return np.full(len(time_s), mean)
 
     def assumed(self, arm: Arm) -> list[str]:
-        return [] if isinstance(arm.compute.time_s, Distribution) else ["probes out of step with rounds"]
+        return [] if isinstance(arm.compute.time_s, ScipyDistribution) else ["probes out of step with rounds"]
 
 
-def sum_of(own: Distribution, count: int) -> Any:
+def sum_of(own: ScipyDistribution, count: int) -> Any:
     """Return the distribution of the sum of `count` durations: a gamma distribution for exponential and gamma times."""
     given = own.__pydantic_extra__
     shape = given["a"] if own.distribution == "gamma" else 1.0

@@ -7,8 +7,8 @@ from typing import Any
 import numpy as np
 
 from ...cluster.collectives import Link
-from ...cluster.durations import Distribution
-from ...cluster.scipy_laws import continuous_distributions
+from ...cluster.durations import ScipyDistribution
+from ...cluster.scipy_distributions import continuous_distributions
 from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes
 
@@ -16,10 +16,10 @@ from ...scenario.derived import message_bytes
 def mean_compute_s(arm: Arm) -> float:
     """Return the mean compute time in seconds."""
     own = arm.compute.time_s
-    return float(frozen_distribution(own).mean()) if isinstance(own, Distribution) else float(own)  # type: ignore[arg-type]
+    return float(frozen_distribution(own).mean()) if isinstance(own, ScipyDistribution) else float(own)  # type: ignore[arg-type]
 
 
-def frozen_distribution(own: Distribution) -> Any:
+def frozen_distribution(own: ScipyDistribution) -> Any:
     return continuous_distributions()[own.distribution](**own.__pydantic_extra__)
 
 
@@ -34,7 +34,7 @@ def assumed_without_waiting(arm: Arm) -> list[str]:
     """
     own, network = arm.compute.time_s, arm.network
     exponential = (
-        isinstance(own, Distribution) and own.distribution == "expon" and not own.__pydantic_extra__.get("loc")
+        isinstance(own, ScipyDistribution) and own.distribution == "expon" and not own.__pydantic_extra__.get("loc")
     )
     free = network is not None and network.latency_s == 0 and network.bandwidth_bytes_per_s is None
     return ["exponential times"] * (not exponential) + ["no latency"] * (not free)

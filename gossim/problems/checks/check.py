@@ -19,7 +19,7 @@ from ...errors import InputError, error_line
 from ...process.global_rng import PROCESS
 from ..counter_random import normals
 from ..gradients.generators import generator_moved_by
-from ..gradients.layers import refuse_unfit
+from ..gradients.layers import require_supported_layers
 from ..gradients.supervised import SupervisedProblem
 from ..gradients.unbatched import not_always_reached
 from ..problem import Problem
@@ -99,7 +99,7 @@ def _check_repeatable(problem: SupervisedProblem, loop: TorchLoop) -> None:
         raise InputError(f"problem.model: draws random numbers from {drawn}'s global generator; {STATELESS}")
     if drawn := generator_moved_by(lambda: loop.outputs(first.x, inputs)):
         raise InputError(f"problem.model: in eval mode it draws from {drawn}'s global generator, or seeds it")
-    refuse_unfit(loop.network)  # again, because it may register hooks as it is called
+    require_supported_layers(loop.network)  # again, because it may register hooks as it is called
     before = loop.gradient(first), loop.outputs(first.x, inputs)
     for case in [*others, first._replace(x=HUGE * others[0].x)]:
         for call in (partial(loop.gradient, case), partial(loop.outputs, case.x, inputs)):

@@ -11,9 +11,9 @@ from typing import Any
 import torch
 
 from ...errors import InputError
-from ..gradients.generators import generator_moved_by, refuse_kept_draws
+from ..gradients.generators import generator_moved_by, reject_cached_draws
 from ..gradients.supervised import SupervisedProblem
-from ..losses import OwnLoss
+from ..losses import CustomLoss
 from ..meters import Own
 from ..samples import as_int64, evenly_spaced
 from ..tolerance import identical
@@ -28,7 +28,7 @@ def check_functions(problem: SupervisedProblem) -> None:
     sample that depends on other samples.
     """
     owned = [meter for meter in (make() for make in problem.meters.values()) if isinstance(meter, Own)]
-    if not owned and not isinstance(problem.loss, OwnLoss):
+    if not owned and not isinstance(problem.loss, CustomLoss):
         return
     x, (inputs, labels) = problem.initial(), problem.samples.measured["test"]
     outputs = torch.cat(list(problem.outputs(x, problem.statistics(x), inputs, problem.chunk)))
@@ -41,7 +41,7 @@ def check_functions(problem: SupervisedProblem) -> None:
             return meter.value()
 
         _refuse(f"problem.metrics = {metric.name!r}", value, outputs)
-    if isinstance(problem.loss, OwnLoss):
+    if isinstance(problem.loss, CustomLoss):
         loss = problem.loss
 
         def losses(outputs: torch.Tensor) -> torch.Tensor:
@@ -57,7 +57,7 @@ def check_functions(problem: SupervisedProblem) -> None:
 
 def _refuse(place: str, value: Callable[[torch.Tensor], Any], outputs: torch.Tensor) -> None:
     rule = "it must depend only on outputs and targets"
-    first = torch.as_tensor(refuse_kept_draws(f"{place}: it", lambda: value(outputs)))
+    first = torch.as_tensor(reject_cached_draws(f"{place}: it", lambda: value(outputs)))
     if drawn := generator_moved_by(lambda: value(outputs)):
         raise InputError(f"{place}: draws from {drawn}'s global generator, or seeds it; {rule}")
     for others in (outputs.flip(0), outputs.roll(1, -1), -outputs):

@@ -34,7 +34,7 @@ def is_mapped(array: Any) -> bool:
     return isinstance(array, np.memmap) and not array.flags.writeable
 
 
-def refuse_unreadable(file: str) -> None:
+def require_readable(file: str) -> None:
     """Raise InputError unless the file exists and may be opened."""
     if not trust.current_trust().files:
         raise InputError(f"problem.data.file = {file!r}: must be opened; {trust.ASK}")

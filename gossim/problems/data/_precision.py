@@ -17,7 +17,7 @@ SAMPLES = 500
 """The number of samples that are looked at, evenly spaced."""
 
 
-def refuse_rounded(place: str, data: Dataset) -> None:
+def require_float32_precision(place: str, data: Dataset) -> None:
     """Raise InputError if float32 makes different numbers equal. Unix times, for example, become multiples of 128 s.
 
     Arrays that are float32 already are taken as they are.

@@ -16,7 +16,7 @@ from ...readers.numerals import number_or_nan, readings
 from ...readers.plain_table import read_samples
 from ...readers.table import Table
 from ...schema.fields import FileName
-from ._arrays import file_version, from_arrays, refuse_unreadable, standardize_columns, with_validation
+from ._arrays import file_version, from_arrays, require_readable, standardize_columns, with_validation
 from ._base import Dataset, ReadSpec
 from ._groups import MISSING, by_value
 from ._targets import Tasks, are_whole, tasks_of
@@ -50,11 +50,11 @@ class CSV(ReadSpec):
         return file_version(self.file)
 
     def tasks(self) -> Tasks:
-        refuse_unreadable(self.file)
+        require_readable(self.file)
         return _tasks(self.file, self.target)
 
     def load(self) -> Dataset:
-        refuse_unreadable(self.file)
+        require_readable(self.file)
         groups = self.partition.groups
         if groups == self.target:
             raise InputError(f"{self.file}: has no column '{groups}' beside the target")

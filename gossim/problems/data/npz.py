@@ -13,7 +13,7 @@ from ...errors import InputError, nearest
 from ...files import trust
 from ...schema.fields import FileName
 from ..task import Task
-from ._arrays import file_version, from_arrays, refuse_unreadable, with_validation
+from ._arrays import file_version, from_arrays, require_readable, with_validation
 from ._base import Dataset, ReadSpec
 from ._mapped import map_array, shape_of
 from ._targets import Tasks, tasks_of
@@ -63,7 +63,7 @@ class NPZ(ReadSpec):
 
     @contextmanager
     def _opened(self) -> Iterator[np.lib.npyio.NpzFile]:
-        refuse_unreadable(self.file)
+        require_readable(self.file)
         if not zipfile.is_zipfile(self.file):
             raise InputError(f"{self.file}: is no file of numpy.savez, or a damaged one; for a table, use `name: csv`")
         try:

@@ -9,7 +9,7 @@ import numpy as np
 from ...errors import InputError
 from ...readers.cells import is_utf16
 from ...schema.fields import FileName
-from ._arrays import file_version, refuse_unreadable
+from ._arrays import file_version, require_readable
 from ._base import Dataset
 from ._bytes import BytesSpec, windows
 
@@ -30,7 +30,7 @@ class Text(BytesSpec):
         return file_version(self.file)
 
     def load(self) -> Dataset:
-        refuse_unreadable(self.file)
+        require_readable(self.file)
         content = np.fromfile(self.file, dtype=np.uint8)
         if is_utf16(content[:2].tobytes()):
             raise InputError(

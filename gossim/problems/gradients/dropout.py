@@ -15,7 +15,7 @@ from torch import nn
 
 from ..counter_random import mix, uniforms
 from .generators import torch_seeded
-from .layers import refuse_unfit
+from .layers import require_supported_layers
 from .norms import replace_layer
 
 
@@ -82,7 +82,7 @@ def make_reproducible(network: nn.Module) -> Masks | None:
 
     Raises InputError for layers that change when they are used.
     """
-    refuse_unfit(network)
+    require_supported_layers(network)
     masks = Masks()
     replaced: dict[nn.Module, KeyedDropout] = {}
     for name, module in list(network.named_modules(remove_duplicate=False)):

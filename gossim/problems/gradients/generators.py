@@ -21,7 +21,7 @@ ATTEMPTS = 3
 """How often to look at the generators, because another thread may draw from them meanwhile."""
 
 
-class KeepsDraws(InputError):
+class CachedDrawsError(InputError):
     """Your own code keeps random numbers between calls."""
 
     def __init__(self, what: str):
@@ -65,8 +65,8 @@ def generator_moved_by(call: Callable[[], object]) -> str | None:
     return next(name for name in before if before[name] != after[name])
 
 
-def refuse_kept_draws(what: str, call: Callable[[], Returned]) -> Returned:
-    """Return what `call` returns. Raises KeepsDraws if a second call draws fewer random numbers."""
+def reject_cached_draws(what: str, call: Callable[[], Returned]) -> Returned:
+    """Return what `call` returns. Raises CachedDrawsError if a second call draws fewer random numbers."""
     ends, gpus = [], range(torch.cuda.device_count() if torch.cuda.is_initialized() else 0)
     for _ in range(2):
         with PROCESS, torch.random.fork_rng(gpus), seeded(0):
@@ -75,5 +75,5 @@ def refuse_kept_draws(what: str, call: Callable[[], Returned]) -> Returned:
         if ends[-1] == before:
             break
     if ends[-1] != ends[0]:
-        raise KeepsDraws(what)
+        raise CachedDrawsError(what)
     return found

@@ -26,7 +26,7 @@ def layer_name(name: str, module: nn.Module) -> str:
     return f"layer '{name}', {type(module).__name__}," if name else f"the network, {type(module).__name__},"
 
 
-def refuse_unfit(network: nn.Module) -> None:
+def require_supported_layers(network: nn.Module) -> None:
     """Raise InputError for layers and parameters with which torch's own training loop could not be reproduced."""
     kinds = ("forward", "forward_pre", "backward", "backward_pre")
     if any(getattr(nn.modules.module, f"_global_{kind}_hooks") for kind in kinds):

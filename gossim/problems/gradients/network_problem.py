@@ -13,7 +13,7 @@ from ...process.call_cache import call_cache
 from ...process.global_rng import seeded
 from ...rng import Purpose, key
 from ..counter_random import mix
-from ..losses import Loss, OwnLoss
+from ..losses import CustomLoss, Loss
 from ..memory_mapped import Mapped
 from ..meters import Meter, meter_of
 from ..metrics import Metric, on_part
@@ -22,8 +22,8 @@ from ..problem import Losses, Problem
 from ..samples import Samples, as_int64
 from ..threads import one_thread
 from .dropout import Draws, FromTorch, keyed_draws, make_reproducible
-from .generators import KeepsDraws, refuse_kept_draws
-from .layers import in_train_mode, real_as, refuse_unfit
+from .generators import CachedDrawsError, reject_cached_draws
+from .layers import in_train_mode, real_as, require_supported_layers
 from .lazy import give_shapes, not_taken
 from .norms import Statistics, replace_norms, statistics_batches
 from .unbatched import Copies, Copy
@@ -38,11 +38,11 @@ CHUNKS = 16
 class NetworkProblem(Problem):
     """The network of a problem, with its parameters in one vector, and its losses and metrics.
 
-    `one_by_one` has copies that evaluate parts of the samples, each on its own thread; None if the network itself
+    `unbatched` has copies that evaluate parts of the samples, each on its own thread; None if the network itself
     evaluates them. `chunk` is the number of samples that are evaluated at a time.
     """
 
-    one_by_one: Copies | None = None
+    unbatched: Copies | None = None
     chunk = EVALUATION_CHUNK
 
     def __init__(self, spec: ModelSpec, samples: Samples, loss: Loss, metrics: Sequence[Metric], seed: int):
@@ -71,7 +71,7 @@ class NetworkProblem(Problem):
         in_train_mode(network)
         draws: Draws = FromTorch(self.device) if self.from_torch else make_reproducible(network)
         if self.from_torch:
-            refuse_unfit(network)
+            require_supported_layers(network)
         return real_as(network.to(self.device), self.dtype), draws
 
     @property
@@ -153,10 +153,10 @@ class NetworkProblem(Problem):
     ) -> Iterator[torch.Tensor]:
         """Return logits in eval mode, computed `chunk` samples at a time."""
         central = self.samples.central
-        if self.one_by_one:
+        if self.unbatched:
             parts, cut = self._parts(x), inputs.split(chunk)
             for some in (cut[first : first + CHUNKS] for first in range(0, len(cut), CHUNKS)):
-                yield from self.one_by_one.each(Copy.logits, [(parts, central(part), statistics) for part in some])
+                yield from self.unbatched.each(Copy.logits, [(parts, central(part), statistics) for part in some])
             return
         parameters = self._unflatten(self._own(x))
         if self.norms is not None:
@@ -176,9 +176,9 @@ class NetworkProblem(Problem):
         try:
             with torch.no_grad():
                 network.eval()
-                output = refuse_kept_draws("problem.model: the network", lambda: network(sample.clone()))
+                output = reject_cached_draws("problem.model: the network", lambda: network(sample.clone()))
             network.train()  # the same layers may be in another network, which is refused later
-        except KeepsDraws:
+        except CachedDrawsError:
             raise
         except Exception as error:  # a user's network may do anything
             raise not_taken(self.samples.shape, not sample.is_floating_point(), error) from None
@@ -191,9 +191,9 @@ class NetworkProblem(Problem):
                 f"problem.model: gives {output.dtype} of shape {tuple(output.shape)} for {len(sample)} samples, not "
                 f"{wanted} {what}"
             )
-        if isinstance(self.loss, OwnLoss):
+        if isinstance(self.loss, CustomLoss):
             loss, targets, logits = self.loss, as_int64(self.samples.test_y[: len(sample)]), output.detach()
-            refuse_kept_draws(f"problem.loss = {loss.name!r}: it", lambda: loss.check(logits, targets))
+            reject_cached_draws(f"problem.loss = {loss.name!r}: it", lambda: loss.check(logits, targets))
 
 
 def initial_network(
@@ -213,8 +213,8 @@ def initial_network(
     if not spec.known and ("made", spec) not in call_cache():
         call_cache()["made", spec] = None
         try:
-            refuse_kept_draws("problem.model: its factory", make)
-        except KeepsDraws as error:  # only the first calls show it, and their caller may not report it
+            reject_cached_draws("problem.model: its factory", make)
+        except CachedDrawsError as error:  # only the first calls show it, and their caller may not report it
             call_cache()["made", spec] = error
     if refusal := call_cache().get(("made", spec)):
         raise refusal

@@ -1,6 +1,6 @@
 """The gradients of a network for many workers, on minibatches.
 
-There are three ways to compute them. Networks of linear layers with ReLU have explicit formulas (`problems.gradients.dense`). For
+There are three ways to compute them. Networks of linear layers with ReLU have explicit formulas (`dense`). For
 others, `vmap` computes many gradients in one call, if this gives the same gradients and each of them is small: on a
 CPU, at most TOGETHER_BYTES of activations and no convolutions. All others are computed one network at a time
 (`problems.gradients.unbatched`).
@@ -31,7 +31,7 @@ from ..threads import one_thread
 from ..tolerance import is_close
 from .dense import Dense
 from .dropout import keyed_draws
-from .generators import refuse_kept_draws
+from .generators import reject_cached_draws
 from .network_problem import NetworkProblem
 from .norms import Statistics
 from .trial import Trial, try_gradient
@@ -87,7 +87,7 @@ class SupervisedProblem(NetworkProblem):
         self.at_once = 2**62  # rows in one call
         if not self.dense:
             self._choose(max(sizes))
-        self.large_operations = self.convolutions or self.one_by_one is not None
+        self.large_operations = self.convolutions or self.unbatched is not None
 
     def _choose(self, batch_size: int) -> None:
         """Choose how to compute gradients."""
@@ -102,7 +102,7 @@ class SupervisedProblem(NetworkProblem):
         self._make()  # a new network, because the trial may have changed it
         if alone:
             sample = self.samples.central(self.samples.test_x[:2])
-            self.one_by_one = Copies(self.network, self.draws, self.norms, self.loss, sample)
+            self.unbatched = Copies(self.network, self.draws, self.norms, self.loss, sample)
         if alone and self.convolutions:
             self.chunk = CONVOLUTION_CHUNK
 
@@ -111,7 +111,7 @@ class SupervisedProblem(NetworkProblem):
         network, draws = self.fresh()
         batch = self.samples.batch(np.arange(TRIED) % len(self.samples.train_x), np.zeros(TRIED, np.int64))
         trials: list[Trial] = []  # the first counts: in a second one, the parameters have gradients already
-        refuse_kept_draws(
+        reject_cached_draws(
             "problem.model: the network", lambda: trials.append(try_gradient(network, draws, self.loss, *batch))
         )
         return trials[0]
@@ -134,13 +134,13 @@ class SupervisedProblem(NetworkProblem):
 
     def gradient(self, x: torch.Tensor, worker: int, step: int) -> torch.Tensor:
         inputs, labels, keys = self.batch([worker], [step])
-        if not self.one_by_one:
+        if not self.unbatched:
             return self._gradient(x, inputs[0], labels[0], keys[0])
         # An activation checkpoint runs layers again in the backward pass, after `functional_call` has restored their
         # parameters.
         out = torch.empty_like(x)
         batch = Batch(inputs[0], labels[0], keys[0])
-        self.one_by_one.in_turn(Copy.gradient, [(self._parts(x), batch, self._parts(out))])
+        self.unbatched.in_turn(Copy.gradient, [(self._parts(x), batch, self._parts(out))])
         return out
 
     def gradients(self, x: torch.Tensor, workers: Numbers, steps: Numbers) -> torch.Tensor:
@@ -154,10 +154,10 @@ class SupervisedProblem(NetworkProblem):
         if self.dense:
             return self.dense.gradients(x, *self.samples.batch(*self.minibatches.indices(workers, steps)))
         inputs, labels, keys = self.batch(workers, steps)
-        if self.one_by_one:
+        if self.unbatched:
             out = torch.empty_like(x)
             batches = map(Batch, inputs, labels, keys)
-            self._alone(self.one_by_one, Copy.gradient, list(zip(self._rows(x), batches, self._rows(out), strict=True)))
+            self._alone(self.unbatched, Copy.gradient, list(zip(self._rows(x), batches, self._rows(out), strict=True)))
             return out
         if self._is_always_alone(workers):
             return self._gradient(x[0], inputs[0], labels[0], keys[0]).unsqueeze(0)
@@ -170,7 +170,7 @@ class SupervisedProblem(NetworkProblem):
     def descend(self, x: torch.Tensor, workers: Numbers, steps: Numbers, keep: Factor, rate: Factor) -> None:
         if self.dense and not (isinstance(self.minibatches, OfEachSize) or self._needs_company(workers)):
             return self.dense.descend(x, *self.samples.batch(*self.minibatches.indices(workers, steps)), keep, rate)
-        is_plain = self.dense or (not self.one_by_one and self._is_always_alone(workers))
+        is_plain = self.dense or (not self.unbatched and self._is_always_alone(workers))
         if is_plain or isinstance(keep, torch.Tensor) or isinstance(rate, torch.Tensor):
             return super().descend(x, workers, steps, keep, rate)
         if parts := self._of_one_size(workers):
@@ -179,10 +179,10 @@ class SupervisedProblem(NetworkProblem):
                 x[places] = own
             return None
         inputs, labels, keys = self.batch(workers, steps)
-        if self.one_by_one:
+        if self.unbatched:
             batches = map(Batch, inputs, labels, keys)
             jobs = [(row, batch, keep, rate) for row, batch in zip(self._rows(x), batches, strict=True)]
-            return self._alone(self.one_by_one, Copy.descend, jobs)
+            return self._alone(self.unbatched, Copy.descend, jobs)
         for rows, slopes in self._together(x, inputs, labels, keys):
             for part, slope in zip(rows.split(self.sizes, dim=1), slopes, strict=True):
                 move(part, slope, keep, rate)

@@ -85,7 +85,7 @@ class Cluster(Protocol):
         """Call `work` with each of `given`, on a core and perhaps a GPU, and yield what has returned, by its key."""
 
 
-class OwnCluster(TaskExecutor):
+class CustomCluster(TaskExecutor):
     """Gives all tasks to your own `Cluster` at once."""
 
     slots = sys.maxsize
@@ -136,13 +136,15 @@ class Order(NamedTuple):
             os.chdir(self.directory)
         sys.path += [folder for folder in self.path if folder not in sys.path and os.path.exists(folder)]
         scenario = Scenario.parse(self.identity.scenario)
-        return Task(scenario, Identity.of(scenario, self.identity.learns, self.identity.executor), self.name, self.seed)
+        return Task(
+            scenario, Identity.of(scenario, self.identity.with_gradients, self.identity.executor), self.name, self.seed
+        )
 
     def same_task(self) -> Task:
         """Return the task on another machine. Raises InputError if its results would be others here."""
         task = self.task()
         learning = {name: arm for name, arm in task.scenario.arms.items() if arm.problem}
-        device = Gradients(learning, task.identity.executor).device if task.learns else None
+        device = Gradients(learning, task.identity.executor).device if task.with_gradients else None
         changes = task.identity._replace(device=device).changes(self.identity)
         if (own := task.identity.versions["gossim"]) != (first := self.identity.versions["gossim"]):
             changes.append(f"version of gossim was {first} and is {own}")

@@ -13,5 +13,6 @@ collect_seldom()  # before the imports, for which it counts; the others inherit 
 from ...execute import batched, recorder, reference, runtime
 from ...problems import build
 from ...problems.checks import check
+from . import base
 
 __all__ = ["base", "batched", "build", "check", "recorder", "reference", "runtime"]

@@ -166,14 +166,16 @@ def process_context() -> BaseContext:
     return multiprocessing.get_context("forkserver" if "forkserver" in methods else "spawn")
 
 
-def preload_packages(learns: bool) -> None:
+def preload_packages(with_gradients: bool) -> None:
     """Start the process from which others are forked. It loads the packages while this one continues."""
     chosen = process_context()
     if chosen.get_start_method() != "forkserver":
         return
     from multiprocessing import forkserver
 
-    chosen.set_forkserver_preload(["gossim.runner.backends.preload" if learns else "gossim.runner.backends.base"])
+    chosen.set_forkserver_preload(
+        ["gossim.runner.backends.preload" if with_gradients else "gossim.runner.backends.base"]
+    )
     with starting_processes():
         forkserver.ensure_running()
 

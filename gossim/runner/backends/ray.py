@@ -21,7 +21,7 @@ from ray._private import ray_constants, services
 from ...errors import InputError, ProcessLost, error_line
 from ...estimates.machine import cores
 from ...process.signals import ASKING
-from ...scenario.cautions import log_warnings
+from ...scenario.warnings import log_warnings
 from .base import TaskExecutor
 
 RETRIES = 3

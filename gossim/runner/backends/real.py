@@ -29,9 +29,9 @@ from ...real.controller import Controller
 from ...real.journal import Journal
 from ...real.launch import Launched, on_this_machine, say_ready
 from ...real.member import Member
-from ...real.wire import SWITCH_S, Meeting, require_tcp_transport
+from ...real.wire import SWITCH_S, RendezvousInfo, require_tcp_transport
 from ...scenario.scenario import Scenario
-from ...scenario.typed_code import define_code, packed_code, refuse_redefined
+from ...scenario.typed_code import define_code, packed_code, reject_redefined_classes
 from ...tables.columns import TIMES
 from ...tables.frames import concat_tables, table
 from ...tables.pieces import PIECE_ROWS
@@ -58,7 +58,7 @@ class RealProcesses(ThisProcess):
             raise InputError(f"--patience {patience_s:g}: must be from 1 to 100,000 seconds")
         self.verifies, self.patience_s, self.launched = verifies, patience_s, launched
 
-    def check(self, scenario: Scenario, learns: bool) -> None:
+    def check(self, scenario: Scenario, with_gradients: bool) -> None:
         """Raise InputError if the scenario cannot run on these processes."""
         arm = max(scenario.arms.values(), key=lambda arm: arm.processes)
         needs = (
@@ -69,11 +69,11 @@ class RealProcesses(ThisProcess):
             raise InputError(f"--real needs {needs}; {self.launched.size} were started")
         if not self.launched and arm.processes > max(MOST_HERE, cores()):
             raise InputError(f"--real needs {needs}, too many for this machine; use torchrun or srun on several")
-        if self.verifies and not learns:
+        if self.verifies and not with_gradients:
             raise InputError("--verify: compares parameters, and this run has no gradients")
         if any(arm.times_of for arm in scenario.arms.values()):
             raise InputError("times_of: is for a simulation, and a real run has its own times")
-        refuse_redefined(scenario)
+        reject_redefined_classes(scenario)
 
     def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
         announce(progress, task.name, task.seed, task.arm)
@@ -118,7 +118,7 @@ class RealProcesses(ThisProcess):
             ends.callback(gc.unfreeze)
             sys.setswitchinterval(SWITCH_S)
             gc.freeze()  # a collection of all that is imported would stop the controller for many steps
-            yield Controller(task.arm, contacts, journal, self.verifies and task.learns, gradient_s)
+            yield Controller(task.arm, contacts, journal, self.verifies and task.with_gradients, gradient_s)
 
 
 def _rehearse(task: Task) -> None:
@@ -131,7 +131,7 @@ def _rehearse(task: Task) -> None:
 
 
 def _problem(task: Task) -> Problem | None:
-    return Gradients({task.name: task.arm}, "reference").problem(task.arm, task.seed) if task.learns else None
+    return Gradients({task.name: task.arm}, "reference").problem(task.arm, task.seed) if task.with_gradients else None
 
 
 @contextmanager
@@ -166,14 +166,14 @@ def _add_clock(controller: Controller, record: Recording, entry: dict[str, Any])
 
 
 def _add_probes(controller: Controller, record: Recording, recorder: Recorder | None) -> None:
-    for rows, facts in controller.journal.probes({*controller.lost}):
-        record.observed.add(facts, recorder.measured(torch.stack(rows), facts) if recorder else None)
+    for rows, stats in controller.journal.probes({*controller.lost}):
+        record.observed.add(stats, recorder.measured(torch.stack(rows), stats) if recorder else None)
         record.spill()
 
 
-def start_member(order: Any, meeting: Meeting, node: int, code: bytes | None = None) -> BaseProcess:
+def start_member(order: Any, meeting: RendezvousInfo, node: int, code: bytes | None = None) -> BaseProcess:
     """Start the process of a node. A child of the controller also gets the `code` of your script or notebook."""
-    preload_packages(learns=True)
+    preload_packages(with_gradients=True)
     context: Any = process_context()
     process: BaseProcess = context.Process(target=_be_member, args=(order, meeting, node, code), daemon=True)
     with starting_processes():
@@ -181,7 +181,7 @@ def start_member(order: Any, meeting: Meeting, node: int, code: bytes | None = N
     return process
 
 
-def _be_member(plain: Any, meeting: Meeting, node: int, code: bytes | None) -> None:
+def _be_member(plain: Any, meeting: RendezvousInfo, node: int, code: bytes | None) -> None:
     begin_process(list(sys.path), None)
     order, store = Order(Identity(*plain[0]), *plain[1:]), meeting.open_store()
     torch.set_num_threads(1)

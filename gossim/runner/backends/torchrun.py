@@ -116,7 +116,7 @@ class Split(ThisProcess):
         self.ranks = ranks
 
     def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
-        if task.learns and task.arm.workers > 1:
+        if task.with_gradients and task.arm.workers > 1:
             for rank in range(1, self.ranks.slots):
                 self.ranks.send(f"to/{rank}", Order.of(task))
             if refusal := next(filter(None, self.ranks.group.all(None)), None):

@@ -18,7 +18,7 @@ from .row_mean import mean_row, share_weights
 from .timing import CollectiveRun
 
 
-class UnbarredRound:
+class BarrierFreeRound:
     """One round of an all-reduce without a barrier.
 
     `arrived` has the members that have arrived, with their rows. `ended` occurs for each member when it has the mean.
@@ -40,7 +40,7 @@ class UnbarredRound:
         self.late: dict[Member, None] = {}
 
 
-class UnbarredMean(Averaging):
+class BarrierFreeMean(Averaging):
     """Every member brings a row and gets a row with the mean of all.
 
     Its messages are sent over the simulated links. A member takes part in a round as soon as it arrives; early members
@@ -64,15 +64,15 @@ class UnbarredMean(Averaging):
         self.parts = overlap.parts(size, context.settings.tensor_bytes) if overlap else [Bucket(size, 1.0)]
         self.overlaps = overlap is not None
         self._entered = dict.fromkeys(self.members, 0)
-        self._rounds: dict[int, UnbarredRound] = {}
+        self._rounds: dict[int, BarrierFreeRound] = {}
 
-    def enter(self, worker: Member) -> UnbarredRound:
+    def enter(self, worker: Member) -> BarrierFreeRound:
         """Return the round for which `worker` begins its work now."""
         number = self._entered[worker]
         self._entered[worker] = number + 1
         self._rounds.pop(number - 2, None)  # all members are done with it before any can reach the round after next
         if number not in self._rounds:
-            self._rounds[number] = UnbarredRound(self.context.clock, self.members, number)
+            self._rounds[number] = BarrierFreeRound(self.context.clock, self.members, number)
         return self._rounds[number]
 
     def computes(self, worker: Member) -> None:
@@ -80,7 +80,7 @@ class UnbarredMean(Averaging):
         now = self._rounds[self._entered[worker] - 1]
         self.context.clock.process(self._take_part(now, worker, worker.spell))
 
-    def bring(self, now: UnbarredRound, worker: Member, brought: Brought) -> simpy.Event:
+    def bring(self, now: BarrierFreeRound, worker: Member, brought: Brought) -> simpy.Event:
         """Record what `worker` brings.
 
         Weights α change when the last member has arrived, and the x of each member when its own part is over.
@@ -105,13 +105,13 @@ class UnbarredMean(Averaging):
             now.complete.succeed()
         return now.ended[worker]
 
-    def wait_for(self, now: UnbarredRound, worker: Member) -> simpy.Event:
+    def wait_for(self, now: BarrierFreeRound, worker: Member) -> simpy.Event:
         if not now.ended[worker].triggered:
             worker.activity.enter("sending")
         return now.ended[worker]
 
     def _take_part(
-        self, now: UnbarredRound, worker: Member, span: tuple[int, int]
+        self, now: BarrierFreeRound, worker: Member, span: tuple[int, int]
     ) -> Generator[simpy.Event, Any, None]:
         clock, (begin, end), place = self.context.clock, span, self.members.index(worker)
         parts = self.parts if now.size_bytes is None else [Bucket(now.size_bytes, 1.0)]

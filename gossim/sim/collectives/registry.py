@@ -10,7 +10,7 @@ from ...cluster.collectives import Collective
 from ..state.context import Context
 from ..state.protocols import Member
 from .barrier import AllReduceMean
-from .barrier_free import UnbarredMean
+from .barrier_free import BarrierFreeMean
 from .base import Averaging
 from .bucketed import OverlappedMean
 from .groups import Groups
@@ -47,7 +47,7 @@ class AllReduces:
         """Return a new all-reduce among these workers."""
         own = (self.context, [self.workers[number] for number in members], collective)
         if not collective.in_front and not self.context.machines:
-            return UnbarredMean(*own, reduction_s_per_byte, overlap)
+            return BarrierFreeMean(*own, reduction_s_per_byte, overlap)
         if overlap is not None and not self.context.machines:
             return OverlappedMean(*own, backup, reduction_s_per_byte, timeout_s, overlap=overlap)
         return AllReduceMean(*own, backup, reduction_s_per_byte, timeout_s)

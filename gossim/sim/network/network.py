@@ -243,8 +243,8 @@ class Network:
             return False
         link = (sender, receiver)
         if link not in self._losses:
-            law = Independent(probability=loss) if isinstance(loss, float) else loss
-            self._losses[link] = law.losses(self.seed, sender, receiver)
+            distribution = Independent(probability=loss) if isinstance(loss, float) else loss
+            self._losses[link] = distribution.losses(self.seed, sender, receiver)
         return next(self._losses[link])
 
     def _arrive(self, transfer: Transfer) -> None:

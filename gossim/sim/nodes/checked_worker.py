@@ -36,7 +36,7 @@ MOST_CALLS = 100_000
 """Of one worker at one instant, besides ten for each worker that it may talk to."""
 
 
-class WatchedWorker(Worker):
+class CheckedWorker(Worker):
     """A worker whose verbs raise RunError if their event is dropped, or if simulated time stands still."""
 
     _instant, _calls = -1, 0
@@ -67,7 +67,7 @@ def worker_class(algorithm: DistributedAlgorithm) -> type[Worker]:
         raise RunError(f"the algorithm '{algorithm.name}': its method `worker` must yield, as in `yield w.compute()`")
     if mistake := misused_in_source(algorithm):
         raise RunError(f"the algorithm '{algorithm.name}': {mistake}")
-    return WatchedWorker
+    return CheckedWorker
 
 
 def _watched(name: str, keyword: str = "") -> Callable[..., Any]:
@@ -75,7 +75,7 @@ def _watched(name: str, keyword: str = "") -> Callable[..., Any]:
     verb = getattr(Worker, name)
 
     @wraps(verb)
-    def checked(worker: WatchedWorker, *arguments: Any, **options: Any) -> Any:
+    def checked(worker: CheckedWorker, *arguments: Any, **options: Any) -> Any:
         caller = sys._getframe(1)
         if keyword and _instruction_after(caller.f_code, caller.f_lasti) in MISUSES[keyword]:
             call = f"w.{name}({'…' if arguments or options else ''})"
@@ -100,4 +100,4 @@ def _instruction_after(code: CodeType, offset: int) -> str:
 
 for _names, _keyword in ((EVENTS, "yield"), (GENERATORS, "yield from"), (AT_ONCE, "")):
     for _name in _names:
-        setattr(WatchedWorker, _name, _watched(_name, _keyword))
+        setattr(CheckedWorker, _name, _watched(_name, _keyword))

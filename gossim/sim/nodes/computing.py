@@ -34,7 +34,7 @@ class Computing(Recovering):
     def __init__(self, context: Context, index: int, alpha: Any, peers: Peers):
         super().__init__(context, index, alpha, peers)
         settings = context.settings
-        if context.learns and settings.optimizer:
+        if context.with_gradients and settings.optimizer:
             self.optimizer = optimizer_for(
                 settings.optimizer.of_worker(index), context.program, self.row, context.clock
             )

@@ -39,7 +39,7 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
         yield clock.until(max(clock.now, ticks(outage.down_s)))
         for worker, process in zip(workers, running, strict=True):
             process.interrupt()
-            worker.crash(for_good=False)
+            worker.crash(permanently=False)
             worker.allreduces.crashed(worker)
         workers[0].allreduces.by_members.clear()
         workers[0].context.steps.limit += restarts.go_back(workers)
@@ -64,7 +64,7 @@ def _start_worker(worker: Worker) -> None:
         context.clock.process(_fail(worker, first, outages))
 
 
-def lose_worker(worker: Worker, for_good: bool = True) -> None:
+def lose_worker(worker: Worker, permanently: bool = True) -> None:
     """Let a worker crash now."""
     if worker.gone:
         return
@@ -73,7 +73,7 @@ def lose_worker(worker: Worker, for_good: bool = True) -> None:
         worker.running.interrupt()
     if worker.context.stalls:
         worker.context.stalls.mark(worker.index, is_down=True)
-    worker.crash(for_good)
+    worker.crash(permanently)
     worker.allreduces.crashed(worker)
 
 
@@ -83,7 +83,7 @@ def _fail(worker: Worker, outage: Outage | None, more: Iterator[Outage]) -> Gene
     worker.running = clock.process(_work(worker))
     while outage:
         yield clock.until(max(clock.now, ticks(outage.down_s)))
-        lose_worker(worker, for_good=outage.up_s == math.inf)
+        lose_worker(worker, permanently=outage.up_s == math.inf)
         if worker.gone:
             if all(other.gone for other in worker.peers.workers):
                 raise RunError(f"at {clock.now_s:g} s every worker is down, and none comes back")

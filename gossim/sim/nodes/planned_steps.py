@@ -66,7 +66,7 @@ class PlannedSteps(Completion):
         super().__init__(context.clock, self._end(count - 1), worker.index)
         worker.gradients += 1  # begun
         context.steps.ahead += count
-        if context.learns:  # a run without gradients has no rows
+        if context.with_gradients:  # a run without gradients has no rows
             context.program.behind[worker.row] = self.settle
 
     def settle(self) -> None:

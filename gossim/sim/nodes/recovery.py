@@ -30,13 +30,13 @@ class Recovering(Asking):
     def _random(self) -> np.random.Generator:
         return stream(self.context.seed, Purpose.FETCHES, self.index)
 
-    def crash(self, for_good: bool) -> None:
+    def crash(self, permanently: bool) -> None:
         """Go down. What its process holds, has received or has not sent is lost. If it is `gone` for good, so is its
         weight.
         """
         context = self.context
         self.stop_stepping()
-        self.up, self.gone, self.takes_part = False, for_good, False
+        self.up, self.gone, self.takes_part = False, permanently, False
         context.watches.changed(self.index)
         self.activity.enter("down")
         for row in sorted(self.drafts):
@@ -50,7 +50,7 @@ class Recovering(Asking):
         if self.asked is not None and not self.asked.triggered:
             self.asked.succeed(None)
         context.network.crashed(self.index)
-        if for_good:
+        if permanently:
             self._lose_weight()
 
     def come_back(self) -> Generator[simpy.Event, Any, None]:

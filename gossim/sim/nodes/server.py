@@ -32,7 +32,7 @@ class Server(Node):
         settings = context.settings
         own = settings.optimizer
         self._one_rate = own is None or own.one_rate
-        if context.learns and own and own.one_rate:
+        if context.with_gradients and own and own.one_rate:
             self.optimizer = optimizer_for(own.of_worker(0), context.program, self.row, context.clock)
         self.version = 0
         self.known = dict.fromkeys(range(settings.workers), 0)

@@ -45,7 +45,7 @@ class Context:
         seed: int,
         message_bytes: int,
         *,
-        learns: bool,
+        with_gradients: bool,
         stepwise: bool,
         gradient_steps: int | None,
         timeline_limit: int,
@@ -56,17 +56,17 @@ class Context:
         self.algorithm = algorithm
         self.seed = seed
         self.message_bytes = message_bytes
-        self.learns = learns
+        self.with_gradients = with_gradients
         self.machines = machines or (MeasuredMachines(settings.times_of, seed) if settings.times_of else None)
         self.clock = self.machines.clock if self.machines else Clock()
-        self.program = Program() if learns else NoProgram()
+        self.program = Program() if with_gradients else NoProgram()
         self.topology = settings.topology.build(settings.workers, seed)
         self.timeline = Timeline(self.clock, timeline_limit)
         # A single worker has no network, and sends nothing through this one.
         links = settings.network or NetworkSettings(latency_s=0.0, bandwidth_bytes_per_s=None)
         devices = settings.trace.devices() if settings.trace else ()
-        own_links = links.model_copy(update={"bandwidth_bytes_per_s": None}) if self.machines else links
-        self.network = Network(self.clock, own_links, seed, self.timeline, self.program.rows.release, devices)
+        local_links = links.model_copy(update={"bandwidth_bytes_per_s": None}) if self.machines else links
+        self.network = Network(self.clock, local_links, seed, self.timeline, self.program.rows.release, devices)
         if self.machines:
             self.network.sharing = LinksOfMachines(self.machines, self.network.links)
         if settings.prices and settings.prices.between_regions_per_gb is not None:
@@ -87,7 +87,7 @@ class Context:
         self.ties = Ties(seed)
         self.turns = Turns(self.clock, self.ties)
         self.lottery = Lottery(self.clock, self.ties)
-        self.counts_for = _counts_for(settings, seed) if learns else None
+        self.counts_for = _counts_for(settings, seed) if with_gradients else None
         self.weights_due = 0  # the number of steps at which `enlarge_weights` checks again
 
 

@@ -18,7 +18,7 @@ class Probed(Protocol):
     activity: Activity
 
 
-class WorkerFacts(NamedTuple):
+class WorkerStats(NamedTuple):
     """What the timing plane knows of one worker at a probe.
 
     `busy_s` is the time spent computing, `waiting_s` all other time. The worker `takes_part` unless it is down or
@@ -44,7 +44,7 @@ class ByWorker(NamedTuple):
     gradients: list[int]
 
 
-class Facts(NamedTuple):
+class ProbeStats(NamedTuple):
     """What the timing plane knows at a probe. Weights are None for algorithms without weights.
 
     If it is `served`, the rows of the probe are those of the workers, followed by that of the server. `counts_for` has
@@ -64,9 +64,9 @@ class Facts(NamedTuple):
     accounts: dict[str, float] | None = None
 
     @property
-    def workers(self) -> tuple[WorkerFacts, ...]:
+    def workers(self) -> tuple[WorkerStats, ...]:
         """Yield the facts of each worker."""
-        return tuple(map(WorkerFacts, *self.by_worker))
+        return tuple(map(WorkerStats, *self.by_worker))
 
     @property
     def participants(self) -> list[int]:

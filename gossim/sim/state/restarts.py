@@ -71,7 +71,7 @@ class Restarts:
 
     @staticmethod
     def _held(worker: Any) -> list[int]:
-        return list(worker.drafts) if worker.context.learns else []
+        return list(worker.drafts) if worker.context.with_gradients else []
 
     def _copy(self, rows: list[int], saved: list[int]) -> None:
         for row, copy in zip(rows, saved, strict=True):

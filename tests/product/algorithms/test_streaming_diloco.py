@@ -31,7 +31,7 @@ def run(steps, **algorithm):
         problem="none",
         optimizer=None,
     )
-    world = world_of(arm, message_bytes=384, learns=False, timeline_limit=10**4)
+    world = world_of(arm, message_bytes=384, with_gradients=False, timeline_limit=10**4)
     list(world.windows(10**6, 10**9))
     return world
 
@@ -79,7 +79,7 @@ def test_what_a_step_does_not_hide_is_waited_for() -> None:
         algorithm={"name": "diloco", "period": 4, "overlap_steps": 1, **OUTER},
         compute={"time_s": 1.0}, until={"gradient_steps": 4 * 6}, network=slow, problem="none", optimizer=None,
     )  # fmt: skip
-    world = world_of(arm, message_bytes=384, learns=False, timeline_limit=10**4)
+    world = world_of(arm, message_bytes=384, with_gradients=False, timeline_limit=10**4)
     list(world.windows(10**6, 10**9))
     own = [(i.activity, i.start_s, i.end_s) for i in world.timeline.intervals if i.worker == 0]
     assert ("message", 4.0, 5.0) in own

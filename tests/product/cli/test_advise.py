@@ -20,7 +20,7 @@ TWO = ("--step-time", "1s", "--workers", "2", *LINKS)
 @pytest.fixture
 def advise(folder, monkeypatch):
     monkeypatch.setattr("gossim.report.page.charts", lambda _: [])
-    monkeypatch.setattr("gossim.report.page.film", lambda _: None)
+    monkeypatch.setattr("gossim.report.page.animation", lambda _: None)
     return lambda *arguments: gossim_command("advise", *arguments, cwd=folder)
 
 

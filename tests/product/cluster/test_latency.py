@@ -66,8 +66,8 @@ def test_latency_depends_on_the_regions_of_both_ends() -> None:
 
 def test_a_kind_of_latency_replaces_another_in_an_arm() -> None:
     regions = {"regions": [[0, 2], [1, 3]], "within_s": 0.01, "between_s": 0.2}
-    law = {"distribution": "expon", "scale": 0.1}
-    for shared, own in [(regions, law), (law, regions), (0.1, regions), (regions, 0.1)]:
+    distribution = {"distribution": "expon", "scale": 0.1}
+    for shared, own in [(regions, distribution), (distribution, regions), (0.1, regions), (regions, 0.1)]:
         arms = {"other": {"algorithm": {"name": "sgd"}, "network": {"latency_s": own}}}
         parsed = Scenario.parse({**BASE, "network": network(shared), "arms": arms})
         alone = scenario(network=network(own))

@@ -35,13 +35,13 @@ def test_the_gap_on_a_quadratic_is_the_curvature_times_the_distance() -> None:
     arm = only_arm(probe=GAP, problem={"model": {"name": "quadratic", "dim": 6, "gradient_noise": 0.7}})
     gaps = gossim.run(scenario(probe=GAP, problem=present(arm.problem).model_dump(mode="json"))).gaps
     problem: Any = gradients_of(arm)
-    _, facts, rows = trajectory(arm)
+    _, stats, rows = trajectory(arm)
     expected = np.concatenate([norms((x - x.mean(dim=0)) * problem.curvatures) for x in rows])
     np.testing.assert_allclose(gaps["gradient_gap"], expected, rtol=1e-9, atol=1e-12)
     assert gaps["gradient_gap"].iloc[-1] > 0.01
     np.testing.assert_allclose(gaps["ratio"], gaps["gradient_gap"] / gaps["gradient_norm"])
-    assert list(gaps["time_s"]) == [probe.time_s for probe in facts for _ in range(4)]
-    assert list(gaps["worker"]) == [0, 1, 2, 3] * len(facts)
+    assert list(gaps["time_s"]) == [probe.time_s for probe in stats for _ in range(4)]
+    assert list(gaps["worker"]) == [0, 1, 2, 3] * len(stats)
 
 
 @pytest.mark.parametrize("problem", [PROBLEMS["logistic"], MLP])
@@ -49,9 +49,9 @@ def test_the_gap_is_taken_on_the_minibatch_that_the_worker_draws_next(problem: d
     arm = only_arm(probe=GAP, problem=problem)
     gaps = gossim.run(scenario(probe=GAP, problem=problem)).gaps
     built = gradients_of(arm)
-    world, facts, rows = trajectory(arm)
-    assert [worker.gradients for worker in facts[-1].workers] == [worker.gradients for worker in world.workers]
-    for number, (probe, x) in enumerate(zip(facts, rows, strict=True)):
+    world, stats, rows = trajectory(arm)
+    assert [worker.gradients for worker in stats[-1].workers] == [worker.gradients for worker in world.workers]
+    for number, (probe, x) in enumerate(zip(stats, rows, strict=True)):
         own = gaps.iloc[4 * number : 4 * number + 4]
         mean = x.mean(dim=0)
         for m, worker in enumerate(probe.workers):
@@ -104,9 +104,9 @@ def test_without_a_gradient_there_is_no_ratio(monkeypatch: pytest.MonkeyPatch) -
     problem = gradients_of(only_arm(), workers=2)
     monkeypatch.setattr(problem, "gradients", lambda x, workers, steps: x.clone())
     arm = only_arm(workers=2, until={"gradient_steps": 1})
-    _, facts, _ = trajectory(arm)
+    _, stats, _ = trajectory(arm)
     rows = torch.stack([torch.ones(5), -torch.ones(5)]).double()
-    gaps = recorded_at_a_probe(only_arm(probe=GAP), problem, rows, facts[0], "gaps")
+    gaps = recorded_at_a_probe(only_arm(probe=GAP), problem, rows, stats[0], "gaps")
     assert [row["gradient_gap"] for row in gaps] == pytest.approx([5**0.5] * 2)
     assert [row["ratio"] for row in gaps] == [None, None]
 
@@ -118,10 +118,10 @@ def test_layers_are_the_models_parameters() -> None:
     network = problem.network
     names = [name for name, _ in network.named_parameters()]
     assert list(results.layers["layer"][: len(names)]) == names
-    _, facts, rows = trajectory(arm)
+    _, stats, rows = trajectory(arm)
     at = 0
     offsets = rows[-1] - rows[-1].mean(dim=0)
-    last = results.layers[results.layers["time_s"] == facts[-1].time_s]
+    last = results.layers[results.layers["time_s"] == stats[-1].time_s]
     for name, parameter in network.named_parameters():
         part = offsets[:, at : at + parameter.numel()]
         at += parameter.numel()

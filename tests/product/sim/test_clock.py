@@ -27,8 +27,8 @@ def test_steps_that_end_with_the_run_or_a_probe_are_taken(time_s: float, until_s
         until={"time_s": until_s},
         probe={"every_s": every_s},
     )
-    for facts in probes_of(world_of(arm)):
-        assert facts.gradient_steps == arm.workers * math.floor(facts.time_s / time_s + 1e-9)
+    for stats in probes_of(world_of(arm)):
+        assert stats.gradient_steps == arm.workers * math.floor(stats.time_s / time_s + 1e-9)
 
 
 @pytest.mark.parametrize("collective_s", [0.0, 0.05])
@@ -40,9 +40,9 @@ def test_synchronous_rounds_with_constant_times_end_on_schedule(collective_s: fl
         probe={"every_s": 0.3},
         network={"latency_s": collective_s / 6, "bandwidth_bytes_per_s": None},
     )
-    for facts in probes_of(world_of(arm)):
-        rounds = int(round(facts.time_s * 1000) // round((0.1 + collective_s) * 1000))
-        assert facts.gradient_steps == 4 * rounds
+    for stats in probes_of(world_of(arm)):
+        rounds = int(round(stats.time_s * 1000) // round((0.1 + collective_s) * 1000))
+        assert stats.gradient_steps == 4 * rounds
 
 
 def only_messages(arm, size_bytes):
@@ -126,13 +126,13 @@ def test_a_simulated_ring_takes_the_time_of_the_formula_on_equal_links() -> None
 
 def test_there_is_a_probe_at_every_interval_and_at_the_end() -> None:
     arm = only_arm(algorithm={"name": "sgd"}, until={"time_s": 1.0}, probe={"every_s": 0.4})
-    assert [facts.time_s for facts in probes_of(world_of(arm))] == [0.0, 0.4, 0.8, 1.0]
+    assert [stats.time_s for stats in probes_of(world_of(arm))] == [0.0, 0.4, 0.8, 1.0]
     arm = only_arm(algorithm={"name": "sgd"}, until={"time_s": 1.2}, probe={"every_s": 0.4})
-    assert [facts.time_s for facts in probes_of(world_of(arm))] == [0.0, 0.4, 0.8, 1.2]
+    assert [stats.time_s for stats in probes_of(world_of(arm))] == [0.0, 0.4, 0.8, 1.2]
     counted = only_arm(algorithm={"name": "sgd"}, compute=STEADY, until={"gradient_steps": 32}, probe={"every_s": 0.4})
-    facts = probes_of(world_of(counted))
-    assert [fact.time_s for fact in facts] == [0.0, 0.4, 0.8]
-    assert facts[-1].gradient_steps == 32
+    stats = probes_of(world_of(counted))
+    assert [fact.time_s for fact in stats] == [0.0, 0.4, 0.8]
+    assert stats[-1].gradient_steps == 32
 
 
 def test_negative_and_non_finite_durations_are_refused() -> None:

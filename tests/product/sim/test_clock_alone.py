@@ -96,7 +96,7 @@ def test_staleness_agrees_with_hand_arithmetic(name: str) -> None:
         algorithm=ALGORITHMS[name], compute={"time_s": 0.1}, until={"time_s": 50.0},
         network={"latency_s": 0.03, "bandwidth_bytes_per_s": None},
     ).arms["arm"]  # fmt: skip
-    world = world_of(arm, learns=False)
+    world = world_of(arm, with_gradients=False)
     for _ in world.windows(10_000, 10**9):
         pass
     steps, seconds = world.staleness()
@@ -140,7 +140,7 @@ def test_the_clock_alone_is_fast_enough_for_many_workers() -> None:
     arm = scenario(
         workers=5_000, until={"time_s": 0.3}, compute={"time_s": 0.1}, probe={"every_s": 10.0}
     ).arms["arm"]  # fmt: skip
-    world = world_of(arm, learns=False)
+    world = world_of(arm, with_gradients=False)
     for _ in world.windows(10**6, 10**9):
         pass
     assert world.gradient_steps == 15_000

@@ -252,6 +252,6 @@ def test_crowded_links_are_shared_as_others_are(pretend, crowd):
     flows = [
         (*random.permutation(9)[:2].tolist(), int(random.integers(1, 5)), int(random.integers(12))) for _ in range(120)
     ]
-    one_by_one = transfer_times(rates, flows)
+    unbatched = transfer_times(rates, flows)
     pretend.limits(flows_of_a_crowd=crowd)
-    assert transfer_times(rates, flows) == pytest.approx(one_by_one, abs=1e-9)
+    assert transfer_times(rates, flows) == pytest.approx(unbatched, abs=1e-9)

@@ -115,19 +115,19 @@ def test_the_time_of_a_failure_is_accounted_for() -> None:
         until={"time_s": 3.0},
         faults=[crash(1, 1.05, 0.95, "kept")],
     )
-    world, facts, _ = trajectory(arm, timeline_limit=1000)
+    world, stats, _ = trajectory(arm, timeline_limit=1000)
     down = [i for i in world.timeline.intervals if i.activity == "down"]
     assert [(i.worker, i.start_s, i.end_s) for i in down] == [(1, 1.05, 2.0)]
-    assert facts[-1].workers[1].busy_s == pytest.approx(2.05)
-    assert facts[-1].workers[1].waiting_s == pytest.approx(0.95)
-    assert [probe.workers[1].takes_part for probe in facts] == [not 1.05 <= probe.time_s < 2.0 for probe in facts]
+    assert stats[-1].workers[1].busy_s == pytest.approx(2.05)
+    assert stats[-1].workers[1].waiting_s == pytest.approx(0.95)
+    assert [probe.workers[1].takes_part for probe in stats] == [not 1.05 <= probe.time_s < 2.0 for probe in stats]
 
 
 def test_the_weight_of_a_worker_that_is_gone_is_lost() -> None:
     arm = only_arm(algorithm=UNRELIABLE["gosgd_push"], until={"time_s": 3.0}, faults=[crash(3, 0.0)])
-    _, facts, _ = trajectory(arm)
-    assert facts[1].alpha_lost >= 0.25
-    lost = [probe.alpha_lost for probe in facts]
+    _, stats, _ = trajectory(arm)
+    assert stats[1].alpha_lost >= 0.25
+    lost = [probe.alpha_lost for probe in stats]
     assert lost == sorted(lost)
     assert lost[-1] > lost[1], "what is pushed to it is lost too"
 
@@ -146,8 +146,8 @@ def test_a_worker_returns_with_the_parameters_that_the_fault_says(parameters: st
         optimizer={"learning_rate": 0.1, "momentum": momentum},
         faults=[crash(1, 0.52, 0.5, parameters)],
     )
-    world, facts, rows = trajectory(arm)
-    by_time = {round(fact.time_s, 9): row for fact, row in zip(facts, rows, strict=True)}
+    world, stats, rows = trajectory(arm)
+    by_time = {round(fact.time_s, 9): row for fact, row in zip(stats, rows, strict=True)}
     problem = gradients_of(arm, workers=2)
     began_s = 1.02 + (0.24 if parameters == "fetched" else 0.0)
     before = by_time[round(math.ceil(began_s * 20) / 20, 9)][1]
@@ -169,9 +169,9 @@ def test_a_worker_returns_with_the_parameters_that_the_fault_says(parameters: st
             x = x - 0.1 * velocity
         gradient = gradient + momentum * velocity
     torch.testing.assert_close(after, before - 0.1 * gradient, rtol=1e-12, atol=1e-12)
-    alphas = [worker.alpha for worker in facts[-1].workers]
+    alphas = [worker.alpha for worker in stats[-1].workers]
     assert alphas == ([0.25, 0.25] if parameters == "fetched" else [0.5, 0.5])
-    assert facts[-1].alpha_lost == (0.5 if parameters == "fetched" else 0.0)
+    assert stats[-1].alpha_lost == (0.5 if parameters == "fetched" else 0.0)
     assert world.network.messages_sent == (parameters == "fetched")
 
 
@@ -350,10 +350,10 @@ def test_a_quorum_that_is_out_of_reach_stops_the_run() -> None:
 
 def test_the_remaining_workers_of_a_ring_form_a_smaller_ring() -> None:
     arm = synchronous(faults=[crash(2, 0.0)], timeout_s=0.1, network={"latency_s": 0.05, "bandwidth_bytes_per_s": None})
-    _, facts, _ = trajectory(arm)
+    _, stats, _ = trajectory(arm)
     # The first round closes at 0.2 s; each then takes 0.1 s and 2(3 − 1) latencies: 0.4 s, 0.7 s, …, 1.9 s.
-    assert facts[-1].gradient_steps == 3 * 6
-    assert facts[-1].messages_sent == 7 * 2 * 2 * 3
+    assert stats[-1].gradient_steps == 3 * 6
+    assert stats[-1].messages_sent == 7 * 2 * 2 * 3
 
 
 def test_an_answer_that_is_lost_is_waited_for_no_longer_than_said() -> None:
@@ -453,11 +453,11 @@ def test_a_network_option_changes_no_compute_time(option: dict[str, Any]) -> Non
 def test_a_returning_worker_is_not_in_the_mean() -> None:
     """Up again at 1.05 s, it joins at the end of the round, at 1.21 s: until then it is at another x."""
     slow = {"time_s": 0.4, "stragglers": []}
-    _, facts, rows = trajectory(
+    _, stats, rows = trajectory(
         synchronous(faults=[crash(1, 0.45, 0.6, "reset")], timeout_s=0.01, compute=slow, probe={"every_s": 0.1})
     )
     joined_s = 0.4 + (0.4 + 0.01) + 0.4
-    for fact, row in zip(facts, rows, strict=True):
+    for fact, row in zip(stats, rows, strict=True):
         assert fact.workers[1].takes_part == (not 0.45 <= fact.time_s < joined_s), fact.time_s
         present = row[fact.participants]
         assert torch.equal(present, present[:1].expand_as(present))
@@ -491,7 +491,7 @@ def test_weights_do_not_vanish_however_much_is_lost() -> None:
         until={"time_s": 200.0},
         probe={"every_s": 1e6},
     )
-    floats, fractions = world_of(arm, learns=False), world_of(arm, learns=False, one=Fraction(1))
+    floats, fractions = world_of(arm, with_gradients=False), world_of(arm, with_gradients=False, one=Fraction(1))
     for world in (floats, fractions):
         steps_of(world)
     true = [worker.alpha for worker in fractions.workers]
@@ -505,10 +505,10 @@ def test_weights_do_not_vanish_however_much_is_lost() -> None:
 def test_when_all_are_down_at_once_nobody_has_the_common_x(parameters: str) -> None:
     """Synchronous workers that come back from nothing begin where the fault says."""
     faults = [{**crash(m, 1.05, 0.2 + m / 100, parameters)} for m in range(4)]
-    _, facts, rows = trajectory(
+    _, stats, rows = trajectory(
         synchronous(faults=faults, probe={"every_s": 0.05}, optimizer={"learning_rate": 0.1, "momentum": 0.9})
     )
-    by_time = {round(fact.time_s, 9): row for fact, row in zip(facts, rows, strict=True)}
+    by_time = {round(fact.time_s, 9): row for fact, row in zip(stats, rows, strict=True)}
     start = gradients_of(synchronous(), workers=4).initial()
     expected = start if parameters == "reset" else by_time[1.05][0]
     assert torch.equal(by_time[1.3][0], expected)

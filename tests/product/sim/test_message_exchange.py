@@ -46,7 +46,7 @@ def run(collective, workers=4, compute_s=0.1, rounds=3, **sections):
         probe={"every_s": 1e6},
         **{"network": NETWORK, "problem": "none", "optimizer": None, **sections},
     )
-    world = world_of(arm, message_bytes=present(arm.network).message_bytes or 800, learns=False)
+    world = world_of(arm, message_bytes=present(arm.network).message_bytes or 800, with_gradients=False)
     list(world.windows(10**6, 10**9))
     return world
 
@@ -140,7 +140,7 @@ def seconds(made: Any) -> float:
         workers=16, compute={"time_s": 1.0}, until={"gradient_steps": 16}, network=TWO_LEVELS,
         problem="none", optimizer=None,
     )  # fmt: skip
-    world = world_of(arm, message_bytes=14 * 10**9, learns=False)
+    world = world_of(arm, message_bytes=14 * 10**9, with_gradients=False)
     list(world.windows(10**6, 10**9))
     return world.clock.now_s - 1
 

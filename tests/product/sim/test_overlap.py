@@ -27,7 +27,7 @@ def run(algorithm, rounds=1, stragglers=(), workers=4, **network):
         problem="none",
         optimizer=None,
     )
-    world = world_of(arm, message_bytes=400, learns=False, timeline_limit=10**4)
+    world = world_of(arm, message_bytes=400, with_gradients=False, timeline_limit=10**4)
     list(world.windows(10**6, 10**9))
     return world
 

@@ -67,8 +67,8 @@ def arm_of(name, case):
 
 
 def same(one, other):
-    (world, facts, rows), (other_world, other_facts, other_rows) = one, other
-    assert facts == other_facts
+    (world, stats, rows), (other_world, other_stats, other_rows) = one, other
+    assert stats == other_stats
     assert max(float((x - y).abs().max()) for x, y in zip(rows, other_rows, strict=True)) < 1e-9
     assert world.network.exchanges == other_world.network.exchanges
     assert table_rows(world, "activities") == table_rows(other_world, "activities")
@@ -85,10 +85,10 @@ def same(one, other):
 def test_steps_planned_together_or_one_by_one_agree(name: str, case: str) -> None:
     """On clusters that are drawn: tests/properties/test_executors.py."""
     arm = arm_of(name, case)
-    one_by_one = trajectory(arm, stepwise=True)
+    unbatched = trajectory(arm, stepwise=True)
     if not CASES[case]:  # elsewhere tests/properties/test_executors.py has planned steps under both executors
-        same(one_by_one, by_the_reference(arm))
-    same(one_by_one, trajectory(arm, timeline_limit=40))
+        same(unbatched, by_the_reference(arm))
+    same(unbatched, trajectory(arm, timeline_limit=40))
 
 
 def test_planned_steps_need_far_fewer_events() -> None:
@@ -182,9 +182,9 @@ def test_operations_that_conflict_with_planned_steps_are_refused(what: str, erro
 @pytest.mark.parametrize("until", [{"time_s": 20}, {"gradient_steps": 700}])
 def test_reading_a_worker_during_planned_steps_changes_nothing(until: dict[str, Any]) -> None:
     arm = only_arm(until=until, probe={"every_s": 1000.0}).model_copy(update={"algorithm": Odd(what="ask")})
-    one_by_one = trajectory(arm, stepwise=True)
-    same(one_by_one, trajectory(arm))
-    same(one_by_one, trajectory(arm, window=10**9))
+    unbatched = trajectory(arm, stepwise=True)
+    same(unbatched, trajectory(arm))
+    same(unbatched, trajectory(arm, window=10**9))
 
 
 @as_built_in

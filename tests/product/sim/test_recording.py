@@ -54,10 +54,10 @@ class Visiting(Algorithm):
 @pytest.mark.parametrize("action", ["write", "step", "read", "draw", "wrap"])
 def test_local_steps_equal_an_explicit_loop_for_any_timeline(action):
     explicit, arm = (only_arm(algorithm=Visiting(action=action, explicit=flag)) for flag in (True, False))
-    _, facts, rows = trajectory(explicit)
+    _, stats, rows = trajectory(explicit)
     for limit in (0, 15, 10**6):
-        _, other_facts, other_rows = trajectory(arm, timeline_limit=limit)
-        assert other_facts == facts
+        _, other_stats, other_rows = trajectory(arm, timeline_limit=limit)
+        assert other_stats == stats
         assert torch.equal(torch.stack(other_rows), torch.stack(rows))
 
 

@@ -27,9 +27,9 @@ def test_the_weights_in_flight_at_a_probe_are_those_of_the_timeline() -> None:
     probes = probes_of(world)
     messages = [each for each in world.timeline.intervals if each.activity == "message"]
     assert len(messages) > 5
-    for facts in probes[1:-1]:
-        flying = [m.alpha or math.nan for m in messages if m.start_s <= facts.time_s < m.end_s]
-        assert sum(flying) <= facts.alpha_in_flight + 1e-12
+    for stats in probes[1:-1]:
+        flying = [m.alpha or math.nan for m in messages if m.start_s <= stats.time_s < m.end_s]
+        assert sum(flying) <= stats.alpha_in_flight + 1e-12
 
 
 def test_messages_of_algorithms_without_weights_have_no_alpha() -> None:

@@ -115,10 +115,10 @@ def test_random_k_draws_pairs_of_places_evenly() -> None:
 @pytest.mark.slow
 def test_random_k_draws_again_for_each_step_and_worker() -> None:
     """Two draws have k²/d places in common on average, as the hypergeometric law says."""
-    mean, law = KEPT**2 / D, scipy.stats.hypergeom(D, KEPT, KEPT)
+    mean, distribution = KEPT**2 / D, scipy.stats.hypergeom(D, KEPT, KEPT)
     for one, other in ((drawn()[:-1], drawn()[1:]), (drawn(5), drawn(6))):
         common = (one * other).sum(axis=1)
-        assert common.mean() == pytest.approx(mean, abs=5 * law.std() / math.sqrt(len(common)))
+        assert common.mean() == pytest.approx(mean, abs=5 * distribution.std() / math.sqrt(len(common)))
 
 
 def test_random_k_contracts_on_average() -> None:

@@ -44,8 +44,8 @@ def test_the_weighted_sum_stays_on_average(name: str) -> None:
     arm = only_arm(algorithm=rounded(name, bits=2), optimizer={"learning_rate": 0.0}, until={"gradient_steps": 16})
     problem, sums = Several(4), []
     for seed in range(60):
-        _, facts, rows = trajectory(arm, seed=seed, problem=problem)
-        alpha = torch.tensor([float(each) for each in facts[-1].by_worker.alpha], dtype=torch.float64)
+        _, stats, rows = trajectory(arm, seed=seed, problem=problem)
+        alpha = torch.tensor([float(each) for each in stats[-1].by_worker.alpha], dtype=torch.float64)
         sums.append((alpha @ rows[-1] / alpha.sum()).numpy())
     off = np.array(sums) - problem.start.numpy()
     assert abs(off).max() > 0.01

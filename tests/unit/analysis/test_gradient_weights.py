@@ -49,8 +49,8 @@ def rebuilt_and_final(arm, seed=0):
         return gradients[worker, step]
 
     problem.gradient = recorded
-    _, facts, rows = by_the_reference(arm, seed=seed, problem=problem, stepwise=True)
-    final = rows[-1][-1] if facts[-1].served else rows[-1][facts[-1].participants].mean(dim=0)
+    _, stats, rows = by_the_reference(arm, seed=seed, problem=problem, stepwise=True)
+    final = rows[-1][-1] if stats[-1].served else rows[-1][stats[-1].participants].mean(dim=0)
     found = gradient_weights("arm", arm, seed)
     keys = list(found.gradients[["worker", "step"]].itertuples(index=False, name=None))
     assert set(keys) == set(gradients)
@@ -257,7 +257,7 @@ def test_as_many_gradients_are_used_as_steps_are_taken(name: str, more: dict[str
     unrolled = unroll(only_arm(algorithm=algorithm, optimizer=optimizer, **cluster), 0)
     used = ~np.isnan(np.asarray(unrolled.used_s))
     counted = np.bincount(np.asarray(unrolled.worker)[used], minlength=4)
-    assert counted.tolist() == [worker.steps for worker in unrolled.facts.workers]
+    assert counted.tolist() == [worker.steps for worker in unrolled.stats.workers]
     assert not np.asarray(unrolled.coefficient)[~used].any()
     if (name == "downpour" and loss) or more:
         assert (~used).sum() > 4

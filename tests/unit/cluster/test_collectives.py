@@ -85,12 +85,12 @@ def test_the_collective_decides_how_long_a_round_lasts_and_nothing_else(name: st
         until={"gradient_steps": 60},
         probe={"every_s": 1e6},
     )
-    world, facts, rows = trajectory(arm)
+    world, stats, rows = trajectory(arm)
     link = Link(0.01, 1e-5, 1e-6)
     expected = cost(SPECS[name], 6, 40, link)
     assert world.clock.now_s == pytest.approx(10 * (0.1 + expected.seconds), rel=1e-9)
-    assert facts[-1].bytes_sent == 10 * expected.size_bytes
-    assert facts[-1].messages_sent == 10 * expected.messages
+    assert stats[-1].bytes_sent == 10 * expected.size_bytes
+    assert stats[-1].messages_sent == 10 * expected.messages
     ring = arm.model_copy(update={"algorithm": only_arm(algorithm={"name": "allreduce"}).algorithm})
     assert torch.equal(rows[-1], trajectory(ring)[2][-1])
 
@@ -128,14 +128,14 @@ def test_backup_applies_the_mean_of_those_in_time_to_all() -> None:
         compute={"time_s": 0.1, "stragglers": [{"workers": [1], "factor": 50}]},
         until={"gradient_steps": 20},
     )
-    _, facts, rows = trajectory(arm)
+    _, stats, rows = trajectory(arm)
     problem = gradients_of(arm, workers=3)
     x = problem.initial()
     for step in range(10):
         x = x - 0.05 * (problem.gradient(x, 0, step) + problem.gradient(x, 2, step)) / 2
     for row in rows[-1]:
         torch.testing.assert_close(row, x, rtol=1e-12, atol=1e-14)
-    assert [worker.steps for worker in facts[-1].workers] == [10, 0, 10]
+    assert [worker.steps for worker in stats[-1].workers] == [10, 0, 10]
     torch.testing.assert_close(by_the_reference(arm)[2][-1], rows[-1], rtol=1e-12, atol=1e-14)
 
 
@@ -247,9 +247,9 @@ def test_a_ring_sends_again_what_is_lost() -> None:
         until={"gradient_steps": 4000},
         probe={"every_s": 1e6},
     )
-    world, facts, _ = trajectory(arm)
+    world, stats, _ = trajectory(arm)
     least = 1000 * 2 * 3 * 4  # rounds, steps of the ring, workers
-    assert facts[-1].messages_sent / least == pytest.approx(1.25, abs=5 * math.sqrt(0.2 / 0.8**2 / least))
+    assert stats[-1].messages_sent / least == pytest.approx(1.25, abs=5 * math.sqrt(0.2 / 0.8**2 / least))
     assert world.network.messages_lost == 0
 
 

@@ -22,15 +22,15 @@ SEEDS = (0, 1, 2)
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize(
-    "law",
+    "distribution",
     [
         {"name": "independent", "probability": 0.2},
         {"name": "gilbert_elliott", "good_to_bad": 0.05, "bad_to_good": 0.25},
         {"name": "gilbert_elliott", "good_to_bad": 0.1, "bad_to_good": 0.1, "loss_good": 0.02, "loss_bad": 0.7},
     ],
 )
-def test_messages_are_lost_at_the_stated_rate(law: dict[str, Any], seed: int) -> None:
-    model = LOSSES[law["name"]].model_validate(law)
+def test_messages_are_lost_at_the_stated_rate(distribution: dict[str, Any], seed: int) -> None:
+    model = LOSSES[distribution["name"]].model_validate(distribution)
     lost = np.array(list(itertools.islice(model.losses(seed, 0, 1), 40_000)), dtype=float)
     if isinstance(model, Independent):
         expected, spread = model.probability, model.probability * (1 - model.probability)
@@ -53,8 +53,8 @@ def test_bursts_of_loss_are_geometric() -> None:
 
 
 def test_each_worker_draws_its_own_bandwidth() -> None:
-    law = {"distribution": "lognorm", "s": 0.5, "scale": 1e6}
-    rates = rates_of(UpDown.model_validate({"up": law, "down": None}), 3, ())
+    distribution = {"distribution": "lognorm", "s": 0.5, "scale": 1e6}
+    rates = rates_of(UpDown.model_validate({"up": distribution, "down": None}), 3, ())
     ups = [rates(worker).up for worker in range(2000)]
     assert ups[:5] == [rates(worker).up for worker in range(5)]
     assert scipy.stats.kstest(ups, scipy.stats.lognorm(0.5, scale=1e6).cdf).pvalue > 1e-6

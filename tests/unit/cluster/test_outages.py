@@ -15,9 +15,9 @@ from support.scenarios import scenario
 
 @pytest.mark.parametrize("seed", [0, 1, 2])
 def test_churn_is_down_for_its_stationary_share(seed: int) -> None:
-    law, end_s = Churn(mean_up_s=3.0, mean_down_s=1.0, parameters="kept"), 60_000.0
+    distribution, end_s = Churn(mean_up_s=3.0, mean_down_s=1.0, parameters="kept"), 60_000.0
     down_s = 0.0
-    for outage in law.outages(seed, 0, 0):
+    for outage in distribution.outages(seed, 0, 0):
         if outage.down_s > end_s:
             break
         down_s += min(outage.up_s, end_s) - outage.down_s

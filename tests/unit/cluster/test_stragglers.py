@@ -83,7 +83,7 @@ def test_synchronous_rounds_of_shifted_exponentials_and_paretos_have_their_mean(
     """E[max of M] = Δ + H_M/μ, and the Gamma functions of Pareto."""
     rounds = 3000
     pareto = scipy.stats.pareto(5.0, scale=0.1)
-    for law, expected, deviation in [
+    for distribution, expected, deviation in [
         (
             {"distribution": "shifted_exponential", "shift_s": 0.3, "rate_per_s": 4.0},
             0.3 + theory.expected_maximum_exponential(1 / 4, workers),
@@ -98,7 +98,7 @@ def test_synchronous_rounds_of_shifted_exponentials_and_paretos_have_their_mean(
         arm = only_arm(
             algorithm={"name": "allreduce"},
             workers=workers,
-            compute={"time_s": law},
+            compute={"time_s": distribution},
             network={"latency_s": 0, "bandwidth_bytes_per_s": None},
             until={"gradient_steps": rounds * workers},
             probe={"every_s": 1e6},
@@ -112,8 +112,8 @@ def test_synchronous_rounds_of_shifted_exponentials_and_paretos_have_their_mean(
 @pytest.mark.parametrize(("shape", "workers"), [(2.5, 3), (5.0, 16), (1.5, 100)])
 def test_expected_maximum_of_paretos_matches_its_closed_form(shape: float, workers: int) -> None:
     """The Gamma functions against the survival function, integrated."""
-    law = scipy.stats.pareto(shape, scale=0.1)
-    upper, _ = scipy.integrate.quad(lambda t: -math.expm1(workers * law.logcdf(t)), 0.1, np.inf, limit=500)
+    distribution = scipy.stats.pareto(shape, scale=0.1)
+    upper, _ = scipy.integrate.quad(lambda t: -math.expm1(workers * distribution.logcdf(t)), 0.1, np.inf, limit=500)
     assert theory.expected_maximum_pareto(shape, 0.1, workers) == pytest.approx(0.1 + upper, rel=1e-6)
 
 
@@ -152,26 +152,26 @@ def test_bursty_is_slow_for_its_stationary_share(seed: int) -> None:
 
 def test_a_gradient_across_slow_spells_takes_the_time_computed_by_hand(pretend):
     """Fast until 1 s, slow (4 times) until 3 s, then fast: 2 s of work from 0.5 s on are 0.5 + 2 (of 0.5) + 1."""
-    pretend.spells((False, 1.0), (True, 3.0), (False, 99.0))
+    pretend.intervals((False, 1.0), (True, 3.0), (False, 99.0))
     rule = {"name": "bursty", "mean_between_s": 1, "mean_length_s": 1, "factor": 4.0}
     assert compute(2.0, rule).pace(0, 0, 1)(0.5) == pytest.approx(0.5 + 2.0 + 1.0)
 
 
 def test_spells_are_exponential_and_begin_stationary() -> None:
     rule = Bursty(mean_between_s=3.0, mean_length_s=1.0, factor=2.0)
-    spells = rule.spells(0, 0, 0)
-    ends = [next(spells) for _ in range(4001)]
+    intervals = rule.intervals(0, 0, 0)
+    ends = [next(intervals) for _ in range(4001)]
     lengths = np.diff([end for _, end in ends])
     slow = np.array([kind for kind, _ in ends[1:]])
     assert scipy.stats.kstest(lengths[slow], scipy.stats.expon(scale=1.0).cdf).pvalue > 1e-6
     assert scipy.stats.kstest(lengths[~slow], scipy.stats.expon(scale=3.0).cdf).pvalue > 1e-6
-    first = np.array([next(rule.spells(0, 0, worker))[0] for worker in range(2000)])
+    first = np.array([next(rule.intervals(0, 0, worker))[0] for worker in range(2000)])
     assert first.mean() == pytest.approx(0.25, abs=5 * math.sqrt(0.1875 / 2000))
 
 
 def test_heterogeneous_workers_keep_their_speed() -> None:
-    law = {"distribution": "lognorm", "s": 0.5, "scale": 2.0}
-    settings = compute(0.1, {"name": "heterogeneous", "factor": law})
+    distribution = {"distribution": "lognorm", "s": 0.5, "scale": 2.0}
+    settings = compute(0.1, {"name": "heterogeneous", "factor": distribution})
     factors = [drawn(settings, 3, count=5, worker=worker, workers=2000) / 0.1 for worker in range(2000)]
     assert all(np.ptp(factor) == 0 for factor in factors)
     assert scipy.stats.kstest([factor[0] for factor in factors], scipy.stats.lognorm(0.5, scale=2.0).cdf).pvalue > 1e-6
@@ -198,10 +198,11 @@ def test_rules_combine_and_are_drawn_apart() -> None:
 
 
 def test_a_rule_for_other_workers_does_not_change_a_workers_draws() -> None:
-    law = {"distribution": "expon", "scale": 0.1}
-    plain = drawn(compute(law), 0)
+    distribution = {"distribution": "expon", "scale": 0.1}
+    plain = drawn(compute(distribution), 0)
     others = drawn(
-        compute(law, {"name": "bursty", "workers": [2], "mean_between_s": 1, "mean_length_s": 1, "factor": 9}), 0
+        compute(distribution, {"name": "bursty", "workers": [2], "mean_between_s": 1, "mean_length_s": 1, "factor": 9}),
+        0,
     )
     assert np.array_equal(plain, others)
 
@@ -214,7 +215,7 @@ def test_every_rule_is_documented_and_named(name: str) -> None:
 
 def test_a_spell_is_still_there_for_work_that_begins_again(pretend):
     """Slow (10 times) until 1 s: 0.2 s of work from 0 on take 1.1 s; dropped and begun again at 0.2 s, 0.92 s."""
-    pretend.spells((True, 1.0), (False, 50.0), (True, 99.0))
+    pretend.intervals((True, 1.0), (False, 50.0), (True, 99.0))
     pace = compute(0.2, {"name": "bursty", "mean_between_s": 1, "mean_length_s": 1, "factor": 10.0}).pace(0, 0, 1)
     assert pace(0.0) == pytest.approx(1.1)
     assert pace(0.2) == pytest.approx(0.8 + 0.12)
@@ -225,12 +226,12 @@ def test_a_spell_is_still_there_for_work_that_begins_again(pretend):
 def test_spells_are_in_time_whatever_is_dropped_in_them() -> None:
     """Long work is begun ten times a second and dropped each time: it is slow exactly when the spells say so."""
     rule = Bursty(mean_between_s=10.0, mean_length_s=5.0, factor=60.0)
-    lengthen, spells = rule.lengthen(1, 0, 0), rule.spells(1, 0, 0)
-    slow, end_s = next(spells)
+    lengthen, intervals = rule.lengthen(1, 0, 0), rule.intervals(1, 0, 0)
+    slow, end_s = next(intervals)
     for tenth in range(10_000):
         now_s = tenth / 10
         while end_s <= now_s:
-            slow, end_s = next(spells)
+            slow, end_s = next(intervals)
         lengthen(30.0, now_s)  # walks through several spells to its end
         assert lengthen(1e-9, now_s) == pytest.approx(60e-9 if slow else 1e-9, rel=0.01)
 

@@ -13,7 +13,7 @@ import gossim
 from gossim import InputError
 from gossim.estimates import limits
 from gossim.estimates.cost import cost
-from gossim.estimates.limits import refuse_the_impossible
+from gossim.estimates.limits import require_feasible
 from gossim.estimates.machine import machine_bytes
 from support.commands import ROOT
 from support.engine import gradients_of
@@ -51,7 +51,7 @@ def test_steps_of_workers_that_never_wait_are_estimated_within_a_factor_of_two(c
 
 def test_a_run_whose_pace_the_network_sets_is_not_refused():
     described = scenario(algorithm={"name": "allreduce"}, compute={"time_s": 1e-9}, until={"time_s": 100})
-    assert refuse_the_impossible(described) is None
+    assert require_feasible(described) is None
 
 
 def test_attention_takes_memory_by_the_square_of_the_context() -> None:
@@ -59,7 +59,7 @@ def test_attention_takes_memory_by_the_square_of_the_context() -> None:
     data = {"name": "python_source", "context": 20_000}
     model = {"name": "gpt", "layers": 1, "width": 64, "heads": 4}
     with pytest.raises(InputError, match="for data and minibatches .workers, problem.batch_size, problem.data"):
-        refuse_the_impossible(scenario(workers=2, problem={"model": model, "data": data, "batch_size": 10}))
+        require_feasible(scenario(workers=2, problem={"model": model, "data": data, "batch_size": 10}))
 
 
 def test_parameters_of_your_own_algorithm_may_mean_anything() -> None:
@@ -83,19 +83,19 @@ def test_parameters_of_your_own_algorithm_may_mean_anything() -> None:
 @pytest.mark.parametrize("factor", [0.02, 0.5, 20.0])
 def test_spells_change_the_number_of_steps_by_the_time_that_they_last(factor: float) -> None:
     """Workers are faster, or slower, for a third of the time."""
-    spells = {"name": "bursty", "mean_between_s": 2.0, "mean_length_s": 1.0, "factor": factor}
-    compute = {"time_s": 0.1, "stragglers": [spells]}
+    intervals = {"name": "bursty", "mean_between_s": 2.0, "mean_length_s": 1.0, "factor": factor}
+    compute = {"time_s": 0.1, "stragglers": [intervals]}
     arm = only_arm(**{**SOME_TIME, "compute": compute})
-    world = world_of(arm, learns=False)
+    world = world_of(arm, with_gradients=False)
     for _ in world.windows(10**9, 10**9):
         pass
     assert world.gradient_steps / 2 < cost(arm).steps < 2 * world.gradient_steps
 
 
 def test_spells_without_end_to_their_steps_are_refused() -> None:
-    spells = {"name": "bursty", "mean_between_s": 4.5, "mean_length_s": 0.5, "factor": 6e-9}
+    intervals = {"name": "bursty", "mean_between_s": 4.5, "mean_length_s": 0.5, "factor": 6e-9}
     with pytest.raises(InputError, match="would take about .* events"):
-        refuse_the_impossible(scenario(compute={"time_s": 0.1, "stragglers": [spells]}, until={"time_s": 40}))
+        require_feasible(scenario(compute={"time_s": 0.1, "stragglers": [intervals]}, until={"time_s": 40}))
 
 
 def test_failures_and_spells_are_counted() -> None:
@@ -152,10 +152,10 @@ def test_impossible_runs_are_refused_within_a_second_with_the_key(key: str) -> N
 
 def test_a_machine_with_less_memory_refuses_more(pretend):
     settings = scenario(workers=1000)
-    refuse_the_impossible(settings)
+    require_feasible(settings)
     pretend.memory(4e8)
     with pytest.raises(InputError, match=r"arm 'arm': would take about 5\d\d.\d MB of memory, .* has 400.0 MB"):
-        refuse_the_impossible(settings)
+        require_feasible(settings)
     gossim.run(scenario(), gradients=False, limits=False)
 
 
@@ -178,7 +178,7 @@ def test_a_rule_counts_for_the_workers_that_it_chooses() -> None:
     """0.85 of three workers is all of them; an eighth of a worker that stays fast would end the run in seconds."""
     frozen = {"time_s": 0.1, "stragglers": [{"fraction": 0.85, "factor": 1e18}]}
     with pytest.raises(InputError, match="would take about .* of memory, .* for tables"):
-        refuse_the_impossible(scenario(workers=3, compute=frozen))
+        require_feasible(scenario(workers=3, compute=frozen))
 
 
 def test_a_point_of_a_sweep_is_refused_by_its_name() -> None:
@@ -187,8 +187,8 @@ def test_a_point_of_a_sweep_is_refused_by_its_name() -> None:
 
 
 def test_the_estimate_is_shown_only_above_an_hour() -> None:
-    assert refuse_the_impossible(scenario()) is None
-    told = refuse_the_impossible(scenario(until={"time_s": 1e7}, probe={"every_s": 1e6}))
+    assert require_feasible(scenario()) is None
+    told = require_feasible(scenario(until={"time_s": 1e7}, probe={"every_s": 1e6}))
     assert told is not None
     assert "hours of one core" in told
     assert told.endswith("gradient steps (until, workers, compute.time_s) in arm 'arm'")
@@ -197,11 +197,11 @@ def test_the_estimate_is_shown_only_above_an_hour() -> None:
 def test_probes_are_events_and_the_estimate_names_them() -> None:
     """A billion probes a second for 2 s, each of them an event at which every worker is measured."""
     often = {"until": {"time_s": 2.0}, "probe": {"every_s": 1e-9}}
-    told = refuse_the_impossible(scenario(workers=1, **often), stored=True)
+    told = require_feasible(scenario(workers=1, **often), stored=True)
     assert present(told).startswith("about 4e+09 events, ")
     assert "most are 2e+09 probes (until, probe.every_s)" in told
     with pytest.raises(InputError, match=r"8e\+09 measurements of a worker \(.*\), 2e\+09 probes \(.* in arm 'arm'"):
-        refuse_the_impossible(scenario(workers=4, **often), stored=True)
+        require_feasible(scenario(workers=4, **often), stored=True)
 
 
 def test_shipped_scenarios_can_be_run_on_24_gib() -> None:

@@ -100,14 +100,14 @@ def test_any_program_in_any_windows_gives_the_same_rows(windows: list[list[Any]]
     for executor in (Reference, Batched):
         kept = seen[executor] = []
 
-        def measure(rows: torch.Tensor, facts: Any, kept: list[Any] = kept) -> None:
-            kept.append((facts, rows.clone()))
+        def measure(rows: torch.Tensor, stats: Any, kept: list[Any] = kept) -> None:
+            kept.append((stats, rows.clone()))
 
         curved: Any = Curved()
         numeric = executor(curved, measure)
         for ops in windows:
             numeric.run(ops)
-    assert [facts for facts, _ in seen[Batched]] == [facts for facts, _ in seen[Reference]]
+    assert [stats for stats, _ in seen[Batched]] == [stats for stats, _ in seen[Reference]]
     for (_, fast), (_, plain) in zip(seen[Batched], seen[Reference], strict=True):
         torch.testing.assert_close(fast, plain, rtol=1e-12, atol=1e-12)
 
@@ -117,7 +117,7 @@ def test_the_bank_holds_only_what_is_still_read():
     world, executor = world_of(arm), Batched(gradients_of(arm), lambda *_: None)
     for window in world.windows(200, 10**9):
         executor.run(window, np.flatnonzero(world.program.rows.written).tolist())
-    assert executor.bank.used < 8 * arm.workers < len(world.program.rows) / 10
+    assert executor.buffer.used < 8 * arm.workers < len(world.program.rows) / 10
 
 
 @pytest.mark.parametrize("limit", [50, 10**6])

@@ -119,20 +119,20 @@ def test_all_end_with_the_error_of_one() -> None:
 
 
 def test_all_end_where_a_probe_diverges() -> None:
-    class Facts:
+    class ProbeStats:
         time_s, gradient_steps = 2.5, 30
 
     class Endless(Seen):
-        def measured(self, rows: torch.Tensor, facts: Any) -> Any:
-            if facts is not None:
-                raise Diverged(facts.time_s, facts.gradient_steps)
-            return super().measured(rows, facts)
+        def measured(self, rows: torch.Tensor, stats: Any) -> Any:
+            if stats is not None:
+                raise Diverged(stats.time_s, stats.gradient_steps)
+            return super().measured(rows, stats)
 
     def run(exchange: ThreadExchange) -> tuple[str, int]:
         kept: Any = Endless(Curved())
         program = Program()
-        for facts in (None, Facts, None):
-            program.probe([0], facts)
+        for stats in (None, ProbeStats, None):
+            program.probe([0], stats)
         with pytest.raises(Diverged) as error:
             Divided(Batched, kept, 3, exchange).run(program.take())
         return str(error.value), len(kept.probes)

@@ -9,7 +9,7 @@ import pytest
 import torch
 
 import gossim
-from gossim.execute.batched import Bank, Batched
+from gossim.execute.batched import Batched, ParameterBuffer
 from gossim.program import Combine, Grad, LocalSteps
 from gossim.program.lanes import ByLane
 from support import registry
@@ -52,10 +52,10 @@ def run_elsewhere(arm):
     ):  # a check before the run, which needs values
         problem = gradients_of(arm, device=ELSEWHERE)
     probed: list[str] = []
-    executor = Batched(problem, lambda rows, facts: probed.append(rows.device.type))
+    executor = Batched(problem, lambda rows, stats: probed.append(rows.device.type))
     for window in world_of(arm).windows(200, 50):
         executor.run(window)
-    assert executor.bank.slots.device == ELSEWHERE
+    assert executor.buffer.slots.device == ELSEWHERE
     assert {*probed} == {"meta"}
     return len(probed)
 
@@ -86,14 +86,14 @@ def test_a_shared_bank_runs_on_another_device():
     )
     ops = [LocalSteps(0, 0, 0, 2, 1 - rates, rates), Grad(1, 0, 1, 0), Combine(0, ((1.0, 0), (-rates, 1)))]
     with OneDevice():
-        bank = Bank(problems[0].joined(problems), lanes=2)
-        bank.run(
+        buffer = ParameterBuffer(problems[0].joined(problems), lanes=2)
+        buffer.run(
             [
                 (tenant, ops, [0])
-                for tenant in [bank.admit(each.initial(), [], 4 * n) for n, each in enumerate(problems)]
+                for tenant in [buffer.admit(each.initial(), [], 4 * n) for n, each in enumerate(problems)]
             ]
         )
-        assert bank.read(bank.tenants[1], [0], lane=1).device == ELSEWHERE
+        assert buffer.read(buffer.tenants[1], [0], lane=1).device == ELSEWHERE
 
 
 @pytest.mark.parametrize("mixture", [

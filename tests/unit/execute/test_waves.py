@@ -21,15 +21,15 @@ def test_a_wave_in_pieces_is_the_wave(name: str, keep: float) -> None:
     by_hand = {"model": {"name": "mlp", "hidden": [6, 5]}, "data": DIGITS, "batch_size": 5}
     problem = gradients_of(only_arm(problem={**PROBLEMS, "by hand": by_hand}[name], workers=12))
     generator = torch.Generator().manual_seed(0)
-    bank = problem.initial() + 0.3 * torch.randn(20, problem.dim, generator=generator, dtype=problem.dtype)
+    buffer = problem.initial() + 0.3 * torch.randn(20, problem.dim, generator=generator, dtype=problem.dtype)
     rows = np.array([0, 1, 2, 3, 6, 8, 9, 10, 11, 12, 13, 19])
     workers, steps = np.arange(12)[::-1].copy(), np.arange(12) * 7
-    expected = bank.clone()
-    expected[rows] = keep * bank[rows] - 0.1 * problem.gradients(bank[rows], workers, steps)
+    expected = buffer.clone()
+    expected[rows] = keep * buffer[rows] - 0.1 * problem.gradients(buffer[rows], workers, steps)
     for at_once in (1, 2, 3, 7, 12, 100):
         problem.piece_bytes = at_once * problem.dim * 8
         executor = Batched(problem, None)
-        executor.restore(range(20), bank)
+        executor.restore(range(20), buffer)
         executor.run([LocalSteps(*each, 1, keep, 0.1) for each in zip(rows, workers, steps, strict=True)])
         moved = executor.values(range(20))
         torch.testing.assert_close(moved, expected, rtol=1e-10, atol=1e-12)

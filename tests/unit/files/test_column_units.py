@@ -99,7 +99,7 @@ def test_units_as_people_write_them(text: str, unit: str, factor: float) -> None
     assert UNITS[unit].factor == factor
 
 
-def law(tmp_path: Path, column: str, **more: Any) -> dict[str, Any]:
+def distribution(tmp_path: Path, column: str, **more: Any) -> dict[str, Any]:
     path = tmp_path / "measured.csv"
     path.write_text(f"{column}\n5\n")
     return {"distribution": "empirical", "file": str(path), "column": column, **more}
@@ -107,18 +107,18 @@ def law(tmp_path: Path, column: str, **more: Any) -> dict[str, Any]:
 
 def test_measurements_are_converted_to_the_unit_of_the_key(tmp_path: Path) -> None:
     def computing(column: str, **more: Any) -> float:
-        return only_arm(compute={"time_s": law(tmp_path, column, **more)}).gradient_s(0, 0)(0.0)
+        return only_arm(compute={"time_s": distribution(tmp_path, column, **more)}).gradient_s(0, 0)(0.0)
 
     def sending(column: str, **more: Any) -> float:
         network = {
             "latency_s": 0.1,
-            "bandwidth_bytes_per_s": {"up": law(tmp_path, column, **more), "down": None},
+            "bandwidth_bytes_per_s": {"up": distribution(tmp_path, column, **more), "down": None},
             "sharing": "none",
         }
         return world_of(only_arm(network=network)).network.rates(0).up
 
     def factor(column: str, **more: Any) -> float:
-        rule = {"name": "heterogeneous", "factor": law(tmp_path, column, **more)}
+        rule = {"name": "heterogeneous", "factor": distribution(tmp_path, column, **more)}
         return only_arm(compute={"time_s": 1, "stragglers": [rule]}).gradient_s(0, 0)(0.0)
 
     assert computing("seconds") == computing("s_per_step") == computing("t") == computing("min_time", unit="s") == 5
@@ -141,7 +141,7 @@ def test_measurements_are_converted_to_the_unit_of_the_key(tmp_path: Path) -> No
 
 def test_a_column_in_another_unit_is_not_advised(tmp_path: Path) -> None:
     with pytest.raises(ScenarioError, match="has no column 'step_s'; it has step_ms"):
-        scenario(compute={"time_s": law(tmp_path, "step_ms") | {"column": "step_s"}})
+        scenario(compute={"time_s": distribution(tmp_path, "step_ms") | {"column": "step_s"}})
 
 
 @pytest.mark.parametrize(

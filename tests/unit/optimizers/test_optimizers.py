@@ -248,8 +248,8 @@ def test_the_schedule_of_a_worker_that_recovers_goes_on(
         },
         faults=[{"name": "crash", "workers": [1], "at_s": 0.65, "back_after_s": 0.05, "parameters": parameters}],
     )
-    _, facts, rows = trajectory(arm)
-    began = next(row for fact, row in zip(facts, rows, strict=True) if fact.time_s >= 0.7)
+    _, stats, rows = trajectory(arm)
+    began = next(row for fact, row in zip(stats, rows, strict=True) if fact.time_s >= 0.7)
     problem = gradients_of(arm, workers=2)
     x = problem.initial().requires_grad_()
     own = torchs([x], lr=RATE)

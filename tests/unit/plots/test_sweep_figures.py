@@ -155,8 +155,8 @@ def test_every_panel_of_the_speedup_has_geometric_means() -> None:
 
 
 def test_values_of_several_kinds_have_panels_of_their_own() -> None:
-    law = {"distribution": "expon", "scale": 0.1}
-    results = results_of({"compute.time_s": [0.1, law], LATENCY: [0.0, 0.1]}, arrival)
+    distribution = {"distribution": "expon", "scale": 0.1}
+    results = results_of({"compute.time_s": [0.1, distribution], LATENCY: [0.0, 0.1]}, arrival)
     titles = [axes.get_title() for axes in figure_of(results, "sweep").axes]
     assert titles == ["time_s = 0.1", "time_s = {distribution: expon, scale: 0.1}"]
 

@@ -72,7 +72,7 @@ def by_torch(problem, x, worker, step):
 def test_every_network_on_every_way_is_torchs_own(case: str) -> None:
     model, data, together = CASES[case]
     problem = problem_of(model, data)
-    assert (problem.one_by_one is None) == together
+    assert (problem.unbatched is None) == together
     noise = torch.Generator().manual_seed(1)
     x = problem.initial() + 0.05 * torch.randn(3, problem.dim, dtype=torch.float64, generator=noise)
     workers, steps = [0, 1, 2], [4, 0, 9]

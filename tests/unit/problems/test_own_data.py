@@ -25,7 +25,7 @@ import gossim
 from gossim import InputError
 from gossim.problems.build import build
 from gossim.problems.data import DataFactory, Dataset
-from gossim.problems.data._precision import refuse_rounded
+from gossim.problems.data._precision import require_float32_precision
 from gossim.problems.data.fashion_mnist import DEBIAN, read_idx
 from gossim.problems.models._factory import Factory
 from gossim.problems.partition import Classes, Shards
@@ -348,7 +348,7 @@ def test_numbers_that_float32_does_not_distinguish_are_refused(tmp_path: Path, w
 def test_numbers_that_differ_only_by_rounding_are_accepted_in_float32() -> None:
     alike = np.where(np.arange(60) % 2, 0.3, 0.1 + 0.2)[:, None]
     x = np.concatenate([X, np.full((60, 1), 0.1), alike, 2.0**24 + 2 * np.arange(60)[:, None]], axis=1)
-    refuse_rounded("here", Dataset(x, Y, x, Y))
+    require_float32_precision("here", Dataset(x, Y, x, Y))
 
 
 def test_pixels_as_whole_numbers_are_refused_with_what_to_do(tmp_path: Path) -> None:

@@ -406,7 +406,7 @@ def test_threads_change_nothing_about_convolutions(layout: str) -> None:
         torch.set_num_threads(threads)
         try:
             problem = problem_of("conv", model={"name": f"support.networks:{factory}"})
-            assert (problem.one_by_one.layout == torch.channels_last) == (layout == "channels_last")
+            assert (problem.unbatched.layout == torch.channels_last) == (layout == "channels_last")
             rows = torch.randn(7, problem.dim, dtype=problem.dtype, generator=generator) / 3 if rows is None else rows
             losses = problem.losses(rows[0])  # first, where copies are made that gradients use too
             found.append((problem.gradients(rows, [0, 1, 2, 0, 1, 2, 0], range(7)), losses))

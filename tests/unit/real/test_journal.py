@@ -12,7 +12,7 @@ from gossim import RunError
 from gossim.program import Combine, Probe
 from gossim.real.journal import Journal
 from gossim.real.plain import encoded, packed, raw, unpacked
-from gossim.sim.state.probe_stats import Facts
+from gossim.sim.state.probe_stats import ProbeStats
 
 
 def verified(total, snapshot):
@@ -20,7 +20,7 @@ def verified(total, snapshot):
     with closing(Journal(None, one)) as journal:
         journal.note("op", encoded(Combine(1, ((0.5, 0),))))
         journal.note("sum", 1, 0)
-        journal.note("probe", encoded(Probe((1,), Facts(*[0] * 9))), 1)
+        journal.note("probe", encoded(Probe((1,), ProbeStats(*[0] * 9))), 1)
         journal.keep(1, raw(snapshot * one))
         assert journal.snapshot(0) is None
         journal.keep(0, raw(total * one))

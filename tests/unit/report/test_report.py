@@ -16,7 +16,7 @@ import yaml
 
 import gossim
 from gossim import InputError, Results
-from gossim.report import film as films
+from gossim.report import animation as animations
 from gossim.report.curves import tick_marks
 from gossim.report.page import LARGEST_PAGE, page
 from gossim.report.places import places
@@ -92,41 +92,41 @@ def _decoded(array: Any) -> Any:
     return np.frombuffer(base64.b64decode(array["bdata"]), dtype=array["dtype"])
 
 
-def test_the_film_shows_what_the_tables_say(results: Results, text: str) -> None:
-    film = data_of(text)["film"]
-    push = film["arms"][0]
+def test_the_animation_shows_what_the_tables_say(results: Results, text: str) -> None:
+    animation = data_of(text)["animation"]
+    push = animation["arms"][0]
     own = results.timeline[(results.timeline["arm"] == "push") & (results.timeline["seed"] == 0)]
     messages = own[own["activity"] == "message"].sort_values("start_s")
     assert push["messages"]["from"] == messages["worker"].tolist()
     assert push["messages"]["to"] == messages["receiver"].tolist()
     assert np.allclose(push["messages"]["alpha"], messages["alpha"], rtol=1e-3)
-    assert np.allclose(push["messages"]["there"], messages["end_s"], atol=film["end_s"] / 10_000)
+    assert np.allclose(push["messages"]["there"], messages["end_s"], atol=animation["end_s"] / 10_000)
     worker = own[(own["worker"] == 1) & (own["activity"] != "message")].sort_values("start_s")
     assert push["activities"][1]["what"] == "".join(activity[0] for activity in worker["activity"])
-    assert np.allclose(push["activities"][1]["from"], worker["start_s"], atol=film["end_s"] / 10_000)
+    assert np.allclose(push["activities"][1]["from"], worker["start_s"], atol=animation["end_s"] / 10_000)
     states = results.workers[(results.workers["arm"] == "push") & (results.workers["seed"] == 0)]
     for column, shown in (("alpha", push["alpha"]), ("distance", push["distance"])):
         assert np.allclose(shown, states.pivot(index="time_s", columns="worker", values=column), rtol=1e-3)
     assert [sum(row) <= 1.001 for row in push["alpha"]] == [True] * len(push["probe_s"])
-    assert film["arms"][2]["alpha"] is None
-    assert film["end_s"] == pytest.approx(results.timeline["end_s"].max())
+    assert animation["arms"][2]["alpha"] is None
+    assert animation["end_s"] == pytest.approx(results.timeline["end_s"].max())
 
 
 @pytest.mark.system
-def test_a_long_film_ends_earlier_and_the_page_is_small(results, pretend):
-    whole = films.film(results)
+def test_a_long_animation_ends_earlier_and_the_page_is_small(results, pretend):
+    whole = animations.animation(results)
     assert whole
-    pretend.limits(film_characters=len(films.script_json(whole)) // 2)
-    cut = films.film(results)
+    pretend.limits(animation_characters=len(animations.script_json(whole)) // 2)
+    cut = animations.animation(results)
     assert cut
     assert cut["end_s"] < whole["end_s"]
-    assert len(films.script_json(cut)) <= films.MOST_CHARACTERS
+    assert len(animations.script_json(cut)) <= animations.MOST_CHARACTERS
     assert max(cut["arms"][0]["probe_s"]) <= cut["end_s"]
     assert len(page(results)) < LARGEST_PAGE
 
 
 def test_the_report_shows_the_first_of_very_many_workers() -> None:
-    shown = films.film(gossim.run(gossim.Scenario.parse({**BASE, "workers": 70, "until": {"time_s": 0.4}})))
+    shown = animations.animation(gossim.run(gossim.Scenario.parse({**BASE, "workers": 70, "until": {"time_s": 0.4}})))
     assert shown
     (arm,) = shown["arms"]
     assert (arm["workers"], arm["all_workers"], len(arm["xy"])) == (64, 70, 64)
@@ -135,10 +135,10 @@ def test_the_report_shows_the_first_of_very_many_workers() -> None:
 
 def test_the_report_of_the_clock_alone_has_no_losses_or_distances() -> None:
     data = data_of(page(gossim.run(gossim.Scenario.parse({**BASE, "until": {"time_s": 1.0}}), gradients=False)))
-    (arm,) = data["film"]["arms"]
+    (arm,) = data["animation"]["arms"]
     assert (arm["losses"], arm["distance"]) == (None, None)
     assert arm["alpha"][0] == [0.25] * 4
-    assert {chart["key"] for chart in data["charts"]} >= {"film_alpha_in_flight_by_time", "alpha_sum_by_time"}
+    assert {chart["key"] for chart in data["charts"]} >= {"animation_alpha_in_flight_by_time", "alpha_sum_by_time"}
 
 
 @pytest.mark.parametrize("topology", ["complete", "ring", "star", "grid", "hypercube", "torus", "one_peer_exponential"])

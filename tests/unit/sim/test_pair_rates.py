@@ -171,7 +171,7 @@ def test_both_executors_agree_and_the_clock_alone_is_the_clock(name: str, sharin
         without = {**regions, "regions": [[0, 1], [2, 3]]}
         arm = only_arm(**{**sections, "network": network(without, sharing, 0.01)})
     check_executors(arm)
-    plain, alone = (ledger(arm, 0, learns, 50) for learns in (True, False))
+    plain, alone = (ledger(arm, 0, with_gradients, 50) for with_gradients in (True, False))
     assert plain == alone
 
 

@@ -196,7 +196,7 @@ def test_simultaneous_pulls_favour_nobody(latency_s: float) -> None:
     algorithm = {"name": "gosgd_pull", "pull_probability": 1.0}
     network = {"latency_s": latency_s, "bandwidth_bytes_per_s": None}
     arm = only_arm(algorithm=algorithm, until={"time_s": 150.0}, network=network, **EQUAL)
-    world, shares = world_of(arm, learns=False), np.zeros(4)
+    world, shares = world_of(arm, with_gradients=False), np.zeros(4)
     for second in range(1, 150):
         while world.clock.now_s < second + 0.05:
             world.clock.step()
@@ -262,7 +262,7 @@ def test_messages_that_start_together_are_served_in_every_order() -> None:
 def test_in_a_queue_the_messages_of_all_workers_count_equally_often() -> None:
     """Each worker of `hop` sends to three others at once, and these use the first two that arrive."""
     arm = only_arm(algorithm={"name": "hop", "backup": 1}, network=IN_A_QUEUE, until={"time_s": 60.0}, **EQUAL)
-    exchanges = run(world_of(arm, message_bytes=600, learns=False)).network.exchanges
+    exchanges = run(world_of(arm, message_bytes=600, with_gradients=False)).network.exchanges
     merged = [sum(each.merged for (sender, _), each in exchanges.items() if sender == m) for m in range(4)]
     assert min(merged) > 0.8 * max(merged)
 
@@ -274,7 +274,9 @@ def back_together(algorithm, parameters, seed):
         for m, at_s in enumerate((0.15, 1.05, 1.05))
     ]
     return world_of(
-        only_arm(algorithm=algorithm, workers=3, faults=faults, until={"time_s": 2.5}, **EQUAL), seed, learns=True
+        only_arm(algorithm=algorithm, workers=3, faults=faults, until={"time_s": 2.5}, **EQUAL),
+        seed,
+        with_gradients=True,
     )
 
 

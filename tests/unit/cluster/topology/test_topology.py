@@ -86,9 +86,9 @@ def test_one_worker_has_nobody_under_any_topology(written: dict[str, Any]) -> No
 def test_gossip_runs_on_every_topology_along_its_links(written: dict[str, Any], name: str) -> None:
     algorithm = {"name": name, f"{name.removeprefix('gosgd_')}_probability": 0.8}
     arm = only_arm(topology=written, algorithm=algorithm, workers=WORKERS, until={"gradient_steps": 200})
-    world, facts, _ = by_the_reference(arm, timeline_limit=10**6)
+    world, probes, _ = by_the_reference(arm, timeline_limit=10**6)
     assert world.gradient_steps == 200
-    assert 50 < facts[-1].messages_sent <= 200
+    assert 50 < probes[-1].messages_sent <= 200
     total = sum(worker.alpha for worker in world.workers) + world.alpha_in_flight()
     assert total == pytest.approx(1)
 

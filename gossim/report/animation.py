@@ -30,10 +30,10 @@ CODES = {"computing": "c", "waiting": "w", "sending": "s", "down": "d"}
 SLOW = 1.75
 """A worker is called slow if its steps take this many times as long as those of the median worker."""
 
-Film = dict[str, Any]
+Animation = dict[str, Any]
 
 
-def film(results: RunData) -> Film | None:
+def animation(results: RunData) -> Animation | None:
     """Return the animation of the first seed for the script of the page, or None if no activity was recorded."""
     recorded = set(results.timeline["arm"])
     arms = [arm for arm in results.scenario.arms if arm in recorded]
@@ -41,10 +41,10 @@ def film(results: RunData) -> Film | None:
         return None
     shown = arms[:MOST_ARMS]
     end_s = _end_s(results, shown)
-    made = _film(results, shown, end_s)
+    made = _animation(results, shown, end_s)
     while (size := len(script_json(made))) > MOST_CHARACTERS:
         end_s /= max(2, size // MOST_CHARACTERS)
-        made = _film(results, shown, end_s)
+        made = _animation(results, shown, end_s)
     return made | {"left_out": len(arms) - len(shown)}
 
 
@@ -66,7 +66,7 @@ def _end_s(results: RunData, arms: list[str]) -> float:
     return min(full) if full else max(ends)
 
 
-def _film(results: RunData, arms: list[str], end_s: float) -> Film:
+def _animation(results: RunData, arms: list[str], end_s: float) -> Animation:
     made = [_arm(results, arm, end_s) for arm in arms]
     weights = [alpha for arm in made for row in arm["alpha"] or () for alpha in row if alpha is not None]
     far = [each for arm in made for row in arm["distance"] or () for each in row if each is not None]
@@ -127,7 +127,7 @@ def _typical_step_s(results: RunData, arms: list[str]) -> float | None:
     return None if own.empty else float((own["end_s"] - own["start_s"]).median())
 
 
-def _arm(results: RunData, name: str, end_s: float) -> Film:
+def _arm(results: RunData, name: str, end_s: float) -> Animation:
     arm = results.scenario.arms[name]
     workers = min(arm.workers, MOST_WORKERS)
     own = of_first_seed(results, "timeline", name)

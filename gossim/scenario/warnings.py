@@ -25,7 +25,7 @@ from .unused import choosing_nobody, rules, unused_settings
 from .without_effect import without_effect
 
 
-def cautions(scenario: Compared) -> list[Violation]:
+def scenario_warnings(scenario: Compared) -> list[Violation]:
     """Return the warnings, each once, in the order of the scenario's keys."""
     found: dict[str, Violation] = {}
     for problem in (

@@ -15,7 +15,7 @@ from ..profiling import Stopwatch
 from ..program import Op
 from ..scenario.arm import Arm
 from ..tables.probe_rows import Observations
-from .batched import Bank
+from .batched import ParameterBuffer
 from .planes import Executed, Gradients
 from .profiled import TimedGradients, settle_with
 from .recorder import Recorder
@@ -27,23 +27,23 @@ class Lane:
 
     diverged: Diverged | None = None
 
-    def __init__(self, bank: Bank, clock: int, lane: int, recorder: Recorder):
-        self.bank, self.clock, self.lane, self.recorder = bank, clock, lane, recorder
+    def __init__(self, buffer: ParameterBuffer, clock: int, lane: int, recorder: Recorder):
+        self.buffer, self.clock, self.lane, self.recorder = buffer, clock, lane, recorder
 
-    def measure(self, rows: torch.Tensor, facts: Any) -> None:
+    def measure(self, rows: torch.Tensor, stats: Any) -> None:
         try:
             if self.diverged is None:
-                with self.bank.watch.share("probes"):
-                    self.recorder.measure(rows, facts)
+                with self.buffer.watch.share("probes"):
+                    self.recorder.measure(rows, stats)
         except Diverged as error:
             self.diverged = error
 
     def values(self, rows: Sequence[int]) -> np.ndarray:
         """Return the contents of these rows, `(rows, dim)`."""
-        return self.bank.read(self.bank.tenants[self.clock], rows, self.lane).cpu().numpy()
+        return self.buffer.read(self.buffer.tenants[self.clock], rows, self.lane).cpu().numpy()
 
 
-class SharedBank:
+class SharedBuffer:
     """Executes the windows of several `clocks`. Each is an arm, a seed, and what each of its lanes has observed."""
 
     def __init__(self, clocks: Sequence[tuple[Arm, int, list[Observations]]], stopwatch: Stopwatch | None):
@@ -56,18 +56,20 @@ class SharedBank:
         problems = [built[own.workers, seed] for own, seed, _ in clocks]
         self.problem, self.dtype = problems[0].joined(problems), arm.dtype
         self.tuned = Executed(problems[0], None, arm.dtype).tuned
-        self.bank = Bank(TimedGradients(stopwatch, self.problem) if stopwatch else self.problem, len(clocks[0][2]))
+        self.buffer = ParameterBuffer(
+            TimedGradients(stopwatch, self.problem) if stopwatch else self.problem, len(clocks[0][2])
+        )
         if stopwatch:
-            self.bank.watch = settle_with(stopwatch, self.problem.device)
+            self.buffer.watch = settle_with(stopwatch, self.problem.device)
         self.lanes: list[list[Lane]] = []
         workers = 0
         for clock, ((own, seed, observed), problem) in enumerate(zip(clocks, problems, strict=True)):
             recorders = [Recorder.of(problem, each, own, seed) for each in observed]
-            self.lanes.append([Lane(self.bank, clock, lane, each) for lane, each in enumerate(recorders)])
-            self.bank.admit(problem.initial(), [lane.measure for lane in self.lanes[-1]], workers)
+            self.lanes.append([Lane(self.buffer, clock, lane, each) for lane, each in enumerate(recorders)])
+            self.buffer.admit(problem.initial(), [lane.measure for lane in self.lanes[-1]], workers)
             workers += own.workers
 
     def run(self, windows: Iterable[tuple[int, Sequence[Op], Sequence[int]]]) -> None:
         """Execute a window of some clocks: the number of each, its operations, and the rows still read after them."""
         with PROCESS, threads_for(self.problem), repeatable(self.problem.device, self.dtype):
-            self.bank.run([(self.bank.tenants[clock], ops, live) for clock, ops, live in windows])
+            self.buffer.run([(self.buffer.tenants[clock], ops, live) for clock, ops, live in windows])

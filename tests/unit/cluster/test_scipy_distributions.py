@@ -12,8 +12,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gossim.cluster import durations as delays
-from gossim.cluster.durations import Distribution
-from gossim.cluster.scipy_laws import LARGE, SIMPLE_QUANTILES, SIMPLE_SHAPES, continuous_distributions, surely_valid
+from gossim.cluster.durations import ScipyDistribution
+from gossim.cluster.scipy_distributions import (
+    LARGE,
+    SIMPLE_QUANTILES,
+    SIMPLE_SHAPES,
+    continuous_distributions,
+    surely_valid,
+)
 
 
 @pytest.mark.parametrize("name", SIMPLE_SHAPES)
@@ -59,35 +65,35 @@ def test_plain_parameters_need_no_scipy(name: str) -> None:
 def test_draws_are_scipys_to_the_bit(name: str, more: dict[str, float]) -> None:
     parameters = {**dict.fromkeys(SIMPLE_SHAPES[name], 1.7), **more}
     mine, theirs = np.random.default_rng(3), np.random.default_rng(3)
-    law = Distribution.model_validate({"distribution": name, **parameters})
+    distribution = ScipyDistribution.model_validate({"distribution": name, **parameters})
     for count in (32, 128):
         drawn = getattr(scipy.stats, name).rvs(**parameters, size=count, random_state=theirs)
-        np.testing.assert_array_equal(law.draw(mine, count), drawn)
+        np.testing.assert_array_equal(distribution.draw(mine, count), drawn)
 
 
 @pytest.mark.parametrize("name", SIMPLE_QUANTILES)
 def test_quantiles_that_need_no_scipy_are_scipys(name: str) -> None:
     given = dict.fromkeys(SIMPLE_SHAPES[name], 1.7) | {"scale": 0.3, "loc": 0.1}
-    law = Distribution.model_validate({"distribution": name, **given})
+    distribution = ScipyDistribution.model_validate({"distribution": name, **given})
     for share in (0.01, 0.5, 0.99):
-        assert law.quantile(share) == pytest.approx(getattr(scipy.stats, name).ppf(share, **given), rel=1e-9)
+        assert distribution.quantile(share) == pytest.approx(getattr(scipy.stats, name).ppf(share, **given), rel=1e-9)
 
 
 def test_every_continuous_distribution_is_taken_or_refused_with_a_reason() -> None:
     """The whole of scipy's registry: what is on the non-negative numbers without shapes is a delay."""
-    for name, law in continuous_distributions().items():
-        shapes = {shape.strip(): 0.5 for shape in (law.shapes or "").split(",") if shape.strip()}
+    for name, distribution in continuous_distributions().items():
+        shapes = {shape.strip(): 0.5 for shape in (distribution.shapes or "").split(",") if shape.strip()}
         try:
-            Distribution.model_validate({"distribution": name, **shapes})
+            ScipyDistribution.model_validate({"distribution": name, **shapes})
         except ValueError as error:
             assert any(reason in str(error) for reason in ("reaches down to", "scipy refuses")), name
         else:
-            assert law.support(**shapes)[0] >= 0
+            assert distribution.support(**shapes)[0] >= 0
 
 
 def refusal_of(described):
     try:
-        Distribution.model_validate(described)
+        ScipyDistribution.model_validate(described)
     except ValueError as error:
         return str(error)
     return None

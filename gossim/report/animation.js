@@ -1,6 +1,6 @@
 // The animation is a function of the time on the slider: what is drawn at one time is always the same.
-const film = run.film
-if (film) {
+const animation = run.animation
+if (animation) {
   const SVG = "http://www.w3.org/2000/svg", RADIUS = 38
   const COLOURS = ["#00204c", "#00336f", "#39486b", "#575c6d", "#707173", "#8a8779", "#a69d75", "#c4b56c", "#e4cf5b", "#ffea46"]
   const STATES = {c: "computing", w: "waiting", s: "sending", d: "down", "": "ended"}
@@ -30,16 +30,16 @@ if (film) {
       least = Math.min(least, Math.hypot(xy[i][0] - xy[j][0], xy[i][1] - xy[j][1]))
     return Math.max(least * RADIUS, 4)
   }
-  const room = Math.min(...film.arms.map(arm => nearestDistance(arm.xy)), 34)
-  const most = Math.max(...film.arms.map(arm => arm.workers))
-  const unit = film.alpha_max ? room * 0.52 / Math.sqrt(film.alpha_max) : room * 0.3 * Math.sqrt(most)
+  const room = Math.min(...animation.arms.map(arm => nearestDistance(arm.xy)), 34)
+  const most = Math.max(...animation.arms.map(arm => arm.workers))
+  const unit = animation.alpha_max ? room * 0.52 / Math.sqrt(animation.alpha_max) : room * 0.3 * Math.sqrt(most)
   const radius = alpha => unit * Math.sqrt(alpha)
   const usual = radius(1 / most)
   const thick = Math.min(1, room / 14) // of rings and lines: many workers stand close to each other
-  const half = RADIUS + (film.alpha_max ? radius(film.alpha_max) : usual) + (film.arms.some(arm => arm.slow.length) ? 10 : 4)
+  const half = RADIUS + (animation.alpha_max ? radius(animation.alpha_max) : usual) + (animation.arms.some(arm => arm.slow.length) ? 10 : 4)
   const shade = distance => {
-    if (distance == null || !film.distance_max) return 2
-    return Math.min(COLOURS.length - 1, Math.floor(Math.sqrt(distance / film.distance_max) * COLOURS.length))
+    if (distance == null || !animation.distance_max) return 2
+    return Math.min(COLOURS.length - 1, Math.floor(Math.sqrt(distance / animation.distance_max) * COLOURS.length))
   }
 
   function panel(arm) {
@@ -107,7 +107,7 @@ if (film) {
     })
     const steps = arm.steps[Math.max(probe, 0)], loss = arm.losses?.[Math.max(probe, 0)]
     const over = time >= arm.end_s ? "ended · " : ""
-    shown.state.textContent = `${over}${steps.toLocaleString("en")} steps` + (arm.losses ? ` · ${film.loss} ${short(loss)}` : "")
+    shown.state.textContent = `${over}${steps.toLocaleString("en")} steps` + (arm.losses ? ` · ${animation.loss} ${short(loss)}` : "")
     const doing = Object.entries(told).map(([letter, count]) => `${count} ${WORDS[letter]}`).join(", ")
     shown.svg.setAttribute("aria-label", `${arm.name} at ${short(time)} s: ${doing}`)
   }
@@ -144,7 +144,7 @@ if (film) {
     const power = 10 ** Math.floor(Math.log10(seconds))
     return power * [1, 2, 5, 10].findLast(each => each * power <= seconds * 1.3)
   }
-  const base = niceSpeed(film.step_s || film.end_s / 60)
+  const base = niceSpeed(animation.step_s || animation.end_s / 60)
   const slider = by("time"), clock = by("clock"), play = by("play"), speed = by("speed")
   for (const factor of [0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 50]) {
     const option = speed.appendChild(document.createElement("option"))
@@ -153,11 +153,11 @@ if (film) {
     option.selected = factor === 1
   }
   const digits = Math.max(0, Math.min(9, 2 - Math.floor(Math.log10(base))))
-  slider.max = film.end_s
-  slider.step = film.end_s / 20000
-  if (film.arms.length <= 2) by("arms").classList.add("few")
-  const shown = film.arms.map(panel)
-  let time = slider.value = film.start_s, running = false, before = 0
+  slider.max = animation.end_s
+  slider.step = animation.end_s / 20000
+  if (animation.arms.length <= 2) by("arms").classList.add("few")
+  const shown = animation.arms.map(panel)
+  let time = slider.value = animation.start_s, running = false, before = 0
 
   function draw() {
     const linger = 0.5 * speed.value
@@ -167,15 +167,15 @@ if (film) {
     }
     clock.textContent = `${time.toFixed(digits)} s`
     slider.setAttribute("aria-valuetext", `${time.toFixed(digits)} seconds`)
-    dispatchEvent(new CustomEvent("filmtime", {detail: time}))
+    dispatchEvent(new CustomEvent("animationtime", {detail: time}))
   }
   function tick(now) {
     if (!running) return
-    time = Math.min(film.end_s, time + Math.max(now - before, 0) / 1000 * speed.value)
+    time = Math.min(animation.end_s, time + Math.max(now - before, 0) / 1000 * speed.value)
     before = now
     slider.value = time
     draw()
-    if (time >= film.end_s) stop()
+    if (time >= animation.end_s) stop()
     else requestAnimationFrame(tick)
   }
   function stop() {
@@ -183,7 +183,7 @@ if (film) {
     play.textContent = "Play"
   }
   function start() {
-    if (time >= film.end_s) time = 0
+    if (time >= animation.end_s) time = 0
     running = true
     play.textContent = "Pause"
     before = performance.now()
@@ -214,31 +214,31 @@ if (film) {
       make("circle", group, {class: "ring", r: 6, transform: "rotate(-90)", ...rest})
       make("path", group, {class: "cross", d: "M-3,-3L3,3M-3,3L3,-3"})
     }
-    const seen = letter => film.arms.some(arm => arm.activities.some(each => each.what.includes(letter)))
+    const seen = letter => animation.arms.some(arm => arm.activities.some(each => each.what.includes(letter)))
     icon(worker("computing", {"stroke-dasharray": "25 38"}), "computing: the arc grows with the step")
     icon(worker("waiting"), "waiting")
     if (seen("s")) icon(worker("sending"), "in a collective")
     if (seen("d")) icon(worker("down"), "down")
-    if (film.arms.some(arm => arm.messages.sent.length))
+    if (animation.arms.some(arm => arm.messages.sent.length))
       icon(svg => { make("line", svg, {class: "trail", x1: -8, y1: 4, x2: 4, y2: -2}); make("circle", svg, {class: "message", cx: 4, cy: -2, r: 2.6}) },
-        film.alpha_max ? "message; its area is the weight α in it" : "message")
-    if (film.distance_max) {
+        animation.alpha_max ? "message; its area is the weight α in it" : "message")
+    if (animation.distance_max) {
       const item = by("legend").appendChild(document.createElement("span"))
       item.append("distance to the mean model x̄")
       const scale = item.appendChild(document.createElement("span"))
       scale.className = "scale"
       scale.appendChild(document.createElement("i")).style.background = `linear-gradient(90deg, ${COLOURS.join(",")})`
       for (const share of [0, 0.25, 1]) // the colour goes with the square root
-        scale.appendChild(document.createElement("small")).textContent = short(share * film.distance_max)
+        scale.appendChild(document.createElement("small")).textContent = short(share * animation.distance_max)
     }
   }
   legend()
   const notes = ["This is the first seed. Weights, distances, steps and losses change at each probe. The trace of a message stays for half a second."]
-  if (film.alpha_max) notes.unshift("The area of a disc is the worker's weight α" + (film.arms.every(arm => arm.alpha) ? "." : "; where there are no weights, all are alike."))
-  const cut = film.arms.filter(arm => arm.all_workers > arm.workers)
+  if (animation.alpha_max) notes.unshift("The area of a disc is the worker's weight α" + (animation.arms.every(arm => arm.alpha) ? "." : "; where there are no weights, all are alike."))
+  const cut = animation.arms.filter(arm => arm.all_workers > arm.workers)
   if (cut.length) notes.push(`Of ${cut.map(arm => `${arm.name} (${arm.all_workers} workers)`).join(", ")} the first ${cut[0].workers} workers are shown, and messages between these.`)
-  if (film.left_out) notes.push(`${film.left_out} more arms are not shown.`)
-  by("film-note").textContent = notes.join(" ")
+  if (animation.left_out) notes.push(`${animation.left_out} more arms are not shown.`)
+  by("animation-note").textContent = notes.join(" ")
   draw()
   if (!matchMedia("(prefers-reduced-motion: reduce)").matches) start()
 }

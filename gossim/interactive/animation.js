@@ -5,7 +5,7 @@ export function render({model}) {
   frame.style.cssText = "display: block; width: 100%; border: 0"
   const show = () => { frame.srcdoc = model.page }
   addEventListener("message", ({source, data}) => {
-    if (source === frame.contentWindow) frame.style.height = `${data.filmHeight + 1}px`
+    if (source === frame.contentWindow) frame.style.height = `${data.animationHeight + 1}px`
   })
   model.on("page", show)
   show()
