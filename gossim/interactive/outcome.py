@@ -11,7 +11,7 @@ import plotly.graph_objects as go
 
 from ..errors import InputError, RunError
 from ..report.curves import Chart, over_time
-from ..report.page import film_page
+from ..report.page import animation_page
 from ..results import Results
 from ..runner.progress import NoProgress
 from ..runner.run import run
@@ -96,7 +96,7 @@ def outcome(
         note = f"{values['workers']:g} workers, and the scenario has {scenario.workers}. {note}"
     if results is None or results.is_empty:
         return Redrawn([], note, failed)
-    return Redrawn(pictures(results), note, failed, film_page(results), small.until == scenario.until)
+    return Redrawn(pictures(results), note, failed, animation_page(results), small.until == scenario.until)
 
 
 def pictures(results: Results) -> list[Chart]:

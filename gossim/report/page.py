@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import html
+import warnings
 from importlib.resources import files
 from pathlib import Path
 from string import Template
@@ -65,7 +66,7 @@ def page(results: RunData, lead: str = "") -> str:
     return Template(asset("page.html")).substitute(parts)
 
 
-def film_page(results: RunData) -> str:
+def animation_page(results: RunData) -> str:
     """Return the animation alone as a small page, or nothing if no activity was recorded.
 
     In a frame, it sends its height to the page around it, as a message `{animationHeight: pixels}`.
@@ -79,6 +80,12 @@ def film_page(results: RunData) -> str:
         style=asset("page.css"),
         script=asset("run.js") + asset("animation.js"),
     )
+
+
+def film_page(results: RunData) -> str:
+    """Deprecated alias of `animation_page`."""
+    warnings.warn("`film_page` is deprecated; use `animation_page` instead", DeprecationWarning, stacklevel=2)
+    return animation_page(results)
 
 
 def asset(name: str) -> str:

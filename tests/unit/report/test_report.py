@@ -18,7 +18,7 @@ import gossim
 from gossim import InputError, Results
 from gossim.report import animation as animations
 from gossim.report.curves import tick_marks
-from gossim.report.page import LARGEST_PAGE, page
+from gossim.report.page import LARGEST_PAGE, animation_page, film_page, page
 from gossim.report.places import places
 from support.algorithms import OWN_PUSH
 from support.commands import gossim_command
@@ -217,3 +217,11 @@ def test_an_algorithm_of_somebody_else_is_shown_and_not_imported(folder: Path) -
     done = gossim_command("report", "run", cwd=folder)
     assert done.returncode == 0, done.stderr
     assert "theirs" not in sys.modules
+
+
+def test_film_page_is_a_deprecated_alias_of_animation_page(results: Results) -> None:
+    with pytest.warns(DeprecationWarning, match="use `animation_page`") as caught:
+        deprecated = film_page(results)
+    assert caught[0].filename == __file__
+    assert deprecated == animation_page(results)
+    assert data_of(deprecated)["animation"]["arms"]
