@@ -6,6 +6,7 @@ import errno
 import logging
 import os
 import stat
+import warnings
 from pathlib import Path
 from typing import Any
 
@@ -30,26 +31,53 @@ def read_scenario(path: str | Path) -> Any:
         ScenarioError: If it cannot be read or is not YAML.
     """
     path = os.path.expanduser(scenario_file(path))
-    try:
-        text = _text(Path(path))
-        data = yaml12.read(text)
-    except OSError as error:
-        hint = f"; did you mean {meant}?" if (meant := _meant(path)) else ""
-        raise ScenarioError(str(path), [f"cannot be read: {error.strerror}{hint}"]) from None
-    except UnicodeDecodeError:  # refers to the content; a path may have any encoding
-        raise ScenarioError(str(path), ["is not a text in UTF-8"]) from None
-    except yaml.MarkedYAMLError as error:
-        mark = error.problem_mark
-        place = f"line {mark.line + 1}, column {mark.column + 1}: " if mark else ""
-        raise ScenarioError(str(path), [f"{place}not valid YAML: {error.problem}"]) from None
-    except yaml.YAMLError as error:
-        raise ScenarioError(str(path), [f"not valid YAML: {' '.join(str(error).split())}"]) from None
+    text, data = _parse(path, suggest=True)
     for key, line in yaml12.empty_values(text):
         if key in LIMITS:
             raise ScenarioError(str(path), [f"line {line}: {key} is empty; for no limit, write null"])
         if not key.isdecimal():  # half of a number with a decimal comma, which the scenario refuses
             logging.getLogger("gossim").warning("%s, line %d: %r is empty, and is read as null", path, line, key)
     return _beside(data, os.path.dirname(path)) if trust.current_trust().files else data
+
+
+def read(path: str | Path) -> Any:
+    """Read a YAML file as it is written. Deprecated: use `read_scenario`.
+
+    Unlike `read_scenario`, this accepts only a path, leaves the paths in the file unchanged, and reads keys without a
+    value as null without a warning or an error.
+
+    Raises:
+        ScenarioError: If the file cannot be read or is not valid YAML.
+    """
+    message = "gossim.scenario.yaml_file.read is deprecated; use read_scenario from the same module"
+    warnings.warn(message, DeprecationWarning, stacklevel=2)
+    return _parse(str(path), suggest=False)[1]
+
+
+def _parse(path: str, suggest: bool) -> tuple[str, Any]:
+    """Return the text of a YAML file and its parsed content.
+
+    Args:
+        path: The file to read.
+        suggest: Whether the error for a missing file suggests a similar file or a shipped scenario.
+
+    Raises:
+        ScenarioError: If the file cannot be read or is not valid YAML.
+    """
+    try:
+        text = _text(Path(path))
+        return text, yaml12.read(text)
+    except OSError as error:
+        hint = f"; did you mean {meant}?" if suggest and (meant := _meant(path)) else ""
+        raise ScenarioError(path, [f"cannot be read: {error.strerror}{hint}"]) from None
+    except UnicodeDecodeError:  # refers to the content; a path may have any encoding
+        raise ScenarioError(path, ["is not a text in UTF-8"]) from None
+    except yaml.MarkedYAMLError as error:
+        mark = error.problem_mark
+        place = f"line {mark.line + 1}, column {mark.column + 1}: " if mark else ""
+        raise ScenarioError(path, [f"{place}not valid YAML: {error.problem}"]) from None
+    except yaml.YAMLError as error:
+        raise ScenarioError(path, [f"not valid YAML: {' '.join(str(error).split())}"]) from None
 
 
 def _meant(path: str) -> str | None:
