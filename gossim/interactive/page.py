@@ -18,7 +18,7 @@ from rich.console import Console
 
 from ..errors import InputError
 from ..scenario.scenario import Scenario, load
-from .outcome import LONGER_S, Cancellable, first_arms, measured_budget_s, outcome
+from .preview import LONGER_S, Cancellable, first_arms, measured_budget_s, outcome
 from .sliders import sliders
 
 if TYPE_CHECKING:
@@ -106,8 +106,7 @@ def view(scenario: Scenario, budget_s: float) -> panel.viewable.Viewable:
     """Return widgets, and figures that follow them. Each viewer gets new ones."""
     import panel
 
-    from .figures import Figures
-    from .native_slider import NativeSlider
+    from .components import Figures, NativeSlider
 
     moving = [(slider, NativeSlider.of(slider, NARROW - 20)) for slider in sliders(scenario)]
     arms = panel.widgets.CheckBoxGroup(

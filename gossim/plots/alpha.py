@@ -8,8 +8,7 @@ from matplotlib.figure import Figure
 
 from ..cluster.stragglers import Persistent
 from ..tables.run_data import RunData
-from .fitting import finish_figure
-from .legends import entries_of
+from .fitting import entries_of, finish_figure
 from .names import HIDDEN, as_text
 from .panels import bottom_panels, panels
 from .style import SHOWN_WORKERS, of_first_seed, points, title

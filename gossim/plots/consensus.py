@@ -10,8 +10,7 @@ from matplotlib.figure import Figure
 from ..tables.run_data import RunData
 from .arm_looks import arm_colours, arm_look
 from .axes import log_scale
-from .fitting import finish_figure
-from .legends import entries_of
+from .fitting import entries_of, finish_figure
 from .lines import band, by_time, lines
 from .names import as_label
 from .panels import single_panel

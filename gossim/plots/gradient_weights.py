@@ -12,8 +12,7 @@ from matplotlib.figure import Figure
 from ..analysis.gradient_weights import GradientWeights
 from ..tables.run_data import RunData
 from .arm_looks import arm_look
-from .fitting import finish_figure
-from .legends import entries_of
+from .fitting import entries_of, finish_figure
 from .names import as_label, as_text
 from .panels import bottom_panels, panels, single_panel
 from .style import points, title

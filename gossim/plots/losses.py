@@ -12,8 +12,7 @@ from matplotlib.figure import Figure
 from ..scenario.scenario import Scenario
 from ..tables.run_data import RunData
 from .axes import log_scale
-from .fitting import finish_figure
-from .legends import entries_of
+from .fitting import entries_of, finish_figure
 from .lines import band, by_steps, by_time, lines
 from .names import as_text
 from .panels import panel_row, single_panel

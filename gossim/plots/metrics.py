@@ -9,8 +9,7 @@ from matplotlib.figure import Figure
 from ..problems.metrics import of_mean_model, on_part
 from ..tables.run_data import RunData
 from .axes import log_scale
-from .fitting import finish_figure
-from .legends import entries_of
+from .fitting import entries_of, finish_figure
 from .lines import band, by_time, lines
 from .losses import unit_of
 from .panels import panels

@@ -6,8 +6,7 @@ from matplotlib.figure import Figure
 
 from ..tables.run_data import RunData
 from .arm_looks import arm_look
-from .fitting import finish_figure
-from .legends import entries_of
+from .fitting import entries_of, finish_figure
 from .lines import by_time, lines
 from .metrics import label_measure
 from .panels import panels

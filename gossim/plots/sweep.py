@@ -12,13 +12,13 @@ from ..tables.sweep_data import SweepData
 from .arm_looks import arm_colours, arm_look
 from .axes import log_scale
 from .bands import band_caption, band_function
-from .fitting import finish_figure
-from .legends import entries_of
+from .fitting import entries_of, finish_figure
 from .names import as_label
 from .style import Look, points, style, title
-from .sweep_lines import crosses, mean_line
 from .sweep_panels import (
     axis_key,
+    crosses,
+    mean_line,
     number_axis,
     panel_rows,
     rows_at,

@@ -17,12 +17,12 @@ from ..analysis.summary import TIME_TO_TARGET
 from ..tables.sweep_data import SweepData
 from .axes import log_scale
 from .bands import lowest_to_highest
-from .fitting import finish_figure
-from .legends import entries_of
+from .fitting import entries_of, finish_figure
 from .names import as_label, as_text
 from .style import points, title
-from .sweep_lines import crosses, mean_line
 from .sweep_panels import (
+    crosses,
+    mean_line,
     number_axis,
     panel_rows,
     rows_at,

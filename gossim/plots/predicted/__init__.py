@@ -8,7 +8,12 @@ from typing import NamedTuple
 
 import numpy as np
 
+from ...algorithms import Algorithm
 from ...algorithms._by_path import Unimported
+from ...algorithms.adpsgd import ADPSGD
+from ...algorithms.dpsgd import DPSGD
+from ...algorithms.gosgd_push import GoSGDPush
+from ...algorithms.local_sgd import LocalSGD
 from ...cluster.durations import ScipyDistribution
 from ...errors import InputError
 from ...optimizers.schedules import Constant
@@ -16,11 +21,23 @@ from ...optimizers.sgd import SGDSettings
 from ...problems.models.noise import Noise
 from ...scenario.arm import Arm
 from ...tables.run_data import RunData
-from .formulas import FORMULAS
-from .times import mean_compute_s
+from .adpsgd import ADPSGDFormula
+from .base import Formula, mean_compute_s
+from .dpsgd import DPSGDFormula
+from .gosgd_push import GoSGDPushFormula
+from .local_sgd import LocalSGDFormula
 
 POINTS = 200
 """The number of times at which a prediction is computed."""
+
+
+FORMULAS: dict[type[Algorithm], Formula] = {
+    GoSGDPush: GoSGDPushFormula(),
+    ADPSGD: ADPSGDFormula(),
+    LocalSGD: LocalSGDFormula(),
+    DPSGD: DPSGDFormula(),
+}
+"""The formulas apply to exactly these classes. A subclass may do something else."""
 
 
 class Prediction(NamedTuple):

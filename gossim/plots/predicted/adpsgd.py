@@ -10,9 +10,8 @@ import numpy as np
 from ... import theory
 from ...cluster.topology import Complete
 from ...scenario.arm import Arm
-from .base import Formula
+from .base import Formula, assumed_without_waiting, expected_steps
 from .graphs import contact, over_seeds
-from .times import assumed_without_waiting, expected_steps
 
 LARGEST = 32
 """The most workers on a graph that is not complete, because the moments of all pairs have M⁴ coefficients."""

@@ -16,9 +16,8 @@ from ...algorithms.dpsgd import DPSGD
 from ...cluster.durations import ScipyDistribution
 from ...cluster.topology.spectral import DENSE, spectrum
 from ...scenario.arm import Arm
-from .base import Formula
+from .base import Formula, mean_compute_s, message_s, unlike_links
 from .graphs import mixing, over_seeds
-from .times import mean_compute_s, message_s, unlike_links
 
 ROUNDING = 1e-9
 """A time this close to the end of a round, as a share of the round, counts as its end."""

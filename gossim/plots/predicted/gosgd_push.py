@@ -14,8 +14,7 @@ from ... import theory
 from ...algorithms.gosgd_push import GoSGDPush
 from ...cluster.topology import Complete
 from ...scenario.arm import Arm
-from .base import Formula
-from .times import assumed_without_waiting, expected_steps
+from .base import Formula, assumed_without_waiting, expected_steps
 
 FOLLOWED_WORKERS, FEWEST_PATHS = 4096, 16
 """Workers in all paths together, so that there are many paths if there are few workers. The mean square is then

@@ -20,8 +20,7 @@ from ...cluster.durations import ScipyDistribution
 from ...cluster.scipy_distributions import continuous_distributions
 from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes
-from .base import Formula
-from .times import link, mean_compute_s, unlike_links
+from .base import Formula, link, mean_compute_s, unlike_links
 
 
 class LocalSGDFormula(Formula):

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 CELLS = (
     "import gossim\nshown = gossim.lab('scenarios/straggler.yaml')\nshown",
     """import panel
-from gossim.interactive.native_slider import NativeSlider
+from gossim.interactive.components import NativeSlider
 
 slider, loss = shown.select(NativeSlider)[0], shown.select(panel.pane.Plotly)[0]
 before = loss.object

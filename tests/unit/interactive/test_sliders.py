@@ -8,9 +8,8 @@ from typing import Any
 import pytest
 
 from gossim import InputError, Scenario, ScenarioError
-from gossim.interactive.outcome import outcome, pictures
+from gossim.interactive.preview import BUDGET_S, outcome, pictures, shorten_scenario
 from gossim.interactive.sliders import apply_sliders, sliders
-from gossim.interactive.smaller import BUDGET_S, shorten_scenario
 from support.reports import small_run
 from support.runs import estimated_s
 from support.scenarios import BASE, DIGITS

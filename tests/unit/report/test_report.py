@@ -17,9 +17,9 @@ import yaml
 import gossim
 from gossim import InputError, Results
 from gossim.report import animation as animations
+from gossim.report.animation import places
 from gossim.report.curves import tick_marks
 from gossim.report.page import LARGEST_PAGE, animation_page, film_page, page
-from gossim.report.places import places
 from support.algorithms import OWN_PUSH
 from support.commands import gossim_command
 from support.reports import EVIL, data_of, small_run

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import html
 from pathlib import Path
+from typing import ClassVar
 
 import panel
 import param
 from panel.custom import JSComponent
 
 from ..report.curves import Chart
-from .outcome import Redrawn
+from .preview import Redrawn
+from .sliders import Slider
 
 ALL = {"flex": "1 1 600px", "min-width": "0", "max-width": "1200px"}
 HALF = {"flex": "1 1 440px", "min-width": "min(300px, 100%)", "max-width": "620px"}
@@ -70,3 +72,22 @@ class _Pane:
         self._head.object = f"<h2 style='font-size:1em;margin:0'>{html.escape(chart.heading)}</h2>{note}"
         self._plot.object = chart.figure.update_layout(dragmode=False)  # so that a finger scrolls the page
         self.whole.visible = True
+
+
+class NativeSlider(JSComponent):
+    """The browser's own slider. `place` counts the values from 0, and changes when the slider is released."""
+
+    label = param.String()
+    texts = param.List(item_type=str)
+    place = param.Integer()
+
+    _esm = Path(__file__).with_name("slider.js")
+    _stylesheets: ClassVar[list[str]] = [
+        "input { display: block; width: 100%; margin: 0.3em 0 0 } output { font-weight: bold }"
+    ]
+
+    @classmethod
+    def of(cls, slider: Slider, width: int) -> NativeSlider:
+        """Return the widget of a slider, at its initial value."""
+        place = slider.values.index(slider.start)
+        return cls(label=slider.label, texts=slider.texts(), place=place, width=width, margin=(5, 10))
