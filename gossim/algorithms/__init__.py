@@ -1,4 +1,8 @@
-"""The algorithms, one file each, by the name that scenarios use. A new file in this folder is found automatically."""
+"""The built-in algorithms, and the public classes for writing a custom one.
+
+Each built-in algorithm is in a file that has the name used in scenarios. A new file in this folder is found
+automatically. Files that start with an underscore hold the base classes and helpers that the algorithms share.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +12,20 @@ from typing import Annotated
 
 from ..schema.by_file import class_in_file
 from ..schema.chosen import ChosenBy
+from ..sim.collectives.base import Averaging
+from ..sim.network.message import Message
+from ..sim.nodes.rpc import Reply
+from ..sim.nodes.server import Server
+from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, capabilities_of, declare
+from ..sim.state.protocols import Process
 from . import _by_path
 from ._base import Algorithm
+from ._compressing import Compressing, Compressor, WithErrorFeedback
+from ._compression import COMPRESSIONS
+from ._exchange import ParameterExchange
+from ._families import BetweenExchanges, BiasCorrected, InRounds, Overlapping, WithCollective, WithServer
+from ._local_steps import LocalStepsWithServer
 
 
 class _Files(Mapping[str, type[Algorithm]]):
@@ -40,4 +56,29 @@ ALGORITHMS: Mapping[str, type[Algorithm]] = _Files()
 
 AnyAlgorithm = Annotated[Algorithm, ChosenBy("name", ALGORITHMS, _by_path.parse_algorithm, when=_by_path.is_path)]
 
-__all__ = ["ALGORITHMS", "Algorithm", "AnyAlgorithm"]
+__all__ = [
+    "ALGORITHMS",
+    "COMPRESSIONS",
+    "Algorithm",
+    "AnyAlgorithm",
+    "Averaging",
+    "BetweenExchanges",
+    "BiasCorrected",
+    "Capability",
+    "Compressing",
+    "Compressor",
+    "InRounds",
+    "LocalStepsWithServer",
+    "Message",
+    "Overlapping",
+    "ParameterExchange",
+    "Process",
+    "Reply",
+    "Server",
+    "WithCollective",
+    "WithErrorFeedback",
+    "WithServer",
+    "Worker",
+    "capabilities_of",
+    "declare",
+]

@@ -11,6 +11,7 @@ from ..settings import Settings
 from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import STANDARD_FIELDS, capabilities_of
 from ..sim.state.protocols import Process
 
 
@@ -105,12 +106,8 @@ class Algorithm(Frozen):
 
 
 def built_in_parameter(algorithm: Algorithm, name: str, otherwise: Any) -> Any:
-    """Return a parameter that built-in algorithms have, or `otherwise` if this one has none.
+    """Return the field `name` if the algorithm declares that it has the standard meaning, and `otherwise` if not.
 
-    Your own algorithms may mean something else by the same name, so only parameters that a built-in class defines are
-    returned.
+    A user-defined algorithm may use the same name for something else.
     """
-    for cls in type(algorithm).__mro__:
-        if name in vars(cls) or name in vars(cls).get("__annotations__", {}):
-            return getattr(algorithm, name) if cls.__module__.startswith(f"{__package__}.") else otherwise
-    return otherwise
+    return getattr(algorithm, name, otherwise) if STANDARD_FIELDS[name] in capabilities_of(algorithm) else otherwise

@@ -13,6 +13,7 @@ from ..files import trust
 from ..process.global_rng import module_named
 from ..schema.violations import broken_at
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import capabilities_of, declare
 from ._base import Algorithm, Process
 
 _ready: dict[type[Algorithm], type[Algorithm]] = {}
@@ -59,9 +60,10 @@ def _named_by_path(cls: type[Algorithm], path: str) -> type[Algorithm]:
     if cls.model_fields["name"].annotation is str:
         return cls
     if cls not in _ready:
-        _ready[cls] = create_model(
+        named = create_model(
             cls.__name__, __base__=cls, __module__=cls.__module__, __doc__=cls.__doc__, name=(str, path)
         )
+        _ready[cls] = declare(capabilities_of(cls))(named)
     return _ready[cls]
 
 

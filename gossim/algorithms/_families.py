@@ -13,6 +13,7 @@ from ..schema.violations import short
 from ..settings import Settings
 from ..sim.collectives.base import Averaging
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Algorithm, Process
 from ._compressing import Compressing
 
@@ -38,6 +39,7 @@ def unfit_in_pairs(settings: Settings, timeout_s: float | None, static: bool = F
     return None
 
 
+@declare(Capability.STANDARD_COLLECTIVE)
 class WithCollective(Compressing):
     """Base class for algorithms that average with a `collective`.
 
@@ -101,6 +103,7 @@ class WithCollective(Compressing):
         return None
 
 
+@declare(Capability.STANDARD_BUCKETS)
 class Overlapping(WithCollective):
     """Base class for algorithms that can overlap the collective with the backward pass, as DDP does.
 

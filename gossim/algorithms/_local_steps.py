@@ -9,11 +9,13 @@ from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressor
 from ._families import WithServer
 
 
+@declare(Capability.EPOCHS_BY_STEPS)
 class LocalStepsWithServer(WithServer):
     """Takes `local_steps` from a server's x, sends the server their change or their result, and continues from its
     answer.

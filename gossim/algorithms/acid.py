@@ -9,12 +9,14 @@ from ..settings import Settings
 from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange
 from ._families import unfit_in_pairs
 
 
+@declare(Capability.FAST)
 class ACiD(Compressing):
     """A²CiD²: asynchronous pairwise gossip with continuous-time momentum, which accelerates averaging on poorly
     connected graphs.

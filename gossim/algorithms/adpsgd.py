@@ -7,12 +7,14 @@ from ..settings import Settings
 from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, unfit_in_pairs
 
 
+@declare(Capability.FAST)
 class ADPSGD(BetweenExchanges, Compressing):
     """AD-PSGD: in every step, a worker averages with one random neighbour while it computes its gradient.
 

@@ -5,11 +5,13 @@ from typing import ClassVar, Literal
 from ..schema.fields import Index, Quantity
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressor, WithErrorFeedback
 from ._families import Overlapping
 
 
+@declare(Capability.FAST | Capability.AVERAGES_EVERY_GRADIENT)
 class AllReduce(WithErrorFeedback, Overlapping):
     """Synchronous SGD: in every round, all workers apply the mean of their gradients.
 

@@ -7,10 +7,12 @@ from ..schema.fields import Count, Fraction01, NonNegative, Positive, Quantity
 from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
+from ..sim.state.capabilities import Capability, declare
 from ._compressing import WithErrorFeedback
 from ._local_steps import LocalStepsWithServer
 
 
+@declare(Capability.FAST)
 class AsyncLocalSGD(WithErrorFeedback, LocalStepsWithServer):
     """Asynchronous local SGD: workers send the update from several local steps to a server with delayed Nesterov
     momentum.

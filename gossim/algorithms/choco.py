@@ -5,11 +5,13 @@ from typing import ClassVar, Literal
 from ..schema.fields import Probability
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compression import AnyCompression
 from ._families import BetweenExchanges, InRounds
 
 
+@declare(Capability.FAST)
 class Choco(BetweenExchanges, InRounds):
     """CHOCO-SGD: neighbours keep public copies x̂ of each other's parameters, and update them with compressed
     differences.

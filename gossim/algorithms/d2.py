@@ -7,6 +7,7 @@ from ..cluster.topology.spectral import smallest_eigenvalue
 from ..errors import RunError
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BiasCorrected
@@ -15,6 +16,7 @@ MANY_LINKS = 10**6
 """Total number of links above which checking the mixing matrix takes seconds."""
 
 
+@declare(Capability.FAST)
 class D2(BiasCorrected):
     """D²: D-PSGD with a correction from the previous step, which removes the bias caused by non-IID data.
 

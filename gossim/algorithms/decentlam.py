@@ -4,11 +4,13 @@ from typing import Literal
 
 from ..schema.fields import Fraction01
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds
 
 
+@declare(Capability.FAST)
 class DecentLaM(BetweenExchanges, InRounds):
     """DecentLaM: D-PSGD with momentum on the combined gradient and averaging step, so that momentum adds no bias.
 

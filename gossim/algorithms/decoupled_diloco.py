@@ -13,11 +13,13 @@ from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._averages import mean, norm_and_direction
 from ._base import Process
 from ._fragments import Fragment, InFragments
 
 
+@declare(Capability.FAST)
 class DecoupledDiLoCo(InFragments):
     """Decoupled DiLoCo: workers never wait, and a server takes an outer step when a quorum of them has sent updates.
 

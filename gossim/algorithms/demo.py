@@ -13,12 +13,14 @@ from ..schema.fields import Count, Fraction01
 from ..schema.violations import broken_at
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._blocks import Blocks, BlockTopKFunction, CosineFunction, InverseCosineFunction, NonzeroFunction
 from ._compression import TopK
 from ._families import WithCollective
 
 
+@declare(Capability.FAST)
 class DeMo(WithCollective):
     """DeMo: workers keep local momenta and exchange only their largest frequency components.
 

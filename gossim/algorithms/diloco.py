@@ -9,11 +9,13 @@ from ..schema.fields import Index
 from ..schema.violations import broken_at
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._families import Overlapping
 from ._fragments import Fragment, InFragments
 
 
+@declare(Capability.FAST)
 class DiLoCo(InFragments, Overlapping):
     """DiLoCo: workers take H local optimizer steps, then an outer optimizer applies their mean update.
 

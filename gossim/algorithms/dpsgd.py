@@ -3,11 +3,13 @@ from __future__ import annotations
 from typing import Literal
 
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds
 
 
+@declare(Capability.FAST)
 class DPSGD(BetweenExchanges, InRounds):
     """D-PSGD (decentralized SGD): in every round, each worker averages with its neighbours, weighted by a mixing matrix
     W.

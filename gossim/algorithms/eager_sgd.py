@@ -4,11 +4,13 @@ from typing import ClassVar, Literal
 
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressor, WithErrorFeedback
 from ._families import WithCollective
 
 
+@declare(Capability.FAST)
 class EagerSGD(WithErrorFeedback, WithCollective):
     """Eager-SGD: synchronous SGD with a partial all-reduce that does not wait for all workers.
 

@@ -7,12 +7,14 @@ from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange
 from ._families import WithServer
 
 
+@declare(Capability.FAST)
 class EASGD(Compressing, WithServer):
     """Asynchronous elastic averaging SGD: every τ steps, a worker and a central model on a server move towards each
     other.

@@ -6,11 +6,13 @@ from ..cluster.topology.redrawn import RedrawnRegular
 from ..schema.fields import Count
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds
 
 
+@declare(Capability.FAST)
 class ELOracle(BetweenExchanges, InRounds):
     """EL-Oracle: synchronous epidemic learning on a new random s-regular graph in every round.
 

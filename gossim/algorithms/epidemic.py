@@ -5,12 +5,14 @@ from typing import ClassVar, Literal
 from ..schema.fields import Count
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges
 
 
+@declare(Capability.FAST)
 class Epidemic(BetweenExchanges, Compressing):
     """Epidemic learning: after each step, a worker sends its parameters to k random peers and averages those it has
     received.

@@ -3,9 +3,11 @@ from __future__ import annotations
 from typing import ClassVar, Literal
 
 from ..cluster.topology import TopologySettings
+from ..sim.state.capabilities import Capability, declare
 from .d2 import D2
 
 
+@declare(Capability.FAST)
 class ExactDiffusion(D2):
     """Exact diffusion: `d2` with (I + W)/2 in place of W, which allows any symmetric mixing matrix.
 

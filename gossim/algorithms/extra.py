@@ -3,11 +3,13 @@ from __future__ import annotations
 from typing import Literal
 
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BiasCorrected
 
 
+@declare(Capability.FAST)
 class EXTRA(BiasCorrected):
     """EXTRA: D-PSGD (combine then adapt) with a correction from the previous step, which removes the bias caused by
     non-IID data.

@@ -6,10 +6,12 @@ from ..schema.fields import Index, NonNegative, SomeProbability
 from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
+from ..sim.state.capabilities import Capability, declare
 from ._compressing import Compressing
 from ._local_steps import LocalStepsWithServer
 
 
+@declare(Capability.FAST)
 class FedAsync(Compressing, LocalStepsWithServer):
     """FedAsync: a server mixes in each worker's parameters on arrival, with a weight that decreases with their
     staleness.

@@ -6,10 +6,12 @@ from ..schema.fields import Count, Positive
 from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
+from ..sim.state.capabilities import Capability, declare
 from ._compressing import WithErrorFeedback
 from ._local_steps import LocalStepsWithServer
 
 
+@declare(Capability.FAST)
 class FedBuff(WithErrorFeedback, LocalStepsWithServer):
     """FedBuff: workers send the update from several local steps to a server, which buffers K updates before it applies
     them.

@@ -7,12 +7,14 @@ from ..settings import Settings
 from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, may_lose_answers
 
 
+@declare(Capability.FAST)
 class GoSGDPull(BetweenExchanges, Compressing):
     """GoSGD, pull variant: with probability p, a worker requests a random peer's parameters and half of its mixing
     weight.

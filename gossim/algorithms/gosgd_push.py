@@ -4,12 +4,14 @@ from typing import ClassVar, Literal
 
 from ..schema.fields import Probability
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges
 
 
+@declare(Capability.FAST | Capability.ONLY_SENDS_AFTER_STEPS)
 class GoSGDPush(BetweenExchanges, Compressing):
     """GoSGD: with probability p, a worker sends its parameters and half of its mixing weight to a random peer.
 

@@ -5,11 +5,13 @@ from typing import Literal
 from ..schema.fields import Count
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds, WithCollective
 
 
+@declare(Capability.FAST)
 class GossipPGA(BetweenExchanges, InRounds, WithCollective):
     """Gossip-PGA: D-PSGD in which every H-th round averages over all workers instead of the neighbours.
 

@@ -8,11 +8,13 @@ import numpy as np
 from ..rng import Purpose, stream
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds
 
 
+@declare(Capability.FAST)
 class GossipGraD(BetweenExchanges, InRounds):
     """GossipGraD: each worker sends one message per step to a rotating partner, so information reaches all workers in
     ⌈log₂ M⌉ steps.

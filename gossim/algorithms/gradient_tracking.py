@@ -4,11 +4,13 @@ from typing import ClassVar, Literal
 
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds
 
 
+@declare(Capability.FAST)
 class GradientTracking(BetweenExchanges, InRounds):
     """Gradient tracking (DIGing): neighbours average their parameters and their estimates y of the global gradient,
     which removes the bias caused by non-IID data.

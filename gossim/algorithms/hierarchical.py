@@ -4,11 +4,13 @@ from typing import ClassVar, Literal
 
 from ..schema.fields import Count, Probability
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, WithCollective
 
 
+@declare(Capability.FAST | Capability.STANDARD_GROUP_SIZE)
 class Hierarchical(BetweenExchanges, WithCollective):
     """All-reduce within groups and gossip between groups, for clusters with fast links inside each group.
 

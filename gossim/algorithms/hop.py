@@ -5,11 +5,13 @@ from typing import ClassVar, Literal
 from ..schema.fields import Count, Index
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds
 
 
+@declare(Capability.FAST)
 class Hop(BetweenExchanges, InRounds):
     """Hop: D-PSGD in which a worker skips its `backup` slowest neighbours, but stays within a bounded number of rounds
     of each.

@@ -5,11 +5,13 @@ from typing import ClassVar, Literal
 from ..schema.fields import Count
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressor, WithErrorFeedback
 from ._families import Overlapping
 
 
+@declare(Capability.FAST)
 class LocalSGD(WithErrorFeedback, Overlapping):
     """Local SGD (PerSyn, FedAvg): workers train independently and average their parameters every τ steps.
 

@@ -6,11 +6,13 @@ from ..schema.bounds import Bounds
 from ..schema.fields import AS_WHOLE, Count
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import WithCollective
 
 
+@declare(Capability.FAST | Capability.STANDARD_GROUP_SIZE)
 class Moshpit(WithCollective):
     """Moshpit SGD: every τ steps, each worker averages within a small group that changes in every round.
 

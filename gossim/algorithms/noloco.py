@@ -8,11 +8,13 @@ from ..schema.bounds import Bounds
 from ..schema.fields import AS_WHOLE, Count, Fraction01, NonNegative
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import InRounds
 
 
+@declare(Capability.FAST | Capability.STANDARD_GROUP_SIZE)
 class NoLoCo(InRounds):
     """NoLoCo: DiLoCo without an all-reduce, in which random pairs of workers take the outer step and move towards each
     other.

@@ -5,11 +5,13 @@ from typing import ClassVar, Literal
 from ..schema.fields import Count
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds
 
 
+@declare(Capability.FAST)
 class OSGP(BetweenExchanges, InRounds):
     """Overlap stochastic gradient push: `sgp` in which workers compute while their messages are in flight.
 
@@ -46,7 +48,7 @@ class OSGP(BetweenExchanges, InRounds):
         return None
 
     def worker(self, w: Worker) -> Process:
-        return self.with_one(w) if self.outstanding == "one" else self.with_many(w)
+        yield from self.with_one(w) if self.outstanding == "one" else self.with_many(w)
 
     def with_one(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)

@@ -7,6 +7,7 @@ from typing import ClassVar, Literal, NamedTuple
 from ..cluster.topology import Complete, Topology
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compression import FragmentFunction
 from ._families import BetweenExchanges, InRounds
@@ -20,6 +21,7 @@ class Relayed(NamedTuple):
     counts: dict[int, int]
 
 
+@declare(Capability.FAST)
 class RelaySGD(BetweenExchanges, InRounds):
     """RelaySGD: sums are relayed along a spanning tree, so each worker averages delayed parameters from all workers.
 

@@ -7,11 +7,13 @@ from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressor, WithErrorFeedback
 from ._families import THE_SERVER_STEPS, WithServer
 
 
+@declare(Capability.FAST)
 class Rennala(WithErrorFeedback, WithServer):
     """Rennala SGD: a server averages the first B gradients computed at its current parameters, and discards stale ones.
 

@@ -3,9 +3,11 @@ from __future__ import annotations
 from typing import ClassVar, Literal
 
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Algorithm, Process
 
 
+@declare(Capability.FAST)
 class SGD(Algorithm):
     """Plain SGD without communication: x ← x − η ∇L(x). With one worker, it is the baseline for all other algorithms.
 

@@ -4,11 +4,13 @@ from typing import ClassVar, Literal
 
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds
 
 
+@declare(Capability.FAST)
 class SGP(BetweenExchanges, InRounds):
     """Stochastic gradient push: D-PSGD with push-sum averaging, for directed and time-varying graphs.
 

@@ -9,6 +9,7 @@ from ..schema.fields import Count
 from ..settings import Settings
 from ..sim.network.message import Message
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compression import FragmentFunction
 from ._exchange import ParameterExchange
@@ -16,6 +17,7 @@ from ._families import BetweenExchanges, InRounds
 from ._fragments import check_fragments, combine_by_fragment
 
 
+@declare(Capability.FAST)
 class Shatter(BetweenExchanges, InRounds):
     """Shatter: a worker splits its parameters into k fragments, and sends each to different random peers in every
     round.

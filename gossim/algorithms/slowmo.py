@@ -5,11 +5,13 @@ from typing import ClassVar, Literal
 from ..schema.fields import Count, Fraction01, Positive
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, InRounds, WithCollective
 
 
+@declare(Capability.FAST)
 class SlowMo(BetweenExchanges, InRounds, WithCollective):
     """SlowMo: τ steps of a base algorithm, then a global average with a slow outer momentum.
 

@@ -6,11 +6,13 @@ from ..rng import Purpose, key
 from ..schema.fields import SomeProbability
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compression import RandomK, RandomKFunction
 from ._families import WithCollective
 
 
+@declare(Capability.FAST)
 class SPARTA(WithCollective):
     """SPARTA: after every step, all workers average a small random subset of their parameters.
 

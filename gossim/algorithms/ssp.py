@@ -8,11 +8,13 @@ from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressor, WithErrorFeedback
 from ._families import THE_SERVER_STEPS, WithServer
 
 
+@declare(Capability.FAST)
 class SSP(WithErrorFeedback, WithServer):
     """Stale synchronous parallel: Downpour SGD in which no worker gets more than `staleness` gradients ahead of the
     slowest.

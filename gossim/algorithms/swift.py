@@ -4,12 +4,14 @@ from typing import ClassVar, Literal
 
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges
 
 
+@declare(Capability.FAST)
 class SWIFT(BetweenExchanges, Compressing):
     """SWIFT: wait-free gossip in which a worker averages with the latest parameters received from each neighbour.
 

@@ -11,9 +11,7 @@ from functools import partial
 from itertools import count
 from typing import Any
 
-from ..algorithms._families import WithCollective
-from ..algorithms.allreduce import AllReduce
-from ..algorithms.gosgd_push import GoSGDPush
+from ..algorithms import Capability, WithCollective
 from ..cluster.faults import Crash
 from ..errors import ProcessLost, RunError
 from ..program import Probe, expanded
@@ -143,16 +141,17 @@ class Controller:
         step = worker.optimizer.plain if worker.optimizer else (1.0, 0.0)
         if self._averages_ahead():
             return SpeculativeStep(step, average=(1 / worker.workers, worker.context.message_bytes))
-        only_pushes = worker.listens and isinstance(self.arm.algorithm, GoSGDPush)  # which leaves x as it is
-        goes_on = isinstance(event, OneStep) and (only_pushes or not event.is_last)
+        only_sends = worker.listens and Capability.ONLY_SENDS_AFTER_STEPS in worker.context.capabilities
+        goes_on = isinstance(event, OneStep) and (only_sends or not event.is_last)
         return SpeculativeStep(step, worker.listens) if goes_on else SpeculativeStep()
 
     def _averages_ahead(self) -> bool:
         """Return whether every gradient is sure to be averaged with all others, as it is."""
-        arm, own, context = self.arm, self.arm.algorithm, self.world.context
-        is_plain = type(own) is AllReduce and not (own.goes_on_without(arm) or own.compresses or arm.restart)
+        arm, algorithm, context = self.arm, self.arm.algorithm, self.world.context
         return (
-            is_plain
+            Capability.AVERAGES_EVERY_GRADIENT in context.capabilities
+            and isinstance(algorithm, WithCollective)
+            and not (algorithm.goes_on_without(arm) or algorithm.compresses or arm.restart)
             and arm.workers > 1
             and not context.counts_for
             and context.message_bytes >= self.journal.like.nbytes

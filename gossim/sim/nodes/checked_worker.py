@@ -16,7 +16,8 @@ from types import CodeType
 from typing import Any
 
 from ...errors import RunError
-from ..state.protocols import DistributedAlgorithm, is_built_in
+from ..state.capabilities import Capability, capabilities_of
+from ..state.protocols import DistributedAlgorithm
 from .worker import Worker
 from .yield_check import misused_in_source
 
@@ -36,10 +37,9 @@ MOST_CALLS = 100_000
 """Of one worker at one instant, besides ten for each worker that it may talk to."""
 
 
-class CheckedWorker(Worker):
-    """A worker whose verbs raise RunError if their event is dropped, or if simulated time stands still."""
+class GradientCountingWorker(Worker):
+    """A worker that counts every gradient towards `until.epochs`, even if a step uses several."""
 
-    _instant, _calls = -1, 0
     _surplus = 0  # gradients beyond one for each step
 
     def count_step(self) -> None:
@@ -51,6 +51,12 @@ class CheckedWorker(Worker):
             context.steps.end_sooner(context.steps_in_epochs)
         super().count_step()
 
+
+class CheckedWorker(GradientCountingWorker):
+    """A worker whose methods raise RunError if their event is dropped, or if simulated time does not advance."""
+
+    _instant, _calls = -1, 0
+
     def _is_stuck(self) -> bool:
         """Count a call, and return whether there were too many at this instant."""
         now = self.context.clock.now
@@ -60,8 +66,9 @@ class CheckedWorker(Worker):
 
 def worker_class(algorithm: DistributedAlgorithm) -> type[Worker]:
     """Return the class of an algorithm's workers. Raises RunError if its method `worker` can never yield."""
-    if is_built_in(algorithm):
-        return Worker
+    capabilities = capabilities_of(algorithm)
+    if Capability.NO_YIELD_CHECKS in capabilities:
+        return Worker if Capability.EPOCHS_BY_STEPS in capabilities else GradientCountingWorker
     code = getattr(algorithm.worker, "__code__", None)
     if code and not any(each.opname.startswith(("YIELD", "RETURN")) for each in dis.get_instructions(code)):
         raise RunError(f"the algorithm '{algorithm.name}': its method `worker` must yield, as in `yield w.compute()`")

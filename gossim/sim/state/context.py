@@ -14,7 +14,8 @@ from ..core.timeline import Timeline
 from ..network.network import Network
 from ..network.transport import LinksOfMachines, Machines, MeasuredMachines
 from .accounting import Stalls
-from .protocols import DistributedAlgorithm, is_built_in
+from .capabilities import Capability, capabilities_of
+from .protocols import DistributedAlgorithm
 from .restarts import Restarts
 from .step_count import Steps
 
@@ -31,7 +32,7 @@ class Context:
         seed: The seed of all random numbers.
         message_bytes: The size of one parameter vector on the network.
         learns: Whether there are gradients. Without them, the program has only probes.
-        stepwise: Whether every local step is a separate event. Always true for user-defined algorithms.
+        stepwise: Whether every local step is a separate event. Always true without `Capability.PLANNED_STEPS`.
         gradient_steps: The number of steps of all workers together that ends the run, or None.
         timeline_limit: The number of intervals of the timeline to record.
         finish: Called with the time, in seconds, of the last of the `gradient_steps`.
@@ -71,11 +72,13 @@ class Context:
             self.network.sharing = LinksOfMachines(self.machines, self.network.links)
         if settings.prices and settings.prices.between_regions_per_gb is not None:
             self.network.regions = links.regions()
-        # Your own algorithm may step along several gradients at once. Then the epochs have fewer steps, as it goes.
-        own = not algorithm.worker.__module__.startswith("gossim.")
-        self.steps_in_epochs = settings.gradients_in_epochs() if own else None
+        self.capabilities = capabilities_of(algorithm)
+        # A step may use several gradients. `until.epochs` then allows fewer steps, which is found out during the run.
+        by_steps = Capability.EPOCHS_BY_STEPS in self.capabilities
+        self.steps_in_epochs = None if by_steps else settings.gradients_in_epochs()
         # Planned steps bypass the worker's methods and defer updates of its state, which user code could observe.
-        stepwise = stepwise or machines is not None or own or not is_built_in(algorithm)
+        can_plan = Capability.PLANNED_STEPS in self.capabilities and self.steps_in_epochs is None
+        stepwise = stepwise or machines is not None or not can_plan
         self.steps = Steps(self.clock, self.network, gradient_steps, stepwise, finish)
         self.restarts = (
             Restarts(settings.restart, self.clock, self.program)

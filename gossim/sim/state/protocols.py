@@ -142,8 +142,3 @@ class Peers:
         """Return the worker or server with this number."""
         count = len(self.workers)
         return self.workers[number] if number < count else self.servers[number - count]
-
-
-def is_built_in(algorithm: DistributedAlgorithm) -> bool:
-    """Return whether gossim defines the algorithm's class. A user's subclass of such a class is not built in."""
-    return type(algorithm).__module__.startswith("gossim.")

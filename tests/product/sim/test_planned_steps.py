@@ -7,6 +7,7 @@ from typing import Any, ClassVar
 import pytest
 
 from gossim import Algorithm, RunError
+from gossim.algorithms import Capability, declare  # noqa: TID251
 from gossim.testing import trajectory
 from support.algorithms import ALGORITHMS, UNRELIABLE
 from support.cases import in_turn
@@ -133,13 +134,7 @@ def test_the_age_of_messages_of_a_run_that_broke_is_of_those_that_are_reckoned()
     assert staleness(1000.0) == (None, seconds)
 
 
-def as_built_in(cls):
-    """Let an algorithm plan its steps, which only built-in ones do."""
-    cls.__module__ = cls.worker.__module__ = "gossim.algorithms"
-    return cls
-
-
-@as_built_in
+@declare(Capability.FAST)
 class Odd(Algorithm):
     """Worker 0 plans its steps, the others do something to it meanwhile, or on their own."""
 
@@ -187,7 +182,7 @@ def test_reading_a_worker_during_planned_steps_changes_nothing(until: dict[str, 
     same(unbatched, trajectory(arm, window=10**9))
 
 
-@as_built_in
+@declare(Capability.FAST)
 class Late(Algorithm):
     """Takes what has come only now and then."""
 

@@ -1,0 +1,158 @@
+"""What gossim does with an algorithm depends on the capabilities it declares, not on where its class is defined."""
+
+from __future__ import annotations
+
+import importlib
+import inspect
+import re
+import warnings
+from types import SimpleNamespace
+
+import pandas as pd
+import pytest
+from pydantic import ValidationError, create_model
+
+import gossim
+from gossim.algorithms import ALGORITHMS as REGISTRY
+from gossim.algorithms import Algorithm, Capability, Worker, capabilities_of, declare
+from gossim.algorithms._base import built_in_parameter
+from gossim.real.controller import Controller
+from support.algorithms import ALGORITHMS
+from support.scenarios import only_arm, scenario, world_of
+
+NONE = Capability(0)
+
+
+def copy_of(name, folder):
+    """Save the source of a built-in algorithm as a user's module, and return its section of a scenario."""
+    source = inspect.getsource(inspect.getmodule(REGISTRY[name]))
+    source = source.replace("from ..", "from gossim.").replace("from .", "from gossim.algorithms.")
+    (folder / f"copy_of_{name}.py").write_text(source, encoding="utf-8")
+    importlib.invalidate_caches()
+    return {**ALGORITHMS[name], "name": f"copy_of_{name}:{REGISTRY[name].__name__}"}
+
+
+def count_events(arm):
+    world, events = world_of(arm), 0
+    while not world.finished:
+        world.clock.step()
+        events += 1
+    return events
+
+
+@pytest.mark.parametrize("name", REGISTRY)
+def test_a_copy_of_a_built_in_algorithm_has_the_same_capabilities_and_events(name, folder):
+    original, copy = (only_arm(algorithm=a, until={"time_s": 2}) for a in (ALGORITHMS[name], copy_of(name, folder)))
+    assert Capability.FAST in capabilities_of(original.algorithm)
+    assert capabilities_of(copy.algorithm) == capabilities_of(original.algorithm)
+    assert type(world_of(copy).workers[0]) is Worker
+    assert count_events(copy) == count_events(original)
+
+
+@pytest.mark.parametrize("name", ["gosgd_push", "allreduce", "local_sgd", "moshpit", "rennala"])
+def test_a_copy_of_a_built_in_algorithm_gives_the_same_tables(name, folder):
+    original, copy = (
+        gossim.run(scenario(algorithm=section, until={"time_s": 2}), quiet=True)
+        for section in (ALGORITHMS[name], copy_of(name, folder))
+    )
+    for table in ("probes", "workers", "timeline", "exchanges", "activities"):
+        pd.testing.assert_frame_equal(getattr(copy, table), getattr(original, table), check_exact=True)
+
+
+class TwoGradients(Algorithm):
+    def worker(self, w):
+        while True:
+            w.give_back(w.gradient())
+            yield from w.local_steps(1)
+
+
+@pytest.mark.parametrize(
+    ("capabilities", "steps"),
+    [(NONE, 50), (Capability.PLANNED_STEPS | Capability.NO_YIELD_CHECKS, 50), (Capability.FAST, 100)],
+)
+def test_epochs_count_gradients_unless_declared_otherwise(capabilities, steps, monkeypatch):
+    algorithm = declare(capabilities)(create_model("Declared", __base__=TwoGradients))()
+    arm = only_arm(workers=1, until={"gradient_steps": 100}).model_copy(update={"algorithm": algorithm})
+    monkeypatch.setattr(type(arm), "gradients_in_epochs", lambda _: 100)
+    world = world_of(arm)
+    while not world.finished:
+        world.clock.step()
+    assert world.gradient_steps == steps
+
+
+def test_an_undeclared_algorithm_is_checked_and_runs_stepwise_in_any_module():
+    cls = create_model("Anywhere", __base__=TwoGradients, __module__="gossim.algorithms.anywhere")
+    world = world_of(only_arm().model_copy(update={"algorithm": cls()}))
+    assert capabilities_of(cls) == NONE
+    assert world.steps.stepwise
+    assert type(world.workers[0]) is not Worker
+
+
+@pytest.mark.parametrize(
+    ("name", "inherited"),
+    [
+        ("dpsgd", NONE),
+        ("fedbuff", NONE),
+        ("gosgd_push", Capability.ONLY_SENDS_AFTER_STEPS),
+        ("allreduce", Capability.STANDARD_COLLECTIVE | Capability.STANDARD_BUCKETS),
+        ("moshpit", Capability.STANDARD_COLLECTIVE | Capability.STANDARD_GROUP_SIZE),
+    ],
+)
+def test_subclasses_inherit_only_the_documented_capabilities(name, inherited):
+    class Unchanged(REGISTRY[name]):
+        pass
+
+    class Overriding(REGISTRY[name]):
+        def worker(self, w):
+            yield from super().worker(w)
+
+    assert capabilities_of(Unchanged) == inherited | Capability.EPOCHS_BY_STEPS
+    assert capabilities_of(Overriding) == inherited
+
+
+def test_patching_the_worker_method_voids_the_declaration(monkeypatch):
+    monkeypatch.setattr(REGISTRY["sgd"], "worker", TwoGradients.worker)
+    assert capabilities_of(REGISTRY["sgd"]) == NONE
+
+
+@pytest.mark.parametrize("field", ["group_size", "buckets", "collective", "capabilities", "planned_steps", "declare"])
+def test_a_field_of_a_user_declares_nothing_and_stays_required(field):
+    with warnings.catch_warnings(action="error"):
+        cls = create_model("WithField", __base__=TwoGradients, **{field: (int, ...)})
+    assert capabilities_of(cls(**{field: 99})) == NONE
+    with pytest.raises(ValidationError, match=field):
+        cls()
+
+
+def test_a_field_has_its_standard_meaning_until_it_is_redefined():
+    plain = create_model("Plain", __base__=TwoGradients, group_size=(int, 9))
+    declared = declare(Capability.STANDARD_GROUP_SIZE)(create_model("Declared", __base__=plain))
+    inheriting = create_model("Inheriting", __base__=declared)
+    redefining = create_model("Redefining", __base__=declared, group_size=(int, 9))
+    sizes = [built_in_parameter(cls(), "group_size", 0) for cls in (plain, declared, inheriting, redefining)]
+    assert sizes == [0, 9, 9, 0]
+
+
+def test_declarations_add_up_and_need_a_capability():
+    cls = create_model("Twice", __base__=TwoGradients)
+    declare(Capability.STATELESS)(declare(Capability.PLANNED_STEPS)(cls))
+    assert capabilities_of(cls) == Capability.STATELESS | Capability.PLANNED_STEPS
+    with pytest.raises(TypeError, match=re.escape("as in @declare(Capability.FAST)")):
+        declare(cls)
+
+
+def test_a_real_run_averages_ahead_only_if_declared(folder):
+    def averages_ahead(arm):
+        journal = SimpleNamespace(like=SimpleNamespace(nbytes=8))
+        return Controller._averages_ahead(SimpleNamespace(arm=arm, world=world_of(arm), journal=journal))
+
+    copy = copy_of("allreduce", folder)
+    subclass = create_model("Subclass", __base__=REGISTRY["allreduce"])
+    assert averages_ahead(only_arm(algorithm=ALGORITHMS["allreduce"]))
+    assert averages_ahead(only_arm(algorithm=copy))
+    assert not averages_ahead(only_arm(algorithm={**copy, "backup": 1}))
+    assert not averages_ahead(only_arm().model_copy(update={"algorithm": subclass()}))
+
+
+def test_the_worker_class_keeps_its_released_import_path():
+    assert importlib.import_module("gossim.sim.worker").Worker is Worker
