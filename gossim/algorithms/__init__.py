@@ -24,8 +24,15 @@ from ._base import Algorithm
 from ._compressing import Compressing, Compressor, WithErrorFeedback
 from ._compression import COMPRESSIONS
 from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, BiasCorrected, InRounds, Overlapping, WithCollective, WithServer
-from ._local_steps import LocalStepsWithServer
+from ._families import (
+    BetweenExchanges,
+    BiasCorrected,
+    InRounds,
+    LocalStepsWithServer,
+    Overlapping,
+    WithCollective,
+    WithServer,
+)
 
 
 class _Files(Mapping[str, type[Algorithm]]):

@@ -8,7 +8,7 @@ from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
 from ..sim.state.capabilities import Capability, declare
 from ._compressing import Compressing
-from ._local_steps import LocalStepsWithServer
+from ._families import LocalStepsWithServer
 
 
 @declare(Capability.FAST)

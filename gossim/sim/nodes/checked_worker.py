@@ -6,9 +6,11 @@ refused: an event may be kept and yielded later, as in `yield computed | w.wait(
 
 from __future__ import annotations
 
+import ast
 import dis
 import inspect
 import sys
+import textwrap
 from collections.abc import Callable
 from functools import lru_cache, wraps
 from pathlib import Path
@@ -19,7 +21,6 @@ from ...errors import RunError
 from ..state.capabilities import Capability, capabilities_of
 from ..state.protocols import DistributedAlgorithm
 from .worker import Worker
-from .yield_check import misused_in_source
 
 EVENTS = ("compute", "wait", "news", "pull", "find_group")
 """The verbs that need `yield`. A worker may `ask` without waiting for the answer."""
@@ -108,3 +109,35 @@ def _instruction_after(code: CodeType, offset: int) -> str:
 for _names, _keyword in ((EVENTS, "yield"), (GENERATORS, "yield from"), (AT_ONCE, "")):
     for _name in _names:
         setattr(CheckedWorker, _name, _watched(_name, _keyword))
+
+
+def misused_in_source(algorithm: DistributedAlgorithm) -> str | None:
+    """Return the place of a generator that is dropped or merely yielded, with what to write, or None.
+
+    This looks at `worker` and the generators that it calls, as methods of `self` or by a global name.
+    """
+    functions: list[Any] = [type(algorithm).worker]
+    for function in functions:
+        try:
+            lines, first = inspect.getsourcelines(function)
+            tree = ast.parse(textwrap.dedent("".join(lines)))
+        except (OSError, TypeError, SyntaxError):  # typed at a prompt, for example
+            continue
+        for node in ast.walk(tree):
+            if isinstance(node, ast.Expr | ast.Yield | ast.YieldFrom | ast.Return) and isinstance(node.value, ast.Call):
+                name = ast.unparse(node.value.func)
+                called = _named(name, inspect.unwrap(function), type(algorithm))
+                if not inspect.isgeneratorfunction(called):
+                    continue
+                if isinstance(node, ast.Expr | ast.Yield):
+                    place = f"{Path(inspect.getfile(function)).name}, line {first + node.lineno - 1}"
+                    return f"{place}: `{name}(…)` takes simulated time: write `yield from {name}(…)`"
+                if called not in functions:
+                    functions.append(called)
+    return None
+
+
+def _named(name: str, function: Any, owner: type) -> object:
+    if name.startswith("self."):
+        return getattr(owner, name.removeprefix("self."), None)
+    return None if name in function.__code__.co_varnames else function.__globals__.get(name)

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from functools import cached_property
-from typing import Any
+from typing import Any, Protocol
 
 import simpy
 
@@ -14,7 +15,6 @@ from ..state.context import Context
 from ..state.protocols import Peers
 from .node import Node
 from .round_ledger import RoundLedger
-from .weights import enlarge_weights
 
 TINY = 2.0**-600
 """A weight this small may mean that all of them are."""
@@ -193,3 +193,27 @@ class Messaging(Node):
 
     def _size(self, vectors: int, size_bytes: int | None = None) -> int:
         return vectors * (self.context.message_bytes if size_bytes is None else size_bytes)
+
+
+class Weighted(Protocol):
+    """Something that holds weight: a worker or a message."""
+
+    alpha: Any
+
+
+def enlarge_weights(context: Context, workers: Sequence[Weighted]) -> None:
+    """Express all weights in a smaller unit if so much weight was lost that hardly any is left.
+
+    Only the ratios of weights matter, and they stay the same to the bit.
+    """
+    if context.steps.taken < context.weights_due:
+        return
+    network = context.network
+    holders: list[Weighted] = [*workers, *network.in_flight]
+    context.weights_due = context.steps.taken + len(holders)  # so that checking costs no more than the steps
+    total = sum(float(holder.alpha) for holder in holders)
+    if isinstance(holders[0].alpha, float) and 0 < total < 2.0**-100:
+        factor = 2.0 ** -math.frexp(total)[1]
+        network.unit /= factor
+        for holder in holders:
+            holder.alpha *= factor
