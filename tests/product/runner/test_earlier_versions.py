@@ -1,4 +1,4 @@
-"""Run directories that commit d949594 wrote open whole, and unfinished ones go on, also in a version with more keys."""
+"""Directories written by gossim 0.1.0 (commit d949594) open and resume, also in a version with more scenario keys."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ VERSIONS = json.loads((DATA / "whole" / "manifest.json").read_text())["versions"
 def stored(folder, pretend):
     """Copy the directories into the working directory, and let the packages be those with which they were written.
 
-    With others, gossim refuses to go on. But this gossim is a later one.
+    gossim does not resume a run with other package versions. Only gossim itself reports a later version.
     """
     shutil.copytree(DATA, folder, dirs_exist_ok=True)
     pretend.versions(**{**VERSIONS, "gossim": "99.0"})
@@ -44,7 +44,7 @@ def later_key(request: pytest.FixtureRequest) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("later_key")
-def test_a_whole_run_opens_and_is_not_run_again(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_finished_run_opens_and_is_not_run_again(caplog: pytest.LogCaptureFixture) -> None:
     results = Results.open("whole")
     assert not caplog.messages
     rows = {"probes": 20, "workers": 60, "timeline": 229, "exchanges": 12, "activities": 12, "gaps": 60, "layers": 20}
@@ -57,12 +57,12 @@ def test_a_whole_run_opens_and_is_not_run_again(caplog: pytest.LogCaptureFixture
     again = Stopped(NEVER)
     assert gossim.run("whole.yaml", out="whole", progress=again).probes.equals(results.probes)
     assert again.began == []
-    told = "whole: was begun by gossim 0.1.0, and this is gossim 99.0"
-    assert [message.startswith(told) for message in caplog.messages].count(True) == 1
+    warning = "whole: was begun by gossim 0.1.0, and this is gossim 99.0"
+    assert [message.startswith(warning) for message in caplog.messages].count(True) == 1
 
 
 @pytest.mark.usefixtures("later_key")
-def test_an_unfinished_run_goes_on_and_keeps_what_had_ended() -> None:
+def test_an_unfinished_run_resumes_and_keeps_its_finished_tasks() -> None:
     before = Results.open("unfinished").of_run("probes", "push", 0)
     assert len(before) > 1
     with pytest.raises(KeyboardInterrupt):
@@ -102,7 +102,7 @@ def test_a_tuned_run_opens_and_its_trials_are_kept() -> None:
     assert {path: path.stat().st_mtime_ns for path in written} == written
 
 
-def test_an_unfinished_run_does_not_go_on_on_another_device() -> None:
+def test_an_unfinished_run_does_not_resume_on_another_device() -> None:
     manifest = json.loads(Path("unfinished/manifest.json").read_text())
     Path("unfinished/manifest.json").write_text(json.dumps({**manifest, "device": "cuda"}))
     with pytest.raises(InputError, match="holds an unfinished run; .* device was cuda and is cpu"):

@@ -1,0 +1,234 @@
+schema_version: 1
+title: Eight equal workers
+seed: 2
+repeats: 2
+target:
+  train_loss: null
+  test_loss: null
+  test_accuracy: null
+  validation_loss: 2.27
+unused: warn
+until:
+  time_s: 48.0
+  gradient_steps: 48
+  epochs: null
+  cost: null
+  energy_kwh: null
+workers: 8
+problem:
+  model:
+    name: mlp
+    hidden:
+    - 32
+    dropout: 0.0
+  data:
+    name: digits
+    partition:
+      name: iid
+    validation: 0.2
+  batch_size: 4
+  sampling: with_replacement
+  evaluate:
+    train_samples: null
+    test_samples: null
+    validation_samples: null
+  weighting: equal
+  loss: null
+  metrics: null
+optimizer:
+  name: sgd
+  learning_rate: 0.2
+  schedule:
+    name: constant
+  weight_decay: 0.0
+  momentum: 0.0
+  nesterov: false
+compute:
+  time_s:
+    distribution: lognorm
+    s: 0.25
+    scale: 0.1
+  stragglers: []
+network:
+  latency_s: 0.001
+  jitter_s: null
+  bandwidth_bytes_per_s: 500000.0
+  efficiency: 1.0
+  sharing: fair
+  message_overhead_s: 0.0
+  after_idle_s: 0.0
+  message_bytes: null
+  loss: null
+  partitions: []
+  resend: false
+  resend_timeout_s: 0.2
+  places: null
+trace: null
+times_of: null
+faults: []
+restart: null
+prices: null
+watts: null
+topology:
+  name: complete
+  mixing: metropolis_hastings
+probe:
+  every_s: 0.016
+  gradient_gap: false
+  layers: false
+  own_models: false
+  own_models_sample: null
+dtype: float32
+device: cpu
+arms:
+  allreduce (learning_rate=0.0125):
+    algorithm:
+      name: allreduce
+      compression:
+        name: none
+      collective:
+        name: ring
+        events: false
+        barrier: true
+      timeout_s: null
+      buckets: null
+      backward_share: 0.67
+      error_feedback: 0.0
+      backup: 0
+      reduction_s_per_byte: 0.0
+    optimizer:
+      learning_rate: 0.0125
+  allreduce (learning_rate=0.025):
+    algorithm:
+      name: allreduce
+      compression:
+        name: none
+      collective:
+        name: ring
+        events: false
+        barrier: true
+      timeout_s: null
+      buckets: null
+      backward_share: 0.67
+      error_feedback: 0.0
+      backup: 0
+      reduction_s_per_byte: 0.0
+    optimizer:
+      learning_rate: 0.025
+  allreduce (learning_rate=0.05):
+    algorithm:
+      name: allreduce
+      compression:
+        name: none
+      collective:
+        name: ring
+        events: false
+        barrier: true
+      timeout_s: null
+      buckets: null
+      backward_share: 0.67
+      error_feedback: 0.0
+      backup: 0
+      reduction_s_per_byte: 0.0
+    optimizer:
+      learning_rate: 0.05
+  allreduce (learning_rate=0.1):
+    algorithm:
+      name: allreduce
+      compression:
+        name: none
+      collective:
+        name: ring
+        events: false
+        barrier: true
+      timeout_s: null
+      buckets: null
+      backward_share: 0.67
+      error_feedback: 0.0
+      backup: 0
+      reduction_s_per_byte: 0.0
+    optimizer:
+      learning_rate: 0.1
+  allreduce (learning_rate=0.2):
+    algorithm:
+      name: allreduce
+      compression:
+        name: none
+      collective:
+        name: ring
+        events: false
+        barrier: true
+      timeout_s: null
+      buckets: null
+      backward_share: 0.67
+      error_feedback: 0.0
+      backup: 0
+      reduction_s_per_byte: 0.0
+  allreduce (learning_rate=0.4):
+    algorithm:
+      name: allreduce
+      compression:
+        name: none
+      collective:
+        name: ring
+        events: false
+        barrier: true
+      timeout_s: null
+      buckets: null
+      backward_share: 0.67
+      error_feedback: 0.0
+      backup: 0
+      reduction_s_per_byte: 0.0
+    optimizer:
+      learning_rate: 0.4
+  allreduce (learning_rate=0.8):
+    algorithm:
+      name: allreduce
+      compression:
+        name: none
+      collective:
+        name: ring
+        events: false
+        barrier: true
+      timeout_s: null
+      buckets: null
+      backward_share: 0.67
+      error_feedback: 0.0
+      backup: 0
+      reduction_s_per_byte: 0.0
+    optimizer:
+      learning_rate: 0.8
+  allreduce (learning_rate=1.6):
+    algorithm:
+      name: allreduce
+      compression:
+        name: none
+      collective:
+        name: ring
+        events: false
+        barrier: true
+      timeout_s: null
+      buckets: null
+      backward_share: 0.67
+      error_feedback: 0.0
+      backup: 0
+      reduction_s_per_byte: 0.0
+    optimizer:
+      learning_rate: 1.6
+  allreduce (learning_rate=3.2):
+    algorithm:
+      name: allreduce
+      compression:
+        name: none
+      collective:
+        name: ring
+        events: false
+        barrier: true
+      timeout_s: null
+      buckets: null
+      backward_share: 0.67
+      error_feedback: 0.0
+      backup: 0
+      reduction_s_per_byte: 0.0
+    optimizer:
+      learning_rate: 3.2

@@ -1,0 +1,158 @@
+"""Directories written by gossim 0.2.0 (commit 1284bce4) open completely, and their finished work is not repeated."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+import gossim
+from gossim import Results
+from support.commands import ROOT, gossim_command
+from support.interrupted import NEVER, Stopped
+from support.registry import ALL_TABLES
+from support.scenarios import another_key
+from support.sweeps import Watched
+
+DATA = ROOT / "tests" / "data" / "1284bce4"
+RUNS = sorted(manifest.parent.relative_to(DATA).as_posix() for manifest in DATA.rglob("manifest.json"))
+VERSIONS = json.loads((DATA / "finished" / "manifest.json").read_text())["versions"]
+
+ADVISE = (
+    "advise --step-time 1s --workers 2 --latency 10ms --bandwidth 1MB/s --model logistic --data toy_data:data "
+    "--batch-size 4 --set until.gradient_steps=16 --seeds 3 --jobs 1 --out advice"
+)
+RANK = (
+    "rank allreduce --small --set until.gradient_steps=48 --set repeats=2 --set target.test_loss=2.27 "
+    "--jobs 1 --out ranking"
+)
+
+
+@pytest.fixture
+def stored(folder, pretend):
+    """Copy the data into the working directory, and simulate a later gossim with one more scenario key.
+
+    The other packages report the versions that wrote the data, because gossim does not resume a run with others.
+    """
+    shutil.copytree(DATA, folder, dirs_exist_ok=True)
+    pretend.versions(**{**VERSIONS, "gossim": "99.0"})
+    with another_key("later", 7):
+        yield folder
+
+
+def modification_times(directory: str) -> dict[Path, int]:
+    """Return the modification time of every table in a directory tree. Running a task again would change them."""
+    times = {path: path.stat().st_mtime_ns for path in Path(directory).rglob("*.parquet")}
+    assert times
+    return times
+
+
+def delete_final_run(directory: str) -> None:
+    """Reduce a tuned run to its trials, as if it had been interrupted after them."""
+    for file in Path(directory).glob("*.*"):
+        file.unlink()
+
+
+def succeed(command: str) -> str:
+    """Run a gossim command in the working directory and return its standard output."""
+    process = gossim_command(*command.split(), cwd=Path.cwd())
+    assert process.returncode == 0, process.stderr
+    return process.stdout
+
+
+@pytest.mark.parametrize("run", RUNS)
+def test_every_stored_row_and_column_is_read(run: str, caplog: pytest.LogCaptureFixture) -> None:
+    results = Results.open(DATA / run)
+    assert not caplog.messages
+    for file in results.manifest["files"]:
+        if (table := file.removesuffix(".parquet")) not in ("scenario.yaml", "trials"):
+            written = pd.read_parquet(DATA / run / file)
+            pd.testing.assert_frame_equal(getattr(results, table)[[*written]], written, check_dtype=False)
+    assert list(results.summary().index) == list(results.scenario.arms)
+
+
+def test_the_data_are_complete() -> None:
+    assert len(RUNS) == 13
+
+
+@pytest.mark.usefixtures("stored")
+def test_a_finished_run_is_not_repeated() -> None:
+    before, progress = modification_times("finished"), Stopped(NEVER)
+    summary = gossim.run("finished.yaml", out="finished", progress=progress).summary()
+    assert progress.began == []
+    assert modification_times("finished") == before
+    assert list(summary["gradient_steps"]) == [81, 37]
+    assert list(summary["train_loss"]) == pytest.approx([0.004843, 0.080539], abs=1e-6)
+    assert list(summary["cost_to_target"]) == pytest.approx([3 * 2.5 / 3600] * 2)
+
+
+@pytest.mark.usefixtures("stored")
+def test_an_unfinished_run_resumes_from_its_checkpoint_and_equals_an_uninterrupted_run() -> None:
+    progress = Stopped(NEVER)
+    resumed = gossim.run("unfinished.yaml", out="unfinished", progress=progress)
+    assert progress.before == [("allreduce", 0)]
+    assert progress.began == [("push", 0), ("local", 0)]
+    ((_, gradient_steps, _),) = progress.resumed_after
+    assert 300 < gradient_steps < 800  # of 900
+    assert (resumed.manifest["status"], resumed.manifest["continued_by"]) == ("complete", ["99.0"])
+    uninterrupted = gossim.run("unfinished.yaml")
+    for table in ALL_TABLES:  # the stored values may come from a processor that rounds differently
+        pd.testing.assert_frame_equal(getattr(resumed, table), getattr(uninterrupted, table), rtol=1e-9, atol=1e-12)
+
+
+@pytest.mark.usefixtures("stored")
+def test_a_real_run_is_not_repeated_and_its_times_can_be_replayed() -> None:
+    before = modification_times("real")
+    real = gossim.run("real.yaml", out="real", real=True, verify=True)
+    assert modification_times("real") == before
+    assert (len(real.times), real.manifest["executor"]) == (62, "real")
+    replayed = gossim.run("real.yaml", times_of="real")
+    assert replayed.probes["time_s"].max() == pytest.approx(real.probes["time_s"].max(), rel=0.1)
+
+
+@pytest.mark.usefixtures("stored")
+def test_a_sweep_keeps_its_finished_point() -> None:
+    before, progress = pd.read_parquet("sweep/sweep.parquet"), Watched()
+    table = gossim.sweep("sweep.yaml", out="sweep", jobs=1, progress=progress).table
+    assert (progress.begun, len(progress.points)) == ((2, 1), 1)
+    pd.testing.assert_frame_equal(table[:1][[*before]], before, check_dtype=False)
+    assert table["workers"].tolist() == [2, 3]
+
+
+@pytest.mark.usefixtures("stored")
+def test_a_tuned_run_keeps_its_trials() -> None:
+    before, trials = modification_times("tuned/trials"), pd.read_parquet("tuned/trials.parquet")
+    delete_final_run("tuned")
+    tuned = gossim.tune("tuned.yaml", {"optimizer.learning_rate": [0.1, 0.2]}, "tuned", seeds=1, quiet=True)
+    assert modification_times("tuned/trials") == before
+    pd.testing.assert_frame_equal(tuned.trials[[*trials]], trials, check_dtype=False)
+    assert tuned.chosen == {"push": {"optimizer.learning_rate": 0.2}}
+
+
+@pytest.mark.usefixtures("stored")
+def test_advice_reuses_its_pilot_run_its_trials_and_its_final_run() -> None:
+    before = modification_times("advice")
+    del before[Path("advice/run/trials.parquet")]  # a summary of the trials, which is always written again
+    output = succeed(ADVISE)
+    assert modification_times("advice").items() >= before.items()
+    assert "3.86" in output
+    assert Path("advice/report.html").exists()
+
+
+@pytest.mark.usefixtures("stored")
+def test_a_ranking_keeps_its_scores_and_the_trials_of_an_unfinished_benchmark() -> None:
+    scores = {path: path.read_text() for path in Path("ranking").glob("*/allreduce.json")}
+    unfinished = Path("ranking/failures/allreduce.json")
+    original = json.loads(scores.pop(unfinished))
+    unfinished.write_text(json.dumps({"asked": original["asked"]}))
+    delete_final_run("ranking/failures/allreduce")
+    before = modification_times("ranking")
+    output = succeed(RANK)
+    assert "1/1 allreduce, failures" in output
+    assert modification_times("ranking").items() >= before.items()
+    assert {path: path.read_text() for path in scores} == scores
+    assert json.loads(unfinished.read_text())["score"]["spent"] == original["score"]["spent"]
+    assert Path("ranking/ranking.html").exists()
