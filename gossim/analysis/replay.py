@@ -28,11 +28,12 @@ def clock_tables(world: World, last: ProbeStats) -> RecordedRun:
 
     observed = Observations("", world.context.seed)
     observed.add(last)
+    summary = world.summary()
     return {
         "probes": table("probes", observed.rows("probes")),
         "workers": stack_columns("workers", observed.workers()),
-        "exchanges": table("exchanges", [observed.label | row for row in exchanges(world)]),
-        "activities": table("activities", [observed.label | row for row in activities(world)]),
+        "exchanges": table("exchanges", [observed.label | row for row in exchanges(summary)]),
+        "activities": table("activities", [observed.label | row for row in activities(summary)]),
     }
 
 

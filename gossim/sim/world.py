@@ -12,6 +12,9 @@ from ..program.program import PROBED_ROWS
 from ..settings import Settings
 from ..units import PER_SECOND, ticks
 from .collectives.registry import AllReduces
+from .core.summary import Summary
+from .core.timeline import ActivityKind
+from .network.link_load import node_links, other_links, pair_traffic
 from .network.traffic import total
 from .network.transport import Machines
 from .nodes.checked_worker import worker_class
@@ -122,6 +125,28 @@ class World:
         merged.
         """
         return total(self.network.exchanges.values()).staleness()
+
+    def summary(self) -> Summary:
+        """Return a plain record of the traffic, the activities and the timeline up to the current time."""
+        network, workers = self.network, len(self.workers)
+        kinds: tuple[ActivityKind, ...] = ("computing", "waiting", "sending", "down")
+        staleness_steps, staleness_s = self.staleness()
+        uplinks, downlinks = node_links(network, workers + len(self.servers))
+        return Summary(
+            duration_s=self.clock.now_s,
+            workers=workers,
+            gradient_steps=self.gradient_steps,
+            messages_sent=network.messages_sent,
+            messages_lost=network.messages_lost,
+            staleness_steps=staleness_steps,
+            staleness_s=staleness_s,
+            activity_s={kind: [worker.activity.spent_s(kind) for worker in self.workers] for kind in kinds},
+            pairs=list(pair_traffic(network)),
+            uplinks=uplinks,
+            downlinks=downlinks,
+            other_links=list(other_links(network, workers)),
+            timeline=self.timeline.columns(),
+        )
 
     def alpha_in_flight(self) -> Any:
         """Return the weight in messages that are not merged yet, or None without weights."""

@@ -9,11 +9,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ..sim.core.timeline import ActivityKind
-from ..sim.network.traffic import by_pair
+from ..sim.core.summary import Summary
 from ..sim.state.probe_stats import ProbeStats
-from ..sim.world import World
-from .utilisation import BytesByNode, of_link, utilisation
+from .utilisation import utilisation
 
 Row = dict[str, Any]
 Columns = dict[str, Any]
@@ -96,36 +94,33 @@ class Observations:
         return [rows.workers for rows in self.seen]
 
 
-def exchanges(world: World) -> Iterator[dict[str, Any]]:
-    """Return the rows of `exchanges` of one run, by sender and receiver."""
-    for (sender, receiver), exchange in by_pair(world.network.exchanges).items():
-        steps, seconds = exchange.staleness()
+def exchanges(summary: Summary) -> Iterator[Row]:
+    """Yield the rows of the table `exchanges` for one task, sorted by sender and receiver."""
+    summary = getattr(summary, "summary", lambda: summary)()  # a caller may still pass the world
+    for pair in summary.pairs:
         yield {
-            "sender": sender,
-            "receiver": receiver,
-            "messages": exchange.messages,
-            "size_bytes": round(exchange.size_bytes),
-            "bytes_carried": round(exchange.carried),
-            "utilisation": of_link(world, sender, receiver, exchange.carried),
-            "merged": exchange.merged,
-            "staleness_steps": steps,
-            "staleness_s": seconds,
+            "sender": pair.sender,
+            "receiver": pair.receiver,
+            "messages": pair.messages,
+            "size_bytes": round(pair.sent_bytes),
+            "bytes_carried": round(pair.carried_bytes),
+            "utilisation": utilisation(pair.carried_bytes, pair.bytes_per_s, summary.duration_s),
+            "merged": pair.merged,
+            "staleness_steps": pair.staleness_steps,
+            "staleness_s": pair.staleness_s,
         }
 
 
-def activities(world: World) -> Iterator[dict[str, Any]]:
-    """Return the rows of `activities` of one run, up to the current time of its clock."""
-    kinds: tuple[ActivityKind, ...] = ("computing", "waiting", "sending", "down")
-    network, seconds = world.network, world.clock.now_s
-    carried = BytesByNode(network, carried=True)
-    for worker in world.workers:
-        spent = {f"{kind}_s": worker.activity.spent_s(kind) for kind in kinds}
-        rates = network.links.mean_worker(worker.index, world.clock.now)
+def activities(summary: Summary) -> Iterator[Row]:
+    """Yield the rows of the table `activities` for one task, one per worker."""
+    summary = getattr(summary, "summary", lambda: summary)()  # a caller may still pass the world
+    up, down, duration_s = summary.uplinks, summary.downlinks, summary.duration_s
+    for worker in range(summary.workers):
         yield {
-            "worker": worker.index,
-            **spent,
-            "up_utilisation": utilisation(carried.up(worker.index), rates.up, seconds),
-            "down_utilisation": utilisation(carried.down(worker.index), rates.down, seconds),
+            "worker": worker,
+            **{f"{kind}_s": seconds[worker] for kind, seconds in summary.activity_s.items()},
+            "up_utilisation": utilisation(up.carried_bytes[worker], up.bytes_per_s[worker], duration_s),
+            "down_utilisation": utilisation(down.carried_bytes[worker], down.bytes_per_s[worker], duration_s),
         }
 
 

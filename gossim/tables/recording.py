@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ..sim.world import World
+from ..sim.core.summary import Summary
 from .columns import TABLES
 from .frames import concat_tables, from_columns, stack_columns, table
 from .parts import PROBED, Frames, Parts, RecordedTables, TablePiece
@@ -58,12 +58,13 @@ class Recording:
         self.observed.forget()
         self._probed = ProbedRows((*pieces, piece), {}, self.observed.seen)  # in one step, whenever Ctrl-C comes
 
-    def end(self, world: World) -> None:
+    def end(self, summary: Summary) -> None:
         """Add the tables of an arm with a seed that has ended."""
+        summary = getattr(summary, "summary", lambda: summary)()  # a caller may still pass the world
         label = self.observed.label
-        for name, rows in (("exchanges", exchanges(world)), ("activities", activities(world))):
+        for name, rows in (("exchanges", exchanges(summary)), ("activities", activities(summary))):
             self.ended[name] = table(name, (label | row for row in rows))
-        self.ended["timeline"] = from_columns("timeline", world.timeline.columns(), label)
+        self.ended["timeline"] = from_columns("timeline", summary.timeline, label)
 
     def probed(self) -> RecordedTables:
         """Return the tables to which probes add rows, as they are now."""

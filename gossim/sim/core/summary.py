@@ -1,0 +1,96 @@
+"""The summary of a simulation: the plain record that the timing plane hands to `gossim.tables` when a run stops.
+
+A summary holds only numbers, strings and containers of them. It does not refer to the clock, the network or a node, so
+it does not change if the simulation continues.
+"""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+from .timeline import ActivityKind
+
+
+class PairTraffic(NamedTuple):
+    """The messages that one node sent to another.
+
+    Attributes:
+        sender: The index of the sending node.
+        receiver: The index of the receiving node, or None if there were too many pairs to count each separately.
+        messages: The number of messages with parameters, including retransmissions.
+        sent_bytes: The total size of these messages.
+        carried_bytes: The part of `sent_bytes` that arrived.
+        bytes_per_s: The mean bandwidth between the two nodes over the run, or None if `receiver` is None.
+        merged: The number of messages that were merged.
+        staleness_steps: Their mean age when merged, in gradient steps of all workers, or None if none was merged.
+        staleness_s: The same in seconds.
+    """
+
+    sender: int
+    receiver: int | None
+    messages: int
+    sent_bytes: float
+    carried_bytes: float
+    bytes_per_s: float | None
+    merged: int
+    staleness_steps: float | None
+    staleness_s: float | None
+
+
+class NodeLinks(NamedTuple):
+    """The load on the uplinks, or on the downlinks, of all nodes: first the workers, then the servers.
+
+    Values are stored by column, because there may be a million nodes. Byte counts of downlinks are None if there were
+    too many pairs to count each separately.
+
+    Attributes:
+        sent_bytes: The bytes that were sent over each link.
+        carried_bytes: The bytes that arrived.
+        bytes_per_s: The mean bandwidth of each link over the run; infinite if it is unlimited.
+    """
+
+    sent_bytes: list[float | None]
+    carried_bytes: list[float | None]
+    bytes_per_s: list[float]
+
+
+class LinkLoad(NamedTuple):
+    """The bytes that were sent over a link, and its bandwidth. `name` identifies the link in a warning."""
+
+    name: str
+    sent_bytes: float | None
+    bytes_per_s: float
+
+
+class Summary(NamedTuple):
+    """Everything that the timing plane recorded for one task, except the probes. `World.summary` creates it.
+
+    Attributes:
+        duration_s: The simulated time at which the summary was taken.
+        workers: The number of workers.
+        gradient_steps: The number of gradient steps, summed over all workers.
+        messages_sent: The number of messages with parameters that were sent.
+        messages_lost: The number of messages that were permanently lost.
+        staleness_steps: The mean age of all merged messages in gradient steps, or None if none was merged.
+        staleness_s: The same in seconds.
+        activity_s: For each activity, the seconds that each worker spent on it.
+        pairs: The traffic between nodes, sorted by sender and receiver.
+        uplinks: The load on the uplink of each node.
+        downlinks: The load on the downlink of each node.
+        other_links: The load on the links of pairs and regions. Empty unless pairs have individual bandwidths.
+        timeline: The recorded intervals, as one list per field of `Interval`.
+    """
+
+    duration_s: float
+    workers: int
+    gradient_steps: int
+    messages_sent: int
+    messages_lost: int
+    staleness_steps: float | None
+    staleness_s: float | None
+    activity_s: dict[ActivityKind, list[float]]
+    pairs: list[PairTraffic]
+    uplinks: NodeLinks
+    downlinks: NodeLinks
+    other_links: list[LinkLoad]
+    timeline: dict[str, list[Any]]

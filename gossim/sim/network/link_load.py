@@ -1,0 +1,93 @@
+"""Total the bytes on each link of a network, for the summary of a simulation."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import Any
+
+from ...cluster.link_rates import End
+from ...cluster.message_rounds import bytes_by_place, ring
+from ..core.summary import LinkLoad, NodeLinks, PairTraffic
+from .network import Network
+from .traffic import by_pair
+
+
+def pair_traffic(network: Network) -> Iterator[PairTraffic]:
+    """Yield the traffic of each pair of nodes so far, sorted by sender and receiver."""
+    for (sender, receiver), exchange in by_pair(network.exchanges).items():
+        bytes_per_s = None if receiver is None else network.links.mean(sender, receiver, network.clock.now)
+        yield PairTraffic(
+            sender,
+            receiver,
+            exchange.messages,
+            exchange.size_bytes,
+            exchange.carried,
+            bytes_per_s,
+            exchange.merged,
+            *exchange.staleness(),
+        )
+
+
+def node_links(network: Network, nodes: int) -> tuple[NodeLinks, NodeLinks]:
+    """Return the load on the uplinks and on the downlinks of all `nodes` so far."""
+    sent_up, sent_down = _bytes_by_node(network, nodes, carried=False)
+    carried_up, carried_down = _bytes_by_node(network, nodes, carried=True)
+    rates = [network.links.mean_worker(node, network.clock.now) for node in range(nodes)]
+    return (
+        NodeLinks(sent_up, carried_up, [rate.up for rate in rates]),
+        NodeLinks(sent_down, carried_down, [rate.down for rate in rates]),
+    )
+
+
+def other_links(network: Network, workers: int) -> Iterator[LinkLoad]:
+    """Yield the load on the link of each pair, then on the links that regions share, if the network has such links."""
+    links, region_bytes = network.links, defaultdict[End, float](float)
+    if not links.paired:
+        return
+    for (sender, receiver), size_bytes in _bytes_by_pair(network, workers).items():
+        yield LinkLoad(f"the link from {sender} to {receiver}", size_bytes, links.pair(sender, receiver))
+        for end in links.uplinks(sender, receiver):
+            region_bytes[end] += size_bytes
+    for end, size_bytes in region_bytes.items():
+        direction = "up" if end[0] == "out" else "down"
+        yield LinkLoad(f"the {direction}link of region {end[1]}", size_bytes, links.capacity(end))
+
+
+def _bytes_by_node(network: Network, nodes: int, carried: bool) -> tuple[list[Any], list[Any]]:
+    """Return the bytes on the uplink and on the downlink of each node, including collectives timed by a formula.
+
+    With `carried`, only bytes that arrived are counted. Without it, all bytes sent are counted, except those of
+    collectives that the bandwidth does not limit. The downlinks have None if receivers are not distinguished.
+    """
+    up, down = defaultdict[int, float](float), defaultdict[int, float](float)
+    for (sender, receiver), exchange in network.exchanges.items():
+        size_bytes = exchange.carried if carried else exchange.size_bytes
+        up[sender] += size_bytes
+        if receiver is not None:
+            down[receiver] += size_bytes
+    for (collective, members, size), count in network.by_formula.items():
+        if carried or collective.depends_on_links:
+            for member, load in zip(members, collective.loads(len(members), size), strict=True):
+                up[member] += count * load.up
+                down[member] += count * load.down
+    has_receivers = all(receiver is not None for _, receiver in network.exchanges)
+    return (
+        [up.get(node, 0.0) for node in range(nodes)],
+        [down.get(node, 0.0) if has_receivers else None for node in range(nodes)],
+    )
+
+
+def _bytes_by_pair(network: Network, workers: int) -> dict[tuple[int, int], float]:
+    """Return the bytes sent between each pair of nodes, including collectives whose formula depends on bandwidth."""
+    totals: dict[tuple[int, int], float] = defaultdict(float)
+    for (sender, receiver), exchange in network.exchanges.items():
+        if receiver is not None:
+            totals[sender, receiver] += exchange.size_bytes
+    for (collective, members, size), count in network.by_formula.items():
+        if collective.depends_on_links:
+            nodes = [*members, *range(workers, workers + collective.servers)]
+            rounds = collective.rounds(len(members), size) or ring(range(len(members)), size)
+            for (sender, receiver), size_bytes in bytes_by_place(rounds).items():
+                totals[nodes[sender], nodes[receiver]] += count * size_bytes
+    return totals
