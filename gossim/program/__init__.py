@@ -4,8 +4,7 @@ The timing plane only handles row *numbers* and never sees a tensor.
 """
 
 from .operations import INITIAL_ROW, Apply, Combine, Grad, LocalSteps, Op, Probe, expanded
-from .program import NoProgram, Program
-from .rows import RowError, Rows
+from .program import NoProgram, Program, RowError, Rows
 
 __all__ = [
     "INITIAL_ROW",

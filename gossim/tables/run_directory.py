@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import shutil
+import stat
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
@@ -16,19 +18,20 @@ import pandas as pd
 from ..errors import InputError
 from ..files import trust
 from ..files.atomic import atomic_path, drafts, write_text
-from ..files.guards import path_errors, reject_symlinks, require_writable
+from ..files.guards import path_errors, reject_special_file, reject_symlinks, require_writable
 from ..files.lock import LOCK, locked
 from ..scenario.scenario import Scenario, load
 from ..scenario.warnings import log_warnings
 from . import manifest as manifests
 from . import parquet
-from .belonging import SCENARIO, digest, foreign_files, of_one_moment
 from .columns import TABLES
 from .frames import table, with_metrics
 from .parts import Parts
 from .run_data import RunData
-from .run_paths import COMPARED_WITH, RunPaths
-from .stored_table import StoredTable
+from .stored_table import StoredTable, rows_of_runs
+
+COMPARED_WITH = "compared_with_"
+
 
 Tables = Mapping[str, Iterable[pd.DataFrame]]
 """The tables of a run by name, each as frames to be joined."""
@@ -42,7 +45,18 @@ being replaced.
 """
 
 
-class RunDirectory(RunPaths):
+Read = Mapping[str, tuple[pd.DataFrame | StoredTable, int]]
+"""The tables of a run by name, each with its mark, as `read_table` returns them."""
+
+SCENARIO = "scenario.yaml"
+
+HASHED_BYTES = 2**22
+"""How much of a file's end is hashed. Most tables are shorter. The end of a longer one has its last rows, and the sizes
+and extreme values of all columns.
+"""
+
+
+class RunDirectory:
     """The files of one run. Each is written completely or not at all, the tables first and then the manifest.
 
     The manifest lists the arms and seeds whose rows the tables hold. After a kill between two files, tables may have
@@ -55,9 +69,76 @@ class RunDirectory(RunPaths):
     """
 
     def __init__(self, path: Path, lasting: bool = True):
-        super().__init__(path)
+        self.path = path
         self.lasting = lasting
         self._reserved = False
+
+    @property
+    def figures(self) -> Path:
+        return self.path / "figures"
+
+    @classmethod
+    def reject_figure_folder(cls, folder: Path) -> None:
+        """Raise InputError if figures in `folder` would replace those of a run, or be among its tables."""
+        inside = folder.resolve()
+        if any(cls(run)._status() for run in (inside, inside.parent if inside.name == "figures" else inside)):
+            raise InputError(f"--out {folder}: is where a run keeps its own files; choose another directory")
+
+    @classmethod
+    def reject_run_file(cls, path: Path) -> None:
+        """Raise InputError if writing to `path` would replace a file of a run, or a device."""
+        reject_special_file(path)
+        own = {"manifest.json", "scenario.yaml", *(f"{name}.parquet" for name in TABLES)}
+        if path.name in own and cls(path.resolve().parent)._status():
+            raise InputError(f"--out {path}: is a file of a run's own; choose another")
+
+    def compared_with(self, name: str) -> Path:
+        """Return the directory for the figures that compare this run with the run `name`."""
+        return self.figures / f"{COMPARED_WITH}{name.replace('/', '_')}"
+
+    @property
+    def trace(self) -> Path:
+        return self.path / "trace.json"
+
+    @property
+    def logs(self) -> Path:
+        """The folder for the files of trackers."""
+        return self.path / "logs"
+
+    @property
+    def report(self) -> Path:
+        return self.path / "report.html"
+
+    def own(self, name: str) -> Path:
+        """Return the path of a file. Raises InputError if it leads out of the directory, or is not a file."""
+        path = self.path / name
+        if not self._is_own(path):
+            raise InputError(f"{path}: is not a file of this directory, and is not followed out of it")
+        return path
+
+    def _is_own(self, path: Path) -> bool:
+        """Return whether `path` is a file in this directory, or does not exist."""
+        with path_errors(self.path):
+            try:
+                found = path.resolve(strict=True)
+            except FileNotFoundError:
+                return not path.is_symlink()
+            except RuntimeError:  # a circle of links
+                return False
+            return found.is_relative_to(self.path.resolve()) and stat.S_ISREG(found.stat().st_mode)
+
+    def _status(self) -> str | None:
+        """Return the status in the manifest, or None without a manifest."""
+        path = self._manifest_file()
+        return manifests.status(path) if path else None
+
+    def _manifest_file(self) -> Path | None:
+        """Return the path of manifest.json, or None if it leads out of the directory or cannot be read."""
+        path = self.path / "manifest.json"
+        try:
+            return path if self._is_own(path) else None
+        except InputError:
+            return None
 
     @contextmanager
     def reserved(self, create: bool = True) -> Iterator[None]:
@@ -270,3 +351,40 @@ def _with_metrics(probes: pd.DataFrame | StoredTable, metrics: Sequence[str]) ->
 
 def _json(manifest: Mapping[str, Any]) -> str:
     return json.dumps(manifest, indent=2, ensure_ascii=False) + "\n"
+
+
+def digest(path: Path) -> str:
+    """Return the SHA-256 of the last HASHED_BYTES bytes of a file, which takes no time even if it has gigabytes."""
+    with path.open("rb") as file:
+        file.seek(max(0, path.stat().st_size - HASHED_BYTES))
+        return hashlib.sha256(file.read()).hexdigest()
+
+
+def foreign_files(folder: Path, manifest: Mapping[str, Any], tables: Read) -> list[str]:
+    """Return the files in `folder` that are not those of the manifest, because another run wrote them, or a person.
+
+    After a kill, tables may be newer than the manifest, and are then not compared. Neither are the files of earlier
+    versions, whose manifests have no digests.
+    """
+    recorded, written = manifest.get("recorded", parquet.UNKNOWN), manifest.get("files") or {}
+    newer = {f"{name}.parquet" for name, (_, mark) in tables.items() if mark > recorded}
+    names = [SCENARIO, *(f"{name}.parquet" for name in TABLES)]
+    compared = [name for name in names if name in written and (name not in newer or manifest["status"] == "complete")]
+    return [name for name in compared if (folder / name).is_file() and digest(folder / name) != written[name]]
+
+
+def of_one_moment(manifest: Mapping[str, Any], tables: Read) -> dict[str, Any] | None:
+    """Return the tables with only the rows that the manifest describes, or None if a table lacks some.
+
+    The manifest is written last. So tables may be longer, if they are read before that, or after a kill in between.
+    """
+    recorded = manifest.get("recorded", parquet.UNKNOWN)
+    if any(mark not in (parquet.UNKNOWN, recorded) and mark < recorded for _, mark in tables.values()):
+        return None
+    of = {(entry["arm"], entry["seed"]) for entry in manifest["runs"][:recorded]}
+    newer = {name for name, (_, mark) in tables.items() if recorded != parquet.UNKNOWN and mark > recorded}
+    return {name: _only(held, of) if name in newer else held for name, (held, _) in tables.items()}
+
+
+def _only(held: pd.DataFrame | StoredTable, runs: set[tuple[str, int]]) -> pd.DataFrame | StoredTable:
+    return held.only(runs) if isinstance(held, StoredTable) else rows_of_runs(held, runs)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Callable, Sequence
 from typing import cast
 
@@ -9,13 +10,140 @@ import simpy
 
 from ...cluster.collectives import Collective
 from ...errors import RunError, format_workers
+from ..core.clock import Clock
 from ..state.context import Context
 from ..state.protocols import Member
-from .base import Brought
-from .membership import Membership
-from .round import AllReduceRound
-from .row_mean import mean_row, share_weights
+from .base import Averaging, Brought, mean_row, share_weights
 from .timing import CollectiveRun
+
+
+class AllReduceRound:
+    """One round of an all-reduce.
+
+    Attributes:
+        entered: The workers that take part.
+        arrived: Those that have arrived, each with its row.
+        late: Those that arrived too late.
+        joining: Recovering workers, which wait for the end of the round.
+        closed: Occurs when no further worker can be in time.
+        done: Occurs at the end of the round.
+        weighted: Whether the mean is weighted by α.
+        number: How many rounds came before.
+        size_bytes: The size of the vector, if it is not that of a message.
+        meanwhile: Those of `arrived` that go on computing.
+        closed_at: The tick at which the round closed.
+    """
+
+    size_bytes: int | None = None
+    closed_at = 0
+
+    def __init__(self, clock: Clock, number: int = 0):
+        self.clock = clock
+        self.number = number
+        self.meanwhile: dict[Member, None] = {}
+        self.entered: dict[Member, None] = {}
+        self.arrived: dict[Member, int] = {}
+        self.late: dict[Member, None] = {}
+        self.joining: dict[Member, simpy.Event] = {}
+        self.weighted = False
+        self.closed, self.done = clock.event(), clock.event()
+        self.timed = self.closing = False
+        self._last: list[Member] = []  # members that arrived at the last tick
+        self._latest = -1
+
+    def bring(self, worker: Member, row: int, weighted: bool) -> None:
+        """Record that `worker` has arrived with `row`."""
+        self.arrived[worker] = row
+        if self._latest != self.clock.now:
+            self._latest, self._last = self.clock.now, []
+        self._last.append(worker)
+        self.weighted = weighted
+
+    def came_now(self) -> list[Member]:
+        """Return the workers that have arrived at this very tick, in the order of their numbers."""
+        last = self._last if self._latest == self.clock.now else []
+        return sorted((worker for worker in last if worker in self.arrived), key=lambda worker: worker.index)
+
+    def forget(self) -> None:
+        """Drop the references to the rows, because a timer may keep the round alive for long."""
+        self.arrived, self._last = {}, []
+
+
+class Membership(Averaging):
+    """An all-reduce that continues without workers that are down, and takes them in again at the end of a round.
+
+    `awaited` has the workers that a round waits for. `round` is the current round.
+    """
+
+    def __init__(self, context: Context, members: Sequence[Member]):
+        self.context = context
+        self.awaited = dict.fromkeys(members)  # in order, as a set
+        self.settled = dict(self.awaited)  # workers that are up and have the common x, if there is one
+        self.gone = {worker for worker in self.awaited if worker.gone}
+        self.joining: dict[Member, simpy.Event] = {}
+        self._joined: dict[Member, int] = {}  # the tick at which it recovered
+        self.round = AllReduceRound(context.clock)
+
+    def includes(self, worker: Member) -> bool:
+        """Return whether `worker` takes part without having to `join`."""
+        return worker in self.settled
+
+    def join(self, worker: Member) -> simpy.Event:
+        """Return an event for a recovering `worker`. It occurs when the worker has the parameters of the others.
+
+        If there are no others, its own parameters become the common ones.
+        """
+        worker.activity.enter("waiting")
+        self.awaited[worker] = None
+        self.joining[worker] = event = self.context.clock.event()
+        self._joined[worker] = self.context.clock.now
+        self._found()
+        self._close_if_complete()
+        return event
+
+    def crashed(self, worker: Member) -> None:
+        """Drop what `worker`, which is down, has brought to an open round."""
+        if worker.gone and worker in self.awaited:
+            self.gone.add(worker)
+        self.settled.pop(worker, None)
+        self.joining.pop(worker, None)
+        self.round.entered.pop(worker, None)
+        self.round.joining.pop(worker, None)
+        self.round.meanwhile.pop(worker, None)
+        self.round.late.pop(worker, None)
+        row = self.round.arrived.pop(worker, None)
+        if row is not None and not self.round.closed.triggered:  # otherwise it was given back
+            self.context.program.rows.release(row)
+        self._found()
+        self._close_if_complete()
+
+    def _is_orphaned(self) -> bool:
+        return bool(self.joining) and not self.settled and not self.round.closed.triggered
+
+    def _found(self) -> None:
+        """Let the first joining worker continue with what it has, if all workers that it could ask are gone.
+
+        If several were first, one is drawn at the end of this instant.
+        """
+        if self._is_orphaned():
+            self.context.clock.at_deadline(0, self._found_by_lot)
+
+    def _found_by_lot(self) -> None:
+        if self._is_orphaned():
+            earliest = min(self._joined[worker] for worker in self.joining)
+            tied = [worker for worker in self.joining if self._joined[worker] == earliest]
+            first, *_ = self.context.ties.shuffled(sorted(tied, key=lambda worker: worker.index))
+            first.begin_alone()
+            self._settle(first, self.joining.pop(first))
+
+    def _settle(self, worker: Member, joined: simpy.Event) -> None:
+        self.settled[worker] = None
+        worker.takes_part = True
+        joined.succeed()
+
+    @abstractmethod
+    def _close_if_complete(self) -> None:
+        """Close the current round if no other worker is awaited."""
 
 
 class AllReduceMean(Membership):

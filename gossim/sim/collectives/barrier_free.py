@@ -12,10 +12,8 @@ from ...cluster.collectives import Collective
 from ..core.clock import Clock
 from ..state.context import Context
 from ..state.protocols import Member
-from .base import Averaging, Brought
-from .message_exchange import MessageExchange
-from .row_mean import mean_row, share_weights
-from .timing import CollectiveRun
+from .base import Averaging, Brought, mean_row, share_weights
+from .timing import CollectiveRun, MessageExchange
 
 
 class BarrierFreeRound:

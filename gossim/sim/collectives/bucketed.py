@@ -10,9 +10,8 @@ import simpy
 
 from ...cluster.buckets import Overlap
 from ..state.protocols import Member
-from .barrier import AllReduceMean
+from .barrier import AllReduceMean, AllReduceRound
 from .base import Brought
-from .round import AllReduceRound
 
 
 class OverlappedMean(AllReduceMean):

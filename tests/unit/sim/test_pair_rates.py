@@ -11,7 +11,7 @@ import pytest
 
 import gossim
 from gossim import ScenarioError
-from gossim.sim.network.reservations import Reservations, reserve
+from gossim.sim.network.fifo_links import Reservations, reserve
 from gossim.testing import check_executors
 from support.algorithms import ALGORITHMS
 from support.ledger import ledger
