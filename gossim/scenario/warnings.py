@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
@@ -10,6 +11,7 @@ from pydantic import BaseModel
 
 from ..algorithms._base import built_in_parameter
 from ..cluster.durations import Empirical
+from ..cluster.faults import Availability, Crash
 from ..cluster.replay import Replay
 from ..cluster.topology import Complete
 from ..cluster.work_time import ByOperations
@@ -22,7 +24,6 @@ from ..schema.violations import Violation
 from .arm import Arm
 from .compared import Compared
 from .unused import choosing_nobody, rules, unused_settings
-from .without_effect import without_effect
 
 
 def scenario_warnings(scenario: Compared) -> list[Violation]:
@@ -33,7 +34,7 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
         *choosing_nobody(scenario),
         *_numbers(scenario),
         *(_in_arms(scenario, _files) if trust.current_trust().files else ()),
-        *_in_arms(scenario, without_effect),
+        *_in_arms(scenario, _without_effect),
         *_in_arms(scenario, _buckets),
         *_in_arms(scenario, _counted),
         *_unpaid(scenario),
@@ -103,6 +104,38 @@ def _files(section: Any, path: tuple[str, ...] = ()) -> Iterator[Violation]:
     elif isinstance(section, tuple) and section and isinstance(section[0], BaseModel):
         for number, inner in enumerate(section):
             yield from _files(inner, (*path, str(number)))
+
+
+def _without_effect(arm: Arm) -> Iterator[Violation]:
+    """Return the settings without effect in this arm, each with the reason."""
+    yield from _too_late(arm)
+    network, algorithm = arm.network, arm.algorithm
+    if network is not None and network.efficiency != 1 and not network.limited:
+        rule = "has no effect, because no bandwidth is limited"
+        yield Violation(("network", "efficiency"), network.efficiency, rule)
+    if network is not None and network.resend and not (network.share_lost or network.partitions):
+        yield Violation(("network", "resend"), True, "has no effect, because no message is lost")
+    for key, rule in algorithm.without_effect().items():
+        yield Violation(("algorithm", key), getattr(algorithm, key), f"has no effect, {rule}")
+    size = built_in_parameter(algorithm, "group_size", 0)
+    if size > arm.workers > 1:
+        rule = f"is more than the {arm.workers} workers, which are all in one group"
+        yield Violation(("algorithm", "group_size"), size, rule)
+
+
+def _too_late(arm: Arm) -> Iterator[Violation]:
+    end_s = math.inf if arm.until.time_s is None else arm.until.time_s
+    for number, fault in enumerate(arm.faults):
+        # Without workers, it is a shared fault of which nothing is left for an arm with fewer workers.
+        if isinstance(fault, Availability) and fault.workers != () and fault.first_s(arm.workers) >= end_s:
+            yield Violation(("faults", str(number), "file"), fault.file, "has no outage of these workers in the run")
+    crashes = [(number, fault) for number, fault in enumerate(arm.faults) if isinstance(fault, Crash)]
+    begins: dict[tuple[str, ...], float] = {("faults", str(number), "at_s"): fault.at_s for number, fault in crashes}
+    for number, partition in enumerate(arm.network.partitions if arm.network else ()):
+        begins["network", "partitions", str(number), "from_s"] = partition.from_s
+    for path, time_s in begins.items():
+        if time_s >= end_s:
+            yield Violation(path, time_s, f"never happens, because the run ends at {end_s:g} s")
 
 
 def _buckets(arm: Arm) -> Iterator[Violation]:
