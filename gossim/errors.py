@@ -5,7 +5,7 @@ from __future__ import annotations
 import difflib
 import re
 import traceback
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -17,11 +17,16 @@ class InputError(ValueError):
 class ScenarioError(InputError):
     """A scenario breaks a rule. Each problem reads `path.to.key = value: rule`."""
 
-    def __init__(self, source: str, problems: list[str]):
+    def __init__(self, source: str, problems: Sequence[object]):
         self.source = source
-        self.problems = problems
+        self.problems = [str(problem) for problem in problems]
+        self._details = list(problems)
         count = "1 problem" if len(problems) == 1 else f"{len(problems)} problems"
-        super().__init__("\n".join([f"{source}: {count}", *(f"  {problem}" for problem in problems)]))
+        super().__init__("\n".join([f"{source}: {count}", *(f"  {problem}" for problem in self.problems)]))
+
+    def details(self) -> list[object]:
+        """Return the problems as they were passed in: strings, or `Violation`s with a path, a value and a rule."""
+        return self._details
 
 
 class RunError(RuntimeError):

@@ -10,7 +10,8 @@ SCHEMA_VERSION = 1
 meaning. Then older files must be converted when they are read.
 """
 
-RULE = f"must be {SCHEMA_VERSION}, the version that this gossim reads"
+SUPPORTED = f"{SCHEMA_VERSION}, the version that this gossim reads"
+RULE = f"must be {SUPPORTED}"
 
 
 def other_version(data: Mapping[Any, Any]) -> int | None:

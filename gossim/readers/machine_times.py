@@ -67,7 +67,7 @@ def read_machine_times(files: Sequence[Path]) -> MachineTimes:
     return MachineTimes(
         dict(zip(names, times.values(), strict=True)),
         {name: host for name, (host, _) in zip(names, times, strict=True)},
-        [note.replace("`unit` says which it is", "end its name with _s or _ms") for note in notes],
+        notes,
     )
 
 
@@ -96,7 +96,7 @@ def _steps(file: str, own_name: str | None, notes: list[str]) -> Iterator[Step]:
 
 
 def _seconds(table: Table, column: str, whose: str | None, notes: list[str]) -> list[float]:
-    factor = table.factor(column, "s", None, assume=True)
+    factor = table.factor(column, "s", None, assume=True, advice="end its name with _s or _ms")
     found = [time * factor for time in table.numbers(column, POSITIVE)]
     notes += [*table.notes, *doubts(table, column, whose)]
     return found

@@ -105,6 +105,7 @@ class Table:
         key: str = "unit: {}",
         per: re.Pattern[str] = GRADIENTS,
         assume: bool = False,
+        advice: str = "`unit` says which it is",
     ) -> float:
         """Return the factor from the unit of a column to seconds, bytes or bytes per second.
 
@@ -115,6 +116,7 @@ class Table:
             key: How the scenario states it, for messages.
             per: The words that may follow "per" after a unit of time.
             assume: Whether a name without anything like a unit means the `usual` one, with a note.
+            advice: How to state the unit, for that note.
 
         Raises:
             UnitError: If the unit is not known, or the scenario and the name contradict each other.
@@ -122,8 +124,7 @@ class Table:
         name = self.header[self.place(column)]
         if assume and unit is None and says_nothing(name):
             self.notes.append(
-                f"column {name}: states no unit, in {self.file}, and is read as {UNITS[usual].words}; "
-                "`unit` says which it is"
+                f"column {name}: states no unit, in {self.file}, and is read as {UNITS[usual].words}; {advice}"
             )
             return UNITS[usual].factor
         if wrong := refusal(name, self.file, usual, unit, key, per):

@@ -8,7 +8,7 @@ from typing import Any
 
 from ..errors import InputError, ScenarioError, nearest
 from ..optimizers import sgd_unless_named
-from ..schema.violations import short
+from ..schema.violations import Violation, short
 
 
 def merged_arm(shared: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
@@ -97,7 +97,7 @@ def set_path(data: Any, path: str, value: Any, source: str) -> None:
             raise ScenarioError(source, [f"{path}: there is no '{part}' to change"])
         if not isinstance(inner, dict | list):
             rule = f"'{part}' is {short(inner)}, which has no parts; set it as a whole"
-            raise ScenarioError(source, [f"{path} = {short(value)}: {rule}"])
+            raise ScenarioError(source, [Violation((path,), value, rule)])
         here = inner
     if isinstance(here, list):
         if not (last.isdecimal() and int(last) < len(here)):

@@ -68,14 +68,14 @@ class Scenario(Compared):
         shared, merged = _shared_and_arms(data, source)
         scenario = cls.model_validate({**shared, "arms": merged})
         if twice := scenario._of_two_kinds():
-            raise ScenarioError(source, [str(twice)])
+            raise ScenarioError(source, [twice])
         if current_trust().files and (unlike := scenario._target_unlike()):
-            raise ScenarioError(source, [str(unlike)])
+            raise ScenarioError(source, [unlike])
         if len({arm.prices.currency for arm in scenario.arms.values() if arm.prices}) > 1:
             raise ScenarioError(source, ["prices.currency: must be the same in all arms"])
         scenario._written, scenario._trust = plain_copy(data), current_trust()
         if alone and current_trust().files and scenario.unused == "refuse" and (idle := unused_settings([scenario])):
-            raise ScenarioError(source, [str(each) for each in idle])
+            raise ScenarioError(source, idle)
         return scenario
 
     def to_data(self) -> dict[str, Any]:
@@ -113,7 +113,7 @@ class Scenario(Compared):
         idle = changed._kept_out(self, changes)
         if idle:
             rule = "has no effect: every arm has its own"
-            raise ScenarioError(source, [str(Violation((path,), changes[path], rule)) for path in idle])
+            raise ScenarioError(source, [Violation((path,), changes[path], rule) for path in idle])
         return changed
 
     def _kept_out(self, before: Scenario, paths: Iterable[str]) -> list[str]:
@@ -221,7 +221,7 @@ def _require_scenario_data(data: Any, source: str) -> None:
     if not isinstance(data, Mapping):
         raise ScenarioError(source, ["must be a mapping of keys to values, as `title: ...` makes one"])
     if (version := other_version(data)) is not None:  # keys may mean something else there
-        raise ScenarioError(source, [str(Violation(("schema_version",), version, RULE))])
+        raise ScenarioError(source, [Violation(("schema_version",), version, RULE)])
     if "sweep" in data:
         raise ScenarioError(source, ["sweep: describes many runs; use `gossim sweep`, or gossim.sweep in Python"])
 
@@ -250,10 +250,10 @@ def _shared_and_arms(data: Mapping[str, Any], source: str) -> tuple[dict[str, An
         # Inherited sections were checked above, so their errors are reported only once, at their own place.
         wrong += [each for each in _wrong_in(str(name), merged[str(name)]) if (each.path[2:], each.rule) not in known]
     if wrong:
-        raise ScenarioError(source, [str(each) for each in wrong])
+        raise ScenarioError(source, wrong)
     if shared.get("trace") is not None and not any(Arm.model_validate(arm).uses_trace for arm in merged.values()):
         rule = "is not used: write `trace` for compute.time_s, network.bandwidth_bytes_per_s or both"
-        raise ScenarioError(source, [str(Violation(("trace",), shared["trace"], rule))])
+        raise ScenarioError(source, [Violation(("trace",), shared["trace"], rule)])
     return shared, merged
 
 

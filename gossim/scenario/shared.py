@@ -8,7 +8,7 @@ from typing import Annotated, Any, Self
 from pydantic import model_validator
 
 from ..errors import nearest
-from ..files.schema_version import RULE, SCHEMA_VERSION
+from ..files.schema_version import SCHEMA_VERSION, SUPPORTED
 from ..problems.metrics import of_mean_model, part_of
 from ..schema.bounds import Bounds
 from ..schema.fields import AS_WHOLE, must, named
@@ -50,9 +50,7 @@ class Shared(Settings):
     """
 
     read_apart = ("arms", "sweep")
-    schema_version: Annotated[
-        int, Bounds(RULE.removeprefix("must be "), ge=SCHEMA_VERSION, le=SCHEMA_VERSION), AS_WHOLE
-    ] = SCHEMA_VERSION
+    schema_version: Annotated[int, Bounds(SUPPORTED, ge=SCHEMA_VERSION, le=SCHEMA_VERSION), AS_WHOLE] = SCHEMA_VERSION
     title: Annotated[str, must(TITLE_RULE, _title)] = ""
     seed: Annotated[int, Bounds(f"a whole number from 0 to {LARGEST_SEED}", ge=0, le=LARGEST_SEED), AS_WHOLE] = 0
     repeats: Annotated[int, Bounds(f"a whole number from 1 to {LARGEST_SEED}", ge=1, le=LARGEST_SEED), AS_WHOLE] = 1

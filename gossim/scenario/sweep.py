@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import ScenarioError, nearest
+from ..files.trust import trusting
 from ..problems.data._targets import Tasks, found_tasks
 from ..process.call_cache import one_call
 from ..schema.quantities import tried_values
@@ -22,6 +23,7 @@ from .overrides import overlapping_keys, plain_copy, reject_misspelled_arms, set
 from .scenario import Scenario
 from .unused import unused_settings
 from .user_objects import with_names
+from .warnings import scenario_warnings
 from .yaml_file import read_scenario
 
 LARGEST_GRID = 10_000
@@ -93,22 +95,21 @@ class Sweep:
         grid = base.pop("sweep")
         wrong = _wrong(grid, base)
         if wrong:
-            raise ScenarioError(source, [str(problem) for problem in wrong])
+            raise ScenarioError(source, wrong)
         grid = {key: tried_values(key, values) for key, values in grid.items()}
         every = [dict(zip(grid, values, strict=True)) for values in itertools.product(*grid.values())]
         points: list[Point] = []
-        failing: dict[str, list[dict[str, Any]]] = {}
+        failures: list[tuple[object, Mapping[str, Any]]] = []
         for values in every:
             try:
                 points.append(Point(values, _at(base, values, source)))
             except ScenarioError as error:
-                for problem in error.problems:
-                    failing.setdefault(problem, []).append(values)
-        if failing:
-            raise ScenarioError(source, [_where(problem, at, len(every)) for problem, at in failing.items()])
+                failures += [(problem, values) for problem in error.details()]
+        if failures:
+            raise ScenarioError(source, _grouped(failures, len(every)))
         idle = unused_settings(point.scenario for point in points if point.scenario.unused == "refuse")
         if idle:
-            raise ScenarioError(source, [str(problem) for problem in idle])
+            raise ScenarioError(source, idle)
         points = [_alone(point, source) for point in points]
         runs: dict[str, Point] = {}
         for point in points:
@@ -125,11 +126,11 @@ class Sweep:
     @property
     def warnings(self) -> list[str]:
         """The warnings of the points' scenarios, with the points to which each applies, unless it applies to all."""
-        found: dict[str, list[dict[str, Any]]] = {}
+        found: list[tuple[object, Mapping[str, Any]]] = []
         for point in self.points:
-            for warning in point.scenario.warnings:
-                found.setdefault(warning, []).append(dict(point.values))
-        told = [_where(warning, at, len(self.points)) for warning, at in found.items()]
+            with trusting(point.scenario.trust):
+                found += [(warning, point.values) for warning in scenario_warnings(point.scenario)]
+        told = _grouped(found, len(self.points))
         for arm in self.scenario.arms:
             if differs := unlike("train_loss", ((point, point.scenario.arms[arm].problem) for point in self.points)):
                 return [*told, f"problem: the loss does not mean the same at all points ({differs}); do not compare it"]
@@ -212,16 +213,31 @@ def _alone(point: Point, source: str) -> Point:
     return Point(point.values, Scenario.parse({**point.scenario.written(), "unused": "warn"}, source))
 
 
-def _where(problem: str, at: list[dict[str, Any]], points: int) -> str:
+def _grouped(occurrences: Sequence[tuple[object, Mapping[str, Any]]], points: int) -> list[str]:
+    """Return one message per distinct problem, given each occurrence with the values of its grid point."""
+    groups: dict[str, tuple[object, list[Mapping[str, Any]]]] = {}
+    for problem, values in occurrences:
+        groups.setdefault(str(problem), (problem, []))[1].append(values)
+    return [_where(problem, at, points) for problem, at in groups.values()]
+
+
+def _where(problem: object, at: list[Mapping[str, Any]], points: int) -> str:
     """Return the problem, with the points at which it occurs, unless it occurs at all."""
     first = at[0]
     common = {key: value for key, value in first.items() if all(_same(values[key], value) for values in at)}
-    left = {key: value for key, value in common.items() if not problem.startswith(f"{key} = {short(value)}: ")}
+    left = {key: value for key, value in common.items() if not _shows(problem, key, value)}
     if len(at) == points or (common and not left):
-        return problem
+        return str(problem)
     if left:
         return f"{problem} (at {_describe(left)})"
     return f"{problem} (at {len(at)} points, the first of them {_describe(first)})"
+
+
+def _shows(problem: object, key: str, value: Any) -> bool:
+    """Return whether the problem already shows this key with this value."""
+    if not isinstance(problem, Violation) or problem.value is None:
+        return False
+    return ".".join(problem.path) == key and short(problem.value) == short(value)
 
 
 def _same(one: Any, other: Any) -> bool:

@@ -60,10 +60,10 @@ def variants(scenario: Scenario, grid: Values, source: str = "scenario") -> list
     grid = {key: plain_copy(list(values) if isinstance(values, tuple) else values) for key, values in grid.items()}
     grid = {key: tried_values(key, values) for key, values in with_names(grid).items()}
     if wrong := list(_wrong(scenario, grid)):
-        raise ScenarioError(source, [str(each) for each in wrong])
+        raise ScenarioError(source, wrong)
     concerned = {key: _concerned(scenario, key, values, source) for key, values in grid.items()}
     if idle := set(grid).difference(*(_keys_for(arm, grid) for arm in scenario.arms)):
-        told = [str(Violation((key,), None, "has no effect: each arm's own key varies too")) for key in sorted(idle)]
+        told = [Violation((key,), None, "has no effect: each arm's own key varies too") for key in sorted(idle)]
         raise ScenarioError(source, told)
     found: dict[str, Variant] = {}
     for arm in scenario.arms:
@@ -147,7 +147,7 @@ def _concerned(scenario: Scenario, key: str, values: Sequence[Any], source: str)
     for (one, before), (other, after) in itertools.combinations(zip(values, dumps, strict=True), 2):
         if _same(before["arms"], after["arms"]):
             told = f"{_describe(one)} and {_describe(other)} make the same runs"
-            raise ScenarioError(source, [str(Violation((key,), None, told))])
+            raise ScenarioError(source, [Violation((key,), None, told)])
     return arms
 
 

@@ -74,7 +74,7 @@ def in_words(
 
 def _rule(kind: str, details: Any, fields: Mapping[str, FieldInfo]) -> str:
     if kind == MISSING:
-        return "is required" if details["msg"] == "Field required" else details["msg"]
+        return str(details.get("ctx", {}).get("rule", "is required"))  # only errors from `rule_error` have a rule
     if kind == "invalid_key" and type(details["input"]) in (int, float):
         return "is a number where a key belongs; a comma ends a value, so write 0.25 for 0,25, and 1000 for 1,000"
     if kind == "literal_error":
