@@ -1,0 +1,200 @@
+"""The notebooks, scripts and guides import only public names, and those of every release still run."""
+
+from __future__ import annotations
+
+import ast
+import importlib
+import io
+import json
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+import tomllib
+from pathlib import Path
+from pkgutil import resolve_name
+
+import pytest
+
+from support.commands import ENVIRONMENT, ROOT
+from support.processes import ran
+
+RELEASES = ("d949594", "1284bce4")
+EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")
+
+IMPORT = re.compile(r"\bfrom (gossim[\w.]*) import (\([^)]*\)|[\w, ]+)|(?<![\w`] )\bimport (gossim[\w.]*\w)")
+DOTTED_NAME = re.compile(r"(?<![\w./-])gossim(?:\.[A-Za-z_]\w*)+")
+FILE_SUFFIXES = (".json", ".git")
+
+
+def example_files(root: Path) -> list[Path]:
+    """Return the files of a checkout that users copy code from."""
+    return sorted(path for pattern in EXAMPLES for path in root.glob(pattern))
+
+
+def source_of(path: Path) -> str:
+    """Return the text of a file; for a notebook, the text of all cells."""
+    text = path.read_text(encoding="utf-8")
+    return "\n".join("".join(cell["source"]) for cell in json.loads(text)["cells"]) if path.suffix == ".ipynb" else text
+
+
+def imports_in(text: str) -> set[str]:
+    """Return the gossim imports in code or prose, with one imported name per statement."""
+    statements = set()
+    for module, names, plain_module in IMPORT.findall(text):
+        if plain_module:
+            statements.add(f"import {plain_module}")
+        else:
+            (parsed,) = ast.parse(f"from {module} import {names.strip(', ')}").body
+            statements |= {f"from {module} import {alias.name}" for alias in parsed.names}
+    return statements
+
+
+def dotted_names_in(text: str) -> set[str]:
+    """Return names such as `gossim.sim.worker.Worker` that occur outside of import statements."""
+    return {name for name in DOTTED_NAME.findall(IMPORT.sub("", text)) if not name.endswith(FILE_SUFFIXES)}
+
+
+def references_in(root: Path) -> list[str]:
+    """Return all imports and dotted names in the examples of a checkout, as stored in `imports.txt`."""
+    texts = [source_of(path) for path in example_files(root)]
+    return sorted({reference for text in texts for reference in imports_in(text) | dotted_names_in(text)})
+
+
+def stored_references(release: str) -> list[str]:
+    return (ROOT / "tests" / "data" / release / "imports.txt").read_text(encoding="utf-8").splitlines()
+
+
+def public_names() -> set[str]:
+    """Return the modules that docs/stable.md lists, and the qualified names of their public members.
+
+    test_project.py checks that the names in a row are the module's `__all__`. A row without names stands for all of it.
+    """
+    page = (ROOT / "docs" / "stable.md").read_text(encoding="utf-8")
+    public = set()
+    for module, row in re.findall(r"^\| `(gossim[\w.]*)` \| (.*) \|$", page, re.MULTILINE):
+        names = re.findall(r"`(\w+)`", row) or importlib.import_module(module).__all__
+        public |= {module, *(f"{module}.{name}" for name in names)}
+    return public
+
+
+def private_references(text: str, public: set[str], dotted: bool) -> list[str]:
+    """Return the imports in `text` that are not public, and with `dotted` also such dotted names."""
+    private = [
+        statement
+        for statement in imports_in(text)
+        if statement.removeprefix("from ").replace(" import ", ".").removeprefix("import ") not in public
+    ]
+    for name in dotted_names_in(text) if dotted else ():
+        parent = name.rpartition(".")[0]
+        if name not in public and not (parent in public and isinstance(resolve_name(parent), type)):
+            private.append(name)
+    return sorted(private)
+
+
+@pytest.mark.parametrize("path", example_files(ROOT), ids=lambda path: path.name)
+def test_examples_use_only_public_names(path: Path) -> None:
+    """Pages may mention private modules in prose, but nothing may import them."""
+    assert private_references(source_of(path), public_names(), dotted=path.suffix != ".md") == []
+
+
+def test_product_tests_import_only_public_names_from_partly_public_packages() -> None:
+    """tests/ruff.toml bans the private packages, but cannot distinguish names within a package."""
+    pattern = re.compile(
+        r"^ *(?:from|import) gossim\.(?:analysis|plots|report)\b[^(\n]*(?:\([^)]*\))?", re.M
+    )
+    lines = [line for path in (ROOT / "tests" / "product").rglob("*.py") for line in pattern.findall(source_of(path))]
+    assert private_references("\n".join(lines), public_names(), dotted=False) == []
+
+
+def test_private_names_are_detected() -> None:
+    text = """
+        import gossim.rng
+        from gossim import Algorithm, theory
+        from gossim.plots import (
+            draw as plot,
+            style,
+        )
+        from gossim.schema.fields import Probability
+        gossim.Results.open(gossim.runner.run.run(gossim.load("gossim.schema.json")))
+    """
+    assert private_references(text, public_names(), dotted=True) == [
+        "from gossim.plots import draw",
+        "from gossim.schema.fields import Probability",
+        "gossim.runner.run.run",
+        "import gossim.rng",
+    ]
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+@pytest.mark.parametrize("reference", sorted({line for release in RELEASES for line in stored_references(release)}))
+def test_names_used_by_released_examples_still_exist(reference: str) -> None:
+    if reference.startswith(("from ", "import ")):
+        exec(reference, {})
+    else:
+        resolve_name(reference)
+
+
+def extract(release: str, directory: Path) -> Path:
+    """Write the examples of a release into `directory`, without its package. Skips the test without Git history."""
+    if shutil.which("git") is None:
+        pytest.skip(f"needs git to extract the examples of {release}")
+    command = ["git", "archive", release, "README.md", "analysis", "docs", "scenarios"]
+    archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
+    if archive.returncode:
+        pytest.skip(f"needs commit {release} in the Git history")
+    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
+        files.extractall(directory, filter="data")
+    return directory
+
+
+def run_script(checkout: Path, script: str, *arguments: str) -> None:
+    """Run an extracted script with the current gossim, ignoring the user's Jupyter settings."""
+    environment = {
+        **{name: value for name, value in ENVIRONMENT.items() if not name.startswith(("JUPYTER", "PYTEST"))},
+        **{f"JUPYTER_{kind}_DIR": str(checkout / kind.lower()) for kind in ("CONFIG", "DATA", "RUNTIME")},
+        "IPYTHONDIR": str(checkout / "ipython"),
+        "PYTHONPATH": str(ROOT),
+    }
+    process = ran([sys.executable, f"analysis/{script}", *arguments], checkout, environment)
+    assert process.returncode == 0, process.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_stored_imports_are_those_of_the_release(release: str, tmp_path: Path) -> None:
+    assert references_in(extract(release, tmp_path)) == stored_references(release)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("number", range(1, 8))
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_released_notebook_runs(release: str, number: int, tmp_path: Path) -> None:
+    """The notebooks check their own results with assertions."""
+    (notebook,) = extract(release, tmp_path).glob(f"analysis/{number}_*.ipynb")
+    run_script(tmp_path, "notebook_pages.py", str(notebook))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("release", "command"),
+    [
+        *((release, "diloco_family.py") for release in RELEASES),
+        *((release, "synchronous_or_not.py --only equal") for release in RELEASES),
+        ("d949594", "experiments.py consensus_noise"),
+    ],
+)
+def test_a_released_script_runs(release: str, command: str, tmp_path: Path) -> None:
+    run_script(extract(release, tmp_path), *command.split())
+
+
+@pytest.mark.slow
+def test_the_released_gallery_script_runs(tmp_path: Path) -> None:
+    """The script has no options, so its list of scenarios is reduced to a short one."""
+    entries = extract("1284bce4", tmp_path) / "analysis" / "gallery.toml"
+    entry = tomllib.loads(entries.read_text(encoding="utf-8"))["consensus_noise"]
+    lines = [f"{key} = {json.dumps(value)}" for key, value in entry.items()]
+    entries.write_text("\n".join(["[consensus_noise]", *lines]), encoding="utf-8")
+    run_script(tmp_path, "gallery.py")
+    assert (tmp_path / "docs" / "gallery.md").read_text(encoding="utf-8").count("\n## ") == 1
