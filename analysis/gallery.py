@@ -16,15 +16,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-import pandas as pd
 from matplotlib.figure import Figure
 from PIL import Image
 
 import gossim
-from gossim.analysis.some_arms import SomeArms
-from gossim.report.page import film_page
-from gossim.results import SweepResults
-from gossim.scenario.sweep import Sweep
+from gossim.report import animation_page
 
 ROOT = Path(__file__).resolve().parent.parent
 RUNS, PICTURES = ROOT / "runs" / "gallery", ROOT / "docs" / "gallery"
@@ -95,11 +91,9 @@ class Entry:
     def section(self) -> str:
         """Write the picture, and return the text."""
         cost, out, numbers = self.cost(), RUNS / self.name, {}
-        results: SweepResults | gossim.Results
         if self.command == "sweep":
-            results = SweepResults(
-                Sweep.load(out / "sweep.yaml"), pd.read_parquet(out / "sweep.parquet"), {}
-            )
+            sweep = gossim.sweep(self.name, out=out)  # only reads the points, because all have finished
+            title, figures = sweep.scenario.title, sweep.plot()
         else:
             results = gossim.Results.open(out)
             if results.scenario.to_data() != gossim.load(self.name).to_data():
@@ -110,11 +104,12 @@ class Entry:
                 for key, (name, form) in NUMBERS.items()
                 if name in summary
             }
-        write_picture(results.plot()[self.figure], self.name)
+            title, figures = results.scenario.title, results.plot()
+        write_picture(figures[self.figure], self.name)
         seconds = cost["processor_s"]
         duration = f"{seconds:.0f} s" if seconds < 100 else f"{seconds / 60:.0f} min"
         return (
-            f"## {self.name}\n\n![{results.scenario.title}](gallery/{self.name}.png)\n\n"
+            f"## {self.name}\n\n![{title}](gallery/{self.name}.png)\n\n"
             f"{self.result.format(**numbers, memory_gb=cost['memory_bytes'] / 1e9)}\n\n"
             f"`{' '.join(['gossim', self.command, self.name, *self.options])}` takes {duration}.\n"
         )
@@ -134,7 +129,7 @@ def write_front_page() -> None:
     first = gossim.load("straggler").override({"repeats": 1, "until.time_s": 20, "probe.every_s": 0.1})
     results, arms = gossim.run(first), ["gosgd_push", "allreduce"]
     write_picture(results.plot(arms=arms, titled=False)["timeline"], "timeline")
-    (PICTURES / "animation.html").write_text(film_page(SomeArms.of(results, arms)), encoding="utf-8")
+    (PICTURES / "animation.html").write_text(animation_page(results, arms), encoding="utf-8")
 
 
 def main() -> None:

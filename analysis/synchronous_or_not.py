@@ -19,9 +19,7 @@ from typing import Annotated, Any
 import typer
 
 import gossim
-from gossim.analysis.summary import TIME_TO_TARGET, per_seed
-from gossim.runner.tune import tune
-from gossim.scenario.yaml_file import read_scenario
+from gossim.analysis import per_seed
 
 SCENARIO = Path(__file__).resolve().parent.parent / "scenarios" / "synchronous_or_not.yaml"
 WORKERS = 16
@@ -30,7 +28,7 @@ RATES = [0.0025, 0.005, 0.01, 0.04, 0.08, 0.16]
 
 def untuned() -> gossim.Scenario:
     """Return the scenario without the learning rates of its arms."""
-    data = read_scenario(SCENARIO)
+    data = gossim.load(SCENARIO).written()
     for arm in data["arms"].values():
         arm.pop("optimizer")
     return gossim.Scenario.parse(data, str(SCENARIO))
@@ -83,8 +81,8 @@ def main(
         if only and regime not in only:
             continue
         scenario = base.override(slowed(factors, **changes))
-        tuned = tune(scenario, {"optimizer.learning_rate": RATES}, seeds=1, quiet=True)
-        seconds = per_seed(tuned.results).set_index("arm")[TIME_TO_TARGET]
+        tuned = gossim.tune(scenario, {"optimizer.learning_rate": RATES}, seeds=1, quiet=True)
+        seconds = per_seed(tuned.results).set_index("arm")["time_to_target_s"]
         cells = []
         for arm in base.arms:
             own, rate = seconds.loc[arm], tuned.chosen[arm]["optimizer.learning_rate"]

@@ -1,4 +1,7 @@
-"""The figures of a run, one kind per file."""
+"""The figures of a run, with one kind of figure per module.
+
+`Results.plot` draws them. The only public name here is `style`, which gives a custom figure the same appearance.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +25,8 @@ from .thinning import thin_probes
 from .time_shares import time_shares
 from .timeline import timeline
 
+__all__ = ["style"]
+
 FIGURES: dict[str, Callable[[RunData], Figure | None]] = {
     "loss": loss,
     "loss_by_steps": loss_by_steps,
@@ -41,7 +46,7 @@ WEIGHT_FIGURES: dict[str, Callable[[RunData, Mapping[str, GradientWeights]], Fig
     "gradient_weight_sums": weight_sums,
     "gradient_weights": weight_map,
 }
-"""The figures of the weights of gradients in the final model, by name."""
+"""The figures that show the weight of each gradient in the final model, by name."""
 
 
 def draw(
@@ -56,12 +61,12 @@ def draw(
     Args:
         results: The results of the run.
         theory: Whether to add theoretical predictions where they apply.
-        width_inches: The width of each figure. If None, each has a suitable one.
-        look: The purpose for which they are drawn.
-        names: The figures to draw.
+        width_inches: The width of each figure. If None, each figure has its default width.
+        look: Options for the error bands, title, font and resolution.
+        names: The names of the figures to draw.
 
     Returns:
-        The figures by name. A figure for which the run has no data is left out.
+        The figures by name. A figure for which the run has no data is omitted.
     """
     results = thin_probes(results)
     with style(width_inches, look):
@@ -72,18 +77,18 @@ def draw(
 
 
 def draw_pair(pair: SideBySide, width_inches: float | None = None, look: Look | None = None) -> dict[str, Figure]:
-    """Draw the figures in which two runs can be compared, each with the arms of both. Returns them by name."""
-    without = left_out(pair)
+    """Draw the figures that compare two runs, each with the arms of both runs, and return them by name."""
+    omitted = left_out(pair)
     with style(width_inches, look):
-        drawn = {name: FIGURES[name](pair) for name in COMPARED if name not in without}
-        drawn["own_models"] = None if "loss" in without else own_models(pair)
+        drawn = {name: FIGURES[name](pair) for name in COMPARED if name not in omitted}
+        drawn["own_models"] = None if "loss" in omitted else own_models(pair)
     return {name: figure for name, figure in drawn.items() if figure is not None}
 
 
 def draw_weights(
     results: RunData, weights: Mapping[str, GradientWeights], width_inches: float | None = None
 ) -> dict[str, Figure]:
-    """Draw the figures of `weights` and return them by name. A figure without data is left out."""
+    """Draw the gradient weights of each arm and return the figures by name. A figure without data is omitted."""
     with style(width_inches):
         figures = {name: make(results, weights) for name, make in WEIGHT_FIGURES.items()}
     return {name: figure for name, figure in figures.items() if figure is not None}

@@ -1,4 +1,4 @@
-"""The notebooks in analysis/ are stored in the right form, and run from top to bottom."""
+"""The notebooks in analysis/ are stored without outputs, match their pages, and run from top to bottom."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def test_a_notebook_is_stored_without_outputs(path: Path) -> None:
 
 @each_notebook
 def test_the_page_of_a_notebook_holds_its_cells_in_order_and_its_figures(path: Path) -> None:
-    """This fails if a notebook was changed without writing its page again."""
+    """This fails if a notebook was changed without regenerating its page."""
     page, place = (PAGES / f"{path.stem}.md").read_text(encoding="utf-8"), 0
     title, *cells = nbformat.read(path, as_version=4).cells
     assert page.startswith(title.source.partition("\n")[0] + "\n\n*Notebook `analysis/")
@@ -81,14 +81,7 @@ def test_the_page_of_a_notebook_holds_its_cells_in_order_and_its_figures(path: P
     assert f"(notebooks/{path.stem}.md)" in PAGE
 
 
-@each_notebook
-def test_what_a_notebook_imports_exists(path):
-    for module, names in re.findall(r"from (gossim[\w.]*) import ([\w, ]+)", path.read_text(encoding="utf-8")):
-        for name in names.split(", "):
-            assert resolve_name(f"{module}.{name}") is not None
-
-
-def test_the_released_notebook_still_loads_its_data():
+def test_the_deprecated_data_loader_of_a_released_notebook_still_works():
     data = resolve_name("gossim.problems.data")
     with pytest.warns(DeprecationWarning, match="load_data"):
         assert data.loaded(data.DATA["digits"]()).classes == 10

@@ -1,0 +1,25 @@
+"""Access to the data set of an arm, for example to inspect samples or to compute a baseline."""
+
+from __future__ import annotations
+
+from ..errors import InputError
+from ..problems.data import Dataset, load_data
+from ..scenario.arm import Arm
+
+
+def load_dataset(arm: Arm) -> Dataset:
+    """Load the data set that an arm trains on, before it is partitioned among the workers.
+
+    Args:
+        arm: An arm of a scenario, such as `scenario.arms["allreduce"]`.
+
+    Returns:
+        An object with the read-only NumPy arrays `train_x`, `train_y`, `test_x` and `test_y`. Their first axis is the
+        sample. If the scenario holds out validation data, `train_x` and `train_y` do not include them.
+
+    Raises:
+        InputError: If the arm has no data set, or if the data cannot be read.
+    """
+    if arm.problem is None or arm.problem.data is None:
+        raise InputError("load_dataset: the arm has no data set, because `problem.data` is not set")
+    return load_data(arm.problem.data)
