@@ -4,7 +4,7 @@
 
 The shortest possible time, the floor, is the longer of two: the time of all multiplications and additions at the speed
 of a large matrix product on the same device, and the time to read and write all parameters and gradients once at the
-speed of a copy.
+speed of a copy. `gossim doctor` checks that the GPU's results are right.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ from benchmarks.parts import REPETITIONS
 from benchmarks.whole import CNN, DIGITS, simulate
 from benchmarks.work import PUSH, RATES, scenario_of
 from gossim.errors import InputError
-from gossim.execute.runtime import repeatable
-from gossim.problems.build import build, device_named
+from gossim.problems.build import build
+from gossim.problems.device import device_named, repeatable
 from gossim.problems.problem import Problem
 from gossim.scenario.arm import Arm
 
@@ -73,13 +73,8 @@ def floor_per_s(problem: Problem, device: torch.device) -> float:
     return 1 / max(counted.get_total_flops() / flops_per_s, moved / bytes_per_s)
 
 
-def equality_and_sharing(device: str, dtype: str, small: bool) -> None:
-    """Print how far the device is from the CPU, and what 12 runs of 8 workers gain and lose in one bank."""
-    short = gossim.load(scenario_of(PUSH, steps=50, mlp=True) | {"dtype": "float64"})
-    cpu, there = (gossim.run(short, device=each).probes["train_loss"] for each in ("cpu", device))
-    print(f"float64 beside the CPU: losses differ by {(error := abs(there / cpu - 1).max()):.1e}")
-    if not error < 1e-9:
-        sys.exit("error: that is more than rounding")
+def print_sharing(device: str, dtype: str, small: bool) -> None:
+    """Print the speedup of 12 runs of 8 workers that share a parameter buffer, and how their losses differ."""
     for mlp in (False, True):
         each = partial(scenario_of, PUSH, steps=300 if small else 2000, mlp=mlp)
         shared, began = {"device": device, "dtype": dtype}, time.perf_counter()
@@ -98,7 +93,7 @@ def main() -> None:
         device = device_named(device_name)
     except InputError as error:
         sys.exit(f"error: {error}")
-    equality_and_sharing(device.type, dtype, bool(small))
+    print_sharing(device.type, dtype, bool(small))
     with repeatable(device, dtype):
         table = measured(device, dtype, bool(small))
     console = Console(width=110)

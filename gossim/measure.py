@@ -56,6 +56,8 @@ def measure_cluster(arguments: Sequence[str] | None = None) -> None:
             print(measure_gradients(options.scenario, options.batch_sizes, options.repeats))
             return
         _check(options)
+        if options.backend == "nccl":  # otherwise the barriers of all ranks would run on GPU 0
+            torch.cuda.set_device(_local_gpu())
         dist.init_process_group(options.backend)
         try:
             rows = list(measure_operations(options.sizes, options.repeats, options.backend))
@@ -73,8 +75,9 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
     """Time gradients of a plain torch loop, and return both forms of `compute.time_s` that fit them best, as YAML."""
     from scipy.optimize import nnls
 
-    from .problems.build import DTYPES, device_name, device_named
+    from .problems.build import DTYPES
     from .problems.data import load_data
+    from .problems.device import device_name, device_named
     from .problems.samples import Samples
     from .problems.work import time_gradient
     from .scenario.scenario import load
@@ -118,8 +121,7 @@ def measure_operations(sizes: Sequence[int], repeats: int, backend: str = "gloo"
     - after_idle: the same after a pause.
     - allreduce: measured from the moment at which the last rank has begun.
     """
-    on_gpu = backend == "nccl"
-    device = torch.device("cuda", int(os.environ.get("LOCAL_RANK", 0))) if on_gpu else torch.device("cpu")
+    device = _local_gpu() if backend == "nccl" else torch.device("cpu")
     workers, request = dist.get_world_size(), torch.zeros(1, dtype=torch.float64, device=device)
     requests: list[float] = []
     for _ in range(repeats):
@@ -173,6 +175,14 @@ def _all_reduce_s(vector: torch.Tensor) -> float:
     shortest = torch.tensor([time.perf_counter() - begun_s], dtype=torch.float64, device=vector.device)
     dist.all_reduce(shortest, op=dist.ReduceOp.MIN)
     return float(shortest)
+
+
+def _local_gpu() -> torch.device:
+    """Return the GPU of this rank. Raises InputError if it has none, because NCCL needs one for each rank."""
+    rank, gpus = int(os.environ.get("LOCAL_RANK", 0)), torch.cuda.device_count()
+    if rank >= gpus:
+        raise InputError(f"--backend nccl: local rank {rank} needs its own GPU, and {gpus} are visible; use gloo")
+    return torch.device("cuda", rank)
 
 
 def _settle(vector: torch.Tensor) -> None:

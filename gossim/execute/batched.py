@@ -37,7 +37,7 @@ class ParameterBuffer:
         self.used, self.tenants = 0, list[Tenant]()
         # `testing.trajectory` takes any object with `initial` and `gradients` for a problem.
         fitting = getattr(problem, "piece_bytes", Problem.piece_bytes) // (lanes * initial.nbytes)
-        self.width = max(1, fitting) if initial.device.type == "cpu" else 2**62  # on a GPU, calls cost most
+        self.width = max(1, fitting)
 
     def admit(self, initial: torch.Tensor, measures: Sequence[OnProbe], first_worker: int = 0) -> Tenant:
         """Return a new tenant, which starts from the parameters `initial`."""

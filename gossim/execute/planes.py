@@ -79,7 +79,7 @@ class Gradients:
         stopwatch: Stopwatch | None = None,
         exchange: RowExchange | None = None,
     ):
-        from ..problems.build import device_name, device_named
+        from ..problems.device import device_name, device_named
         from .batched import Batched
         from .reference import Reference
 
@@ -113,7 +113,7 @@ class Gradients:
         if division not in self.divided:
             check_partitions(arm.problem, arm.workers, seeds)
             self.divided.append(division)
-        with PROCESS, repeatable(device, arm.dtype):
+        with PROCESS, repeatable(device, "float32"):  # TF32 would exceed the tolerances of the checks
             problem = self.problem(arm, seeds[0])
             with threads_for(problem):
                 check_gradients(problem)
@@ -156,12 +156,10 @@ class Executed:
     @contextmanager
     def tuned(self) -> Iterator[None]:
         """Raise RunError after a `with` block in which your own network has become another function."""
-        from ..problems.tolerance import identical
-
         before = self._fingerprint()
         with collector_resting():
             yield
-        if before is not None and not identical(before, self._fingerprint()):
+        if before is not None and not self.problem.is_repetition(before, self._fingerprint()):
             raise RunError(
                 "problem: network or loss give other numbers than before the run, for the same parameters and samples, "
                 "so these results are not those of torch's own loop; nothing may depend on earlier calls"

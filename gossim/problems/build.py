@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import platform
 from collections.abc import Iterable
 
 import torch
 
-from ..errors import InputError, nearest
 from .checks.check import check_gradients as check_gradients
 from .data import load_data, worker_indices
 from .data._precision import require_float32_precision
+from .device import device_named as device_named
+from .device import repeatable
 from .gradients.supervised import SupervisedProblem
 from .models.noise import Noise
 from .models.quadratic import Quadratic
@@ -19,23 +19,7 @@ from .samples import Samples
 from .settings import ProblemSettings
 
 DTYPES = {"float32": torch.float32, "float64": torch.float64, "tf32": torch.float32}
-"""The type in which numbers are stored; `execute.runtime` sets how products are rounded."""
-
-
-def device_named(name: str) -> torch.device:
-    """Return the device; `auto` is the GPU if there is one. Raises InputError for a GPU that does not exist."""
-    if name == "cuda" and not torch.cuda.is_available():
-        raise InputError("device = cuda: torch finds no CUDA device; use cpu or auto")
-    if name not in ("auto", "cpu", "cuda"):
-        raise InputError(f"device = {name!r}: unknown device{nearest(name, ('auto', 'cpu', 'cuda'))}")
-    if name == "auto":
-        name = "cuda" if torch.cuda.is_available() else "cpu"
-    return torch.device(name)
-
-
-def device_name(device: torch.device) -> str:
-    """Return the name that the machine gives the device."""
-    return torch.cuda.get_device_name(device) if device.type == "cuda" else platform.machine()
+"""The type in which numbers are stored; `device.repeatable` sets how products are rounded."""
 
 
 def check_partitions(settings: ProblemSettings, workers: int, seeds: Iterable[int]) -> None:
@@ -69,4 +53,6 @@ def build(
         samples.measure_on(dict(settings.evaluate))
     drawing = settings.batch_sizes(workers), settings.sampling
     learning = settings.loss_function(), settings.measured_metrics
-    return SupervisedProblem(spec, samples, *learning, worker_indices(settings.data, workers, seed), drawing, seed)
+    assigned = worker_indices(settings.data, workers, seed)
+    with repeatable(device, "float32"):  # its trial gradients are compared with tolerances that TF32 would exceed
+        return SupervisedProblem(spec, samples, *learning, assigned, drawing, seed)

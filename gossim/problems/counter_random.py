@@ -14,6 +14,7 @@ from copy import copy
 import torch
 
 from ..rng import Purpose, key
+from .device import is_gpu
 
 
 def _signed(word: int) -> int:
@@ -56,7 +57,7 @@ def normals(keys: torch.Tensor, count: int, dtype: torch.dtype = torch.float64) 
 
     They are computed by the inverse distribution function in float64 and then rounded to `dtype`.
     """
-    if len(keys) * count <= AT_ONCE or keys.device.type != "cpu":
+    if len(keys) * count <= AT_ONCE or is_gpu(keys.device):
         return _normals(keys, count, 1).to(dtype)
     out = torch.empty(len(keys), count, dtype=dtype)
     height, width = max(1, AT_ONCE // count), min(count, AT_ONCE)

@@ -16,6 +16,7 @@ from ..rng import Purpose
 from .counter_random import StepKeys, normals
 from .models.noise import Noise
 from .models.quadratic import Quadratic
+from .tolerance import identical, is_close
 
 Numbers = Sequence[int] | np.ndarray
 
@@ -66,9 +67,9 @@ class Problem(ABC):
     large_operations: bool = False
     """Whether one operation is enough work for several cores."""
     piece_bytes: int = 2**25
-    """Bytes of rows that are moved at a time on a CPU. Larger pieces of memory would be requested from the system each
-    time.
-    """
+    """The bytes of rows that are processed at a time. On a CPU, larger allocations go to the operating system."""
+    deterministic: bool = True
+    """Whether the device has a deterministic implementation of every operation of the model."""
 
     @property
     def layers(self) -> dict[str, int]:
@@ -94,6 +95,14 @@ class Problem(ABC):
     @abstractmethod
     def losses(self, x: torch.Tensor) -> Losses:
         """Return the losses and metrics of `x`."""
+
+    def in_float64(self) -> Self:
+        """Return the same problem, computed by the same method in float64. A formula has no need for it."""
+        return self
+
+    def is_repetition(self, first: torch.Tensor, second: torch.Tensor) -> bool:
+        """Return whether two results are as equal as those of the same computation must be on this device."""
+        return (identical if self.deterministic else is_close)(first, second)
 
     def joined(self, problems: Sequence[Any]) -> Self:
         """Return a problem with the gradients of the workers of all `problems`, numbered through.

@@ -11,6 +11,7 @@ import torch
 from ..errors import InputError
 from .data import Dataset
 from .data._arrays import is_mapped
+from .device import is_gpu
 from .memory_mapped import Mapped
 
 with warnings.catch_warnings():
@@ -34,7 +35,7 @@ def _inputs(device: torch.device, array: np.ndarray, dtype: torch.dtype) -> torc
     if not (isinstance(array, np.memmap) and is_mapped(array)):
         return _on(device, array, dtype)
     found = Mapped(array, str(array.filename), dtype)
-    return found if device.type == "cpu" else found.whole().to(device)
+    return found.whole().to(device) if is_gpu(device) else found
 
 
 def as_int64(numbers: torch.Tensor) -> torch.Tensor:
@@ -130,3 +131,21 @@ class Samples:
         flat = inputs.flatten(-2)
         positions = positions.unsqueeze(-2).expand(*flat.shape[:-1], positions.shape[-1])
         return flat.gather(-1, positions).unflatten(-1, (self.crop, self.crop))
+
+
+class Float64Samples(Samples):
+    """The same samples, converted to float64 as they are read, so that the data set is not copied."""
+
+    def __init__(self, samples: Samples):
+        vars(self).update(vars(samples), dtype=torch.float64)
+
+    def batch(self, samples: np.ndarray, views: np.ndarray) -> tuple[torch.Tensor, torch.Tensor]:
+        inputs, labels = super().batch(samples, views)
+        return _as_float64(inputs), _as_float64(labels)
+
+    def central(self, x: torch.Tensor | Mapped) -> torch.Tensor:
+        return _as_float64(super().central(x))
+
+
+def _as_float64(numbers: torch.Tensor) -> torch.Tensor:
+    return numbers.double() if numbers.is_floating_point() else numbers

@@ -1,67 +1,79 @@
-"""Compare numbers that were computed in different ways, and so rounded differently."""
+"""Compare numbers that were computed in different ways and therefore have different rounding errors."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 
 import torch
 
 RTOL, ATOL = 1e-3, 1e-4
-"""Relative and absolute tolerance of gradients and outputs; the latter as a share of the largest number."""
+"""The relative and absolute tolerance for gradients and outputs. `ATOL` is a fraction of the largest magnitude."""
 
-ROUNDINGS = 100.0
-"""How much further apart two gradients may be than one of them moves if parameters change in their last digits.
+ROUNDING_FACTOR = 100.0
+"""By what factor two gradients may differ more than one of them changes if its parameters change in their last digits.
 
-Gradients that consist of rounding errors, such as that of a bias before BatchNorm, were at most 5 times as far apart,
-and wrong ones more than 10,000 times.
+Gradients that consist of rounding errors, such as that of a bias before BatchNorm, differed by a factor of at most 5,
+and wrong gradients by more than 10,000.
 """
 
-FEW = 8
-"""In layers with fewer numbers, rounding errors may be the same by chance after each move."""
+SMALL_LAYER = 8
+"""In layers with fewer parameters, the rounding errors may by chance be the same after each perturbation."""
 
 
 def is_close(expected: torch.Tensor, found: torch.Tensor) -> bool:
-    """Return whether both are equal except for rounding in sums."""
+    """Return whether two tensors are equal up to the rounding of sums."""
     return torch.allclose(expected, found, rtol=RTOL, atol=ATOL * _largest(expected), equal_nan=True)
+
+
+def identical(one: torch.Tensor, other: torch.Tensor) -> bool:
+    """Return whether two tensors are exactly equal. NaN counts as equal to NaN."""
+    return torch.equal(one, other) or torch.allclose(one, other, rtol=0.0, atol=0.0, equal_nan=True)
 
 
 def different_layer(
     layers: Mapping[str, int],
     expected: torch.Tensor,
     found: torch.Tensor,
-    moved: Callable[[], Iterable[torch.Tensor]] | None = None,
+    perturbed: Iterable[torch.Tensor],
+    strict: bool,
 ) -> str | None:
-    """Return the layer in which two gradients differ by more than rounding, or None.
+    """Return a layer in which two gradients differ by more than rounding, or None.
+
+    Each layer is compared at its own scale, so that errors in layers with small gradients are detected too.
 
     Args:
-        layers: The number of parameters in each layer, in the order of the gradients.
-        expected: A gradient, `(dim,)`.
+        layers: The number of parameters in each layer, in the order of the gradient.
+        expected: A gradient of shape `(dim,)`.
         found: The same gradient, computed in another way.
-        moved: Returns `expected` for parameters that differ in their last digits. With it, layers with small gradients
-            are compared as closely as others. Without it, differences below ATOL of the largest gradient are ignored.
+        perturbed: `expected` for parameters that differ in their last digits. These show how large rounding errors
+            are, and are consumed only while a difference remains unexplained.
+        strict: Whether the gradients must also satisfy `is_close`, however sensitive they are to rounding.
     """
-    apart, own = _by_layer(layers, _apart(expected, found)), _by_layer(layers, expected)
-    if not is_close(expected, found):
-        return max(apart, key=lambda name: apart[name])
-    suspects = [name for name in layers if apart[name] > RTOL * own[name]]
-    if not suspects or moved is None:
+    if torch.equal(expected, found):
         return None
-    moves = [_by_layer(layers, _apart(expected, other)) for other in moved()]
-    tiny = torch.finfo(expected.dtype).eps * _largest(expected)
-    for name in suspects:
-        rounding = max(move[name] for move in moves)
-        if layers[name] < FEW or not own[name]:
-            rounding = max(rounding, tiny)
-        if apart[name] > RTOL * own[name] + ROUNDINGS * rounding:
-            return name
+    errors, scales = _by_layer(layers, _distances(expected, found)), _by_layer(layers, expected)
+    if strict and not is_close(expected, found):
+        return max(errors, key=errors.__getitem__)
+    tiny = torch.finfo(expected.dtype).eps * max(scales.values())
+    rounding = {name: tiny if size < SMALL_LAYER or not scales[name] else 0.0 for name, size in layers.items()}
+    suspects, remaining = list(layers), iter(perturbed)
+    while suspects := [
+        name for name in suspects if errors[name] > RTOL * scales[name] + ROUNDING_FACTOR * rounding[name]
+    ]:
+        if (other := next(remaining, None)) is None:
+            return max(suspects, key=errors.__getitem__)
+        rounding = _by_layer(layers, _distances(expected, other))
     return None
 
 
-def _apart(one: torch.Tensor, other: torch.Tensor) -> torch.Tensor:
-    """Return the distance of each number; infinite if only one is NaN."""
+def _distances(one: torch.Tensor, other: torch.Tensor) -> torch.Tensor:
+    """Return the elementwise distance, which is infinite where only one of the two is NaN."""
+    distances = (one - other).abs_()
+    if not distances.sum().isnan():
+        return distances
     same = (one == other) | (one.isnan() & other.isnan())
-    return (one - other).abs().nan_to_num(math.inf).masked_fill(same, 0.0)
+    return distances.nan_to_num_(math.inf).masked_fill_(same, 0.0)
 
 
 def _by_layer(layers: Mapping[str, int], numbers: torch.Tensor) -> dict[str, float]:
@@ -70,9 +82,4 @@ def _by_layer(layers: Mapping[str, int], numbers: torch.Tensor) -> dict[str, flo
 
 
 def _largest(numbers: torch.Tensor) -> float:
-    return float(numbers.abs().nan_to_num(0.0).max()) if numbers.numel() else 0.0
-
-
-def identical(one: torch.Tensor, other: torch.Tensor) -> bool:
-    """Return whether both are equal to the bit, including NaN."""
-    return torch.allclose(one, other, rtol=0.0, atol=0.0, equal_nan=True)
+    return float(numbers.abs().nan_to_num_(0.0).max()) if numbers.numel() else 0.0

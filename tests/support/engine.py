@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import weakref
 from typing import Any
 
 import torch
@@ -25,6 +26,23 @@ def gradients_of(arm, seed=0, workers=None, dtype=None, device="cpu"):
     """
     problem = present(arm.problem)
     return build(problem, workers or arm.workers, seed, dtype or arm.dtype, torch.device(device))
+
+
+def saved_activation_bytes(call):
+    """Return the most bytes that autograd holds for backward passes at any time while `call` runs."""
+    held, peak = weakref.WeakSet(), 0
+
+    class Saved:
+        def __init__(self, tensor):
+            nonlocal peak
+            self.tensor = tensor.detach()
+            held.add(self)
+            storages = [each.tensor.untyped_storage() for each in held]
+            peak = max(peak, sum({storage.data_ptr(): storage.nbytes() for storage in storages}.values()))
+
+    with torch.autograd.graph.saved_tensors_hooks(Saved, lambda saved: saved.tensor):
+        call()
+    return peak
 
 
 def by_the_reference(arm: Any, **options: Any) -> tuple[Any, list[Any], list[Any]]:

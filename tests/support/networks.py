@@ -119,6 +119,35 @@ def viewed() -> nn.Module:
     return _Viewed()
 
 
+class _Atomic(torch.autograd.Function):
+    """The identity, with a backward pass that behaves like a CUDA kernel with atomic additions."""
+
+    generate_vmap_rule = True
+    calls = 0
+
+    @staticmethod
+    def forward(x):
+        return x.clone()
+
+    @staticmethod
+    def setup_context(*_): ...
+
+    @staticmethod
+    def backward(_, gradient):
+        if torch.are_deterministic_algorithms_enabled() and not torch.is_deterministic_algorithms_warn_only_enabled():
+            raise RuntimeError("does not have a deterministic implementation")
+        _Atomic.calls += 1
+        return gradient * (1 + _Atomic.calls % 97 * torch.finfo(gradient.dtype).eps)
+
+
+class NondeterministicKernel(nn.Sequential):
+    def __init__(self):
+        super().__init__(nn.Flatten(), nn.Linear(64, 10))
+
+    def forward(self, x):
+        return _Atomic.apply(super().forward(x))
+
+
 def not_to_be_copied() -> nn.Module:
     network: Any = small_cnn()
     network.lock = threading.Lock()

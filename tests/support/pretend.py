@@ -69,6 +69,17 @@ class Pretend:
     def memory(self, size_bytes):
         self._set("gossim.estimates.limits.machine_bytes", lambda: size_bytes)
 
+    def gpu(self, total_bytes=2**34, free_bytes=None):
+        """Let the CPU take the code path of a GPU with this much memory."""
+        from gossim.estimates.grouping import ROOM
+        from gossim.problems.device import GpuMemory
+
+        self._patch.setenv("CUBLAS_WORKSPACE_CONFIG", ":4096:8")
+        self._set("gossim.problems.device.HOST_TYPES", ())
+        self._set("gossim.problems.device.gpu_memory", lambda _: GpuMemory(free_bytes or total_bytes, total_bytes))
+        self._patch.setitem(ROOM, "cpu", ROOM["cuda"])
+        self.limits(step_s_to_share=math.inf)
+
     def cores(self, count, control_groups):
         """Let the machine have these cores, and its control groups in this folder. The file `own` there names ours."""
         self._set(os, "sched_getaffinity", lambda _: range(count), raising=False)

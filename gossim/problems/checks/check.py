@@ -8,9 +8,8 @@ and on several minibatches. Only behaviour counts: a network may keep whatever c
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
 from contextlib import suppress
-from functools import cache, partial
+from functools import partial
 
 import torch
 from torch import nn
@@ -20,11 +19,12 @@ from ...process.global_rng import PROCESS
 from ..counter_random import normals
 from ..gradients.generators import generator_moved_by
 from ..gradients.layers import require_supported_layers
+from ..gradients.rounding import Case, batching_mismatch, confirmed, mismatched_layer
 from ..gradients.supervised import SupervisedProblem
 from ..gradients.unbatched import not_always_reached
 from ..problem import Problem
-from ..tolerance import different_layer, identical, is_close
-from .torch_loop import Case, TorchLoop
+from ..tolerance import is_close
+from .torch_loop import TorchLoop
 from .user_functions import check_functions
 
 FAR = 100.0
@@ -53,7 +53,7 @@ def check_gradients(problem: Problem) -> None:
                 problem.losses(problem.initial())  # computes your own metrics once before anything is written
             else:
                 x = problem.initial()
-                _check_ways(problem, [Case(x, 0, 0), Case(x, 0, 1)])
+                _check_gradients(problem, [Case(x, 0, 0), Case(x, 0, 1)])
         except InputError:
             raise
         except Exception as error:  # a user's network may do anything
@@ -87,8 +87,17 @@ def _check_network(problem: SupervisedProblem) -> None:
     for some in missing[1:]:
         if some != missing[0]:
             raise InputError(not_always_reached(some ^ missing[0]))
-    _check_ways(problem, cases, gradients, loop)
-    _check_outputs(problem, loop, [cases[0].x, cases[1].x])
+    cases = [case for case in cases if not case.far or problem.dtype == torch.float64]  # float32 sums cancel out there
+
+    def against_loop(plain: TorchLoop, strict: bool) -> str | None:
+        converted = [case._replace(x=case.x.to(plain.problem.dtype)) for case in cases]
+        expected = gradients[: len(cases)] if plain is loop else map(plain.gradient, converted)
+        return mismatched_layer(plain.problem, converted, expected, strict)
+
+    _reject_layer(confirmed(loop, against_loop), "that of torch's own training loop")
+    _check_gradients(problem, cases)
+    if reason := confirmed(loop, lambda plain, _: _output_mismatch(plain, [case.x for case in cases[:2]])):
+        raise InputError(f"problem.model: {reason}")
 
 
 def _check_repeatable(problem: SupervisedProblem, loop: TorchLoop) -> None:
@@ -107,9 +116,9 @@ def _check_repeatable(problem: SupervisedProblem, loop: TorchLoop) -> None:
                 call()
             if name := loop.changed_parameter(case.x):
                 raise InputError(f"problem.model: writes into its parameter '{name}' as it is called; {STATELESS}")
-    if not identical(before[0], loop.gradient(first)):
+    if not problem.is_repetition(before[0], loop.gradient(first)):
         raise InputError(f"problem.model: its gradient changes from call to call; {STATELESS}")
-    if not identical(before[1], loop.outputs(first.x, inputs)):
+    if not problem.is_repetition(before[1], loop.outputs(first.x, inputs)):
         raise InputError("problem.model: in eval mode its outputs for the same samples change from call to call")
 
 
@@ -142,48 +151,25 @@ def _tensors(network: nn.Module) -> dict[str, torch.Tensor]:
     }
 
 
-def _check_ways(
-    problem: Problem, cases: list[Case], gradients: Sequence[torch.Tensor] = (), loop: TorchLoop | None = None
-) -> None:
-    """Refuse a network whose gradient is not the same alone, repeated, together with others, and in `gradients`, which
-    are those of `loop`.
-    """
-    rows, (workers, steps) = (
-        torch.stack([case.x for case in cases]),
-        ([c.worker for c in cases], [c.step for c in cases]),
-    )
-    kept = rows.clone()
-    alone = [problem.gradient(row, worker, step) for row, worker, step in zip(rows, workers, steps, strict=True)]
-    together = problem.gradients(rows, workers, steps)
-    again = problem.gradient(rows[0], workers[0], steps[0])
-    moved = rows.clone()
-    problem.descend(moved, workers, steps, 1.0, 0.0)
-    still_finite = (kept - 0.0 * together).isfinite()
-    if not (torch.equal(rows, kept) and identical(again, alone[0]) and torch.equal(moved.isfinite(), still_finite)):
+def _check_gradients(problem: Problem, cases: list[Case]) -> None:
+    """Reject a model whose gradient is not the same when it is repeated, or computed together with others."""
+    x, workers, steps, _ = zip(*cases, strict=True)
+    rows = torch.stack(x)
+    first = problem.gradient(rows[0], workers[0], steps[0])
+    layer = confirmed(problem, lambda compared, strict: batching_mismatch(compared, cases, strict))
+    problem.descend(rows, workers, steps, 1.0, 0.0)
+    unchanged = ((rows == torch.stack(x)) | rows.isnan()).all()
+    if not (unchanged and problem.is_repetition(first, problem.gradient(x[0], workers[0], steps[0]))):
         raise InputError(f"problem.model: its gradient changes from call to call; {STATELESS}")
-    for place, case in enumerate(cases):
-        if case.far and problem.dtype != torch.float64:
-            continue  # sums there cancel out in single precision
-        in_last_digits = cache(partial(loop.moved, case)) if loop and not case.far else None
-        for expected in gradients[place : place + 1]:
-            _compare(problem, expected, alone[place], in_last_digits, "that of torch's own training loop")
-        _compare(problem, alone[place], together[place], in_last_digits, "the same for several workers at once")
+    _reject_layer(layer, "the same for several workers at once")
 
 
-def _compare(
-    problem: Problem,
-    expected: torch.Tensor,
-    found: torch.Tensor,
-    moved: Callable[[], Sequence[torch.Tensor]] | None,
-    wanted: str,
-) -> None:
-    name = different_layer(problem.layers, expected, found, moved)
-    if name is None:
-        return
-    raise InputError(
-        f"problem.model: the gradient of '{name}' is not {wanted}, or changes from call to call; it must follow from "
-        f"parameters and samples alone; {LAMBDA}"
-    )
+def _reject_layer(name: str | None, wanted: str) -> None:
+    if name is not None:
+        raise InputError(
+            f"problem.model: the gradient of '{name}' is not {wanted}, or changes from call to call; it must follow "
+            f"from parameters and samples alone; {LAMBDA}"
+        )
 
 
 def _close_outputs(problem: SupervisedProblem, expected: torch.Tensor, found: torch.Tensor) -> bool:
@@ -193,26 +179,28 @@ def _close_outputs(problem: SupervisedProblem, expected: torch.Tensor, found: to
     return is_close(expected, found)
 
 
-def _check_outputs(problem: SupervisedProblem, loop: TorchLoop, points: list[torch.Tensor]) -> None:
-    """Refuse a network whose output for a sample depends on the other samples of the batch."""
+def _output_mismatch(loop: TorchLoop, points: list[torch.Tensor]) -> str | None:
+    """Return why the outputs in eval mode are not those of the model by itself, one sample at a time, or None."""
+    problem = loop.problem
     inputs = problem.samples.test_x[: problem.chunk]
     before = inputs.clone()
-    for x in points:
+    for x in (point.to(problem.dtype) for point in points):
         statistics = problem.statistics(x)
         sizes = problem.chunk, 7
         whole, pieces = (torch.cat(list(problem.outputs(x, statistics, inputs, chunk))) for chunk in sizes)
         if not _close_outputs(problem, whole, pieces):
-            raise InputError(
-                "problem.model: in eval mode its outputs for a sample depend on the other samples that are evaluated "
-                "with it, so that the losses would depend on how many these are (normalise by GroupNorm or BatchNorm)"
+            return (
+                "in eval mode its outputs for a sample depend on the other samples that are evaluated with it, so that "
+                "the losses would depend on how many these are (normalise by GroupNorm or BatchNorm)"
             )
         if not _close_outputs(problem, loop.outputs(x, problem.samples.central(inputs)), whole):
-            raise InputError(
-                "problem.model: its outputs in eval mode are not those of the network by itself; a layer with dropout "
-                f"or BatchNorm may be kept in two places; {LAMBDA}"
+            return (
+                "its outputs in eval mode are not those of the network by itself; a layer with dropout or BatchNorm "
+                f"may be kept in two places; {LAMBDA}"
             )
     if not torch.equal(inputs, before):
         raise InputError("problem.model: it changes the samples that it is given")
+    return None
 
 
 def fingerprint(problem: Problem) -> torch.Tensor | None:

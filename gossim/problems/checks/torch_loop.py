@@ -2,28 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from typing import Any
 
 import torch
 
-from ..counter_random import normals
 from ..gradients.dropout import keyed_draws
 from ..gradients.layers import learned_parameters
 from ..gradients.norms import KINDS
+from ..gradients.rounding import Case
 from ..gradients.supervised import SupervisedProblem
 from ..tolerance import identical
-
-MOVES = 3
-"""How many times parameters are moved to see how large the rounding errors of a gradient are."""
-
-
-class Case(NamedTuple):
-    """Parameters and a minibatch. `far` marks parameters at which the network may be unable to compute."""
-
-    x: torch.Tensor
-    worker: int
-    step: int
-    far: bool = False
 
 
 class TorchLoop:
@@ -34,6 +22,10 @@ class TorchLoop:
         self.network, self.draws = problem.fresh()
         self.learned = learned_parameters(self.network)
 
+    def in_float64(self) -> TorchLoop:
+        """Return the loop of the same problem in float64."""
+        return TorchLoop(self.problem.in_float64())
+
     def gradient(self, case: Case) -> torch.Tensor:
         """Return the gradient, `(dim,)`. It is 0 for a parameter that the loss does not depend on."""
         self._move_to(case.x)
@@ -42,12 +34,6 @@ class TorchLoop:
             self.problem.loss.mean(self.network(inputs[0]), labels[0]).backward()
         slopes = [torch.zeros_like(p) if p.grad is None else p.grad.to_dense() for p in self.learned]
         return torch.cat([slope.flatten() for slope in slopes])
-
-    def moved(self, case: Case) -> list[torch.Tensor]:
-        """Return the gradients for parameters that differ from those of `case` in their last digits."""
-        steps = normals(torch.arange(MOVES, device=case.x.device), self.problem.dim, case.x.dtype)
-        digits = 8 * torch.finfo(case.x.dtype).eps * (1 + case.x.abs())
-        return [self.gradient(case._replace(x=case.x + digits * step)) for step in steps]
 
     def unreached(self) -> set[str]:
         """Return the parameters for which the latest backward pass left no gradient."""

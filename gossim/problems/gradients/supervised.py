@@ -12,6 +12,7 @@ differently, and a run must give the same bytes everywhere.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from copy import copy
 from typing import Any, Self
 
 import numpy as np
@@ -20,20 +21,21 @@ from torch.func import functional_call, vmap
 
 from ...rng import Purpose
 from ..counter_random import StepKeys, normals
+from ..device import deterministic_algorithms, is_gpu, wave_bytes
 from ..losses import CrossEntropy, Loss
 from ..memory_mapped import Mapped
 from ..metrics import Metric
 from ..minibatches import SAMPLINGS, OfEachSize, Sampling
 from ..models import ModelSpec
 from ..problem import Factor, Losses, Numbers, move
-from ..samples import Samples
+from ..samples import Float64Samples, Samples
 from ..threads import one_thread
-from ..tolerance import is_close
 from .dense import Dense
 from .dropout import keyed_draws
 from .generators import reject_cached_draws
 from .network_problem import NetworkProblem
 from .norms import Statistics
+from .rounding import Case, batching_mismatch, confirmed
 from .trial import Trial, try_gradient
 from .unbatched import CONVOLUTIONS, Batch, Copies, Copy
 
@@ -81,30 +83,53 @@ class SupervisedProblem(NetworkProblem):
         self.convolutions = any(isinstance(module, tuple(CONVOLUTIONS)) for module in self.network.modules())
         by_hand = samples.task == "classification" and type(loss) is CrossEntropy
         self.dense = Dense.of(self.network) if by_hand else None
-        if self.dense:
-            self.piece_bytes, self.needs_autograd = DENSE_PIECE_BYTES, False
         self.check_output()
         self.at_once = 2**62  # rows in one call
-        if not self.dense:
+        if self.dense:
+            self.piece_bytes, self.needs_autograd = DENSE_PIECE_BYTES, False
+            self._fit_waves(max(sizes) * sum(self.dense.widths) * self.dtype.itemsize)
+        else:
             self._choose(max(sizes))
         self.large_operations = self.convolutions or self.unbatched is not None
 
     def _choose(self, batch_size: int) -> None:
-        """Choose how to compute gradients."""
-        on_cpu, trial = self.device.type == "cpu", self.trial()
+        """Choose between `vmap` and one model at a time."""
+        trial = self.trial()
+        if is_gpu(self.device):
+            with deterministic_algorithms(warn_only=False):
+                self.deterministic = trial.failed or not self.trial().failed
         self.from_torch = trial.from_torch
-        each = max(1, trial.kept_bytes * batch_size // TRIED)
         self.chunk = min(self.chunk, max(1, OUTPUT_BYTES * TRIED // max(1, trial.kept_bytes)))
-        if on_cpu:
-            self.at_once = max(1, PIECE_BYTES // each)
-        alone = self.from_torch or trial.hooked or (on_cpu and (self.convolutions or each > TOGETHER_BYTES))
-        alone = alone or not self._go_together()
-        self._make()  # a new network, because the trial may have changed it
-        if alone:
+        fits = self._fit_waves(max(1, trial.kept_bytes * batch_size // TRIED))
+        batched = fits and not (self.from_torch or trial.hooked) and self._vmap_agrees()
+        self._rebuild(batched)  # because the trials may have changed the model
+        if not batched and self.convolutions:
+            self.chunk = CONVOLUTION_CHUNK
+
+    def _fit_waves(self, activation_bytes: int) -> bool:
+        """Limit the size of a wave, given the activations of one gradient. Returns whether batching is worthwhile."""
+        if not is_gpu(self.device):
+            self.at_once = max(1, PIECE_BYTES // activation_bytes)
+            return not self.convolutions and activation_bytes <= TOGETHER_BYTES
+        row_bytes = self.dim * self.dtype.itemsize
+        self.at_once = max(1, wave_bytes(self.device) // (row_bytes + activation_bytes))
+        self.piece_bytes = self.at_once * row_bytes
+        return self.at_once > 1
+
+    def _rebuild(self, batched: bool) -> None:
+        self._make()
+        if not batched:
             sample = self.samples.central(self.samples.test_x[:2])
             self.unbatched = Copies(self.network, self.draws, self.norms, self.loss, sample)
-        if alone and self.convolutions:
-            self.chunk = CONVOLUTION_CHUNK
+
+    def in_float64(self) -> Self:
+        if self.dtype == torch.float64:
+            return self
+        precise = copy(self)
+        precise.samples, precise.dtype = Float64Samples(self.samples), torch.float64
+        precise.at_once = max(1, self.at_once // 2)
+        precise._rebuild(batched=self.unbatched is None)
+        return precise
 
     def trial(self) -> Trial:
         """Compute a gradient on TRIED samples. Raises InputError if the network keeps random numbers for later ones."""
@@ -218,16 +243,15 @@ class SupervisedProblem(NetworkProblem):
             places = torch.from_numpy(part).to(x.device)
             yield places, x.index_select(0, places), (np.asarray(workers)[part], np.asarray(steps)[part])
 
-    def _go_together(self) -> bool:
-        """Return whether `vmap` supports all operations of the network and gives the right gradients in a trial."""
+    def _vmap_agrees(self) -> bool:
+        """Return whether `vmap` supports all operations of the model and gives the right gradients in a trial."""
         x = self.initial()
-        rows = torch.stack([x, x + 0.1 * normals(torch.tensor([1], device=self.device), self.dim, self.dtype)[0]])
+        noise = normals(torch.tensor([1], device=self.device), self.dim, self.dtype)[0]
+        cases = [Case(x, 0, 0), Case(x + 0.1 * noise, 0, 1)]
         try:
-            together = self.gradients(rows, [0, 0], [0, 1])
-            alone = [self.gradient(row, 0, step) for step, row in enumerate(rows)]
-        except Exception:  # errors of the network itself are reported when its gradients are checked
+            return confirmed(self, lambda problem, strict: batching_mismatch(problem, cases, strict)) is None
+        except Exception:  # errors of the model itself are reported when its gradients are checked
             return False
-        return all(is_close(one, other) for one, other in zip(alone, together, strict=True))
 
     def batch(self, workers: Numbers, steps: Numbers) -> tuple[torch.Tensor, torch.Tensor, torch.Tensor]:
         inputs, labels = self.samples.batch(*self.minibatches.indices(workers, steps))
@@ -251,7 +275,7 @@ class SupervisedProblem(NetworkProblem):
         A single worker uses all threads for each convolution. If there are several, each has one thread for its whole
         gradient. Networks that draw from torch's global generator take turns.
         """
-        if self.device.type != "cpu" or (self.workers == 1 and self.convolutions):
+        if is_gpu(self.device) or (self.workers == 1 and self.convolutions):
             copies.in_turn(work, jobs)
         elif self.from_torch:
             with one_thread():

@@ -24,11 +24,13 @@ class Trial(NamedTuple):
         hooked: Whether the network registers hooks for gradients, or looks at how a tensor is differentiated. `vmap`
             would ignore the hooks and show it other tensors.
         kept_bytes: The bytes of activations that are kept for the backward pass.
+        failed: Whether the computation raised an exception.
     """
 
     from_torch: bool
     hooked: bool
     kept_bytes: int
+    failed: bool = False
 
 
 class _Differentiation(TorchFunctionMode):
@@ -74,7 +76,7 @@ def try_gradient(network: nn.Module, draws: Draws, loss: Loss, inputs: torch.Ten
             drawn = draws.drawn if isinstance(draws, Masks) else 0
             value.backward()
     except Exception:  # errors of the network itself are reported when its gradients are checked
-        return Trial(False, False, 0)
+        return Trial(False, False, 0, failed=True)
     again, moved = isinstance(draws, Masks) and draws.drawn != drawn, before != generator_states()["torch"]
     sizes = (tensor.untyped_storage().nbytes() for place, tensor in kept.items() if place not in parameters)
     return Trial(again or moved, differentiation.used, sum(sizes))

@@ -47,6 +47,9 @@ class Copy:
         self.network, self.draws, self.norms = copy.deepcopy((network, draws, norms))
         for leaf in self.network.parameters():
             leaf.data = laid_out(leaf.data, layout)
+        for module in self.network.modules():
+            if isinstance(module, nn.RNNBase):  # deepcopy separates the weights, which cuDNN needs in one block
+                module.flatten_parameters()
         self.layout = layout
         self.leaves = learned_parameters(self.network)
         self.names = [name for name, leaf in self.network.named_parameters() if leaf.requires_grad]

@@ -1,4 +1,4 @@
-"""The batched executor on a device other than the CPU. On a GPU, its results must agree with the CPU's."""
+"""No operation mixes devices, which the meta device shows without a GPU. `test_gpu_path.py` compares values."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from unittest.mock import patch
 import pytest
 import torch
 
-import gossim
 from gossim.execute.batched import Batched, ParameterBuffer
 from gossim.program import Combine, Grad, LocalSteps
 from gossim.program.lanes import ByLane
@@ -17,7 +16,7 @@ from support.algorithms import ALGORITHMS, on_a_ring
 from support.engine import gradients_of
 from support.one_device import ELSEWHERE, Mixed, OneDevice
 from support.optimizers import OPTIMIZERS
-from support.scenarios import DIGITS, only_arm, scenario, world_of
+from support.scenarios import DIGITS, only_arm, world_of
 
 MODELS: dict[str, dict[str, Any]] = {
     "noise": {"name": "noise", "dim": 5},
@@ -40,6 +39,11 @@ DATA = {
 SHORT = {"problem": {"model": {"name": "quadratic", "dim": 5}}, "until": {"gradient_steps": 24}}
 
 
+@pytest.fixture(autouse=True)
+def memory_of_a_gpu(pretend):
+    pretend.gpu()
+
+
 def problem_of(name: str) -> dict[str, Any]:
     model = MODELS[name]
     return {"model": model} if "dim" in model else {"model": model, "data": DATA.get(name, DIGITS), "batch_size": 4}
@@ -47,9 +51,7 @@ def problem_of(name: str) -> dict[str, Any]:
 
 def run_elsewhere(arm):
     """Carry the program of an arm out there, and return how many probes there were."""
-    with patch(
-        "gossim.problems.gradients.supervised.is_close", lambda *_: True
-    ):  # a check before the run, which needs values
+    with patch("gossim.problems.gradients.rounding.mismatched_layer", lambda *_: None):  # meta tensors have no values
         problem = gradients_of(arm, device=ELSEWHERE)
     probed: list[str] = []
     executor = Batched(problem, lambda rows, stats: probed.append(rows.device.type))
@@ -109,15 +111,3 @@ def test_a_mixture_of_devices_is_seen(mixture: Any) -> None:
         mixture(there, here)
     with OneDevice():
         mixture(there, here.to(ELSEWHERE))
-
-
-@pytest.mark.skipif(not torch.cuda.is_available(), reason="asks for a CUDA device")
-@pytest.mark.parametrize("name", ["allreduce", "gosgd_push", "adpsgd"])
-@pytest.mark.parametrize("model", ["noise", "mlp", "lstm"])
-def test_a_gpu_gives_what_the_cpu_gives(name: str, model: str) -> None:
-    """In float64: sums in another order differ by some roundings, which no more than tens of steps make larger."""
-    described = scenario(algorithm=ALGORITHMS[name], problem=problem_of(model))
-    cpu, gpu = (gossim.run(described, device=device) for device in ("cpu", "cuda"))
-    assert cpu.workers.drop(columns="distance").equals(gpu.workers.drop(columns="distance"))  # the clock, to the byte
-    for column in ("train_loss", "test_loss", "consensus_distance"):
-        assert gpu.probes[column].to_numpy() == pytest.approx(cpu.probes[column].to_numpy(), rel=1e-9, abs=1e-12)

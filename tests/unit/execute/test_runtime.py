@@ -9,33 +9,58 @@ import torch
 
 import gossim
 from gossim import InputError, ScenarioError
-from gossim.execute.runtime import repeatable
+from gossim.problems.device import repeatable
 from support.engine import bytes_of_a_message
 from support.scenarios import only_arm, scenario
 
+GPU = torch.device("cuda")
+
+
+@pytest.fixture(autouse=True)
+def workspace(monkeypatch):
+    monkeypatch.setenv("CUBLAS_WORKSPACE_CONFIG", ":4096:8")  # restored after the test
+
 
 def switches() -> tuple[Any, ...]:
-    backends: Any = torch.backends
-    deterministic: Any = torch.utils.deterministic
     return (
-        backends.cuda.matmul.fp32_precision,
-        backends.cudnn.conv.fp32_precision,
+        torch.backends.cuda.matmul.allow_tf32,
+        torch.backends.cudnn.allow_tf32,
         torch.are_deterministic_algorithms_enabled(),
         torch.is_deterministic_algorithms_warn_only_enabled(),
-        deterministic.fill_uninitialized_memory,
+        torch.utils.deterministic.fill_uninitialized_memory,
+        torch.backends.cudnn.benchmark,
+        torch.backends.cuda.mem_efficient_sdp_enabled(),
+        torch.backends.cuda.flash_sdp_enabled(),
+        torch.get_float32_matmul_precision(),
     )
 
 
-@pytest.mark.parametrize(("dtype", "rounding"), [("float32", "ieee"), ("float64", "ieee"), ("tf32", "tf32")])
-def test_a_gpu_rounds_as_configured_and_adds_in_a_fixed_order(
-    dtype: str, rounding: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("CUBLAS_WORKSPACE_CONFIG", ":4096:8")  # put back after the test
-    before = switches()
-    with pytest.raises(ZeroDivisionError), repeatable(torch.device("cuda"), dtype):
-        assert switches() == (rounding, rounding, True, True, False)
+@pytest.mark.parametrize("before_2_9", [False, True])
+@pytest.mark.parametrize("dtype", ["float32", "float64", "tf32"])
+def test_a_gpu_rounds_as_configured_and_adds_in_a_fixed_order(dtype, before_2_9, monkeypatch):
+    monkeypatch.setattr(torch.backends.cudnn, "benchmark", True)
+    if before_2_9:
+        for name in ("conv", "rnn"):
+            monkeypatch.delattr(type(torch.backends.cudnn), name, raising=False)
+    before, tf32 = switches(), dtype == "tf32"
+    with pytest.raises(ZeroDivisionError), repeatable(GPU, dtype):
+        assert switches()[:-1] == (tf32, tf32, True, True, False, False, False, False)
+        with torch.backends.cudnn.flags(enabled=False):  # as a model may; it raises if the TF32 flags disagree
+            assert not torch.backends.cudnn.enabled
         raise ZeroDivisionError
     assert switches() == before
+
+
+@pytest.mark.skipif(not hasattr(torch.backends.cudnn, "conv"), reason="needs PyTorch 2.9")
+def test_precisions_that_the_user_set_per_operation_are_overridden_and_restored():
+    operations = torch.backends.cuda.matmul, torch.backends.cudnn.conv, torch.backends.cudnn.rnn
+    with repeatable(GPU, "float32"):  # restores the defaults after the test
+        chosen = ["tf32", "ieee", "tf32"]
+        for operation, precision in zip(operations, chosen, strict=True):
+            operation.fp32_precision = precision
+        with repeatable(GPU, "float32"):
+            assert [operation.fp32_precision for operation in operations] == ["ieee"] * 3
+        assert [operation.fp32_precision for operation in operations] == chosen
 
 
 def test_settings_of_torch_are_unchanged_on_a_cpu() -> None:

@@ -1,0 +1,130 @@
+"""The device that computes gradients: how it is selected, how much memory it has, and its numerical settings."""
+
+from __future__ import annotations
+
+import os
+import platform
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from typing import Any, NamedTuple
+
+import torch
+from torch.nn.attention import SDPBackend, sdpa_kernel
+
+from ..errors import InputError, nearest
+
+HOST_TYPES: tuple[str, ...] = ("cpu",)
+"""The device types for which gossim optimizes for CPU caches and threads. All others are treated as GPUs."""
+
+
+class GpuMemory(NamedTuple):
+    """The memory of a GPU. `free_bytes` includes what PyTorch's allocator has cached and can reuse."""
+
+    free_bytes: int
+    total_bytes: int
+
+
+def device_named(name: str) -> torch.device:
+    """Return the device with this name. `auto` selects the GPU if there is one.
+
+    Raises:
+        InputError: If the name is unknown, or is `cuda` on a machine without a GPU.
+    """
+    if name == "cuda" and not torch.cuda.is_available():
+        raise InputError("device = cuda: torch finds no CUDA device; use cpu or auto")
+    if name not in ("auto", "cpu", "cuda"):
+        raise InputError(f"device = {name!r}: unknown device{nearest(name, ('auto', 'cpu', 'cuda'))}")
+    if name == "auto":
+        name = "cuda" if torch.cuda.is_available() else "cpu"
+    return torch.device(name)
+
+
+def device_name(device: torch.device) -> str:
+    """Return the product name of a GPU, or the architecture of the CPU."""
+    return torch.cuda.get_device_name(device) if device.type == "cuda" else platform.machine()
+
+
+def is_gpu(device: torch.device) -> bool:
+    """Return whether gossim takes its GPU code path on this device."""
+    return device.type not in HOST_TYPES
+
+
+def gpu_memory(device: torch.device) -> GpuMemory:
+    """Return the free and the total memory of a GPU."""
+    free, total = torch.cuda.mem_get_info(device)
+    return GpuMemory(free + torch.cuda.memory_reserved(device) - torch.cuda.memory_allocated(device), total)
+
+
+def wave_bytes(device: torch.device) -> int:
+    """Return how many bytes of parameters and saved activations one wave may hold on a GPU.
+
+    Activations are measured without `vmap`, which can double them, and the backward pass needs about as much again. The
+    size of a wave can affect rounding, so the limit is a sixteenth of the total memory, which is the same in every run.
+    It is halved while it exceeds an eighth of the free memory, for example because another process uses the GPU.
+    """
+    free, total = gpu_memory(device)
+    limit = total // 16
+    while limit > free // 8:
+        limit //= 2
+    return limit
+
+
+@contextmanager
+def repeatable(device: torch.device, dtype: str) -> Iterator[None]:
+    """Make results on a GPU reproducible within a `with` block, and restore PyTorch's settings afterwards.
+
+    TF32 is used only if `dtype` is `tf32`, whereas PyTorch uses it for convolutions by default. Operations use their
+    deterministic implementation; for one that has none, PyTorch prints a warning. In this mode the fused attention
+    kernels would remain nondeterministic, so attention uses the math backend.
+    """
+    if not is_gpu(device):
+        yield
+        return
+    # Deterministic matrix products need a fixed workspace. cuBLAS reads this variable when it is first used.
+    os.environ.setdefault("CUBLAS_WORKSPACE_CONFIG", ":4096:8")
+    with ExitStack() as restore:
+        restore.enter_context(deterministic_algorithms(warn_only=True))
+        restore.enter_context(sdpa_kernel(SDPBackend.MATH))
+        _set(restore, torch.backends.cudnn, "benchmark", False)
+        _set(restore, torch.utils.deterministic, "fill_uninitialized_memory", False)  # gossim writes before it reads
+        _set_tf32(restore, dtype == "tf32")
+        yield
+
+
+@contextmanager
+def deterministic_algorithms(warn_only: bool) -> Iterator[None]:
+    """Enable `torch.use_deterministic_algorithms` within a `with` block."""
+    enabled, warned = (
+        torch.are_deterministic_algorithms_enabled(),
+        torch.is_deterministic_algorithms_warn_only_enabled(),
+    )
+    torch.use_deterministic_algorithms(True, warn_only=warn_only)
+    try:
+        yield
+    finally:
+        torch.use_deterministic_algorithms(enabled, warn_only=warned)
+
+
+def _set_tf32(restore: ExitStack, allowed: bool) -> None:
+    """Allow or forbid TF32 in matrix products, convolutions and recurrent layers.
+
+    PyTorch 2.9 added the `fp32_precision` flags beside `allow_tf32`, and reading `allow_tf32`, as `cudnn.flags` does,
+    raises if the two disagree. So both are set where both exist.
+    """
+    backends: Any = torch.backends
+    operations = [backends.cuda.matmul, *(getattr(backends.cudnn, name, None) for name in ("conv", "rnn"))]
+    operations = operations if all(operations) else []
+    for operation in operations:  # restored last, because `allow_tf32` overwrites them
+        restore.callback(setattr, operation, "fp32_precision", operation.fp32_precision)
+    with suppress(RuntimeError):  # the user has set only the newer flags
+        restore.callback(torch.set_float32_matmul_precision, torch.get_float32_matmul_precision())
+    with suppress(RuntimeError):
+        restore.callback(setattr, backends.cudnn, "allow_tf32", backends.cudnn.allow_tf32)
+    backends.cuda.matmul.allow_tf32 = backends.cudnn.allow_tf32 = allowed
+    for operation in operations:
+        operation.fp32_precision = "tf32" if allowed else "ieee"
+
+
+def _set(restore: ExitStack, owner: object, name: str, value: object) -> None:
+    restore.callback(setattr, owner, name, getattr(owner, name))
+    setattr(owner, name, value)

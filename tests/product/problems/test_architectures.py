@@ -1,0 +1,53 @@
+"""The start-up check accepts correct models whatever their rounding errors, on the code paths of both devices."""
+
+from __future__ import annotations
+
+import pytest
+
+from gossim import InputError
+from support.architectures import ARCHITECTURES
+from support.engine import gradients_of
+from support.problems import check_network
+from support.scenarios import DIGITS, only_arm
+
+
+def problem_of(model, batch_size, seed=0, dtype="float32"):
+    evaluate = {"train_samples": 20, "test_samples": 20}
+    model = {"name": f"support.architectures:{model}"}
+    described = {"model": model, "data": DIGITS, "batch_size": batch_size, "evaluate": evaluate}
+    return gradients_of(only_arm(problem=described, workers=2, dtype=dtype), seed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("path", ["cpu", "gpu"])
+@pytest.mark.parametrize("batch_size", [8, 128])
+@pytest.mark.parametrize("model", ARCHITECTURES)
+def test_ordinary_architectures_pass_for_ten_seeds(model, batch_size, path, pretend):
+    if path == "gpu":
+        pretend.gpu()
+    is_batched = set()
+    for seed in range(10):
+        problem = problem_of(model, batch_size, seed)
+        check_network(problem)
+        is_batched.add(problem.unbatched is None)
+    assert len(is_batched) == 1, "rounding must not decide how gradients are computed"
+    if path == "gpu":
+        assert is_batched == {model not in ("LSTM", "transformer_with_dropout")}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("model", [model for model in ARCHITECTURES if not model.startswith("float32")])
+def test_ordinary_architectures_pass_in_float64(model):
+    check_network(problem_of(model, 8, dtype="float64"))
+
+
+@pytest.mark.sample("resnet20")
+@pytest.mark.parametrize("model", ["resnet20", "float32_resnet20"])
+def test_a_relu_that_rounding_flips_is_not_a_fault(model):
+    """gossim 0.2.0 rejected both models."""
+    check_network(problem_of(model, 128))
+
+
+def test_a_fault_is_found_in_a_model_that_insists_on_float32():
+    with pytest.raises(InputError, match="is not that of torch's own training loop"):
+        check_network(problem_of("float32_with_fault", 128))
