@@ -28,10 +28,8 @@ LAUNCHERS = {"RANK": "WORLD_SIZE", "SLURM_PROCID": "SLURM_STEP_NUM_TASKS"}
 """The variables with the number of this process, and with that of all."""
 
 
-def real_processes(context: typer.Context, verify: bool, patience_s: float, is_divided: bool) -> RealProcesses:
+def real_processes(context: typer.Context, verify: bool, patience_s: float) -> RealProcesses:
     """Return where the tasks run. A launcher's ranks other than 0 do their part here, and end the command."""
-    if is_divided:
-        raise InputError("--real: has a process for each worker, and takes neither --jobs, --cluster nor --split")
     os.environ.setdefault("TORCH_CPP_LOG_LEVEL", "ERROR")  # a lost connection gets a sentence, not a stack of C++
     from ..real.launch import Launched
     from ..runner.backends.real import RealProcesses, start_member

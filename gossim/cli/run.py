@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
-
-import gossim
 
 from ..errors import InputError, RunError
 from ..process.console import new_console, show_warnings
@@ -38,7 +37,7 @@ if TYPE_CHECKING:
     from rich.console import Console
 
     from ..results import Results
-    from ..scenario.scenario import Scenario
+    from ..runner.run import RunPlan
     from ..tables.run_directory import RunDirectory
 
 
@@ -80,73 +79,69 @@ def run_command(
     Every arm runs with every seed. Then the arms are compared.
     """
     permit_imports()
-    processes = real_processes(context, verify, patience, bool(cluster or split or (jobs or 1) > 1)) if real else None
+    if real and split:
+        raise InputError("--real: starts one process per worker, so it does not accept --split")
+    processes = real_processes(context, verify, patience) if real else None
     say_what_is_read(scenario, quiet)
     stopwatch, notes = Stopwatch() if profile else None, new_console(stderr=True, quiet=quiet)
-    with (stopwatch or Unwatched()).share("preparing"):
+    with (stopwatch or Unwatched()).share("preparing"), _naming(scenario):
         on_device = {} if device is None else {"device": device}
-        settings = load_with_changes(scenario, changes, on_device, varied_values(vary))
+        loaded = load_with_changes(scenario, changes, on_device, varied_values(vary))
         if split is None:
-            split = not no_gradients and len(settings.arms) * settings.repeats < world_size()
-        others = processes or join_cluster(cluster, context, split)
-        if processes:
-            processes.check(settings, not no_gradients)
-        if real or times_of:
-            notes.print(preface(settings, times_of), highlight=False, markup=False)
-        show_warnings(settings.warnings, quiet)
+            split = not (no_gradients or real) and len(loaded.arms) * loaded.repeats < world_size()
+        backend = (cluster or processes) if real else join_cluster(cluster, context, split)
+        show_warnings(loaded.warnings, quiet)
         if not no_limits:
-            _check_limits(scenario, settings, not no_gradients, split or real, notes)
-        store = _directory(out, scenario, [*changes, *vary, *["real"] * real, *["times_of"] * bool(times_of)], log)
-    running = partial(
-        gossim.run,
-        force=force,
-        gradients=not no_gradients,
-        stopwatch=stopwatch,
-        limits=not no_limits,
-        jobs=jobs,
-        checkpoint_every_s=checkpoint_every,
-        cluster=others,
-        real=real,
-        verify=verify,
-        times_of=times_of,
-    )
-    results, broken = _run_with_bars(running, scenario, settings, store, notes)
+            require_memory_for_ranks(loaded, not no_gradients, split or real)
+        name = default_name(scenario, [*changes, *vary, *["real"] * real, *["times_of"] * bool(times_of)])
+        from ..runner.run import plan_run
+
+        plan = plan_run(
+            loaded.trusted(),
+            out or Path("runs") / name,
+            force=force,
+            executor="batched",
+            gradients=not no_gradients,
+            stopwatch=stopwatch,
+            limits=not no_limits,
+            jobs=jobs,
+            checkpoint_every_s=checkpoint_every,
+            log=log,
+            cluster=backend,
+            real=real,
+            verify=verify,
+            times_of=times_of,
+        )
+    if real or times_of:
+        notes.print(preface(loaded, times_of), highlight=False, markup=False)
+    if plan.estimate:
+        notes.print(f"estimated: {plan.estimate}", highlight=False, markup=False)
+    store = plan.directory
+    assert store is not None
+    with _naming(scenario):
+        results, broken = _run_with_bars(plan, store, notes)
     _show(results, broken, partial(write_files, results, store, jobs, report, log), store, stopwatch, quiet)
 
 
-def _directory(out: Path | None, scenario: Path, changes: list[str], log: list[str]) -> RunDirectory:
-    """Return where the run goes. Raises InputError if its logs could not be written afterwards."""
-    from ..analysis.trackers import require_trackers
-    from ..tables.run_directory import RunDirectory
+@contextmanager
+def _naming(path: Path) -> Iterator[None]:
+    """Prefix the scenario's path to the errors of a `with` block that concern the scenario rather than an option."""
+    from ..estimates.limits import ScenarioRejected
 
-    require_trackers(log)
-    return RunDirectory(out or Path("runs") / default_name(scenario, changes))
-
-
-def _check_limits(path: Path, settings: Scenario, gradients: bool, split: bool, notes: Console) -> None:
-    """Refuse an impossible run before the slow imports, and print the estimate of a long one."""
-    from ..estimates.limits import require_feasible
-
-    require_memory_for_ranks(settings, gradients, split)
     try:
-        if long := require_feasible(settings, gradients, stored=True):
-            notes.print(f"estimated: {long}", highlight=False, markup=False)
-    except InputError as error:
+        yield
+    except ScenarioRejected as error:
         raise InputError(f"{path}: {error}") from None
 
 
-def _run_with_bars(
-    running: partial[Results], path: Path, settings: Scenario, store: RunDirectory, notes: Console
-) -> tuple[Results, BaseException | None]:
-    """Return what was recorded, and the error that the run ended with, if any."""
+def _run_with_bars(plan: RunPlan, store: RunDirectory, notes: Console) -> tuple[Results, BaseException | None]:
+    """Run with progress bars. Returns what was recorded, and the exception that stopped the run, if any."""
     from ..runner.progress_bars import LiveProgress
 
-    bars, broken = LiveProgress(settings, notes, running.keywords["real"]), None
+    bars, broken = LiveProgress(plan.scenario, notes, plan.identity.real), None
     try:
         with bars:
-            results = running(settings, store.path, progress=bars, figures=False, quiet=True)
-    except InputError as error:
-        raise (InputError(f"{path}: {error}") if str(error).startswith("arm '") else error) from None
+            results = plan.require_success(plan.execute(bars))
     except (RunError, KeyboardInterrupt) as error:
         if vars(error).get("results") is None:
             raise

@@ -1,119 +1,160 @@
-"""Refuse runs that are impossible on this machine before anything is built, and report those that take long."""
+"""Reject runs that exceed this machine's limits before anything is built, and choose the number of processes."""
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Callable, Iterable, Mapping
 from itertools import accumulate
-from pathlib import Path
 
 from ..errors import InputError
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point
 from ..units import readable_bytes
 from .cost import Amounts, cost
-from .machine import cores, machine_bytes, under_torchrun
+from .machine import cores, machine_bytes, under_torchrun, visible_gpus
 
-MOST_EVENTS = 1e10
-"""The most events of a run, with all arms and seeds. At ten microseconds each, they take a day."""
+MAX_EVENTS = 1e10
+"""The maximum number of events in a run, over all arms and seeds. At ten microseconds each, they take a day."""
 
-COUNTABLE = 2.0**62
-"""The largest number of bytes that tables can store, in 64 bits."""
+MAX_BYTES_SENT = 2.0**62
+"""The largest byte count that the 64-bit columns of the tables can safely hold."""
 
 SHORT_S = 2.0
-"""Seconds of estimated work below which a single process is faster."""
+"""Below this estimated work, in seconds of one core, a single process is faster than starting several."""
+
+SHORT_ON_GPU_S = 20.0
+"""The same threshold on a GPU, which computes faster and which each new process must initialize. It is not measured."""
 
 LONG_S = 3600.0
-"""Seconds of work above which the estimate is shown."""
+"""Above this estimated work, in seconds of one core, the estimate is shown to the user."""
+
+
+class ScenarioRejected(InputError):
+    """A valid scenario cannot run as requested. The command line prefixes the message with the scenario's path."""
 
 
 def require_feasible(
     scenario: Scenario, gradients: bool = True, stored: bool = False, dims: Mapping[str, int] | None = None
 ) -> str | None:
-    """Raise InputError if the run is impossible on this machine, with the estimate and the keys that decide it.
+    """Check that a run fits within this machine's memory and the limit on events.
 
     Args:
         scenario: The scenario to run.
         gradients: Whether gradients are computed.
         stored: Whether there is a run directory, to which long tables are written as they grow.
-        dims: The number of parameters in arms whose models had to be built to know it.
+        dims: The number of parameters by arm, for models that must be built before their size is known.
 
     Returns:
-        The estimate in words if the run takes more than an hour of work, otherwise None.
+        A description of the estimated cost if the run takes more than an hour of work, otherwise None.
+
+    Raises:
+        ScenarioRejected: If a limit is exceeded. The message gives the estimate and the keys that determine it.
     """
     seeds, dims = scenario.repeats, dims or {}
     costs = {name: cost(arm, seeds, gradients, stored, dims.get(name)) for name, arm in scenario.arms.items()}
     name = max(costs, key=lambda name: sum(costs[name].memory.values()))
-    if not (needed := sum(costs[name].memory.values())) <= (has := machine_bytes()):
-        raise InputError(
-            f"arm '{name}': would take about {readable_bytes(needed)} of memory, and this machine has "
-            f"{readable_bytes(has)}: {_largest(costs[name].memory, readable_bytes)}; --no-limits runs it anyway"
+    if not (needed := sum(costs[name].memory.values())) <= (available := machine_bytes()):
+        raise ScenarioRejected(
+            f"arm '{name}': would take about {readable_bytes(needed)} of memory, but this machine has "
+            f"{readable_bytes(available)}: {_largest(costs[name].memory, readable_bytes)}; --no-limits runs it anyway"
         )
     name = max(costs, key=lambda name: sum(costs[name].events.values()))
-    events = seeds * sum(sum(each.events.values()) for each in costs.values())
-    most = (
+    events = seeds * sum(sum(arm_cost.events.values()) for arm_cost in costs.values())
+    dominant = (
         f"{_count(seeds)} seeds (repeats) of " * (seeds > 1) + f"{_largest(costs[name].events, _count)} in arm '{name}'"
     )
-    if not events <= MOST_EVENTS:
-        rule = f"would take about {_count(events)} events, and {_count(MOST_EVENTS)} are the limit"
-        raise InputError(f"{rule}: {most}; --no-limits runs it anyway")
-    for name, each in costs.items():
-        if not each.bytes_sent <= COUNTABLE:
+    if not events <= MAX_EVENTS:
+        rule = f"would take about {_count(events)} events, but the limit is {_count(MAX_EVENTS)}"
+        raise ScenarioRejected(f"{rule}: {dominant}; --no-limits runs it anyway")
+    for name, arm_cost in costs.items():
+        if not arm_cost.bytes_sent <= MAX_BYTES_SENT:
             rule = "more than tables can count (network.message_bytes, problem.model, until, workers)"
-            raise InputError(f"arm '{name}': would send some {each.bytes_sent:.2g} bytes, {rule}")
-    seconds = seeds * sum(each.work_s for each in costs.values())
+            raise ScenarioRejected(f"arm '{name}': would send about {arm_cost.bytes_sent:.2g} bytes, {rule}")
+    seconds = seeds * sum(arm_cost.work_s for arm_cost in costs.values())
     needs = (
         f"about {_count(events)} events, {seconds / 3600:,.0f} hours of one core, {readable_bytes(needed)} of memory"
     )
-    return f"{needs}; most are {most}" if seconds > LONG_S else None
+    return f"{needs}; most events are {dominant}" if seconds > LONG_S else None
 
 
-def _largest(amounts: Amounts, shown: Callable[[float], str]) -> str:
-    least, ordered = sum(amounts.values()) / 10, sorted(amounts.items(), key=lambda pair: -pair[1])
-    return ", ".join(f"{shown(amount)} {what}" for what, amount in ordered if amount >= least)
+def _largest(amounts: Amounts, formatted: Callable[[float], str]) -> str:
+    """List the amounts that are at least a tenth of the total, largest first."""
+    threshold, ordered = sum(amounts.values()) / 10, sorted(amounts.items(), key=lambda pair: -pair[1])
+    return ", ".join(f"{formatted(amount)} {label}" for label, amount in ordered if amount >= threshold)
 
 
 def _count(count: float) -> str:
     return f"{count:,.0f}" if count < 1e6 else f"{count:.2g}"
 
 
+def require_feasible_points(points: Iterable[Point]) -> str | None:
+    """Apply `require_feasible` to each point of a sweep. Returns the estimate of the first long point, if any."""
+    first_estimate = None
+    for point in points:
+        try:
+            estimate = require_feasible(point.scenario, stored=True)
+        except InputError as error:
+            raise InputError(f"{point}: {error}") from None
+        first_estimate = first_estimate or (estimate and f"{estimate} at {point}")
+    return first_estimate
+
+
 def affordable_jobs(scenario: Scenario, gradients: bool, jobs: int) -> int:
-    """Return how many of `jobs` processes, each with one arm and seed, fit into this machine's memory together."""
-    each = [sum(cost(arm, 1, gradients, stored=True).memory.values()) for arm in scenario.arms.values()]
-    largest, has = sorted(each * min(scenario.repeats, jobs), reverse=True)[:jobs], machine_bytes()
-    return next((max(1, count) for count, total in enumerate(accumulate(largest)) if total > has), jobs)
+    """Return how many of `jobs` processes, each running one task, fit into host memory at the same time."""
+    task_bytes = [sum(cost(arm, 1, gradients, stored=True).memory.values()) for arm in scenario.arms.values()]
+    largest, available = sorted(task_bytes * min(scenario.repeats, jobs), reverse=True)[:jobs], machine_bytes()
+    return next((max(1, count) for count, total in enumerate(accumulate(largest)) if total > available), jobs)
 
 
 def work_s(scenario: Scenario, gradients: bool = True) -> float:
-    """Estimate the seconds of one core that a run takes."""
+    """Estimate how many seconds a run takes on one core."""
     return scenario.repeats * sum(cost(arm, 1, gradients).work_s for arm in scenario.arms.values())
 
 
-def require_feasible_points(points: Iterable[Point]) -> str | None:
-    """Refuse a sweep if one of its points is impossible by itself. Returns the first estimate of a point that takes
-    long.
-    """
-    long = None
-    for point in points:
-        try:
-            told = require_feasible(point.scenario, stored=True)
-        except InputError as error:
-            raise InputError(f"{point}: {error}") from None
-        long = long or (told and f"{told} at {point}")
-    return long
+def arms_s(scenario: Scenario, gradients: bool = True) -> dict[str, float]:
+    """Estimate the wall time of each arm with one seed, in seconds, by name. Deprecated: use `work_s`."""
+    warnings.warn(
+        "arms_s is deprecated: LiveProgress no longer needs it, and gossim.estimates.limits.work_s estimates a run",
+        DeprecationWarning,
+        stacklevel=2,
+    )
+    return {name: cost(arm, 1, gradients).work_s for name, arm in scenario.arms.items()}
 
 
 def default_jobs(scenario: Scenario, gradients: bool, device: str) -> int:
-    """Return how many arms and seeds the command line runs at the same time: one per core.
+    """Return the default number of processes for a run: one per core, or one per visible GPU if `device` is `cuda`.
 
-    It is one under torchrun, which itself starts a process per core; on a GPU, which they would share; and if the whole
-    run is probably shorter than the start of more processes.
+    There are never more processes than tasks. There is only one under torchrun, which starts its processes itself, and
+    if the run is probably shorter than the time it takes to start more.
     """
-    if under_torchrun() or device == "cuda" or work_s(scenario, gradients) < SHORT_S:
+    on_gpu = gradients and device == "cuda"
+    if under_torchrun() or work_s(scenario, gradients) < (SHORT_ON_GPU_S if on_gpu else SHORT_S):
         return 1
-    return min(cores(), len(scenario.arms) * scenario.repeats)
+    return min(processors(["cuda" if on_gpu else "cpu"]), len(scenario.arms) * scenario.repeats)
 
 
-def likely_device(settings: Scenario) -> str:
-    """Return the kind of device that a run will probably use, as far as known without torch."""
-    asked = {arm.device for arm in settings.arms.values() if arm.problem}
-    return "cuda" if "cuda" in asked or ("auto" in asked and Path("/dev/nvidiactl").exists()) else "cpu"
+def default_sweep_jobs(points: Iterable[Point]) -> int:
+    """Return the default number of processes for a sweep: one per core, or one per visible GPU if any point uses one.
+
+    A short sweep on a GPU gets a single process.
+    """
+    scenarios = [point.scenario for point in points]
+    if all(likely_device(scenario) == "cpu" for scenario in scenarios):
+        return cores()
+    is_long = any(total_s >= SHORT_ON_GPU_S for total_s in accumulate(map(work_s, scenarios)))
+    return processors(["cuda"]) if is_long else 1
+
+
+def processors(devices: Iterable[str]) -> int:
+    """Return the number of visible GPUs (at least 1) if any of these `device` values selects a GPU, else of cores."""
+    return max(1, visible_gpus()) if _selects_gpu(set(devices)) else cores()
+
+
+def likely_device(scenario: Scenario, gradients: bool = True) -> str:
+    """Return the device type, `cuda` or `cpu`, that a run will probably use. This does not import torch."""
+    requested = {arm.device for arm in scenario.arms.values() if gradients and arm.problem}
+    return "cuda" if _selects_gpu(requested) else "cpu"
+
+
+def _selects_gpu(devices: set[str]) -> bool:
+    return "cuda" in devices or ("auto" in devices and visible_gpus() > 0)

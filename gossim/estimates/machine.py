@@ -1,10 +1,13 @@
-"""The cores and the memory of this machine."""
+"""Detect the cores, memory and GPUs that this process may use."""
 
 from __future__ import annotations
 
+import ctypes
 import os
 import re
+import sys
 from collections.abc import Iterator
+from importlib.util import find_spec
 from pathlib import Path, PurePosixPath
 
 CGROUP = Path("/sys/fs/cgroup")
@@ -16,7 +19,7 @@ MEMORY_LIMITS = ("memory.max", "memory.limit_in_bytes")
 """The file with the memory limit of a control group, in cgroup v2 and v1."""
 
 LAUNCHED = ("TORCHELASTIC_RUN_ID", "LOCAL_RANK")
-"""Variables that torchrun sets. It starts a process for each core or device itself."""
+"""Environment variables that torchrun sets. It starts one process per core or device itself."""
 
 
 def cores() -> int:
@@ -33,9 +36,38 @@ def machine_bytes() -> float:
     return float(min([psutil.virtual_memory().total, *limits]))
 
 
+def visible_gpus() -> int:
+    """Return the number of CUDA devices that torch can use in this process, without importing torch.
+
+    If torch is already imported, its count is used. Otherwise the NVIDIA driver is asked, unless torch was built
+    without CUDA. Both honor `CUDA_VISIBLE_DEVICES`, and neither allocates GPU memory.
+    """
+    if torch := sys.modules.get("torch"):
+        return int(torch.cuda.device_count()) if torch.cuda.is_available() else 0
+    return _driver_gpus() if _torch_supports_cuda() else 0
+
+
 def under_torchrun() -> bool:
     """Return whether torchrun started this process."""
     return any(name in os.environ for name in LAUNCHED)
+
+
+def _torch_supports_cuda() -> bool:
+    """Return whether the installed torch is a CUDA build, according to its `version.py`."""
+    spec = find_spec("torch")
+    source = _read(Path(spec.origin).with_name("version.py")) if spec and spec.origin else ""
+    return re.search(r"^cuda\b[^=]*= *['\"]", source, re.MULTILINE) is not None
+
+
+def _driver_gpus() -> int:
+    """Return the number of devices that the NVIDIA driver exposes to this process, or 0 without a working driver."""
+    try:
+        driver = ctypes.CDLL("nvcuda.dll" if sys.platform == "win32" else "libcuda.so.1")
+    except OSError:
+        return 0
+    count = ctypes.c_int(0)
+    failed = driver.cuInit(0) or driver.cuDeviceGetCount(ctypes.pointer(count))
+    return 0 if failed else count.value
 
 
 def _cpu_quotas() -> Iterator[int]:

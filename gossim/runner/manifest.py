@@ -48,7 +48,7 @@ def new_manifest(scenario: Scenario, identity: Identity, device_name: str) -> di
         "inputs": dict(identity.inputs),
         "versions": versions(),
         "platform": platform.platform(),
-        "executor": identity.executor,
+        "executor": identity.stored_executor,
     } | {key: value for key, value in optional.items() if value}
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import time
 from collections import Counter
+from collections.abc import Mapping
 from datetime import timedelta
 from types import TracebackType
 from typing import Self
@@ -41,11 +42,26 @@ class _Bars:
 class LiveProgress(_Bars):
     """A bar per arm with simulated time and gradient steps, and one with the time left.
 
-    If the output is not a terminal, it prints a line for each arm and seed that ends.
+    If the output is not a terminal, it prints one line per finished task instead.
+
+    Args:
+        scenario: The scenario being run.
+        console: Where the progress is shown.
+        real: Whether times are real rather than simulated. A mapping, which scripts for gossim 0.1.0 pass in this
+            position, counts as False.
+        jobs: Ignored; accepted for scripts written for gossim 0.1.0.
+        estimated_s: Ignored, like `jobs`.
     """
 
-    def __init__(self, scenario: Scenario, console: Console, real: bool = False):
-        self.unit = "s" if real else "s simulated"
+    def __init__(
+        self,
+        scenario: Scenario,
+        console: Console,
+        real: bool | Mapping[str, float] = False,
+        jobs: int | None = None,
+        estimated_s: Mapping[str, float] | None = None,
+    ):
+        self.unit = "s" if real is True else "s simulated"
         self.console, self.repeats, runs = console, scenario.repeats, len(scenario.arms) * scenario.repeats
         columns = TextColumn("{task.description}", markup=False), BarColumn(), TextColumn("{task.fields[text]}")
         self.bars = Progress(*columns, console=console, disable=not console.is_terminal, transient=True)

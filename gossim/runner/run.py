@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -18,12 +19,12 @@ from ..scenario.typed_code import reject_redefined_classes
 from ..scenario.vary import vary_arms
 from ..scenario.warnings import log_warnings, not_real
 from ..tables.run_directory import RunDirectory
-from .backends.processes import preload_packages
+from .backends.processes import preload_packages, select_gpu
 from .figures import draw_run
 from .manifest import stored_state, task_errors
 from .progress import NoProgress, Progress
-from .scheduler import AnyCluster, check_executor, collect, open_executor
-from .task import CHECKPOINT_EVERY_S, Identity, Resources
+from .scheduler import AnyCluster, check_backend, collect, open_backend
+from .task import CHECKPOINT_EVERY_S, REAL, Identity, Resources, parse_executor
 from .task_store import TaskStore, check_arms
 
 
@@ -50,172 +51,243 @@ def run(
     verify: bool = False,
     times_of: str | Path | None = None,
 ) -> Results:
-    """Run a scenario. If `out` holds the same run, it is returned if it is complete, and continued otherwise.
+    """Run a scenario.
+
+    Every arm runs with every seed. If `out` already holds the same run, a complete run is returned without computing
+    anything, and an unfinished one is resumed.
 
     Args:
-        scenario: The scenario, a dictionary, or the path of a file. Modules that it names are imported.
-        out: The run directory. If None, nothing is written.
-        vary: Values by dotted key, `{"workers": [4, 8]}`. Every arm runs once for each combination.
-        device: `auto`, `cpu` or `cuda`, instead of the scenario's device.
-        force: Whether to start again, whatever run is in `out`.
-        executor: `batched`, or `reference`, which is slow and simple and gives the same results.
-        gradients: If false, only the clock runs, as with `problem: none`.
-        progress: Called during the run.
+        scenario: A `Scenario`, the path of a scenario file, the name of a built-in scenario, or a dictionary. In a
+            dictionary, `model`, `data`, `algorithm`, `loss` and `metrics` accept Python classes and functions directly.
+            Modules that the scenario names are imported, which runs their code.
+        out: The run directory to write. If None, nothing is written.
+        vary: Lists of values by dotted key, such as `{"workers": [4, 8]}`. Every arm runs once per combination.
+        device: `auto`, `cpu` or `cuda`. Overrides the scenario's `device`.
+        force: Whether to start over, replacing any run in `out`.
+        executor: `batched`, or `reference`, a slow and simple implementation that gives the same results.
+        gradients: If False, run a timing-only simulation, as with `problem: none`.
+        progress: An object with the methods of `gossim.runner.progress.Progress`, which are called during the run.
         stopwatch: A `gossim.profiling.Stopwatch` that measures where the wall time goes.
-        limits: Whether to refuse a run that needs more memory than this machine has, or more than some 10¹⁰ events.
-        jobs: The number of processes; None chooses it. A script then needs `if __name__ == "__main__":`.
-        checkpoint_every_s: The wall time, in seconds, after which each arm and seed saves its state. This needs `out`.
-        log: Trackers, `tensorboard`, `wandb` and `csv`, for which scalars are written to the folder `logs` in `out`.
-        cluster: `auto`, the address of a Ray cluster, or your own `Cluster`, instead of processes here.
-        figures: Whether `out` gets figures.
-        quiet: Whether not to log the scenario's warnings.
-        real: Whether each worker is a process, in real time. A script then needs the same line as for `jobs`.
-        verify: Whether to replay a real run, and compare its parameters.
-        times_of: The directory of a real run, whose times each arm takes from the arm of the same name.
+        limits: Whether to reject a run that needs more memory than this machine has, or more than about 10¹⁰ events.
+        jobs: The number of processes. None means one per core, or one per visible GPU on a GPU, and one for a short
+            run. With several processes, a script must call gossim under `if __name__ == "__main__":`.
+        checkpoint_every_s: The wall time between checkpoints of each arm and seed, in seconds. Ignored without `out`.
+        log: The trackers (`tensorboard`, `wandb`, `csv`) for which scalars are written to the folder `logs` in `out`.
+        cluster: Where to run instead of on local processes: `auto`, the address of a Ray cluster, or a custom
+            `Cluster`.
+        figures: Whether to write figures to `out`.
+        quiet: Whether to suppress the scenario's warnings.
+        real: Whether to run each worker as a separate process, in real time, instead of simulating it. A script needs
+            the same guard as for `jobs`.
+        verify: Whether to replay a real run and check that the parameters match.
+        times_of: The directory of a real run. Each arm uses the times measured there for the arm of the same name.
+
+    Returns:
+        The scenario, manifest and tables of the run.
+
+    Raises:
+        InputError: If the scenario, `out` or an option is invalid. Nothing is written in that case.
+        RunError: If the run fails, runs out of memory, or can no longer write to `out`. Everything recorded up to that
+            point is kept.
     """
-    check_executor(cluster, jobs)
-    directory = _directory(out, log, checkpoint_every_s)
-    watch, progress = stopwatch or Unwatched(), progress or NoProgress()
+    watch = stopwatch or Unwatched()
     with watch.share("preparing"):
-        settings = _with_times_of(_settings(scenario, vary, device, quiet), times_of, directory)
-        identity = Identity.of(settings, gradients, "real" if real else executor)
-        if identity.executor == "real" or verify:
-            cluster = _real_processes(settings, identity, cluster, jobs, verify, quiet)
-    if (results := _stored(directory, settings, identity, force)) is None:
-        with watch.share("preparing"):
-            resources = Resources(checkpoint_every_s=checkpoint_every_s, stopwatch=stopwatch)
-            store, jobs = _prepare(settings, identity, directory, resources, cluster, jobs, limits, progress)
-        results = _collect(store, cluster, jobs, force, progress)
-    _write(results, directory, figures, log, watch)
-    return _checked(results, out, verify)
-
-
-def _stored(directory: RunDirectory | None, settings: Scenario, identity: Identity, force: bool) -> Results | None:
-    if directory and not force and stored_state(directory, settings, identity) == "finished":
-        return Results.of(directory.read(imports=True))
-    return None
-
-
-def _write(
-    results: Results, directory: RunDirectory | None, figures: bool, log: Sequence[str], watch: Stopwatch | Unwatched
-) -> None:
-    if directory and figures:
+        plan = plan_run(
+            _load(scenario, vary, device, quiet),
+            out,
+            force=force,
+            executor=executor,
+            gradients=gradients,
+            stopwatch=stopwatch,
+            limits=limits,
+            jobs=jobs,
+            checkpoint_every_s=checkpoint_every_s,
+            log=log,
+            cluster=cluster,
+            real=real,
+            verify=verify,
+            times_of=times_of,
+        )
+    if plan.identity.real and not quiet:
+        log_warnings(not_real(plan.scenario.arms))
+    results = plan.execute(progress or NoProgress())
+    if plan.directory and figures:
         with watch.share("writing"):
-            draw_run(results, directory)
-    if directory and log:
-        write_logs(results, log, directory)
+            draw_run(results, plan.directory)
+    if plan.directory and log:
+        write_logs(results, log, plan.directory)
+    return plan.require_success(results)
 
 
-def _checked(results: Results, out: str | Path | None, verify: bool) -> Results:
-    """Return the results, unless a task failed, or was to be verified and was not."""
-    if errors := task_errors(results.manifest):
-        raise RunError(errors, results)
-    arms = results.scenario.arms
-    if verify and any("verified" not in each and arms[each["arm"]].problem for each in results.manifest["runs"]):
-        raise InputError(f"{out}: ran without --verify, so its program was not kept; --force runs it again")
-    return results
+def plan_run(
+    scenario: Scenario,
+    out: str | Path | None,
+    *,
+    force: bool,
+    executor: str,
+    gradients: bool,
+    stopwatch: Stopwatch | None,
+    limits: bool,
+    jobs: int | None,
+    checkpoint_every_s: float,
+    log: Sequence[str],
+    cluster: AnyCluster,
+    real: bool,
+    verify: bool,
+    times_of: str | Path | None,
+) -> RunPlan:
+    """Validate the options of `run` and this machine's limits, without writing anything. Raises InputError."""
+    executor, real = parse_executor(REAL if real else executor)
+    if verify and not real:
+        raise InputError("--verify: checks a real run, so it needs --real")
+    if not real:
+        check_backend(cluster, jobs)
+    directory = _directory(out, log, checkpoint_every_s)
+    scenario = _with_times_of(scenario, times_of, directory)
+    identity = Identity.of(scenario, gradients, executor, real)
+    if real:
+        cluster = _real_processes(scenario, identity, cluster, jobs, verify)
+    is_stored = directory is not None and not force and stored_state(directory, scenario, identity) == "finished"
+    estimate = None
+    if limits and not is_stored:
+        estimate = require_feasible(scenario, identity.with_gradients, directory is not None)
+    resources = Resources(checkpoint_every_s=checkpoint_every_s, stopwatch=stopwatch)
+    return RunPlan(scenario, identity, directory, resources, cluster, jobs, force, limits, verify, is_stored, estimate)
+
+
+@dataclass(frozen=True)
+class RunPlan:
+    """A run whose options have been validated. The attributes not listed below are those options.
+
+    Attributes:
+        is_stored: Whether `directory` already holds the finished run.
+        estimate: A description of the expected cost, if the run takes more than an hour of work.
+    """
+
+    scenario: Scenario
+    identity: Identity
+    directory: RunDirectory | None
+    resources: Resources
+    cluster: AnyCluster
+    jobs: int | None
+    force: bool
+    limits: bool
+    verify: bool
+    is_stored: bool
+    estimate: str | None
+
+    def execute(self, progress: Progress) -> Results:
+        """Run the remaining tasks. A RunError or KeyboardInterrupt carries the partial results as `results`."""
+        directory = self.directory
+        if directory and self.is_stored:
+            return Results.of(directory.read(imports=True))
+        with (self.resources.stopwatch or Unwatched()).share("preparing"):
+            store, jobs = self._prepare(progress)
+        on_gpu = store.identity.device == "cuda"
+        with open_backend(self.cluster, jobs, on_gpu) as backend, directory.reserved() if directory else nullcontext():
+            if directory and not self.force:  # another process may have started this run in the meantime
+                state = stored_state(directory, store.scenario, store.identity)
+                if state == "finished":
+                    return Results.of(directory.read(imports=True))
+                store.resumes = state == "unfinished"
+            try:
+                collect([store], backend, progress, _raise_error)
+            except (RunError, KeyboardInterrupt) as error:
+                vars(error)["results"] = store.results()
+                raise
+        return store.results()
+
+    def require_success(self, results: Results) -> Results:
+        """Return the results. Raises RunError if a task failed, and InputError if a stored run lacks verification."""
+        if errors := task_errors(results.manifest):
+            raise RunError(errors, results)
+        arms, entries = results.scenario.arms, results.manifest["runs"]
+        if self.verify and any("verified" not in entry and arms[entry["arm"]].problem for entry in entries):
+            path = self.directory and self.directory.path
+            raise InputError(f"{path}: ran without --verify, so its program was not kept; --force runs it again")
+        return results
+
+    def _prepare(self, progress: Progress) -> tuple[TaskStore, int]:
+        """Build and check each arm's problem. Returns the task store and the number of processes."""
+        scenario, identity = self.scenario, self.identity
+        expected_device = likely_device(scenario, identity.with_gradients)
+        if self._jobs_on(expected_device)[1] > 1:  # early, so that their imports overlap with the checks
+            reject_redefined_classes(scenario)
+            preload_packages(identity.with_gradients)
+        if expected_device == "cuda":
+            select_gpu()  # `gossim rank` executes whole runs in pool processes
+        is_remote = self.cluster is not None and not identity.real
+        device = check_arms(scenario, identity, self.limits, self.directory is not None, is_remote)
+        requested, jobs = self._jobs_on(device[0])
+        if jobs < requested:
+            progress.warn(f"running {jobs} at a time instead of {requested}: there is not enough memory for more")
+        if jobs > 1:
+            reject_redefined_classes(scenario)
+        return TaskStore(scenario, identity, device, self.directory, self.resources), jobs
+
+    def _jobs_on(self, device: str) -> tuple[int, int]:
+        """Return the number of local processes wanted for this device type, and how many of them fit into memory."""
+        scenario, gradients = self.scenario, self.identity.with_gradients
+        wanted = 1 if self.cluster else self.jobs or default_jobs(scenario, gradients, device)
+        wanted = min(wanted, len(scenario.arms) * scenario.repeats)
+        return wanted, affordable_jobs(scenario, gradients, wanted) if self.limits and wanted > 1 else wanted
 
 
 def _with_times_of(scenario: Scenario, times_of: str | Path | None, out: RunDirectory | None) -> Scenario:
-    """Return the scenario with the times of a real run, if one is named. Raises InputError."""
+    """Return the scenario with the times measured in a real run, if one is given. Raises InputError."""
     if times_of is None:
         return scenario
-    real = Path(times_of)
-    if RunDirectory(real).manifest().get("executor") != "real":
-        raise InputError(f"--times-of {real}: is a simulation; `gossim run --real` measures times")
-    if out and out.path.resolve() == real.resolve():
-        raise InputError(f"--times-of {real}: the simulation would replace it; choose another directory with --out")
+    source = Path(times_of)
+    _, is_real = parse_executor(RunDirectory(source).manifest().get("executor", "batched"))
+    if not is_real:
+        raise InputError(f"--times-of {source}: is a simulation; use `gossim run --real` to measure times")
+    if out and out.path.resolve() == source.resolve():
+        raise InputError(f"--times-of {source}: the simulation would replace it; choose another directory with --out")
     data = scenario.written()
     arms = {
-        name: {**arm, "times_of": {"file": str(real / "times.parquet"), "arm": name}}
+        name: {**arm, "times_of": {"file": str(source / "times.parquet"), "arm": name}}
         for name, arm in data["arms"].items()
     }
-    return Scenario.parse({**data, "arms": arms}, f"--times-of {real}")
+    return Scenario.parse({**data, "arms": arms}, f"--times-of {source}")
 
 
 def _real_processes(
-    settings: Scenario, identity: Identity, cluster: AnyCluster, jobs: int | None, verify: bool, quiet: bool
+    scenario: Scenario, identity: Identity, cluster: AnyCluster, jobs: int | None, verify: bool
 ) -> AnyCluster:
-    if identity.executor != "real":
-        raise InputError("--verify: checks a real run, and needs --real")
+    """Return the backend of a real run. Raises InputError if it cannot run the scenario."""
     from .backends.real import RealProcesses  # imports torch
 
     processes = cluster or RealProcesses(verify)
     if not isinstance(processes, RealProcesses) or jobs not in (None, 1):
-        raise InputError("--real: has a process for each worker, and takes neither --jobs nor --cluster")
-    processes.check(settings, identity.with_gradients)
-    log_warnings([] if quiet else not_real(settings.arms))
+        raise InputError("--real: starts one process per worker, so it accepts neither --jobs nor --cluster")
+    processes.check(scenario, identity.with_gradients)
     return processes
 
 
 def _directory(out: str | Path | None, log: Sequence[str], checkpoint_every_s: float) -> RunDirectory | None:
-    """Check the options that concern the run directory, and return it."""
+    """Validate the options that concern the run directory, and return it."""
     if not checkpoint_every_s >= 0:
         raise InputError(f"checkpoint_every_s = {checkpoint_every_s!r}: must be a number of seconds >= 0")
     require_trackers(log)
     if log and out is None:
-        raise InputError(f"log = {log!r}: needs `out`, the run directory in which it is written")
+        raise InputError(f"log = {log!r}: needs `out`, the run directory to which the logs are written")
     return usable_directory(out)
 
 
 def usable_directory(out: str | Path | None) -> RunDirectory | None:
-    """Return the run directory, if there is to be one. Raises InputError if it cannot be used."""
+    """Return the run directory at `out`, or None without `out`. Raises InputError if it cannot be used."""
     directory = None if out is None else RunDirectory(Path(out))
     if directory:
         directory.require_usable()
     return directory
 
 
-def _settings(scenario: Any, vary: Mapping[str, Sequence[Any]] | None, device: str | None, quiet: bool) -> Scenario:
-    """Return the scenario to run. Running it means trusting it."""
-    settings = scenario.trusted() if isinstance(scenario, Scenario) else load(scenario)
-    settings = vary_arms(settings, vary) if vary else settings
-    log_warnings([] if quiet else settings.warnings)
-    return settings if device is None else settings.override({"device": device})
-
-
-def _prepare(
-    settings: Scenario,
-    identity: Identity,
-    directory: RunDirectory | None,
-    resources: Resources,
-    cluster: AnyCluster,
-    jobs: int | None,
-    limits: bool,
-    progress: Progress,
-) -> tuple[TaskStore, int]:
-    """Refuse everything that can be refused, and return the store of the tasks and the number of processes."""
-    if limits:
-        require_feasible(settings, identity.with_gradients, directory is not None)
-    count = 1 if cluster else jobs or default_jobs(settings, identity.with_gradients, likely_device(settings))
-    count = min(count, len(settings.arms) * settings.repeats)
-    if limits and count > 1 and (most := affordable_jobs(settings, identity.with_gradients, count)) < count:
-        progress.warn(f"{most} at a time instead of {count}: memory is too small for more")
-        count = most
-    if count > 1:
-        reject_redefined_classes(settings)
-        preload_packages(identity.with_gradients)
-    device = check_arms(
-        settings, identity, limits, directory is not None, cluster is not None and identity.executor != "real"
-    )
-    return TaskStore(settings, identity, device, directory, resources), 1 if device[0] == "cuda" and not jobs else count
-
-
-def _collect(store: TaskStore, cluster: AnyCluster, jobs: int, force: bool, progress: Progress) -> Results:
-    """Run what is missing. A RunError or KeyboardInterrupt has the `results` until then."""
-    directory, on_gpu = store.directory, store.identity.device == "cuda"
-    with open_executor(cluster, jobs, on_gpu) as executor, directory.reserved() if directory else nullcontext():
-        if directory and not force:  # another run may have started meanwhile
-            state = stored_state(directory, store.scenario, store.identity)
-            if state == "finished":
-                return Results.of(directory.read(imports=True))
-            store.resumes = state == "unfinished"
-        try:
-            collect([store], executor, progress, _raise_error)
-        except (RunError, KeyboardInterrupt) as error:
-            vars(error)["results"] = store.results()
-            raise
-    return store.results()
+def _load(source: Any, vary: Mapping[str, Sequence[Any]] | None, device: str | None, quiet: bool) -> Scenario:
+    """Return the scenario to run. Running a scenario implies trusting the code and files that it names."""
+    scenario = source.trusted() if isinstance(source, Scenario) else load(source)
+    scenario = vary_arms(scenario, vary) if vary else scenario
+    log_warnings([] if quiet else scenario.warnings)
+    return scenario if device is None else scenario.override({"device": device})
 
 
 def _raise_error(store: TaskStore) -> None:

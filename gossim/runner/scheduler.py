@@ -1,4 +1,4 @@
-"""The one loop: give the tasks that are still to do to an executor, and their outcomes to their stores."""
+"""The one loop: give the tasks that are still to do to an backend, and their outcomes to their stores."""
 
 from __future__ import annotations
 
@@ -14,11 +14,12 @@ from typing import Any
 from ..errors import InputError, ProcessLost
 from ..estimates.grouping import BatchingKey, batching_key, groups_of
 from ..estimates.machine import under_torchrun
+from ..process.memory import release_memory
 from ..process.signals import signals_deferred
-from .backends.base import Cluster, CustomCluster, TaskExecutor, ThisProcess
+from .backends.base import Backend, Cluster, CustomCluster, ThisProcess
 from .backends.processes import Processes
 from .progress import Progress, announce
-from .task import Outcome, Task
+from .task import Outcome, OutOfMemory, Task
 from .task_store import TaskStore
 
 HEARTBEAT_S = 0.05
@@ -33,10 +34,10 @@ AHEAD = 200
 
 Stored = tuple[TaskStore, Task]
 
-AnyCluster = str | Cluster | TaskExecutor | None
+AnyCluster = str | Cluster | Backend | None
 
 
-def check_executor(cluster: AnyCluster, jobs: int | None) -> None:
+def check_backend(cluster: AnyCluster, jobs: int | None) -> None:
     """Raise InputError if this cluster or this number of processes cannot be used, before anything is connected."""
     if jobs is not None and (type(jobs) is not int or jobs < 1):
         raise InputError(f"jobs = {jobs!r}: must be a whole number >= 1")
@@ -53,34 +54,38 @@ def check_executor(cluster: AnyCluster, jobs: int | None) -> None:
         raise InputError(f"cluster = {cluster}: not under torchrun, whose processes share the work; use one of them")
 
 
-def open_executor(cluster: AnyCluster, jobs: int, on_gpu: bool) -> AbstractContextManager[TaskExecutor]:
-    """Return the executor for a `with` block. One that is open already stays open. Raises InputError."""
+def open_backend(cluster: AnyCluster, jobs: int, on_gpu: bool) -> AbstractContextManager[Backend]:
+    """Return the backend for a `with` block. One that is open already stays open. Raises InputError."""
     if cluster is None:
+        if jobs > 1 and on_gpu:
+            release_memory()  # what the start-up checks left cached on the first GPU
         return Processes(jobs) if jobs > 1 else ThisProcess()
     if isinstance(cluster, str):
         from .backends.ray import RayCluster
 
         return RayCluster(cluster, on_gpu)
-    return nullcontext(cluster) if isinstance(cluster, TaskExecutor) else CustomCluster(cluster)
+    return nullcontext(cluster) if isinstance(cluster, Backend) else CustomCluster(cluster)
 
 
 def collect(
-    stores: Iterable[TaskStore], executor: TaskExecutor, progress: Progress, ended: Callable[[TaskStore], None]
+    stores: Iterable[TaskStore], backend: Backend, progress: Progress, ended: Callable[[TaskStore], None]
 ) -> None:
     """Run the tasks of the stores. Whatever is raised, each store that was begun has its tables and says how it ended.
 
     Args:
-        stores: One for each run. The next is taken when the executor has room for its tasks.
-        executor: Where the tasks run.
+        stores: One for each run. The next is taken when the backend has room for its tasks.
+        backend: Where the tasks run.
         progress: Called while they do.
         ended: Called with each store once all its tasks have ended, or one has raised an exception.
     """
-    loop = _Loop(executor, progress, ended)
+    loop = _Loop(backend, progress, ended)
     try:
         try:
             loop.run(stores)
         except BrokenExecutor:
             raise ProcessLost(DIED) from None
+        except MemoryError as error:  # while results were transferred or stored; `simulate` handles that of a task
+            raise OutOfMemory.caused_by(error) from None
     except BaseException as error:
         loop.stop(error)
         raise
@@ -89,8 +94,8 @@ def collect(
 class _Loop:
     """The stores that are `begun` and have not ended, and the tasks that are `running`."""
 
-    def __init__(self, executor: TaskExecutor, progress: Progress, ended: Callable[[TaskStore], None]):
-        self.executor, self.progress, self.ended = executor, progress, ended
+    def __init__(self, backend: Backend, progress: Progress, ended: Callable[[TaskStore], None]):
+        self.backend, self.progress, self.ended = backend, progress, ended
         self.begun: list[TaskStore] = []
         self.running: dict[Future[Any], list[Stored]] = {}
 
@@ -98,12 +103,12 @@ class _Loop:
         # Not `concurrent.futures.wait`: a signal could leave one of the locks that it takes locked forever.
         done, todo = SimpleQueue[Future[Any]](), self._grouped(self._todo(stores))
         while True:
-            for clocks in itertools.islice(todo, self.executor.slots - len(self.running)):
+            for clocks in itertools.islice(todo, self.backend.slots - len(self.running)):
                 self._start(clocks).add_done_callback(done.put)
             if not self.running:
                 return
             if done.empty():
-                self.executor.poll()
+                self.backend.poll()
             with suppress(Empty):
                 self._take(done.get(timeout=HEARTBEAT_S))
             for store in self.begun:
@@ -111,11 +116,11 @@ class _Loop:
 
     def _start(self, clocks: list[list[Stored]]) -> Future[Any]:
         group = [each for lanes in clocks for each in lanes]
-        jobs, executor = [(task, store.resources) for store, task in group], self.executor
+        jobs, backend = [(task, store.resources) for store, task in group], self.backend
         future: Future[Any] = (
-            executor.start(*jobs[0], self.progress)
+            backend.start(*jobs[0], self.progress)
             if len(jobs) == 1
-            else executor.start_group(jobs, len(clocks[0]), self.progress)
+            else backend.start_group(jobs, len(clocks[0]), self.progress)
         )
         self.running[future] = group
         return future
@@ -124,7 +129,7 @@ class _Loop:
         """Yield groups of clocks, each with the tasks of its lanes. A task that shares nothing comes at once."""
         waiting: list[tuple[Stored, BatchingKey]] = []
         for store, task in todo:
-            if not (self.executor.processes and (kin := _batching_key(store, task))):
+            if not (self.backend.processes and (kin := _batching_key(store, task))):
                 yield [[(store, task)]]
                 continue
             if len(waiting) == AHEAD:
@@ -134,7 +139,7 @@ class _Loop:
         yield from self._groups(waiting)
 
     def _groups(self, waiting: list[tuple[Stored, BatchingKey]]) -> Iterator[list[list[Stored]]]:
-        groups = groups_of(waiting, self.executor.processes)
+        groups = groups_of(waiting, self.backend.processes)
         return (clocks for clocks in groups if any(store in self.begun for lanes in clocks for store, _ in lanes))
 
     def _todo(self, stores: Iterable[TaskStore]) -> Iterator[Stored]:
@@ -155,7 +160,7 @@ class _Loop:
             if isinstance(outcome.raised, KeyboardInterrupt):
                 raise outcome.raised
         for _, task, outcome in kept:
-            self._report(task, outcome, is_announced=len(kept) == 1 and isinstance(self.executor, ThisProcess))
+            self._report(task, outcome, is_announced=len(kept) == 1 and isinstance(self.backend, ThisProcess))
         for store, _, outcome in sorted(kept, key=lambda each: each[2].raised is None):
             if store in self.begun and (outcome.raised or not store.left):
                 self._end(store, outcome.raised)
@@ -188,7 +193,7 @@ class _Loop:
         with signals_deferred(), ExitStack() as ends:
             for store in self.begun:
                 ends.callback(store.end, error)
-            self.executor.cancel()
+            self.backend.cancel()
             for future, group in self.running.items():
                 if future.done() and not (future.cancelled() or future.exception()):
                     self._keep(group, future)

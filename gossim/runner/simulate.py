@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import re
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Any, NamedTuple
@@ -11,6 +10,7 @@ from typing import Any, NamedTuple
 from ..errors import Diverged, ProcessLost, RunError
 from ..execute.planes import Gradients, Nothing, Plane
 from ..process.gc_control import collector_resting
+from ..process.memory import is_out_of_memory, release_memory
 from ..profiling import Unwatched
 from ..program import Op
 from ..program.lanes import ByLane, ops_in_lane
@@ -24,7 +24,7 @@ from ..tables.recording import Recording
 from ..tables.utilisation import overload_warnings
 from .checkpoint import Checkpoints, NotRepeated, rows_in_use
 from .progress import Progress
-from .task import Outcome, Resources, Task
+from .task import Outcome, OutOfMemory, Resources, Task
 
 BEGUN_AGAIN = (
     "began again, because the clock does not repeat the run of its checkpoint; gossim or other code has changed since, "
@@ -62,12 +62,14 @@ def simulate(
     except Diverged as error:
         entry |= _diverged(task, error)
     except (Exception, KeyboardInterrupt) as error:
-        if isinstance(error, RunError) and not isinstance(error, ProcessLost):
+        if is_out_of_memory(error):  # no "error" in the entry, which would mark the task as finished
+            raised = OutOfMemory.caused_by(error, task)
+        elif isinstance(error, RunError) and not isinstance(error, ProcessLost):
             entry["error"] = f"{task}: {error}"
-        elif isinstance(error, MemoryError | RuntimeError) and _is_out_of_memory(error):
-            entry["error"] = f"{task}: there is not enough memory: {str(error) or type(error).__name__}"
         else:
             entry["status"], raised = "interrupted" if isinstance(error, KeyboardInterrupt) else "failed", error
+    if isinstance(raised, OutOfMemory):
+        release_memory()
     with (resources.stopwatch or Unwatched()).share("writing"):
         return Outcome(entry, record.recorded(), raised)
 
@@ -136,11 +138,15 @@ def simulate_group(jobs: Sequence[Job], lanes: int) -> list[Outcome | None]:
         return [each.outcome or each.end({"status": "interrupted"}, error) for each in members]
     except Exception:  # a user's code may raise anything
         logging.getLogger("gossim").debug("tasks of a group run alone", exc_info=True)
-    for each in members:
-        each.outcome = each.outcome or simulate(*each.job)
-        if isinstance(each.outcome.raised, KeyboardInterrupt):
+    outcomes = [member.outcome for member in members]
+    if not all(outcomes):
+        del members  # they reference the shared buffer, whose memory the tasks need to run alone
+        release_memory()
+    for index, job in enumerate(jobs):
+        outcomes[index] = outcome = outcomes[index] or simulate(*job)
+        if isinstance(outcome.raised, KeyboardInterrupt):
             break
-    return [each.outcome for each in members]
+    return outcomes
 
 
 class _Member:
@@ -252,11 +258,6 @@ def _threads(task: Task, threads: int | None) -> AbstractContextManager[None]:
     from ..problems.threads import threads_for_torch
 
     return threads_for_torch(count)
-
-
-def _is_out_of_memory(error: Exception) -> bool:
-    """Return whether the error says that there is no memory left. Of torch's, only the text tells it on a CPU."""
-    return isinstance(error, MemoryError) or re.search(r"can't allocate memory|out of memory", str(error)) is not None
 
 
 def add_totals(world: World, entry: dict[str, Any]) -> None:

@@ -5,25 +5,26 @@ from __future__ import annotations
 import shutil
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import nullcontext, suppress
+from contextlib import nullcontext
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
 from ..errors import InputError, RunError, error_line
-from ..estimates.limits import likely_device, require_feasible_points
-from ..estimates.machine import cores
+from ..estimates.limits import default_sweep_jobs, likely_device, require_feasible_points
 from ..process.call_cache import one_call
+from ..process.memory import is_out_of_memory
 from ..process.signals import signals_deferred
 from ..results import SweepResults
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point, Sweep
 from ..scenario.warnings import log_warnings
 from ..scenario.yaml_file import read_scenario
+from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages
 from .manifest import stored_state
 from .progress import NoProgress, NoSweepProgress, SweepProgress
-from .scheduler import AnyCluster, check_executor, collect, open_executor
+from .scheduler import AnyCluster, check_backend, collect, open_backend
 from .sweep_directory import SweepDirectory
 from .task import Identity, Resources
 from .task_store import WRITING, TaskStore, check_arms
@@ -68,19 +69,17 @@ def sweep(
         RunError: If the figures cannot be written. The table is complete.
     """
     described = scenario if isinstance(scenario, Sweep) else _sweep_of(scenario, over)
-    check_executor(cluster, jobs)
+    check_backend(cluster, jobs)
     points = _points(described, part, limits)
-    count = min(jobs or cores(), len(points) * len(described.scenario.arms) * described.scenario.repeats)
-    if count > 1 and cluster is None:
-        preload_packages(any(arm.problem for point in points for arm in point.scenario.arms.values()))
+    count = 1 if cluster else _start_jobs(points, jobs)
     on_gpu = any(likely_device(point.scenario) == "cuda" for point in points)
     with nullcontext(out) if out is not None else TemporaryDirectory(prefix="gossim-") as folder:
         directory = SweepDirectory(Path(folder))
-        with open_executor(cluster, count, on_gpu) as executor, directory.begin(described):
+        with open_backend(cluster, count, on_gpu) as backend, directory.begin(described):
             table = _Table(described, directory, progress or NoSweepProgress())
             todo = table.begin(points, force)
             try:
-                collect(table.stores(todo, force, limits, cluster is not None), executor, NoProgress(), table.add)
+                collect(table.stores(todo, force, limits, cluster is not None), backend, NoProgress(), table.add)
             finally:
                 with signals_deferred():
                     results = directory.write(described)
@@ -108,6 +107,25 @@ def _points(described: Sweep, part: tuple[int, int] | None, limits: bool) -> Seq
     return points
 
 
+def _is_unfinished(folder: RunDirectory, scenario: Scenario, identity: Identity) -> bool:
+    """Return whether a point's folder holds an unfinished run with this identity."""
+    try:
+        return stored_state(folder, scenario, identity) == "unfinished"
+    except InputError:  # a different run, or a damaged one
+        return False
+
+
+def _start_jobs(points: Sequence[Point], jobs: int | None) -> int:
+    """Return the number of local processes, and start preloading their packages if there are several."""
+    tasks = sum(len(point.scenario.arms) * point.scenario.repeats for point in points)
+    devices = {arm.device for point in points for arm in point.scenario.arms.values() if arm.problem}
+    if min(jobs or default_sweep_jobs(points), tasks) > 1:
+        preload_packages(with_gradients=bool(devices))
+    if jobs is None and devices - {"cpu"}:
+        import torch  # noqa: F401 (only torch knows for certain which GPUs it can use, and `visible_gpus` now asks it)
+    return min(jobs or default_sweep_jobs(points), tasks)
+
+
 class _Table:
     """The table of a sweep as it grows. It is written again and again, in at most a tenth of the time."""
 
@@ -132,16 +150,18 @@ class _Table:
         """Yield the store of each point that can start. What was in its folder is deleted, unless that can continue."""
         for point in points:
             folder, scenario = self.directory.run_directory(point), point.scenario.trusted()
+            resumes = False
             try:
                 identity = Identity.of(scenario)
+                resumes = not force and _is_unfinished(folder, scenario, identity)
                 device = check_arms(scenario, identity, limits, True, remote)
             except Exception as error:  # a user's model, or lack of memory: the other points continue
-                shutil.rmtree(folder.path, ignore_errors=True)
+                if not resumes and (force or not is_out_of_memory(error)):  # checkpoints survive a temporary failure
+                    shutil.rmtree(folder.path, ignore_errors=True)
                 self._ended(point, None, error)
                 continue
             store = TaskStore(scenario, identity, device, folder, Resources(threads=1))
-            with suppress(InputError):  # another run, or a damaged one
-                store.resumes = not force and stored_state(folder, scenario, store.identity) == "unfinished"
+            store.resumes = resumes and _is_unfinished(folder, scenario, store.identity)  # now including the device
             if not store.resumes:
                 shutil.rmtree(folder.path, ignore_errors=True)
                 folder.path.mkdir(exist_ok=True)

@@ -11,6 +11,8 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from .. import __version__
+from ..errors import RunError, error_line
 from ..files.trust import Trust, trusting
 from ..process.call_cache import call_cache
 from ..profiling import Stopwatch
@@ -29,8 +31,11 @@ if TYPE_CHECKING:  # torch
 
 CHECKPOINT_EVERY_S = 60.0
 
-PACKAGES = ("gossim", "torch", "numpy", "scipy", "simpy", "pandas", "pyarrow", "scikit-learn", "pydantic")
-"""The packages whose version can change a number in the tables."""
+REAL = "real"
+"""What the key `executor` of a manifest holds for a real run. `gossim.run` also accepts it as `executor`."""
+
+PACKAGES = ("torch", "numpy", "scipy", "simpy", "pandas", "pyarrow", "scikit-learn", "pydantic")
+"""The packages, besides gossim, whose version can change a number in the tables."""
 
 MANY = 5
 """The most changes that are listed individually."""
@@ -54,13 +59,16 @@ class Identity(NamedTuple):
     executor: str
     device: str | None = None
     weights: Mapping[str, str] | None = None
+    real: bool = False
 
     @classmethod
-    def of(cls, scenario: Scenario, gradients: bool = True, executor: str = "batched") -> Identity:
+    def of(cls, scenario: Scenario, gradients: bool = True, executor: str = "batched", real: bool = False) -> Identity:
         """Return the identity of a run of `scenario` that would start now."""
         with_gradients = gradients and any(arm.problem is not None for arm in scenario.arms.values())
         weights = initial_weights(scenario, [scenario.seed]) if with_gradients else None
-        return cls(scenario.to_data(), inputs(scenario), versions(), with_gradients, executor, weights=weights)
+        return cls(
+            scenario.to_data(), inputs(scenario), versions(), with_gradients, executor, weights=weights, real=real
+        )
 
     @classmethod
     def stored(cls, store: RunDirectory, manifest: Mapping[str, Any]) -> Identity:
@@ -70,16 +78,22 @@ class Identity(NamedTuple):
         """
         with trusting(Trust(imports=False, files=False)):
             scenario = load(store.own("scenario.yaml"))
-        device, executor = manifest.get("device", "none"), manifest.get("executor", "batched")
-        found = manifest.get("inputs", {}), manifest.get("versions", {})
-        return cls(scenario.to_data(), *found, device != "none", executor, device)
+        device = manifest.get("device", "none")
+        executor, real = parse_executor(manifest.get("executor", "batched"))
+        dependencies = manifest.get("inputs", {}), manifest.get("versions", {})
+        return cls(scenario.to_data(), *dependencies, device != "none", executor, device, real=real)
+
+    @property
+    def stored_executor(self) -> str:
+        """`executor` and `real` as the single string that manifests and digests use; see `parse_executor`."""
+        return REAL if self.real else self.executor
 
     def digest(self) -> str:
         """Return a text that differs for every other identity, apart from its `weights`.
 
         The files of unfinished runs state it, so it must stay the same in every later version: see `stored_digest`.
         """
-        fields = self.scenario, self.inputs, self.versions, self.with_gradients, self.executor, self.device
+        fields = self.scenario, self.inputs, self.versions, self.with_gradients, self.stored_executor, self.device
         return hashlib.sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()
 
     def changes(self, before: Identity) -> list[str]:
@@ -87,8 +101,8 @@ class Identity(NamedTuple):
         found = [*_differences(before.scenario, self.scenario)]
         if before.with_gradients != self.with_gradients:
             found.append(f"there are {'gradients' if self.with_gradients else 'no gradients'} now")
-        if before.executor != self.executor:
-            found.append(f"executor was {before.executor} and is {self.executor}")
+        if before.stored_executor != self.stored_executor:
+            found.append(f"executor was {before.stored_executor} and is {self.stored_executor}")
         found += _changed_inputs(before.inputs, self.inputs)
         found += changed_weights(before.weights or {}, self.weights or {})
         packages = package_versions(before.versions), package_versions(self.versions)
@@ -158,9 +172,32 @@ class Outcome(NamedTuple):
     raised: BaseException | None = None
 
 
+class OutOfMemory(RunError):
+    """A run stopped for lack of memory. Unlike divergence, this may not recur, so the task stays unfinished."""
+
+    @classmethod
+    def caused_by(cls, error: BaseException, where: object = None) -> OutOfMemory:
+        """Return the error for the user. It does not reference `error`, whose traceback keeps tensors alive."""
+        prefix, cause = f"{where}: " if where else "", error_line(error).removesuffix(": ")
+        return cls(
+            f"{prefix}out of memory ({cause}). "
+            "Free some memory or lower --jobs, then repeat the command: a run directory resumes from its last "
+            "checkpoint. If the run still does not fit, reduce problem.batch_size, workers or the model, or use "
+            "another --device"
+        )
+
+
+def parse_executor(stored: str) -> tuple[str, bool]:
+    """Split a manifest's `executor` into the name of the executor and whether the run is real.
+
+    The processes of a real run compute one operation at a time, as the reference executor does.
+    """
+    return ("reference", True) if stored == REAL else (stored, False)
+
+
 @cache
 def _versions() -> dict[str, str]:
-    return {"python": platform.python_version(), **{name: version(name) for name in PACKAGES}}
+    return {"python": platform.python_version(), "gossim": __version__, **{name: version(name) for name in PACKAGES}}
 
 
 def versions() -> dict[str, str]:

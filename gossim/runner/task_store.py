@@ -11,8 +11,9 @@ from typing import Any
 import pandas as pd
 
 from ..errors import InputError, RunError, error_line
-from ..estimates.limits import require_feasible
+from ..estimates.limits import ScenarioRejected, require_feasible
 from ..execute.planes import Gradients, Nothing
+from ..process.memory import is_out_of_memory
 from ..profiling import Unwatched
 from ..results import Results
 from ..scenario.derived import message_bytes, parameter_bytes
@@ -23,7 +24,7 @@ from ..tables.parts import Part, RecordedTables
 from ..tables.pieces import PIECE_ROWS
 from ..tables.run_directory import RunDirectory
 from .manifest import carried_over, is_finished, new_manifest, task_errors, timestamp
-from .task import Identity, Outcome, Resources, Task, stored_digest
+from .task import Identity, Outcome, OutOfMemory, Resources, Task, stored_digest
 
 IN_MEMORY_ROWS = 4 * PIECE_ROWS
 """The most rows of ended tasks that stay in memory although they are also on the disk."""
@@ -151,7 +152,7 @@ class TaskStore:
             for frame in itertools.chain([table(name, [])], recorded):
                 yield with_metrics(frame, metrics[name], name) if name in metrics else frame
 
-        used = {"own_models": is_scored, "times": self.identity.executor == "real"}
+        used = {"own_models": is_scored, "times": self.identity.real}
         found = {name: pieces(name) for name in TABLES if name not in OPTIONAL or used.get(name)}
         counts = [self._class_counts[key] for key in sorted(self._class_counts)]
         return found | ({"class_counts": iter(counts)} if counts else {})
@@ -199,16 +200,15 @@ def check_arms(scenario: Scenario, identity: Identity, limits: bool, stored: boo
             if name in learning:
                 planes.check(learning[name], scenario.seeds)
                 dims[name] = parameter_bytes(arm) * 8 // arm.number_bits
-            if arm.compute.time_s == "measured" and not (
-                arm.times_of or (identity.executor == "real" and name in learning)
-            ):
+            if arm.compute.time_s == "measured" and not (arm.times_of or (identity.real and name in learning)):
                 raise InputError("compute.time_s = measured: needs --real with gradients, or --times-of")
             arm.work_s(0)
             arm.algorithm.check_size(arm, message_bytes(arm))
         except InputError as error:
-            raise InputError(f"arm '{name}': {error}") from None
+            raise ScenarioRejected(f"arm '{name}': {error}") from None
         except (MemoryError, RuntimeError) as error:
-            raise InputError(f"arm '{name}': problem: cannot be set up: {error_line(error)}") from None
+            cause = OutOfMemory.caused_by(error) if is_out_of_memory(error) else error_line(error)
+            raise ScenarioRejected(f"arm '{name}': problem: cannot be set up: {cause}") from None
     if limits and any(arm.problem and arm.problem.parameters() is None for arm in learning.values()):
         require_feasible(scenario, identity.with_gradients, stored, dims)
     return ("cuda", "a GPU of the cluster") if on_gpus else (planes.device, planes.device_name)

@@ -4,6 +4,7 @@ seeds.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
@@ -18,6 +19,7 @@ from ..errors import InputError, RunError
 from ..estimates.limits import likely_device, require_feasible
 from ..files.atomic import atomic_path
 from ..process.call_cache import one_call
+from ..process.console import new_console, show_warnings
 from ..results import Results
 from ..scenario.scenario import Scenario, load
 from ..scenario.vary import Values, Variant
@@ -26,8 +28,9 @@ from ..tables.run_directory import TRIALS, RunDirectory
 from .figures import draw_run
 from .manifest import is_finished, reject_overwrite, stored_state, task_errors
 from .progress import Progress
+from .progress_bars import LiveProgress
 from .run import run, usable_directory
-from .scheduler import AnyCluster, check_executor, open_executor
+from .scheduler import AnyCluster, check_backend, open_backend
 from .task import Identity
 
 Bars = Callable[[Scenario], AbstractContextManager[Progress]]
@@ -99,12 +102,15 @@ def tune(
     """
     base = scenario if isinstance(scenario, Scenario) else load(scenario)
     log_warnings([] if quiet else base.warnings)
-    check_executor(cluster, jobs)
+    check_backend(cluster, jobs)
     search = Search(base, over, seeds, metric)
     if limits:
         _refuse_impossible_trials(search)
     home = usable_directory(out)
-    with open_executor(cluster, 1, likely_device(base) == "cuda") if cluster else nullcontext() as joined:
+    if progress is None and not quiet:
+        console = new_console(stderr=True, force_jupyter=False, force_terminal=sys.stderr.isatty())
+        progress = partial(LiveProgress, console=console)
+    with open_backend(cluster, 1, likely_device(base) == "cuda") if cluster else nullcontext() as joined:
         running = partial(run, force=force, limits=limits, jobs=jobs, cluster=joined, figures=False, quiet=True)
         recorded = partial(_recorded, running, progress, home, force)
         trials, best = _tried(search, widen, lambda arms, name: recorded(search.trial(arms), name))
@@ -115,7 +121,9 @@ def tune(
     if strict and (errors := task_errors(final.manifest)):
         raise RunError(errors, final)
     chosen = {arm: each.values for arm, each in best.items()}
-    return Tuned(final, trials, chosen, search.warnings(best, trials), search.criterion)
+    warnings = search.warnings(best, trials)
+    show_warnings(list(warnings), quiet)
+    return Tuned(final, trials, chosen, warnings, search.criterion)
 
 
 def _write(home: RunDirectory, trials: pd.DataFrame, final: Results, figures: bool) -> None:

@@ -10,16 +10,17 @@ from concurrent.futures import Executor, Future
 from typing import Any, NamedTuple, Protocol, Self
 
 from ...errors import InputError, RunError, error_line
+from ...estimates.limits import ScenarioRejected
 from ...execute.planes import Gradients
 from ...process.call_cache import one_call
 from ...scenario.scenario import Scenario
 from ...tables.recording import Recording
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate, simulate_group
-from ..task import Identity, Outcome, Resources, Task, list_changes
+from ..task import Identity, Outcome, OutOfMemory, Resources, Task, list_changes
 
 
-class TaskExecutor(Executor):
+class Backend(Executor):
     """Runs tasks, of which `slots` may be under way at a time. By default, `submit` takes them to another machine."""
 
     slots = 1
@@ -43,7 +44,7 @@ class TaskExecutor(Executor):
         """End the tasks that are under way."""
 
 
-class ThisProcess(TaskExecutor):
+class ThisProcess(Backend):
     """Runs each task here, before `start` returns."""
 
     processes = 1
@@ -85,7 +86,7 @@ class Cluster(Protocol):
         """Call `work` with each of `given`, on a core and perhaps a GPU, and yield what has returned, by its key."""
 
 
-class CustomCluster(TaskExecutor):
+class CustomCluster(Backend):
     """Gives all tasks to your own `Cluster` at once."""
 
     slots = sys.maxsize
@@ -136,9 +137,8 @@ class Order(NamedTuple):
             os.chdir(self.directory)
         sys.path += [folder for folder in self.path if folder not in sys.path and os.path.exists(folder)]
         scenario = Scenario.parse(self.identity.scenario)
-        return Task(
-            scenario, Identity.of(scenario, self.identity.with_gradients, self.identity.executor), self.name, self.seed
-        )
+        identity = Identity.of(scenario, self.identity.with_gradients, self.identity.executor, self.identity.real)
+        return Task(scenario, identity, self.name, self.seed)
 
     def same_task(self) -> Task:
         """Return the task on another machine. Raises InputError if its results would be others here."""
@@ -164,6 +164,8 @@ def simulate_remotely(order: Order) -> Outcome:
     raised, task = outcome.raised, f"arm '{order.name}', seed {order.seed}"
     if isinstance(raised, KeyboardInterrupt):
         raise raised
+    if isinstance(raised, OutOfMemory):
+        return outcome
     if isinstance(raised, InputError):
-        return outcome._replace(raised=InputError(f"{task}: {raised}"))
+        return outcome._replace(raised=ScenarioRejected(f"{task}: {raised}"))
     return outcome._replace(raised=raised and RunError(f"{task}: {error_line(raised)}"))

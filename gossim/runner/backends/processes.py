@@ -21,14 +21,14 @@ import numpy as np
 
 from ...errors import InputError, RunError, error_line
 from ...estimates.grouping import MOST_RUNS
-from ...estimates.machine import cores
+from ...estimates.machine import cores, visible_gpus
 from ...process.call_cache import call_cache, one_call_until_the_end
 from ...process.signals import ENDING, kept_from_children, signals_deferred
 from ...scenario.typed_code import define_code, packed_code
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate, simulate_group
 from ..task import Outcome, Resources, Task, list_changes
-from .base import Order, TaskExecutor
+from .base import Backend, Order
 
 FIELDS = 3
 """The numbers that a task shares: its simulated time, its steps, and the wall time before its checkpoint."""
@@ -37,12 +37,15 @@ NOT_BEGUN = (-1.0, 0.0, 0.0)
 
 
 class Pool(ProcessPoolExecutor):
-    """Processes that can be ended at once. Each finds `shared` in `call_cache()["shared"]`."""
+    """A process pool that can be killed immediately.
+
+    Each process finds `shared` in `call_cache()["shared"]`, and gets a number from which `select_gpu` derives its GPU.
+    """
 
     def __init__(self, jobs: int, context: BaseContext, shared: Any = None):
         path = [folder or os.getcwd() for folder in sys.path]  # otherwise "" is where Python was started
         with starting_processes():
-            super().__init__(jobs, context, begin_process, (path, shared))
+            super().__init__(jobs, context, begin_process, (path, shared, context.Value("i", 0)))
 
     def submit(self, work: Callable[..., Any], /, *arguments: Any, **named: Any) -> Future[Any]:
         try:
@@ -61,7 +64,7 @@ class Pool(ProcessPoolExecutor):
             self.shutdown(cancel_futures=True)
 
 
-class Processes(Pool, TaskExecutor):
+class Processes(Pool, Backend):
     """Runs `jobs` tasks at a time. As many more wait, so that no process is idle while results are written."""
 
     def __init__(self, jobs: int):
@@ -131,6 +134,8 @@ def _simulate_group(lanes: int, *sent: tuple[Any, ...]) -> list[Outcome | None]:
 
 def _job(order: Order, code: bytes, resources: Resources, slot: int) -> Job:
     if call_cache().get("identity") != order.identity:
+        if order.identity.device == "cuda":
+            select_gpu()
         define_code(code)
         call_cache().update(task=same_task_here(order), identity=order.identity)
     return Job(call_cache()["task"]._replace(name=order.name, seed=order.seed), resources, _SharedProgress(slot))
@@ -180,7 +185,8 @@ def preload_packages(with_gradients: bool) -> None:
         forkserver.ensure_running()
 
 
-def begin_process(path: list[str], shared: Any) -> None:
+def begin_process(path: list[str], shared: Any, counter: Any = None) -> None:
+    """Initialize a child process. In a pool, it takes the next number from the shared `counter`."""
     for number in ENDING:  # a forked process has the handlers of `signals_deferred`, which would wait forever
         if signal.getsignal(number) is not signal.SIG_IGN:
             signal.signal(number, signal.SIG_DFL)
@@ -188,6 +194,22 @@ def begin_process(path: list[str], shared: Any) -> None:
     sys.path[:] = path
     one_call_until_the_end()
     call_cache()["shared"] = shared
+    if counter is not None:
+        with counter.get_lock():
+            call_cache()["process number"] = counter.value
+            counter.value += 1
+
+
+def select_gpu() -> None:
+    """Set the current CUDA device of a pool process, round-robin over the visible GPUs. Does nothing outside a pool.
+
+    This is called only for work on a GPU, and never in the fork server, whose children could not use CUDA afterwards.
+    """
+    if (number := call_cache().get("process number")) is not None:
+        import torch
+
+        if gpus := visible_gpus():
+            torch.cuda.set_device(number % gpus)
 
 
 def _end_with_parent() -> None:

@@ -22,7 +22,7 @@ from ...errors import InputError, ProcessLost, error_line
 from ...estimates.machine import cores
 from ...process.signals import ASKING
 from ...scenario.warnings import log_warnings
-from .base import TaskExecutor
+from .base import Backend
 
 RETRIES = 3
 """How often a task is repeated if its process or machine is lost, or it is killed for its memory."""
@@ -41,7 +41,7 @@ HOME = "USERPROFILE" if os.name == "nt" else "HOME"
 QUIET: dict[str, Any] = {"log_to_driver": False, "logging_level": "error"}
 
 
-class RayCluster(TaskExecutor):
+class RayCluster(Backend):
     """Joins the cluster at an address. `auto` joins the one on this machine, or starts one that ends with `shutdown`.
 
     Raises:

@@ -131,7 +131,9 @@ def _rehearse(task: Task) -> None:
 
 
 def _problem(task: Task) -> Problem | None:
-    return Gradients({task.name: task.arm}, "reference").problem(task.arm, task.seed) if task.with_gradients else None
+    if not task.with_gradients:
+        return None
+    return Gradients({task.name: task.arm}, task.identity.executor).problem(task.arm, task.seed)
 
 
 @contextmanager

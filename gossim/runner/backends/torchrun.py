@@ -18,7 +18,7 @@ from ...errors import InputError, ProcessLost, error_line
 from ..progress import NoProgress, Progress
 from ..simulate import simulate
 from ..task import Outcome, Resources, Task
-from .base import Order, TaskExecutor, ThisProcess
+from .base import Backend, Order, ThisProcess
 from .processes import Pool, process_context
 
 PIECE_BYTES = 2**22
@@ -28,7 +28,7 @@ PAUSE_S = 0.05
 """Seconds between two looks for work."""
 
 
-class Ranks(TaskExecutor):
+class Ranks(Backend):
     """The `slots` processes of torchrun, of which this one is `rank`. They talk through torchrun's key-value store.
 
     Rank 0 leaves its own tasks to a child, so that it can save each result as soon as it arrives.

@@ -31,9 +31,9 @@ LEARNING = {"problem": {"model": {"name": "noise", "dim": 4}}, "optimizer": {"le
 
 
 def test_an_arm_without_enough_memory_fails_in_words(pretend):
-    """torch says so by an error of no kind of its own."""
+    """torch's CPU allocator raises a plain RuntimeError."""
     pretend.arithmetic_is(lambda: torch.empty(2**60, dtype=torch.uint8))
-    with pytest.raises(gossim.RunError, match="arm 'arm', seed 0: there is not enough memory: .*allocate"):
+    with pytest.raises(gossim.RunError, match="arm 'arm', seed 0: out of memory .*allocate"):
         gossim.run(scenario())
     pretend.arithmetic_is(lambda: torch.zeros(2) @ torch.zeros(3))
     with pytest.raises(RuntimeError, match="size"):  # another mistake is not taken for it

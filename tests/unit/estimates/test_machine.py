@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import io
+from types import SimpleNamespace
+from unittest.mock import Mock
+
 import psutil
 import pytest
+from rich.console import Console
 
 from gossim.estimates import machine as counting
-from gossim.estimates.limits import default_jobs
-from gossim.estimates.machine import cores, machine_bytes
+from gossim.estimates.limits import arms_s, default_jobs, likely_device, work_s
+from gossim.estimates.machine import cores, machine_bytes, visible_gpus
+from gossim.runner.progress_bars import LiveProgress
 from support.scenarios import scenario
 
 ARMS = {name: {"algorithm": {"name": name}} for name in ("allreduce", "dpsgd")}
@@ -72,6 +78,66 @@ def test_short_runs_and_launched_ones_have_one_job_by_default(tmp_path, monkeypa
     assert default_jobs(long_run, True, "cpu") == 4
     assert default_jobs(scenario(arms=ARMS, until={"time_s": 1e5}), True, "cpu") == 2
     assert default_jobs(scenario(arms=ARMS, repeats=5), True, "cpu") == 1  # soon done
-    assert default_jobs(long_run, True, "cuda") == 1
+    for gpus, expected in ((0, 1), (1, 1), (3, 3), (16, 10)):
+        monkeypatch.setattr("gossim.estimates.limits.visible_gpus", Mock(return_value=gpus))
+        assert default_jobs(long_run, True, "cuda") == expected
+    assert default_jobs(long_run, False, "cuda") == 4  # a timing-only simulation uses no GPU
     monkeypatch.setenv("LOCAL_RANK", "0")
     assert default_jobs(long_run, True, "cpu") == 1
+
+
+@pytest.fixture
+def driver(tmp_path, monkeypatch):
+    """Mock the NVIDIA driver, with two GPUs, and a CUDA build of torch that has not been imported."""
+
+    def count(pointer):
+        pointer.contents.value = 2
+        return 0
+
+    library = Mock(return_value=SimpleNamespace(cuInit=lambda flags: 0, cuDeviceGetCount=count))
+    (tmp_path / "version.py").write_text("cuda: Optional[str] = '12.8'\nhip: Optional[str] = None\n")
+    monkeypatch.setattr(counting, "sys", SimpleNamespace(modules={}, platform="linux"))
+    monkeypatch.setattr(counting, "find_spec", lambda _: SimpleNamespace(origin=str(tmp_path / "__init__.py")))
+    monkeypatch.setattr(counting.ctypes, "CDLL", library)
+    return library
+
+
+@pytest.mark.parametrize(("platform", "library"), [("linux", "libcuda.so.1"), ("win32", "nvcuda.dll")])
+def test_the_driver_counts_the_gpus_before_torch_is_imported(platform, library, driver):
+    counting.sys.platform = platform
+    assert visible_gpus() == 2
+    driver.assert_called_once_with(library)
+    assert [likely_device(scenario(device=name)) for name in ("auto", "cuda", "cpu")] == ["cuda", "cuda", "cpu"]
+    driver.return_value.cuInit = lambda flags: 100  # no device, as with an empty CUDA_VISIBLE_DEVICES
+    assert visible_gpus() == 0
+    driver.side_effect = OSError  # no driver
+    assert visible_gpus() == 0
+    assert likely_device(scenario(device="auto")) == "cpu"
+
+
+def test_the_driver_is_not_loaded_if_no_gpu_can_be_used(driver, tmp_path):
+    assert likely_device(scenario(device="cpu")) == likely_device(scenario(device="auto"), gradients=False) == "cpu"
+    (tmp_path / "version.py").write_text("cuda: Optional[str] = None\ngit_version = 'abc'\n")
+    assert visible_gpus() == 0
+    driver.assert_not_called()
+
+
+@pytest.mark.parametrize(("available", "expected"), [(True, 5), (False, 0)])
+def test_an_imported_torch_counts_the_gpus(available, expected, driver):
+    cuda = SimpleNamespace(is_available=lambda: available, device_count=lambda: 5)
+    counting.sys.modules["torch"] = SimpleNamespace(cuda=cuda)
+    assert visible_gpus() == expected
+    driver.assert_not_called()
+
+
+def test_arms_s_is_deprecated_and_still_accepted_by_the_progress_bars():
+    described = scenario(arms=ARMS, repeats=3)
+    with pytest.warns(DeprecationWarning, match="work_s") as caught:
+        seconds = arms_s(described)
+    assert caught[0].filename == __file__
+    assert list(seconds) == list(ARMS)
+    assert 3 * sum(seconds.values()) == pytest.approx(work_s(described))
+    console = Console(file=io.StringIO())
+    assert LiveProgress(described, console, seconds).unit == "s simulated"
+    assert LiveProgress(described, console, estimated_s=seconds, jobs=2).unit == "s simulated"
+    assert LiveProgress(described, console, True).unit == "s"

@@ -1,0 +1,29 @@
+"""Recognize that a process has run out of memory, and release what it no longer needs. Neither imports torch."""
+
+from __future__ import annotations
+
+import gc
+import re
+import sys
+
+ALLOCATION_FAILED = re.compile(r"DefaultCPUAllocator: |CUDA error: out of memory")
+"""The two allocation failures that torch reports as a general `RuntimeError`, so that only the message identifies them:
+those of its CPU allocator, and those of the CUDA runtime outside of torch's caching allocator.
+"""
+
+
+def is_out_of_memory(error: BaseException) -> bool:
+    """Return whether an exception reports a failed allocation, in host memory or on a GPU."""
+    if isinstance(error, MemoryError):
+        return True
+    torch = sys.modules.get("torch")
+    if torch is None or not isinstance(error, RuntimeError):
+        return False
+    return isinstance(error, torch.OutOfMemoryError) or ALLOCATION_FAILED.search(str(error)) is not None
+
+
+def release_memory() -> None:
+    """Free unreachable objects, and return torch's cached GPU memory to the driver for other processes to use."""
+    gc.collect()
+    if torch := sys.modules.get("torch"):
+        torch.cuda.empty_cache()  # does nothing unless CUDA is initialized
