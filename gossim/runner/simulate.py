@@ -49,7 +49,8 @@ def simulate(
     A real run has other `planes`.
     """
     entry: dict[str, Any] = {"arm": task.name, "seed": task.seed, "status": "failed"}
-    record, raised = Recording(task.name, task.seed, resources.parts, task.place), None
+    record = Recording(task.name, task.seed, resources.parts, task.place)
+    raised: BaseException | None = None
     try:
         (planes or _run_planes)(task, resources, progress, record, entry)
         entry["status"] = "complete"

@@ -199,7 +199,7 @@ def test_probes_are_events_and_the_estimate_names_them() -> None:
     often = {"until": {"time_s": 2.0}, "probe": {"every_s": 1e-9}}
     told = require_feasible(scenario(workers=1, **often), stored=True)
     assert present(told).startswith("about 4e+09 events, ")
-    assert "most are 2e+09 probes (until, probe.every_s)" in told
+    assert "most events are 2e+09 probes (until, probe.every_s)" in told
     with pytest.raises(InputError, match=r"8e\+09 measurements of a worker \(.*\), 2e\+09 probes \(.* in arm 'arm'"):
         require_feasible(scenario(workers=4, **often), stored=True)
 
