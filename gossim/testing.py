@@ -30,7 +30,7 @@ __all__ = ["check_algorithm", "events", "trajectory", "transfer_times"]
 
 TIMES = (0.1, {"distribution": "expon", "scale": 0.1}, {"distribution": "lognorm", "s": 1.0, "scale": 0.07})
 LATENCIES = (0.0, 0.02, 0.1, {"distribution": "gamma", "a": 2.0, "scale": 0.02})
-CLOCK_S, GRADIENTS_S = 24.0, 3.0
+TIMING_RUN_S, TRAINING_RUN_S = 24.0, 3.0
 """Simulated seconds of the runs without and with gradients."""
 
 
@@ -68,12 +68,12 @@ def check_algorithm(
     for number in range(clusters):
         cluster = random_cluster(np.random.default_rng([seed, number]), faults) | sections
         try:
-            check_clock(arm_of(algorithm, cluster | {"until": {"time_s": CLOCK_S}}), seed)
+            check_timing(arm_of(algorithm, cluster | {"until": {"time_s": TIMING_RUN_S}}), seed)
             check_recording(arm_of(algorithm, cluster), seed)
             check_executors(arm_of(algorithm, cluster), seed)
             if alone_is_sgd and not faults:
                 alone = cluster | {"workers": 1}
-                check_alone(arm_of(algorithm, alone), arm_of({"name": "sgd"}, alone), seed)
+                check_single_worker(arm_of(algorithm, alone), arm_of({"name": "sgd"}, alone), seed)
         except Exception as error:
             error.add_note(f"with seed {seed}, on cluster {number}: {cluster}")
             raise
@@ -94,7 +94,7 @@ def random_cluster(random: np.random.Generator, faults: bool = False) -> dict[st
         "parameters": ("kept", "fetched")[random.integers(2)],
     }
     return {
-        "until": {"time_s": GRADIENTS_S},
+        "until": {"time_s": TRAINING_RUN_S},
         "workers": int(random.integers(1, 6)),
         "problem": {"model": {"name": "quadratic", "dim": 5, "gradient_noise": 0.3}},
         "optimizer": {"learning_rate": 0.05},
@@ -114,7 +114,7 @@ def arm_of(algorithm: dict[str, Any] | Algorithm, cluster: dict[str, Any]) -> Ar
     return Scenario.parse({**cluster, "arms": {"arm": {"algorithm": algorithm}}}, "gossim.testing").arms["arm"]
 
 
-def check_clock(arm: Arm, seed: int = 0) -> None:
+def check_timing(arm: Arm, seed: int = 0) -> None:
     """Check weights, waiting and rows in use, event by event, without gradients."""
     world, end_s = World(arm, arm.algorithm, seed, 40, steps_limit(arm), one=Fraction(1)), arm.until.time_s or math.inf
     early, late = 0, math.inf  # rows in use: the most in the first quarter, the fewest in the last
@@ -168,9 +168,9 @@ def check_recording(arm: Arm, seed: int = 0) -> None:
         check_close(rows, other_rows, f"{rule}: the parameters differ")
 
 
-def check_alone(arm: Arm, plain: Arm, seed: int = 0) -> None:
+def check_single_worker(arm: Arm, plain: Arm, seed: int = 0) -> None:
     """Check that a single worker sends nothing and does what `plain` does."""
-    (_, stats, rows), (_, plain_stats, plain_rows) = (trajectory(each, seed=seed) for each in (arm, plain))
+    (_, stats, rows), (_, plain_stats, plain_rows) = (trajectory(entry, seed=seed) for entry in (arm, plain))
     steps, plain_steps = stats[-1].gradient_steps, plain_stats[-1].gradient_steps
     assert not stats[-1].bytes_sent, f"a worker that is alone sends {stats[-1].bytes_sent} bytes"
     assert steps == plain_steps, f"a worker that is alone takes {steps} steps where SGD takes {plain_steps}"
@@ -178,8 +178,8 @@ def check_alone(arm: Arm, plain: Arm, seed: int = 0) -> None:
 
 
 def check_close(rows: list[Any], others: list[Any], rule: str) -> None:
-    apart = max(float((one - other).abs().max()) for one, other in zip(rows, others, strict=True))
-    assert apart < 1e-9, f"{rule}, by up to {apart:.3g}"
+    difference = max(float((one - other).abs().max()) for one, other in zip(rows, others, strict=True))
+    assert difference < 1e-9, f"{rule}, by up to {difference:.3g}"
 
 
 def transfer_times(rates: Sequence[tuple[float, float]], flows: Sequence[tuple[int, int, float, float]]) -> list[float]:
@@ -201,7 +201,7 @@ def transfer_times(rates: Sequence[tuple[float, float]], flows: Sequence[tuple[i
             raise InputError(f"flows[{number}]: {sender} → {receiver}: the workers are 0 to {len(rates) - 1}")
         if not (0 <= size_bytes < math.inf and 0 <= start_s < math.inf):
             raise InputError(f"flows[{number}]: {size_bytes} bytes at {start_s} s: both must be >= 0 and finite")
-    clock, rates_of_worker = Clock(), [Rates(*each) for each in rates]
+    clock, rates_of_worker = Clock(), [Rates(*entry) for entry in rates]
     links, ended = Fair(clock, only_workers(rates_of_worker.__getitem__)), [math.nan] * len(flows)
 
     def begin(number: int) -> None:
@@ -240,8 +240,8 @@ def trajectory(
     problem = problem or build(arm.problem, arm.workers, seed, arm.dtype, device_named("cpu"))
     stats, rows = [], []
 
-    def measure(probed: Any, known: Any) -> None:
-        stats.append(known)
+    def measure(probed: Any, probe_stats: Any) -> None:
+        stats.append(probe_stats)
         rows.append(probed.clone())
 
     world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), **more)

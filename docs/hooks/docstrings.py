@@ -25,9 +25,9 @@ class SourceLink(InlineProcessor):
     ANCESTOR_EXCLUDES = ("a",)
 
     def handleMatch(self, m: re.Match, data: str) -> tuple[Element, int, int]:
-        told, arxiv, doi = m.groups()
+        label, arxiv, doi = m.groups()
         link = Element("a", href=f"https://arxiv.org/abs/{arxiv}" if arxiv else f"https://doi.org/{doi}")
-        link.text = told
+        link.text = label
         return link, m.start(), m.end()
 
 

@@ -38,19 +38,19 @@ def evidence_of(algorithm: type) -> Evidence:
     Raises:
         ValueError: If the section is missing, has an unknown level, or does not say what was compared.
     """
-    found = SECTIONS.search(" ".join((algorithm.__doc__ or "").split()))
-    if found is None:
+    match = SECTIONS.search(" ".join((algorithm.__doc__ or "").split()))
+    if match is None:
         raise ValueError(
             f"{algorithm.__name__}: the docstring needs 'Evidence: <level>. <what was compared>' before 'Source:'; "
             f"the levels are: {', '.join(LEVELS)}"
         )
-    return Evidence(*found.groups(""))
+    return Evidence(*match.groups(""))
 
 
 def with_tables(page: str) -> str:
     """Return the page with the current legend and evidence table between its markers."""
     evidence = {name: evidence_of(algorithm) for name, algorithm in ALGORITHMS.items()}
-    counts = Counter(each.level for each in evidence.values())
+    counts = Counter(row.level for row in evidence.values())
     lines = [
         "| evidence | meaning | algorithms |",
         "|---|---|---:|",
@@ -58,7 +58,7 @@ def with_tables(page: str) -> str:
         "",
         "| algorithm | evidence | what was compared | known differences |",
         "|---|---|---|---|",
-        *(f"| `{name}` | {' | '.join(each)} |" for name, each in evidence.items()),
+        *(f"| `{name}` | {' | '.join(row)} |" for name, row in evidence.items()),
     ]
     return "\n".join([page[: page.index(BEGIN)] + BEGIN, *lines, "", page[page.index(END) :]])
 

@@ -35,7 +35,7 @@ from ._families import (
 )
 
 
-class _Files(Mapping[str, type[Algorithm]]):
+class _LazyRegistry(Mapping[str, type[Algorithm]]):
     """Map the name of an algorithm to its class. The file is imported when the class is first needed."""
 
     def __init__(self) -> None:
@@ -57,7 +57,7 @@ class _Files(Mapping[str, type[Algorithm]]):
         return len(self._names)
 
 
-ALGORITHMS: Mapping[str, type[Algorithm]] = _Files()
+ALGORITHMS: Mapping[str, type[Algorithm]] = _LazyRegistry()
 """Every built-in algorithm by the name that scenarios use."""
 
 

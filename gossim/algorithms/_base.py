@@ -56,7 +56,7 @@ class Algorithm(Frozen):
 
     @model_validator(mode="before")
     @classmethod
-    def _name_says_where_it_is(cls, data: Any) -> Any:
+    def _default_name_is_import_path(cls, data: Any) -> Any:
         if isinstance(data, dict) and "name" not in data and not cls.model_fields["name"].default:
             return {"name": f"{cls.__module__}:{cls.__qualname__}", **data}
         return data

@@ -16,7 +16,7 @@ from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import capabilities_of, declare
 from ._base import Algorithm, Process
 
-_ready: dict[type[Algorithm], type[Algorithm]] = {}
+_renamed_classes: dict[type[Algorithm], type[Algorithm]] = {}
 """Classes that were found, by what their file calls them."""
 
 
@@ -59,12 +59,12 @@ def _named_by_path(cls: type[Algorithm], path: str) -> type[Algorithm]:
     """Return `cls`, with a free `name` if it has a fixed one, as subclasses of built-in algorithms do."""
     if cls.model_fields["name"].annotation is str:
         return cls
-    if cls not in _ready:
+    if cls not in _renamed_classes:
         named = create_model(
             cls.__name__, __base__=cls, __module__=cls.__module__, __doc__=cls.__doc__, name=(str, path)
         )
-        _ready[cls] = declare(capabilities_of(cls))(named)
-    return _ready[cls]
+        _renamed_classes[cls] = declare(capabilities_of(cls))(named)
+    return _renamed_classes[cls]
 
 
 class Unimported(Algorithm):

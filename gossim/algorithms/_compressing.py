@@ -25,7 +25,7 @@ class Compressing(Algorithm):
     compression: AnyCompression = NoCompression()
 
     @model_validator(mode="after")
-    def _sends_complete_parameters(self) -> Compressing:
+    def _parameters_require_quantization(self) -> Compressing:
         if self.sends_parameters and not isinstance(self.compression, NoCompression | Quantize):
             rule = (
                 "must be quantize, or none: the parameters themselves are sent, and must arrive complete; "
@@ -51,7 +51,7 @@ class WithErrorFeedback(Compressing):
     error_feedback: Probability = 0.0
 
     @model_validator(mode="after")
-    def _feeds_back_what_is_left_out(self) -> WithErrorFeedback:
+    def _feedback_requires_compression(self) -> WithErrorFeedback:
         if self.error_feedback and not self.compresses:
             raise broken_at(("error_feedback",), self.error_feedback, "needs a compression, which leaves something out")
         return self
@@ -71,9 +71,9 @@ class Compressor:
         self, w: Worker, algorithm: Algorithm, fragment: FragmentFunction | None = None, droppable: bool = False
     ):
         self.w, self.fragment = w, fragment
-        own = algorithm if isinstance(algorithm, Compressing) and algorithm.compresses and not w.alone else None
-        self.compression = own.compression if own else None
-        self.feedback = own.error_feedback if isinstance(own, WithErrorFeedback) else 0.0
+        compressing = algorithm if isinstance(algorithm, Compressing) and algorithm.compresses and not w.alone else None
+        self.compression = compressing.compression if compressing else None
+        self.feedback = compressing.error_feedback if isinstance(compressing, WithErrorFeedback) else 0.0
         self.memory = w.draft() if self.feedback else None
         self.before = w.draft() if self.feedback and droppable else None
 

@@ -20,7 +20,7 @@ from ..sim.state.capabilities import Capability, declare
 from ._base import Algorithm, Process
 from ._compressing import Compressing, Compressor
 
-THE_SERVER_STEPS = "runs the optimizer on its server"
+OPTIMIZER_ON_SERVER = "runs the optimizer on its server"
 """Why all workers need the same learning rate."""
 
 WAITS_FOR_ALL = "starts before the participants are known, so it cannot be combined with faults, timeout_s or backup"

@@ -52,7 +52,7 @@ class InFragments(WithErrorFeedback):
     mix: Fraction01 = 0.0
 
     @model_validator(mode="after")
-    def _fragments_come_in_turn(self) -> InFragments:
+    def _fragments_divide_period(self) -> InFragments:
         if self.period % self.fragments:
             raise broken_at(("fragments",), self.fragments, f"must divide the period, {self.period}")
         return self
@@ -111,9 +111,9 @@ class Fragment:
         if not self.function and not self.keep:
             self.w.combine(self.w.row, (1.0, self.theta))
             return
-        own = self.copy()
-        self.w.combine(self.w.row, (1.0, self.w.row), (self.keep - 1, own), (1 - self.keep, self.theta))
-        self.w.drop(own)
+        local = self.copy()
+        self.w.combine(self.w.row, (1.0, self.w.row), (self.keep - 1, local), (1 - self.keep, self.theta))
+        self.w.drop(local)
 
     def adopt(self, message: Message) -> None:
         """Take over θ from a server's message, unless a newer one has come before."""

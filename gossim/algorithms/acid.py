@@ -103,9 +103,9 @@ class ACiD(Compressing):
         self.move(other, message, sent)
         exchange.end()
 
-    def move(self, w: Worker, message: Message, own: int) -> None:
-        """Update x ← x + ½d, x̃ ← x̃ + α̃d, where d is the received x minus the sent x in row `own`."""
+    def move(self, w: Worker, message: Message, sent: int) -> None:
+        """Update x ← x + ½d, x̃ ← x̃ + α̃d, where d is the received x minus the sent x in row `sent`."""
         alpha, theirs = self.constants(w)[1], message.row
         w.flow()
-        w.move_both(((1.0, w.row), (0.5, theirs), (-0.5, own)), ((1.0, w.companion), (alpha, theirs), (-alpha, own)))
+        w.move_both(((1.0, w.row), (0.5, theirs), (-0.5, sent)), ((1.0, w.companion), (alpha, theirs), (-alpha, sent)))
         w.use_up(message)

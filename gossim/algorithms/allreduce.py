@@ -59,14 +59,14 @@ class AllReduce(WithErrorFeedback, Overlapping):
             yield group.join(w)
         while True:
             yield from w.checkpoint()
-            now = group.enter(w)
+            round_ = group.enter(w)
             gradient = w.gradient()
             computed = w.compute()
             if self.overlap:
                 group.computes(w)
-            yield computed | now.closed if self.backup or self.timeout_s else computed
+            yield computed | round_.closed if self.backup or self.timeout_s else computed
             compress(gradient)
-            mean = yield group.arrive(now, w, gradient, size_bytes=compress.size_bytes)
-            if w in now.late:
+            mean = yield group.arrive(round_, w, gradient, size_bytes=compress.size_bytes)
+            if w in round_.late:
                 compress.take_back()
-            w.step(mean, own=w not in now.late)
+            w.step(mean, own=w not in round_.late)

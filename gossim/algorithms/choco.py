@@ -57,7 +57,7 @@ class Choco(BetweenExchanges, InRounds):
         return super().unfit_topology(settings)
 
     def worker(self, w: Worker) -> Process:
-        public, heard = w.draft(), w.draft()
+        public, weighted_sum = w.draft(), w.draft()
         size_bytes = self.compression.sent_bytes(w)
         while True:
             yield from w.local_steps(self.local_steps - 1)
@@ -70,9 +70,14 @@ class Choco(BetweenExchanges, InRounds):
             w.tell(change, size_bytes=size_bytes)
             w.combine(public, (1.0, public), (1.0, change))
             mixed = yield from w.mix()
-            own = 1 - sum(w.weights().values())
-            w.combine(heard, (1.0, heard), (own, change), *((weight, message.row) for weight, message in mixed))
+            self_weight = 1 - sum(w.weights().values())
+            w.combine(
+                weighted_sum,
+                (1.0, weighted_sum),
+                (self_weight, change),
+                *((weight, message.row) for weight, message in mixed),
+            )
             w.use_up_all(mixed)
             w.drop(change)
-            w.combine(w.row, (1.0, w.row), (self.consensus_step, heard), (-self.consensus_step, public))
+            w.combine(w.row, (1.0, w.row), (self.consensus_step, weighted_sum), (-self.consensus_step, public))
             w.round += 1

@@ -59,7 +59,7 @@ class DecoupledDiLoCo(InFragments):
     outer_momentum: Fraction01 = 0.9
 
     @model_validator(mode="after")
-    def _changes_replace_each_other(self) -> DecoupledDiLoCo:
+    def _reject_error_feedback(self) -> DecoupledDiLoCo:
         if self.error_feedback:
             rule = "must be 0, because a worker does not know which of its updates the server used"
             raise broken_at(("error_feedback",), self.error_feedback, rule)
@@ -84,19 +84,19 @@ class DecoupledDiLoCo(InFragments):
                 w.ask(w.server(), "add", [change], by_lot=False, meanwhile=True, size_bytes=size_bytes, note=note)
                 w.drop(change)
 
-    def add(self, syncer: Server, message: Message, reply: Reply) -> None:
+    def add(self, server: Server, message: Message, reply: Reply) -> None:
         """Buffer an update on the server until its fragment has a quorum and the grace period is over."""
-        syncer.hold(message, message.note[0], self.quorum, self.grace_s, self.merge)
+        server.hold(message, message.note[0], self.quorum, self.grace_s, self.merge)
 
-    def merge(self, syncer: Server, number: int, changes: list[Message]) -> None:
+    def merge(self, server: Server, number: int, changes: list[Message]) -> None:
         """Take an outer step with the buffered updates of a fragment, and broadcast the result."""
-        batches = syncer.context.settings.batch_sizes
+        batches = server.context.settings.batch_sizes
         weights = [change.note[1] * batches[change.sender] ** 2 for change in changes]
         average = mean if self.average == "mean" else norm_and_direction
-        change, v = average(syncer, weights, [change.row for change in changes]), syncer.kept(f"velocity {number}")
-        syncer.combine(v, (self.outer_momentum, v), (1.0, change))
+        change, v = average(server, weights, [change.row for change in changes]), server.kept(f"velocity {number}")
+        server.combine(v, (self.outer_momentum, v), (1.0, change))
         outer = (-self.outer_rate, change), (-self.outer_rate * self.outer_momentum, v)
-        syncer.combine(syncer.row, (1.0, syncer.row), *outer)
-        syncer.drop(change)
-        syncer.version += 1
-        self.broadcast(syncer, number)
+        server.combine(server.row, (1.0, server.row), *outer)
+        server.drop(change)
+        server.version += 1
+        self.broadcast(server, number)

@@ -59,7 +59,7 @@ class DeMo(WithCollective):
     sign: bool = True
 
     @model_validator(mode="after")
-    def _has_its_own_compression(self) -> DeMo:
+    def _reject_compression(self) -> DeMo:
         if self.compresses:
             rule = "must be none, because demo has its own compression; set top_k and chunk"
             raise broken_at(("compression",), self.compression.name, rule)
@@ -85,17 +85,17 @@ class DeMo(WithCollective):
         if not group.includes(w):
             yield group.join(w)
         while True:
-            now = group.enter(w)
+            round_ = group.enter(w)
             row, computed = w.gradient(), w.compute()
-            yield computed | now.closed if self.timeout_s else computed
-            if not (self.timeout_s and now.closed.triggered):
+            yield computed | round_.closed if self.timeout_s else computed
+            if not (self.timeout_s and round_.closed.triggered):
                 factor = w.optimizer.settings.schedule.at(w.optimizer.steps, w.now_s) if w.optimizer else 1.0
                 w.apply(row, CosineFunction(blocks), (row,))
                 w.combine(momentum, (self.beta, momentum), (factor, row))
                 w.apply(row, BlockTopKFunction(blocks, self.top_k), (momentum,))
                 w.combine(momentum, (1.0, momentum), (-1.0, row))
-            direction = yield group.arrive(now, w, row, size_bytes=size_bytes)
-            w.step(direction, own=w not in now.late)
+            direction = yield group.arrive(round_, w, row, size_bytes=size_bytes)
+            w.step(direction, own=w not in round_.late)
 
     def _sent_bytes(self, w: Worker, blocks: Blocks) -> int:
         """Return the size of q in bytes, scaled to `network.message_bytes` if that is set."""
@@ -103,7 +103,7 @@ class DeMo(WithCollective):
         if problem is None:
             return TopK(fraction=min(1.0, self.top_k / self.chunk**2)).sent_bytes(w)
         tilings = blocks.tilings(getattr(problem.model, "dim", 1))
-        kept = sum(each.down * each.across * min(self.top_k, each.height * each.width) for each in tilings)
+        kept = sum(tiling.down * tiling.across * min(self.top_k, tiling.height * tiling.width) for tiling in tilings)
         return TopK(fraction=kept / sum(map(math.prod, tilings))).sent_bytes(w)
 
 

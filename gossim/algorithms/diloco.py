@@ -55,7 +55,7 @@ class DiLoCo(InFragments, Overlapping):
     overlap_steps: Index = 0
 
     @model_validator(mode="after")
-    def _ends_before_the_next(self) -> DiLoCo:
+    def _check_overlap(self) -> DiLoCo:
         steps = self.period // self.fragments
         if self.overlap_steps >= steps:
             rule = f"must be below period/fragments, {steps}: the next fragment is sent after that many steps"
@@ -85,21 +85,21 @@ class DiLoCo(InFragments, Overlapping):
         late = 0
         while True:
             yield from w.checkpoint()
-            now = group.enter(w)
+            round_ = group.enter(w)
             yield from self.local_steps(w, group, self.period // self.fragments - late)
-            number = now.number % self.fragments  # from the shared round, so that a recovered worker stays in sync
+            number = round_.number % self.fragments  # from the shared round, so that a recovered worker stays in sync
             fragment, outer, late = fragments[number], outers[number], self.overlap_steps
             sent = fragment.change() if self.compresses else fragment.copy()
-            averaged = group.arrive(now, w, sent, size_bytes=fragment.compress.size_bytes, meanwhile=late > 0)
+            averaged = group.arrive(round_, w, sent, size_bytes=fragment.compress.size_bytes, meanwhile=late > 0)
             if late:
                 yield from w.local_steps(late)
-                averaged = group.wait_for(now, w)
+                averaged = group.wait_for(round_, w)
             mean = yield averaged
             change = w.draft(mean)
             w.drop(mean)
             if not self.compresses:
                 w.combine(change, (1.0, fragment.theta), (-1.0, change))
             if outer:
-                outer.step(change, at=now.number // self.fragments)  # shared step count, also after a failure
+                outer.step(change, at=round_.number // self.fragments)  # shared step count, also after a failure
             w.drop(change)
             fragment.mix()

@@ -13,7 +13,7 @@ from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressor, WithErrorFeedback
-from ._families import THE_SERVER_STEPS, WithServer
+from ._families import OPTIMIZER_ON_SERVER, WithServer
 
 
 @declare(Capability.FAST)
@@ -41,14 +41,14 @@ class Downpour(WithErrorFeedback, WithServer):
     arXiv:1511.05950; delay-adaptive: Mishchenko et al. 2022, arXiv:2206.07638.
     """
 
-    one_rate: ClassVar[str] = THE_SERVER_STEPS
+    one_rate: ClassVar[str] = OPTIMIZER_ON_SERVER
     name: Literal["downpour"] = "downpour"
     gradient_scale: Positive = 1.0
     staleness_aware: bool = False
     delay_adaptive: bool = False
 
     @model_validator(mode="after")
-    def _one_remedy(self) -> Downpour:
+    def _reject_two_staleness_corrections(self) -> Downpour:
         if self.staleness_aware and self.delay_adaptive:
             rule = "cannot be combined with staleness_aware: both reduce the learning rate of stale gradients"
             raise broken_at(("delay_adaptive",), True, rule)

@@ -53,6 +53,6 @@ class Epidemic(BetweenExchanges, Compressing):
             sent = exchange.sent(w.row)
             for peer in w.random_peers(self.peers, self.exchanges_of(w)):
                 w.post(w.pack(peer, *sent), exchange.size_bytes)
-            came = [(1.0, message) for message in w.receive()]
-            exchange.average(w.row, [(1 / (len(came) + 1), message) for _, message in came])
-            w.use_up_all(came)
+            received = [(1.0, message) for message in w.receive()]
+            exchange.average(w.row, [(1 / (len(received) + 1), message) for _, message in received])
+            w.use_up_all(received)

@@ -39,13 +39,13 @@ class EXTRA(BiasCorrected):
             at = w.draft(w.row)
             gradient = yield from self.corrected_steps(w, (1.0, at), (-1.0, before))
             mixed = yield from w.mix()
-            heard = w.draft(at)
-            exchange.average(heard, mixed)
+            averaged = w.draft(at)
+            exchange.average(averaged, mixed)
             w.use_up_all(mixed)
             self.last_step(w, gradient, (1.0, at), (-1.0, before))
-            w.combine(at, (1.0, w.row), (-0.5, at), (0.5, heard))
-            w.combine(w.row, (1.0, w.row), (1.0, heard), (-1.0, before))
-            w.drop(heard)
+            w.combine(at, (1.0, w.row), (-0.5, at), (0.5, averaged))
+            w.combine(w.row, (1.0, w.row), (1.0, averaged), (-1.0, before))
+            w.drop(averaged)
             w.drop(before)
             before = at
             w.round += 1

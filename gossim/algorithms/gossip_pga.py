@@ -35,7 +35,7 @@ class GossipPGA(BetweenExchanges, InRounds, WithCollective):
         exchange = ParameterExchange(w, self)
         group = w.allreduce(self.averaging, timeout_s=self.timeout_s)
         while True:
-            now = group.enter(w)
+            round_ = group.enter(w)
             yield from w.local_steps(self.local_steps - 1)
             gradient = w.gradient()
             yield w.compute()
@@ -44,6 +44,6 @@ class GossipPGA(BetweenExchanges, InRounds, WithCollective):
                 exchange.tell(w.row)
                 yield from exchange.mix_in(self.timeout_s)
             else:
-                mean = yield group.arrive(now, w, exchange.brought(), size_bytes=exchange.size_bytes)
+                mean = yield group.arrive(round_, w, exchange.brought(), size_bytes=exchange.size_bytes)
                 exchange.take(mean)
             w.round += 1

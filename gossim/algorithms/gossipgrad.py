@@ -56,17 +56,17 @@ class GossipGraD(BetweenExchanges, InRounds):
             yield w.compute()
             w.step(gradient)
             if hops:
-                circle, places = circle_of(w.context.seed, w.workers, w.round // hops)
+                ring, places = ring_order(w.context.seed, w.workers, w.round // hops)
                 place, hop = int(places[w.index]), 2 ** (w.round % hops)
-                receiver = int(circle[(place + hop) % w.workers])
+                receiver = int(ring[(place + hop) % w.workers])
                 w.post(w.pack(receiver, *exchange.sent(w.row), round=w.round), exchange.size_bytes)
-                sender = int(circle[(place - hop) % w.workers])
+                sender = int(ring[(place - hop) % w.workers])
                 yield from exchange.mix_in(self.timeout_s, {sender: 0.5})
             w.round += 1
 
 
 @lru_cache(maxsize=8)
-def circle_of(seed: int, workers: int, rotation: int) -> tuple[np.ndarray, np.ndarray]:
+def ring_order(seed: int, workers: int, rotation: int) -> tuple[np.ndarray, np.ndarray]:
     """Return the workers in ring order, and the position of each worker in the ring."""
-    circle = stream(seed, Purpose.ROTATION, rotation).permutation(workers)
-    return circle, np.argsort(circle)
+    ring = stream(seed, Purpose.ROTATION, rotation).permutation(workers)
+    return ring, np.argsort(ring)

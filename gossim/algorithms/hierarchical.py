@@ -50,12 +50,12 @@ class Hierarchical(BetweenExchanges, WithCollective):
         while True:
             for message in w.receive():
                 w.merge(message)
-            now = group.enter(w)
+            round_ = group.enter(w)
             yield from w.local_steps(self.local_steps - 1)
             gradient = w.gradient()
             yield w.compute()
             w.step(gradient)
-            yield group.arrive(now, w, w.draft(w.row), weighted=True)
+            yield group.arrive(round_, w, w.draft(w.row), weighted=True)
             if len(members) < w.workers and w.rng.random() < self.push_probability:
                 drawn = int(w.rng.random() * (w.workers - len(members)))
                 exchange.push(drawn if drawn < first else drawn + len(members))

@@ -59,7 +59,7 @@ class Hop(BetweenExchanges, InRounds):
     def worker(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)
         weights = w.weights()
-        own = 1 - sum(weights.values())
+        self_weight = 1 - sum(weights.values())
         w.follow()
         while True:
             yield from w.local_steps(self.local_steps - 1)
@@ -67,7 +67,7 @@ class Hop(BetweenExchanges, InRounds):
             gradient = w.gradient()
             yield w.compute()
             mixed = yield from w.mix(self.timeout_s, missing=self.backup)
-            total = own + sum(weight for weight, _ in mixed) if len(mixed) < len(weights) else 1.0
+            total = self_weight + sum(weight for weight, _ in mixed) if len(mixed) < len(weights) else 1.0
             exchange.average(w.row, [(weight / total, message) for weight, message in mixed])
             w.use_up_all(mixed)
             w.step(gradient)

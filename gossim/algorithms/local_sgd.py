@@ -48,13 +48,13 @@ class LocalSGD(WithErrorFeedback, Overlapping):
         compress, last = Compressor(w, self), w.draft(w.row) if self.compresses and not w.alone else None
         while True:
             yield from w.checkpoint()
-            now = group.enter(w)
+            round_ = group.enter(w)
             yield from self.local_steps(w, group, self.period)
             sent = w.draft(w.row)
             if last is not None:
                 w.combine(sent, (1.0, sent), (-1.0, last))
                 compress(sent)
-            mean = yield group.arrive(now, w, sent, size_bytes=compress.size_bytes)
+            mean = yield group.arrive(round_, w, sent, size_bytes=compress.size_bytes)
             if last is not None:
                 w.combine(last, (1.0, last), (1.0, mean))
                 w.combine(w.row, (1.0, last))

@@ -47,9 +47,9 @@ class Moshpit(WithCollective):
         exchange = ParameterExchange(w, self)
         while True:
             group = w.allreduce(self.averaging, timeout_s=self.timeout_s, members=self.members(w))
-            now = group.enter(w)
+            round_ = group.enter(w)
             yield from w.local_steps(self.period)
-            mean = yield group.arrive(now, w, exchange.brought(), size_bytes=exchange.size_bytes)
+            mean = yield group.arrive(round_, w, exchange.brought(), size_bytes=exchange.size_bytes)
             exchange.take(mean)
             w.round += 1
 

@@ -66,12 +66,12 @@ class NoLoCo(InRounds):
             sent = exchange.sent(change, anchor)
             for partner in partners:
                 w.post(w.pack(partner, *sent, round=w.round), exchange.size_bytes)
-            heard = yield from w.mix(self.timeout_s, dict.fromkeys(partners, 1.0))
-            share = 1 / (len(heard) + 1)
-            changes = [(beta * share, row) for row in (sent[0], *(message.rows[0] for _, message in heard))]
-            anchors = [(gamma * share, message.rows[1]) for _, message in heard]
+            received = yield from w.mix(self.timeout_s, dict.fromkeys(partners, 1.0))
+            share = 1 / (len(received) + 1)
+            changes = [(beta * share, row) for row in (sent[0], *(message.rows[0] for _, message in received))]
+            anchors = [(gamma * share, message.rows[1]) for _, message in received]
             w.combine(velocity, (alpha, velocity), *changes, (gamma * (share - 1), sent[1]), *anchors)
-            w.use_up_all(heard)
+            w.use_up_all(received)
             w.drop(change)
             w.combine(anchor, (1.0, anchor), (1.0, velocity))
             w.combine(w.row, (1.0, anchor))

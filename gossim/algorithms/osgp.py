@@ -55,12 +55,12 @@ class OSGP(BetweenExchanges, InRounds):
         while True:
             exchange.spread(w.neighbours(), w.round)
             w.expect(w.weights())
-            steps, came = 0, None
-            while came is None:
+            steps, received = 0, None
+            while received is None:
                 yield from self.scaled_steps(w)
                 steps += 1
-                came = yield from w.gathered(steps >= self.overlap, self.timeout_s)
-            for message in came:
+                received = yield from w.gathered(steps >= self.overlap, self.timeout_s)
+            for message in received:
                 w.merge(message)
             w.round += 1
 

@@ -48,8 +48,8 @@ class Prague(WithCollective):
         while True:
             yield from w.local_steps(self.period)
             group = yield w.find_group(self.group_size, self.lead, self.averaging, self.timeout_s)
-            now = group.enter(w)
-            mean = yield group.arrive(now, w, exchange.brought(), size_bytes=exchange.size_bytes)
+            round_ = group.enter(w)
+            mean = yield group.arrive(round_, w, exchange.brought(), size_bytes=exchange.size_bytes)
             w.leave_group()
             exchange.take(mean)
             w.round += 1

@@ -67,17 +67,17 @@ class RelaySGD(BetweenExchanges, InRounds):
             yield from w.local_steps()
         trees = neighbours_in_trees(w.context.topology, w.index)
         peers = sorted({peer for tree in trees for peer in tree})
-        heard: dict[int, Relayed] = {}
+        received: dict[int, Relayed] = {}
         while True:
             yield from w.local_steps(self.local_steps)
             for peer in peers:
-                self._relay(w, peer, trees, [relayed for sender, relayed in heard.items() if sender != peer])
-            for relayed in heard.values():
+                self._relay(w, peer, trees, [relayed for sender, relayed in received.items() if sender != peer])
+            for relayed in received.values():
                 w.drop(relayed.row)
             mixed = yield from w.mix(self.timeout_s, dict.fromkeys(peers, 1.0))
-            heard = {message.sender: Relayed(w.draft(message.row), message.note) for _, message in mixed}
+            received = {message.sender: Relayed(w.draft(message.row), message.note) for _, message in mixed}
             w.use_up_all(mixed)
-            sums = [_summed(w, tree, heard.values()) for tree in range(len(trees))]
+            sums = [_summed(w, tree, received.values()) for tree in range(len(trees))]
             means = {tree: [(1 / count, row) for row in rows] for tree, (rows, count) in enumerate(sums)}
             combine_by_fragment(w, w.row, len(trees), means)
             w.round += 1
@@ -96,9 +96,9 @@ class RelaySGD(BetweenExchanges, InRounds):
         w.drop(out)
 
 
-def _summed(w: Worker, tree: int, heard: Iterable[Relayed]) -> tuple[list[int], int]:
+def _summed(w: Worker, tree: int, received: Iterable[Relayed]) -> tuple[list[int], int]:
     """Return the rows of x and of the sums that came along a tree, and the number of workers in them."""
-    along = [relayed for relayed in heard if tree in relayed.counts]
+    along = [relayed for relayed in received if tree in relayed.counts]
     return [w.row, *(relayed.row for relayed in along)], 1 + sum(relayed.counts[tree] for relayed in along)
 
 

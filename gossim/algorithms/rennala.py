@@ -10,7 +10,7 @@ from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressor, WithErrorFeedback
-from ._families import THE_SERVER_STEPS, WithServer
+from ._families import OPTIMIZER_ON_SERVER, WithServer
 
 
 @declare(Capability.FAST)
@@ -36,7 +36,7 @@ class Rennala(WithErrorFeedback, WithServer):
     Source: Tyurin, Richtárik 2023, arXiv:2305.12387, algorithm 2.
     """
 
-    one_rate: ClassVar[str] = THE_SERVER_STEPS
+    one_rate: ClassVar[str] = OPTIMIZER_ON_SERVER
     name: Literal["rennala"] = "rennala"
     batch_gradients: Count
     stop: bool = False

@@ -12,7 +12,7 @@ from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressor, WithErrorFeedback
-from ._families import THE_SERVER_STEPS, WithServer
+from ._families import OPTIMIZER_ON_SERVER, WithServer
 
 
 @declare(Capability.FAST)
@@ -39,7 +39,7 @@ class Ringleader(WithErrorFeedback, WithServer):
     """
 
     all_up: ClassVar[bool] = True
-    one_rate: ClassVar[str] = THE_SERVER_STEPS
+    one_rate: ClassVar[str] = OPTIMIZER_ON_SERVER
     name: Literal["ringleader"] = "ringleader"
     gradient_scale: Positive = 1.0
 

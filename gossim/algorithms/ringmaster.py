@@ -10,7 +10,7 @@ from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressor, WithErrorFeedback
-from ._families import THE_SERVER_STEPS, WithServer
+from ._families import OPTIMIZER_ON_SERVER, WithServer
 
 
 @declare(Capability.FAST)
@@ -35,7 +35,7 @@ class Ringmaster(WithErrorFeedback, WithServer):
     Source: Maranjyan, Tyurin, Richtárik 2025, arXiv:2501.16168, algorithms 5 (`stop`) and 4.
     """
 
-    one_rate: ClassVar[str] = THE_SERVER_STEPS
+    one_rate: ClassVar[str] = OPTIMIZER_ON_SERVER
     name: Literal["ringmaster"] = "ringmaster"
     delay_bound: Count
     stop: bool = True

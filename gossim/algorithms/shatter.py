@@ -65,14 +65,14 @@ class Shatter(BetweenExchanges, InRounds):
         while True:
             yield from w.local_steps(self.local_steps)
             (sent,), links = exchange.sent(w.row), self._links(w)
-            own = links.pop(w.index, Counter())
+            to_self = links.pop(w.index, Counter())
             for peer, copies in links.items():
                 # The full vector is passed, but the receiver reads only the fragments in the note.
                 size_bytes = sum(sizes[number] for number in copies.elements())
                 w.post(w.pack(peer, sent, round=w.round, note=copies), size_bytes)
             mixed = yield from w.mix(self.timeout_s, dict.fromkeys(links, 1.0))
-            came = [message for _, message in mixed]
-            means = {number: _mean(w.row, sent, number, own[number], came) for number in range(parts)}
+            received = [message for _, message in mixed]
+            means = {number: _mean(w.row, sent, number, to_self[number], received) for number in range(parts)}
             combine_by_fragment(w, w.row, parts, means)
             w.use_up_all(mixed)
             w.round += 1
@@ -88,8 +88,8 @@ class Shatter(BetweenExchanges, InRounds):
         return links
 
 
-def _mean(row: int, sent: int, number: int, own: int, came: list[Message]) -> list[tuple[float, int]]:
-    """Return the (weight, row) terms of a fragment's mean, including `own` copies that the worker sent to itself."""
-    copies = [message.row for message in came for _ in range(message.note[number])]
-    share = 1 / (1 + own + len(copies))
+def _mean(row: int, sent: int, number: int, to_self: int, received: list[Message]) -> list[tuple[float, int]]:
+    """Return the (weight, row) terms of a fragment's mean, including `to_self` copies that the worker sent to itself."""
+    copies = [message.row for message in received for _ in range(message.note[number])]
+    share = 1 / (1 + to_self + len(copies))
     return [(1.0, row), (-share * len(copies), sent), *((share, copy) for copy in copies)]

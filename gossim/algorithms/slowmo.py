@@ -54,13 +54,13 @@ class SlowMo(BetweenExchanges, InRounds, WithCollective):
         group = w.allreduce(self.averaging, timeout_s=self.timeout_s)
         anchor, velocity = w.draft(w.row), w.draft()
         while True:
-            now = group.enter(w)
+            round_ = group.enter(w)
             yield from w.local_steps(self.local_steps - 1)
             gradient = w.gradient()
             yield w.compute()
             w.step(gradient)
             if (w.round + 1) % self.period == 0:
-                mean = yield group.arrive(now, w, exchange.brought(), size_bytes=exchange.size_bytes)
+                mean = yield group.arrive(round_, w, exchange.brought(), size_bytes=exchange.size_bytes)
                 w.combine(velocity, (self.slow_momentum, velocity), (1.0, anchor), (-1.0, mean))
                 w.drop(mean)
                 w.combine(anchor, (1.0, anchor), (-self.slow_rate, velocity))

@@ -40,13 +40,13 @@ class SPARTA(WithCollective):
         group = w.allreduce(self.averaging, timeout_s=self.timeout_s)
         seed = key(w.context.seed, Purpose.COMPRESSION, w.workers)  # shared stream; 0 to M − 1 are per worker
         while True:
-            now = group.enter(w)
+            round_ = group.enter(w)
             yield from w.local_steps(1)
-            part = RandomKFunction(self.fraction, seed, now.number)
+            part = RandomKFunction(self.fraction, seed, round_.number)
             sent = w.draft(w.row)
             w.apply(sent, part, (sent,))
             self.compression.compress(w, sent, part)
-            mean = yield group.arrive(now, w, w.draft(sent), size_bytes=self.compression.sent_bytes(w, part))
+            mean = yield group.arrive(round_, w, w.draft(sent), size_bytes=self.compression.sent_bytes(w, part))
             w.combine(w.row, (1.0, w.row), (1.0, mean), (-1.0, sent))
             w.drop(mean)
             w.drop(sent)

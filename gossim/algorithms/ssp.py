@@ -11,7 +11,7 @@ from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressor, WithErrorFeedback
-from ._families import THE_SERVER_STEPS, WithServer
+from ._families import OPTIMIZER_ON_SERVER, WithServer
 
 
 @declare(Capability.FAST)
@@ -36,7 +36,7 @@ class SSP(WithErrorFeedback, WithServer):
 
     waits_for: ClassVar[str] = "the server and the slowest worker"
     all_messages: ClassVar[bool] = True
-    one_rate: ClassVar[str] = THE_SERVER_STEPS
+    one_rate: ClassVar[str] = OPTIMIZER_ON_SERVER
     name: Literal["ssp"] = "ssp"
     staleness: Index | None
     gradient_scale: Positive = 1.0

@@ -50,8 +50,8 @@ class SWIFT(BetweenExchanges, Compressing):
 
     def worker(self, w: Worker) -> Process:
         exchange, weights = ParameterExchange(w, self), w.weights()
-        heard, sent_at = {peer: w.draft(w.row) for peer in weights}, dict.fromkeys(weights, -1)
-        theirs, total = [(weights[peer], row) for peer, row in heard.items()], sum(weights.values())
+        received, sent_at = {peer: w.draft(w.row) for peer in weights}, dict.fromkeys(weights, -1)
+        theirs, total = [(weights[peer], row) for peer, row in received.items()], sum(weights.values())
         while True:
             yield from w.local_steps(self.local_steps - 1)
             gradient = w.gradient()
@@ -62,7 +62,7 @@ class SWIFT(BetweenExchanges, Compressing):
             for message in reversed(w.receive()):
                 if message.sent > sent_at[message.sender]:  # messages may overtake each other
                     sent_at[message.sender] = message.sent
-                    w.combine(heard[message.sender], (1.0, message.row))
+                    w.combine(received[message.sender], (1.0, message.row))
                 w.use_up(message)
             w.combine(w.row, (1.0, w.row), (-total, sent), *theirs)
             w.step(gradient)

@@ -31,7 +31,7 @@ from .stepper import SpeculativeStep
 
 PING_S, FIRST_PINGS = 0.25, 5
 
-OVERDUE = 10
+OVERDUE_FACTOR = 10
 """Something hangs if it takes this many times the longest of its kind, and twice the patience."""
 
 
@@ -107,15 +107,15 @@ class Controller:
             while Clock.peek(self.clock) <= due and not world.finished:
                 self.clock.step()
             if self.now_s > watch_s:
-                self._watch()
+                self._check_health()
                 advance(self.clock.now_s, world.gradient_steps)
                 watch_s = self.now_s + PING_S
         self._flush()
         advance(self.clock.now_s, world.gradient_steps)
         while any(self.contacts.owed[node] for node in self.contacts.live):
-            self._watch()
+            self._check_health()
             self._listen(0.05)
-        self._watch()
+        self._check_health()
 
     # What the world asks for.
 
@@ -142,8 +142,8 @@ class Controller:
         if self._averages_ahead():
             return SpeculativeStep(step, average=(1 / worker.workers, worker.context.message_bytes))
         only_sends = worker.listens and Capability.ONLY_SENDS_AFTER_STEPS in worker.context.capabilities
-        goes_on = isinstance(event, OneStep) and (only_sends or not event.is_last)
-        return SpeculativeStep(step, worker.listens) if goes_on else SpeculativeStep()
+        continues = isinstance(event, OneStep) and (only_sends or not event.is_last)
+        return SpeculativeStep(step, worker.listens) if continues else SpeculativeStep()
 
     def _averages_ahead(self) -> bool:
         """Return whether every gradient is sure to be averaged with all others, as it is."""
@@ -181,12 +181,12 @@ class Controller:
             self._snapshot(row, members[0])
 
     def _await(
-        self, activity: str, nodes: Sequence[int], size_bytes: int | None, then: Callable[..., Any], least_s: float = 0
+        self, activity: str, nodes: Sequence[int], size_bytes: int | None, then: Callable[..., Any], min_s: float = 0
     ) -> int:
         """Place the program so far, and return the ticket with which the end will be reported."""
         self._place()
         ticket, left = next(self.tickets), set(nodes[1:] if activity == "message" else nodes)
-        self.awaited[ticket] = Awaited(activity, nodes, size_bytes, left, then, self.clock.now_s + least_s)
+        self.awaited[ticket] = Awaited(activity, nodes, size_bytes, left, then, self.clock.now_s + min_s)
         return ticket
 
     # To the members.
@@ -233,77 +233,84 @@ class Controller:
 
     def _ended(self, node: int, ticket: int, start_s: float, end_s: float) -> None:
         """Take a report with the times of the members' clocks. An all-reduce begins when its last member does."""
-        own, offsets_s = self.awaited[ticket], self.contacts.offsets_s
-        starter = own.nodes[0] if own.activity == "message" else node
-        own.start_s = max(own.start_s, start_s + offsets_s[starter] - self.origin_s)
-        own.end_s = max(own.end_s, end_s + offsets_s[node] - self.origin_s)
-        own.left.remove(node)
-        if own.left:
+        pending, offsets_s = self.awaited[ticket], self.contacts.offsets_s
+        starter = pending.nodes[0] if pending.activity == "message" else node
+        pending.start_s = max(pending.start_s, start_s + offsets_s[starter] - self.origin_s)
+        pending.end_s = max(pending.end_s, end_s + offsets_s[node] - self.origin_s)
+        pending.left.remove(node)
+        if pending.left:
             return
         del self.awaited[ticket]
-        seconds = max(own.end_s - own.start_s, 1e-9)
-        self.longest_s[own.activity] = max(self.longest_s[own.activity], seconds)
-        receiver = node if own.activity == "message" else None
+        seconds = max(pending.end_s - pending.start_s, 1e-9)
+        self.longest_s[pending.activity] = max(self.longest_s[pending.activity], seconds)
+        receiver = node if pending.activity == "message" else None
         self.journal.note(
-            "time", own.activity, own.nodes[0], receiver, len(own.nodes), own.size_bytes, own.start_s, seconds
+            "time",
+            pending.activity,
+            pending.nodes[0],
+            receiver,
+            len(pending.nodes),
+            pending.size_bytes,
+            pending.start_s,
+            seconds,
         )
         # A report may be overtaken by that of another member, and the clock cannot go back.
-        self.last_tick[node] = max(ticks(max(own.end_s, 0)), self.clock.now + 1, self.last_tick[node] + 1)
-        own.then(self.last_tick[node], seconds)
+        self.last_tick[node] = max(ticks(max(pending.end_s, 0)), self.clock.now + 1, self.last_tick[node] + 1)
+        pending.then(self.last_tick[node], seconds)
 
-    def _watch(self) -> None:
+    def _check_health(self) -> None:
         """Look for a full disk, and for whatever hangs."""
         self._flush()
         self.contacts.ping()
         if error := self.journal.error:
             raise ProcessLost(f"at {self.clock.now_s:.3g} s, the snapshots cannot be written: {error.strerror}")
-        for own in self.awaited.values():
-            if (late_s := self.now_s - own.due_s) > max(
-                2 * self.contacts.patience_s, OVERDUE * self.longest_s[own.activity]
+        for pending in self.awaited.values():
+            if (late_s := self.now_s - pending.due_s) > max(
+                2 * self.contacts.patience_s, OVERDUE_FACTOR * self.longest_s[pending.activity]
             ):
-                if own.activity == "gradient":
-                    return self._lose(own.nodes[0], f"hangs in a gradient, which is {late_s:.0f} s late")
+                if pending.activity == "gradient":
+                    return self._lose(pending.nodes[0], f"hangs in a gradient, which is {late_s:.0f} s late")
                 raise ProcessLost(
-                    f"at {self.now_s:.3g} s, the {own.activity} between "
-                    f"{' and '.join(map(self._name, own.nodes))} has not "
+                    f"at {self.now_s:.3g} s, the {pending.activity} between "
+                    f"{' and '.join(map(self._name, pending.nodes))} has not "
                     f"ended after {late_s:.0f} s; if the network is that slow, raise --patience"
                 )
 
     def unended(self) -> list[str]:
         """Return what seemed to hang when the run ended, but had not for long enough to be given up."""
         return [
-            f"at the end, the {own.activity} of {' and '.join(map(self._name, own.nodes))} was "
+            f"at the end, the {pending.activity} of {' and '.join(map(self._name, pending.nodes))} was "
             f"{late_s:.1f} s late, and may have hung"
-            for own in self.awaited.values()
-            if (late_s := self.clock.now_s - own.due_s) > max(1, 3 * self.longest_s[own.activity])
+            for pending in self.awaited.values()
+            if (late_s := self.clock.now_s - pending.due_s) > max(1, 3 * self.longest_s[pending.activity])
         ]
 
-    def _averages(self) -> bool:
-        return any(own.activity == "allreduce" for own in self.awaited.values())
+    def _allreduce_in_progress(self) -> bool:
+        return any(pending.activity == "allreduce" for pending in self.awaited.values())
 
     def _lose(self, node: int, why: str) -> None:
         """Go on without a worker, as after a crash in a simulation. Raises ProcessLost if the algorithm cannot."""
-        arm, sentence = self.arm, f"at {self.now_s:.3g} s, the process of {self._name(node)} {why}"
+        arm, description = self.arm, f"at {self.now_s:.3g} s, the process of {self._name(node)} {why}"
         if (
             node >= arm.workers
             or len(self.lost) + 1 == arm.workers
             or isinstance(arm.algorithm, WithCollective)
-            or self._averages()
+            or self._allreduce_in_progress()
         ):
-            raise ProcessLost(f"{sentence}, and {arm.algorithm.name} cannot go on without it")
+            raise ProcessLost(f"{description}, and {arm.algorithm.name} cannot go on without it")
         if rule := arm.algorithm.unfit(arm.model_copy(update={"faults": (Crash(workers=(node,), at_s=0.0),)})):
-            raise ProcessLost(f"{sentence}, and {arm.algorithm.name} {rule}")
-        self.lost[node], tick = f"{sentence}; the others went on without it", max(ticks(self.now_s), self.clock.now)
+            raise ProcessLost(f"{description}, and {arm.algorithm.name} {rule}")
+        self.lost[node], tick = f"{description}; the others went on without it", max(ticks(self.now_s), self.clock.now)
         self.contacts.live.remove(node)
-        self.clock.at(tick, self._go_on_without, node)
+        self.clock.at(tick, self._continue_without, node)
         if self.world.finished:
-            self.awaited = {ticket: own for ticket, own in self.awaited.items() if node not in own.nodes}
+            self.awaited = {ticket: pending for ticket, pending in self.awaited.items() if node not in pending.nodes}
 
-    def _go_on_without(self, node: int) -> None:
+    def _continue_without(self, node: int) -> None:
         lose_worker(self.world.workers[node])
-        for ticket, own in list(self.awaited.items()):
-            if node in own.nodes and self.awaited.pop(ticket).activity == "message":
-                own.then(self.clock.now, 0.0)  # the world finds that it is lost
+        for ticket, pending in list(self.awaited.items()):
+            if node in pending.nodes and self.awaited.pop(ticket).activity == "message":
+                pending.then(self.clock.now, 0.0)  # the world finds that it is lost
 
     def _name(self, node: int) -> str:
         return f"worker {node}" if node < self.arm.workers else "the server"

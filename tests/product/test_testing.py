@@ -142,7 +142,7 @@ def test_the_check_takes_sections_of_a_scenario() -> None:
         check_algorithm({"name": "adpsgd"}, clusters=1, workers=4, topology={"name": "static_exponential"})
 
 
-def test_events_end_where_the_fast_way_ends_and_keep_the_weighted_sum() -> None:
+def test_events_match_trajectory_and_preserve_the_weighted_sum() -> None:
     """It ends where the fast way ends; in between Σ α x, messages included, moves with the gradients only."""
     arm = only_arm(until={"time_s": 3.0})
     moved, steps, before = 0, 0, None

@@ -258,7 +258,7 @@ def test_the_graphs_are_those_of_the_simulator() -> None:
         assert second_modulus_of(arm) == pytest.approx(second, abs=1e-9)
 
 
-def test_a_group_that_has_lost_all_weight_goes_on() -> None:
+def test_a_group_that_has_lost_all_weight_continues() -> None:
     """α halves a thousand times until it is 0 in floating point. Then all members count the same."""
     arm = only_arm(
         algorithm={"name": "hierarchical", "group_size": 1, "push_probability": 1.0},
@@ -276,7 +276,7 @@ def test_a_group_that_has_lost_all_weight_goes_on() -> None:
     assert torch.equal(rows_of(world, reference), start)
 
 
-def test_after_a_crash_diloco_comes_together_again() -> None:
+def test_diloco_reaches_consensus_after_a_crash() -> None:
     """A worker that has begun again at x⁰ with an empty outer state is led back to the θ of the others.
 
     What is between them shrinks by √μ a round at least, the modulus of the roots of z² − (1 + μ − η)z + μ: in the 80

@@ -46,7 +46,7 @@ def check_every_second_is_accounted_for(arm, run):
     seed=st.integers(0, 2**32),
     timeline_limit=st.sampled_from([0, 40, 10**6]),
 )
-def test_a_run_is_the_same_however_it_is_carried_out(name, data, window, seed, timeline_limit):
+def test_a_run_is_the_same_under_every_execution_mode(name, data, window, seed, timeline_limit):
     """Batched as by the reference; in windows as in one; with steps planned together as one by one; with a timeline as
     without; by the clock alone; and with every row poisoned that is free, as nothing reads it.
 

@@ -27,7 +27,7 @@ def test_every_parameter_of_an_algorithm_is_drawn(name: str) -> None:
 
 @pytest.mark.sample("decoupled_diloco", "diloco", "gossip_pga", "hierarchical", "hop", "rennala", "ringmaster")
 @pytest.mark.parametrize("name", sorted(SMALL))
-def test_no_algorithm_counts_to_a_huge_number(name: str) -> None:
+def test_huge_parameter_values_do_not_hang_any_algorithm(name: str) -> None:
     """Each whole number is 2⁶² once. The run ends, or is refused, in seconds."""
     for key, field in ALGORITHMS[name].model_fields.items():
         if "int" in str(field.annotation):
@@ -37,7 +37,7 @@ def test_no_algorithm_counts_to_a_huge_number(name: str) -> None:
 
 @pytest.mark.sample("mutated")
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_few_fuzzed_scenarios_run_or_are_refused(kind: str) -> None:
+def test_a_few_fuzzed_scenarios_run_or_are_rejected(kind: str) -> None:
     outcomes = [run_case(kind, 0, number) for number in range(8 if kind == "valid" else 40)]
     assert [outcome.fault for outcome in outcomes if outcome.fault] == []
     ends = {outcome.how for outcome in outcomes}

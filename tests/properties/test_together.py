@@ -74,7 +74,7 @@ def same_together(described):
 
 
 @pytest.mark.parametrize("examples", [6, pytest.param(100, marks=pytest.mark.slow)])
-def test_whatever_runs_beside_it(examples):
+def test_results_do_not_depend_on_runs_batched_together(examples):
     @settings(max_examples=examples)
     @given(
         names=st.lists(st.sampled_from(NAMES), min_size=2, max_size=2, unique=True),

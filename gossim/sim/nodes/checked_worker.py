@@ -22,33 +22,35 @@ from ..state.capabilities import Capability, capabilities_of
 from ..state.protocols import DistributedAlgorithm
 from .worker import Worker
 
-EVENTS = ("compute", "wait", "news", "pull", "find_group")
+EVENT_METHODS = ("compute", "wait", "news", "pull", "find_group")
 """The verbs that need `yield`. A worker may `ask` without waiting for the answer."""
 
-GENERATORS = [name for name, _ in inspect.getmembers(Worker, inspect.isgeneratorfunction) if not name.startswith("_")]
+GENERATOR_METHODS = [
+    name for name, _ in inspect.getmembers(Worker, inspect.isgeneratorfunction) if not name.startswith("_")
+]
 """The verbs that need `yield from`."""
 
-AT_ONCE = ("gradient", "receive", "push", "spread", "tell", "ask")
+INSTANT_METHODS = ("gradient", "receive", "push", "spread", "tell", "ask")
 """Other verbs of which an endless loop has at least one."""
 
 MISUSES = {"yield": ("POP_TOP", "GET_YIELD_FROM_ITER"), "yield from": ("POP_TOP", "YIELD_VALUE")}
 """Python's instructions that drop the value of a call, or wait for it in the wrong way."""
 
-MOST_CALLS = 100_000
+MAX_CALLS_PER_INSTANT = 100_000
 """Of one worker at one instant, besides ten for each worker that it may talk to."""
 
 
 class GradientCountingWorker(Worker):
     """A worker that counts every gradient towards `until.epochs`, even if a step uses several."""
 
-    _surplus = 0  # gradients beyond one for each step
+    _extra_gradients = 0  # gradients beyond one for each step
 
     def count_step(self) -> None:
         """Count a step, and for `until.epochs` the samples of all gradients since the last one."""
-        context, more = self.context, self.gradients - (self.taken + 1) - self._surplus
-        if context.steps_in_epochs is not None and more > 0:
-            self._surplus += more
-            context.steps_in_epochs -= more
+        context, extra = self.context, self.gradients - (self.taken + 1) - self._extra_gradients
+        if context.steps_in_epochs is not None and extra > 0:
+            self._extra_gradients += extra
+            context.steps_in_epochs -= extra
             context.steps.end_sooner(context.steps_in_epochs)
         super().count_step()
 
@@ -62,7 +64,7 @@ class CheckedWorker(GradientCountingWorker):
         """Count a call, and return whether there were too many at this instant."""
         now = self.context.clock.now
         self._instant, self._calls = now, self._calls + 1 if now == self._instant else 1
-        return self._calls > MOST_CALLS + 10 * self.workers
+        return self._calls > MAX_CALLS_PER_INSTANT + 10 * self.workers
 
 
 def worker_class(algorithm: DistributedAlgorithm) -> type[Worker]:
@@ -71,18 +73,20 @@ def worker_class(algorithm: DistributedAlgorithm) -> type[Worker]:
     if Capability.NO_YIELD_CHECKS in capabilities:
         return Worker if Capability.EPOCHS_BY_STEPS in capabilities else GradientCountingWorker
     code = getattr(algorithm.worker, "__code__", None)
-    if code and not any(each.opname.startswith(("YIELD", "RETURN")) for each in dis.get_instructions(code)):
+    if code and not any(
+        instruction.opname.startswith(("YIELD", "RETURN")) for instruction in dis.get_instructions(code)
+    ):
         raise RunError(f"the algorithm '{algorithm.name}': its method `worker` must yield, as in `yield w.compute()`")
-    if mistake := misused_in_source(algorithm):
+    if mistake := find_missing_yield_from(algorithm):
         raise RunError(f"the algorithm '{algorithm.name}': {mistake}")
     return CheckedWorker
 
 
-def _watched(name: str, keyword: str = "") -> Callable[..., Any]:
+def _checked_method(name: str, keyword: str = "") -> Callable[..., Any]:
     """Return a verb that checks each of its calls. `keyword` must stand before it."""
-    verb = getattr(Worker, name)
+    method = getattr(Worker, name)
 
-    @wraps(verb)
+    @wraps(method)
     def checked(worker: CheckedWorker, *arguments: Any, **options: Any) -> Any:
         caller = sys._getframe(1)
         if keyword and _instruction_after(caller.f_code, caller.f_lasti) in MISUSES[keyword]:
@@ -94,7 +98,7 @@ def _watched(name: str, keyword: str = "") -> Callable[..., Any]:
                 "is a `yield` missing, as in `yield w.compute()`?"
             )
         else:
-            return verb(worker, *arguments, **options)
+            return method(worker, *arguments, **options)
         place = f"{Path(caller.f_code.co_filename).name}, line {caller.f_lineno}"
         raise RunError(f"the algorithm '{worker.context.algorithm.name}': {place}: {mistake}")
 
@@ -103,15 +107,15 @@ def _watched(name: str, keyword: str = "") -> Callable[..., Any]:
 
 @lru_cache(maxsize=1024)
 def _instruction_after(code: CodeType, offset: int) -> str:
-    return next((each.opname for each in dis.get_instructions(code) if each.offset > offset), "")
+    return next((instruction.opname for instruction in dis.get_instructions(code) if instruction.offset > offset), "")
 
 
-for _names, _keyword in ((EVENTS, "yield"), (GENERATORS, "yield from"), (AT_ONCE, "")):
+for _names, _keyword in ((EVENT_METHODS, "yield"), (GENERATOR_METHODS, "yield from"), (INSTANT_METHODS, "")):
     for _name in _names:
-        setattr(CheckedWorker, _name, _watched(_name, _keyword))
+        setattr(CheckedWorker, _name, _checked_method(_name, _keyword))
 
 
-def misused_in_source(algorithm: DistributedAlgorithm) -> str | None:
+def find_missing_yield_from(algorithm: DistributedAlgorithm) -> str | None:
     """Return the place of a generator that is dropped or merely yielded, with what to write, or None.
 
     This looks at `worker` and the generators that it calls, as methods of `self` or by a global name.
@@ -126,7 +130,7 @@ def misused_in_source(algorithm: DistributedAlgorithm) -> str | None:
         for node in ast.walk(tree):
             if isinstance(node, ast.Expr | ast.Yield | ast.YieldFrom | ast.Return) and isinstance(node.value, ast.Call):
                 name = ast.unparse(node.value.func)
-                called = _named(name, inspect.unwrap(function), type(algorithm))
+                called = _resolve_name(name, inspect.unwrap(function), type(algorithm))
                 if not inspect.isgeneratorfunction(called):
                     continue
                 if isinstance(node, ast.Expr | ast.Yield):
@@ -137,7 +141,7 @@ def misused_in_source(algorithm: DistributedAlgorithm) -> str | None:
     return None
 
 
-def _named(name: str, function: Any, owner: type) -> object:
+def _resolve_name(name: str, function: Any, owner: type) -> object:
     if name.startswith("self."):
         return getattr(owner, name.removeprefix("self."), None)
     return None if name in function.__code__.co_varnames else function.__globals__.get(name)

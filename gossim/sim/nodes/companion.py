@@ -35,8 +35,10 @@ class WithCompanion(Computing):
         elapsed_s, self.flowed = (clock.now - self.flowed) / PER_SECOND, clock.now
         if not (rate and elapsed_s and unit_s):
             return
-        over = -math.expm1(-2 * rate * elapsed_s / unit_s) / 2
-        self.move_both(((1 - over, self.row), (over, self.companion)), ((over, self.row), (1 - over, self.companion)))
+        share = -math.expm1(-2 * rate * elapsed_s / unit_s) / 2
+        self.move_both(
+            ((1 - share, self.row), (share, self.companion)), ((share, self.row), (1 - share, self.companion))
+        )
 
     def step_both(self, gradient: int) -> None:
         """Take a step along a gradient, like `step`, and move x̃ by the same step."""

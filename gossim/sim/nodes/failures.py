@@ -34,7 +34,7 @@ def _outages(worker: Worker) -> Iterator[Outage]:
 def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[simpy.Event, Any, None]:
     """Stop all workers at each outage. One that begins while the job loads makes it load again."""
     clock, outages = restarts.clock, heapq.merge(*map(_outages, workers))
-    running, outage = [clock.process(_work(worker)) for worker in workers], next(outages, None)
+    running, outage = [clock.process(_run_worker(worker)) for worker in workers], next(outages, None)
     while outage:
         yield clock.until(max(clock.now, ticks(outage.down_s)))
         for worker, process in zip(workers, running, strict=True):
@@ -52,7 +52,7 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
         yield clock.until(ready)
         for worker in workers:
             worker.up = worker.takes_part = True
-        running, restarts.since = [clock.process(_work(worker)) for worker in workers], clock.now
+        running, restarts.since = [clock.process(_run_worker(worker)) for worker in workers], clock.now
 
 
 def _start_worker(worker: Worker) -> None:
@@ -61,7 +61,7 @@ def _start_worker(worker: Worker) -> None:
     if first is None:
         worker.running = context.clock.process(context.algorithm.worker(worker))
     else:
-        context.clock.process(_fail(worker, first, outages))
+        context.clock.process(_run_with_outages(worker, first, outages))
 
 
 def lose_worker(worker: Worker, permanently: bool = True) -> None:
@@ -77,10 +77,12 @@ def lose_worker(worker: Worker, permanently: bool = True) -> None:
     worker.allreduces.crashed(worker)
 
 
-def _fail(worker: Worker, outage: Outage | None, more: Iterator[Outage]) -> Generator[simpy.Event, Any, None]:
+def _run_with_outages(
+    worker: Worker, outage: Outage | None, later_outages: Iterator[Outage]
+) -> Generator[simpy.Event, Any, None]:
     """Start the worker's process, and stop and restart it at its outages."""
     clock = worker.context.clock
-    worker.running = clock.process(_work(worker))
+    worker.running = clock.process(_run_worker(worker))
     while outage:
         yield clock.until(max(clock.now, ticks(outage.down_s)))
         lose_worker(worker, permanently=outage.up_s == math.inf)
@@ -95,11 +97,11 @@ def _fail(worker: Worker, outage: Outage | None, more: Iterator[Outage]) -> Gene
             worker.context.stalls.mark(worker.index, is_down=False)
         worker.up, worker.returns = True, outage.parameters
         worker.activity.enter("waiting")
-        worker.running = clock.process(_work(worker))
-        outage = next(more, None)
+        worker.running = clock.process(_run_worker(worker))
+        outage = next(later_outages, None)
 
 
-def _work(worker: Worker) -> Generator[simpy.Event, Any, None]:
+def _run_worker(worker: Worker) -> Generator[simpy.Event, Any, None]:
     algorithm = worker.context.algorithm
     try:
         if not algorithm.brings_back:

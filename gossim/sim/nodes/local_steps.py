@@ -47,13 +47,13 @@ class WithLocalSteps(WithCompanion):
             yield from self.local_steps()
         self.listens = True
         while True:
-            until, found = self.rng.ahead_until(probability)
+            until, will_stop = self.rng.ahead_until(probability)
             steps = self._begin_steps(1 if self.mailbox else until)
             yield steps
             taken = self._end_steps(steps)
             if isinstance(steps, PlannedSteps):
                 self.rng.skip(taken)
-                stops = found and taken == until
+                stops = will_stop and taken == until
             else:  # a request handler may have drawn from `rng` during the step
                 stops = self.rng.random() < probability
             if stops:
@@ -61,17 +61,17 @@ class WithLocalSteps(WithCompanion):
             if self.mailbox:
                 return False
 
-    def _begin_steps(self, most: int | None) -> PlannedSteps | OneStep:
-        """Return the steps that can be planned at once: at least one, and at most `most`. Use `yield`."""
+    def _begin_steps(self, limit: int | None) -> PlannedSteps | OneStep:
+        """Return the steps that can be planned at once: at least one, and at most `limit`. Use `yield`."""
         self._require_idle()
         plannable = self.context.steps.plannable(self)
-        known = min(self.pace.ahead(), most or plannable, plannable) if plannable else 0
+        known = min(self.pace.ahead(), limit or plannable, plannable) if plannable else 0
         if known:
             self.activity.enter("computing")
             self.stretch = PlannedSteps(self, known)
             return self.stretch
         gradient = self.gradient()
-        return OneStep(self, self._end_of_gradient(), gradient, most == 1)
+        return OneStep(self, self._end_of_gradient(), gradient, limit == 1)
 
     def _end_steps(self, steps: PlannedSteps | OneStep) -> int:
         """End these steps and return how many there were."""

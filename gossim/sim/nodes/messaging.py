@@ -16,7 +16,7 @@ from ..state.protocols import Peers
 from .node import Node
 from .round_ledger import RoundLedger
 
-TINY = 2.0**-600
+TINY_WEIGHT = 2.0**-600
 """A weight this small may mean that all of them are."""
 
 
@@ -117,8 +117,8 @@ class Messaging(Node):
                 of the message − `sent`).
         """
         total = sum([weight for weight, _ in mixed])
-        own = [(1 - total, row)] if sent is None else [(1.0, row), (-total, sent)]
-        self.combine(row, *own, *[(weight, message.rows[place]) for weight, message in mixed])
+        local_terms = [(1 - total, row)] if sent is None else [(1.0, row), (-total, sent)]
+        self.combine(row, *local_terms, *[(weight, message.rows[place]) for weight, message in mixed])
 
     def use_up_all(self, mixed: Sequence[tuple[float, Message]]) -> None:
         """Free the rows of messages that have been used."""
@@ -129,7 +129,7 @@ class Messaging(Node):
         """Halve α and return the other half, or None without weights."""
         if self.alpha is not None:
             self.alpha = self.alpha / 2
-            if self.alpha < TINY:
+            if self.alpha < TINY_WEIGHT:
                 enlarge_weights(self.context, self.peers.workers)
         return self.alpha
 

@@ -77,7 +77,7 @@ class PlannedSteps(Completion):
         if over > self.done and not clock.over(self._end(over - 1), self.worker.index):
             over -= 1
         if over > self.done:
-            self._tell(over)
+            self._commit(over)
 
     def cut(self) -> None:
         """End the stretch with the current step."""
@@ -92,7 +92,7 @@ class PlannedSteps(Completion):
         self.settle()
         self.worker.context.steps.ahead -= self.planned - self.done
         self.worker.context.program.gradients += self.done + 1
-        self._leave()
+        self._detach()
         return self.done
 
     def _end(self, step: int) -> int:
@@ -104,11 +104,11 @@ class PlannedSteps(Completion):
         if self.worker.stretch is not self:
             return  # it was cut or abandoned
         if self.done < self.planned:
-            self._tell(self.planned)
+            self._commit(self.planned)
         self.worker.context.program.gradients += self.planned
-        self._leave()
+        self._detach()
 
-    def _tell(self, over: int) -> None:
+    def _commit(self, over: int) -> None:
         worker, pace, begin, count = self.worker, self.worker.pace, self.done, over - self.done
         self.done = over  # first, because counting the steps may cut this stretch
         if worker.optimizer and worker.optimizer.plain:
@@ -123,7 +123,7 @@ class PlannedSteps(Completion):
             worker.activity.stepped((ends[:followed] + self.origin).tolist())
         worker.context.steps.stepped_at(ends, self.origin)
 
-    def _leave(self) -> None:
+    def _detach(self) -> None:
         self.worker.stretch = None
         self.worker.context.program.behind.pop(self.worker.row, None)
 
@@ -144,5 +144,5 @@ class Cut(Completion):
         stretch.come()
         # When its planned end comes, no process waits for it any more.
         waiting, stretch.callbacks = stretch.callbacks, []
-        for go_on in (waiting or ())[1:]:
-            go_on(stretch)
+        for callback in (waiting or ())[1:]:
+            callback(stretch)

@@ -167,12 +167,12 @@ class Rounds(Messaging):
                 rounds.arrival = self.context.clock.event()
                 yield rounds.arrival if watch is None else rounds.arrival | watch.next()
                 if watch is not None:
-                    self._give_up_on_the_missing()
+                    self._skip_unavailable_senders()
         finally:
             if watch is not None:
                 watches.end(watch, awaited)
 
-    def _give_up_on_the_missing(self) -> None:
+    def _skip_unavailable_senders(self) -> None:
         """Stop waiting for senders that are down or already in a later round."""
         rounds = self.rounds
         for sender in list(rounds.awaited):

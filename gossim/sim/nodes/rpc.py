@@ -33,10 +33,10 @@ Answer = Callable[[Any, Message | None, Reply], None]
 """What a node does when it is asked. It is called with the node, the message (None without rows), and the reply."""
 
 
-def answer_of(algorithm: DistributedAlgorithm, question: str) -> Answer:
+def handler_for(algorithm: DistributedAlgorithm, question: str) -> Answer:
     """Return the method that answers `question`. Raises RunError, with the nearest name, if it does not exist."""
-    if question not in _questions(type(algorithm)):
-        near = nearest(question, _questions(type(algorithm)))
+    if question not in _handler_names(type(algorithm)):
+        near = nearest(question, _handler_names(type(algorithm)))
         raise RunError(
             f"the algorithm '{algorithm.name}' has no method {question}(self, node, message, reply), as asked for{near}"
         )
@@ -45,12 +45,12 @@ def answer_of(algorithm: DistributedAlgorithm, question: str) -> Answer:
 
 
 @cache
-def _questions(kind: type) -> frozenset[str]:
+def _handler_names(kind: type) -> frozenset[str]:
     """Return the names of the public methods that take a node, a message and a reply."""
-    return frozenset(name for name in dir(kind) if not name.startswith("_") and _answers(kind, name))
+    return frozenset(name for name in dir(kind) if not name.startswith("_") and _is_handler(kind, name))
 
 
-def _answers(kind: type, name: str) -> bool:
+def _is_handler(kind: type, name: str) -> bool:
     method = inspect.getattr_static(kind, name)
     if not isinstance(method, FunctionType):
         return False
@@ -110,8 +110,8 @@ class Asking(Rounds):
         """
         if not meanwhile:
             self.activity.enter("waiting")
-        answer = answer_of(self.context.algorithm, question)
-        asked = _Question(self, self.peers.node(peer), answer, reliable, by_lot)
+        answer = handler_for(self.context.algorithm, question)
+        asked = _Request(self, self.peers.node(peer), answer, reliable, by_lot)
         self.asked = asked.answered
         network = self.context.network
         if rows:
@@ -153,7 +153,7 @@ class Asking(Rounds):
         return self.ask(peer, "give_half", timeout_s=timeout_s)
 
 
-class _Question:
+class _Request:
     """A request between two nodes, and then its answer."""
 
     __slots__ = ("answer", "answered", "asker", "by_lot", "node", "reliable", "sent")

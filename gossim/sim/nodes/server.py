@@ -30,18 +30,18 @@ class Server(Node):
     def __init__(self, context: Context, index: int, peers: Peers):
         super().__init__(context, index, peers)
         settings = context.settings
-        own = settings.optimizer
-        self._one_rate = own is None or own.one_rate
-        if context.with_gradients and own and own.one_rate:
-            self.optimizer = optimizer_for(own.of_worker(0), context.program, self.row, context.clock)
+        optimizer_settings = settings.optimizer
+        self._one_rate = optimizer_settings is None or optimizer_settings.one_rate
+        if context.with_gradients and optimizer_settings and optimizer_settings.one_rate:
+            self.optimizer = optimizer_for(optimizer_settings.of_worker(0), context.program, self.row, context.clock)
         self.version = 0
         self.known = dict.fromkeys(range(settings.workers), 0)
         self.clocks = dict.fromkeys(range(settings.workers), 0)
         self.collected = 0
-        self._used = 0  # gradients along which its optimizer has stepped
+        self._gradients_used = 0  # gradients along which its optimizer has stepped
         self._gradient_s: dict[int, float] = {}
-        self._together: list[Callable[[], None]] = []
-        self._kept: dict[str, int] = {}
+        self._pending_replies: list[Callable[[], None]] = []
+        self._named_rows: dict[str, int] = {}
         self._states: dict[object, object] = {}
         self._held: dict[int, dict[int, Message]] = {}
         self._contributors: list[int] = []  # the senders of collected gradients that count as steps
@@ -85,14 +85,14 @@ class Server(Node):
         if not self._one_rate:
             raise RunError("a server takes its steps with one learning rate, and optimizer.learning_rate has several")
         if self.optimizer:
-            self.optimizer.step(gradient, scale, at=self._used / self.context.settings.workers)
-        self._used += count
+            self.optimizer.step(gradient, scale, at=self._gradients_used / self.context.settings.workers)
+        self._gradients_used += count
 
     def kept(self, name: str) -> int:
         """Return a named row that the server keeps. It is zero at first."""
-        if name not in self._kept:
-            self._kept[name] = self.draft()
-        return self._kept[name]
+        if name not in self._named_rows:
+            self._named_rows[name] = self.draft()
+        return self._named_rows[name]
 
     def state(self, kind: Callable[[Server], State]) -> State:
         """Return an object that the server keeps for the algorithm. It is made at the first call, as `kind(server)`."""
@@ -127,12 +127,12 @@ class Server(Node):
         if earlier is not None:
             self.use_up(earlier)
         if self.context.settings.faults and len(held) < quorum:
-            self._refuse_to_wait_for_the_gone(held, quorum)
+            self._require_reachable_quorum(held, quorum)
         if earlier is None and len(held) in (quorum, len(self.known)):
             wait_s = 0.0 if len(held) == len(self.known) else grace_s
             self.context.clock.at_deadline(wait_s, lambda: self._act_on(place, held, act))
 
-    def _refuse_to_wait_for_the_gone(self, held: dict[int, Message], quorum: int) -> None:
+    def _require_reachable_quorum(self, held: dict[int, Message], quorum: int) -> None:
         lost = [worker.index for worker in self.peers.workers if worker.gone and worker.index not in held]
         if len(self.known) - len(lost) < quorum:
             rule = f"with {format_workers(lost)} down for good, a quorum of {quorum} is out of reach"
@@ -222,12 +222,12 @@ class Server(Node):
             self.answer(worker, reply, note)
             return
         clock = self.context.clock
-        if not self._together:  # what arrives at the last tick is in time, and is served in a deadline too
+        if not self._pending_replies:  # what arrives at the last tick is in time, and is served in a deadline too
             clock.at_deadline(grace_s, lambda: clock.at_deadline(0, self._answer_all))
-        self._together.append(lambda: self.answer(worker, reply, note))
+        self._pending_replies.append(lambda: self.answer(worker, reply, note))
 
     def _answer_all(self) -> None:
-        waiting, self._together = self._together, []
+        waiting, self._pending_replies = self._pending_replies, []
         for answer in waiting:
             answer()
 
@@ -243,7 +243,7 @@ class Server(Node):
         self._waiting[worker] = lambda: self.answer(worker, reply)
         self._release(staleness)
         if worker in self._waiting and timeout_s is not None:
-            self.context.clock.at_deadline(timeout_s, lambda: self._time_is_up(staleness))
+            self.context.clock.at_deadline(timeout_s, lambda: self._on_timeout(staleness))
 
     def catch_up(self, worker: int) -> None:
         """Note the version with which a worker recovers, and set its count to that of the others, so that it is not
@@ -255,7 +255,7 @@ class Server(Node):
         others = [clock for other, clock in self.clocks.items() if other not in (worker, *self._missing)]
         self.clocks[worker] = max(self.clocks[worker], min(others, default=0))
 
-    def _time_is_up(self, staleness: int) -> None:
+    def _on_timeout(self, staleness: int) -> None:
         self._missing |= {worker.index for worker in self.peers.workers if not worker.up}
         self._release(staleness)
 

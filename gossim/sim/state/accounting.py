@@ -37,9 +37,9 @@ def traffic_cost(settings: Settings, network: Network) -> float:
 def accounts(settings: Settings, network: Network, time_s: float, lost_s: float) -> dict[str, float]:
     """Return the values of `settings.accounts`. `lost_s` is what failures have taken of a worker, on average."""
     hourly = of_all(settings.prices.worker_per_hour, settings.workers) if settings.prices else 0
-    found = {
+    totals = {
         "cost": hourly * time_s / 3600 + traffic_cost(settings, network),
         "energy_kwh": of_all(settings.watts or 0, settings.workers) * time_s / 3.6e6,
         "goodput": 1 - lost_s / time_s if time_s else 1.0,
     }
-    return {name: found[name] for name in settings.accounts}
+    return {name: totals[name] for name in settings.accounts}

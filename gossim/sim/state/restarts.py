@@ -13,10 +13,10 @@ from ...units import ticks
 from ..core.clock import Clock
 
 
-class Saved(NamedTuple):
+class WorkerCheckpoint(NamedTuple):
     """Copies of a worker's parameters and optimizer, and of the rows that its algorithm holds; and its counts."""
 
-    own: list[int]
+    model: list[int]
     held: list[int]
     gradients: int
     optimizer_steps: int
@@ -29,7 +29,7 @@ class Restarts:
     def __init__(self, settings: Restart, clock: Clock, program: Program):
         self.settings, self.clock, self.program = settings, clock, program
         self.lost = self.since = 0
-        self._saved: dict[int, Saved] = {}
+        self._saved: dict[int, WorkerCheckpoint] = {}
         self._loading: set[int] = set()
         self._saving: simpy.Event | None = None
 
@@ -37,7 +37,7 @@ class Restarts:
         """Save if that is due, or after a restart load what the algorithm held. All workers come at the same tick."""
         if worker.index in self._loading:
             self._loading.remove(worker.index)
-            self._copy(self._held(worker), self._saved[worker.index].held)
+            self._copy(self._algorithm_rows(worker), self._saved[worker.index].held)
         elif worker.index not in self._saved:
             self._save(worker)
         elif self.clock.now - self.since >= ticks(self.settings.checkpoint_every_s):
@@ -53,7 +53,7 @@ class Restarts:
         self.lost, self._saving, steps = self.lost + self.clock.now - self.since, None, 0
         for worker in workers:
             saved = self._saved[worker.index]
-            self._copy(_own(worker), saved.own)
+            self._copy(_model_rows(worker), saved.model)
             worker.gradients, steps = saved.gradients, steps + worker.taken - saved.taken
             if worker.optimizer:
                 worker.optimizer.steps = saved.optimizer_steps
@@ -63,14 +63,16 @@ class Restarts:
 
     def _save(self, worker: Any) -> None:
         if before := self._saved.get(worker.index):
-            for row in before.own + before.held:
+            for row in before.model + before.held:
                 self.program.rows.release(row)
-        own, held = ([self.program.copy(row) for row in rows] for rows in (_own(worker), self._held(worker)))
+        model, held = (
+            [self.program.copy(row) for row in rows] for rows in (_model_rows(worker), self._algorithm_rows(worker))
+        )
         steps = worker.optimizer.steps if worker.optimizer else 0
-        self._saved[worker.index] = Saved(own, held, worker.gradients, steps, worker.taken)
+        self._saved[worker.index] = WorkerCheckpoint(model, held, worker.gradients, steps, worker.taken)
 
     @staticmethod
-    def _held(worker: Any) -> list[int]:
+    def _algorithm_rows(worker: Any) -> list[int]:
         return list(worker.drafts) if worker.context.with_gradients else []
 
     def _copy(self, rows: list[int], saved: list[int]) -> None:
@@ -78,5 +80,5 @@ class Restarts:
             self.program.combine(row, [(1.0, copy)])
 
 
-def _own(worker: Any) -> list[int]:
+def _model_rows(worker: Any) -> list[int]:
     return [worker.row, *(worker.optimizer.state if worker.optimizer else ())]

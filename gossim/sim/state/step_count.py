@@ -14,10 +14,10 @@ from .protocols import Stepping
 UNLIMITED = 2**30
 """Steps."""
 
-LATEST = 2**61
+MAX_PLANNING_TICK = 2**61
 """A tick after about a month of simulated time. Later planned steps might not fit into the numbers of an array."""
 
-MANY_STEPS, OF_EACH = 2**16, 8
+MAX_PENDING, MAX_PENDING_PER_WORKER = 2**16, 8
 """Steps and merges that are stored before they are processed: this many in total, or for each worker, whichever is
 more.
 """
@@ -43,7 +43,7 @@ class Steps:
         self.stepwise, self.ages = stepwise, network.ages
         self.taken = self.ahead = 0
         self.workers: Sequence[Stepping] = ()
-        self._reckoning = self._last = False
+        self._update_scheduled = self._near_end = False
 
     def plannable(self, worker: Stepping) -> int:
         """Return how many steps `worker` may plan at once; 0 if none.
@@ -52,11 +52,11 @@ class Steps:
         time.
         """
         plain = worker.optimizer is None or worker.optimizer.plain
-        if self.stepwise or not plain or self.clock.now > LATEST:
+        if self.stepwise or not plain or self.clock.now > MAX_PLANNING_TICK:
             return 0
         if self.limit == math.inf:
             return UNLIMITED
-        return 1 if self._last else max(0, int(self._room()) // len(self.workers) - 1)
+        return 1 if self._near_end else max(0, int(self._unplanned_steps()) // len(self.workers) - 1)
 
     def stepped(self, worker: int) -> None:
         """Count a step of this worker. The last requested step ends the run at the end of this instant.
@@ -89,23 +89,27 @@ class Steps:
 
     def reckon(self) -> None:
         """Count every worker's steps up to now, and compute the ages of merged messages."""
-        self._reckoning = False
+        self._update_scheduled = False
         self.settle()
         self.ages.reckon(self.network.in_flight)
 
-    def _room(self) -> float:
+    def _unplanned_steps(self) -> float:
         """Return the number of steps before the run ends that are neither taken nor planned."""
         return self.limit - self.taken - self.ahead
 
     def _count(self, steps: int) -> None:
         before, self.taken = self.taken, self.taken + steps
-        if self.limit < math.inf and not self._last and self._room() <= 3 * len(self.workers):
-            self._last = True
+        if self.limit < math.inf and not self._near_end and self._unplanned_steps() <= 3 * len(self.workers):
+            self._near_end = True
             for worker in self.workers:
                 if worker.stretch is not None:
                     worker.stretch.cut()
         if before < self.limit <= self.taken:
             self.end()
-        if self.ages.kept > MANY_STEPS and self.ages.kept > OF_EACH * len(self.workers) and not self._reckoning:
-            self._reckoning = True
+        if (
+            self.ages.kept > MAX_PENDING
+            and self.ages.kept > MAX_PENDING_PER_WORKER * len(self.workers)
+            and not self._update_scheduled
+        ):
+            self._update_scheduled = True
             self.clock.after_all(self.clock.now_s, self.reckon)

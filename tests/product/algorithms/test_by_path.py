@@ -183,7 +183,7 @@ def test_a_class_in_a_notebook_is_in_main(monkeypatch: pytest.MonkeyPatch) -> No
         ({"name": "gosgd_pusj"}, ".name = gosgd_pusj: unknown name; did you mean 'gosgd_push'?"),
     ],
 )
-def test_a_users_algorithm_that_cannot_be_used_is_refused_with_the_reason(
+def test_a_users_algorithm_that_cannot_be_used_is_rejected_with_the_reason(
     algorithm: dict[str, object], expected: str
 ) -> None:
     with pytest.raises(gossim.ScenarioError) as error:

@@ -124,11 +124,11 @@ def test_bytes_sent_are_what_the_docstring_says(name: str) -> None:
     assert sent(parameters) == formula(parameters)
 
 
-def test_the_elastic_move_that_comes_first_is_that_of_the_steps_taken() -> None:
+def test_easgd_bytes_count_the_initial_elastic_update() -> None:
     assert sent({**algorithms.ALGORITHMS["easgd"], "order": "move_first"}) == K // 2 * M * 2 * N
 
 
-def test_what_is_sent_while_computing_is_that_of_the_step_begun() -> None:
+def test_bytes_sent_while_computing_include_the_current_step() -> None:
     assert sent({"name": "dpsgd", "order": "combine_then_adapt"}) == (K + 1) * M * DEGREE * N
     assert sent({"name": "osgp", "outstanding": "many"}) == K * M * DEGREE * N
 
@@ -148,7 +148,7 @@ def test_compressed_messages_have_the_bytes_counted_by_hand(compression: Any, dt
 
 @pytest.mark.sample("decoupled_diloco", "diloco", "eager_sgd", "gosgd_pull", "hop")
 @pytest.mark.parametrize("name", sorted(ALGORITHMS))
-def test_what_is_remembered_of_rounds_is_bounded(name: str) -> None:
+def test_round_ledger_memory_is_bounded(name: str) -> None:
     """Who was heard in which round, however often a worker had to wait for a neighbour."""
     arm = only_arm(
         algorithm=algorithms.ALGORITHMS[name], topology=algorithms.on_a_ring(name), until={"gradient_steps": 500}

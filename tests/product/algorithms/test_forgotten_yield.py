@@ -59,7 +59,7 @@ class YieldsLater(gossim.Algorithm):
             w.step(gradient)
 
 
-def test_check_algorithm_ends_without_any_yield_and_accepts_a_later_one():
+def test_check_algorithm_rejects_no_yield_and_accepts_a_deferred_one():
     with pytest.raises(gossim.RunError, match="its method `worker` must yield"):
         check_algorithm(NeverYields())
     check_algorithm(YieldsLater(), clusters=1)

@@ -31,7 +31,7 @@ def refused(algorithm: dict[str, Any], **sections: Any) -> bool:
 
 
 @pytest.mark.parametrize("name", sorted(REGISTRY))
-def test_an_algorithm_is_refused_without_what_its_needs_say(name: str) -> None:
+def test_an_algorithm_is_rejected_if_its_requirements_are_not_met(name: str) -> None:
     cls, reliable, unreliable = REGISTRY[name], ALGORITHMS[name], UNRELIABLE[name]
     assert not refused(reliable)
     assert refused(unreliable, **CRASH) == cls.all_up
@@ -71,7 +71,7 @@ def test_needs_are_listed_for_every_algorithm() -> None:
     assert shown["extra"] == ("its neighbours", all_of_it)
 
 
-def test_the_map_of_the_families_has_every_algorithm():
+def test_the_family_table_lists_every_algorithm():
     page = (ROOT / "docs" / "algorithms.md").read_text(encoding="utf-8")
     rows = [
         line.split("|")[1:-1]

@@ -47,7 +47,9 @@ def run(steps, **algorithm):
         (2, 1, 0.0),
     ],
 )
-def test_only_what_no_step_hides_takes_time(fragments: int, late: int, seconds: float, barrier: bool) -> None:
+def test_only_communication_that_is_not_overlapped_takes_time(
+    fragments: int, late: int, seconds: float, barrier: bool
+) -> None:
     ring = {"name": "ring", "events": True, "barrier": barrier}
     world = run(9, fragments=fragments, overlap_steps=late, collective=ring)
     assert world.clock.now_s == pytest.approx(9 + 2 * seconds)
@@ -56,7 +58,7 @@ def test_only_what_no_step_hides_takes_time(fragments: int, late: int, seconds: 
 
 
 @pytest.mark.parametrize("fragments", [1, 2, 4])
-def test_what_is_sent_at_once_falls_by_the_number_of_fragments(fragments: int) -> None:
+def test_message_size_is_divided_by_the_number_of_fragments(fragments: int) -> None:
     """The bytes of the first average, which begins after H/P steps, are a P-th of the vector's, and so is its time."""
     assert run(4 // fragments, fragments=fragments).network.bytes_sent == 2 * 3 * 384 // fragments
     intervals = run(9, fragments=fragments).timeline.intervals
@@ -64,7 +66,7 @@ def test_what_is_sent_at_once_falls_by_the_number_of_fragments(fragments: int) -
     assert times == {0.6 / fragments}
 
 
-def test_what_is_hidden_is_on_the_timeline() -> None:
+def test_overlapped_communication_is_on_the_timeline() -> None:
     """Averages of 0.3 s begin at 2 and 4 s."""
     intervals = [i for i in run(5, fragments=2, overlap_steps=1).timeline.intervals if i.worker == 1]
     messages = [(i.start_s, i.end_s, i.size_bytes) for i in intervals if i.activity == "message"]
@@ -72,7 +74,7 @@ def test_what_is_hidden_is_on_the_timeline() -> None:
     assert {i.activity for i in intervals} == {"message", "computing"}
 
 
-def test_what_a_step_does_not_hide_is_waited_for() -> None:
+def test_workers_wait_for_communication_longer_than_the_overlap() -> None:
     """1.2 s, of which a step hides 1 s."""
     slow = {**NETWORK, "bandwidth_bytes_per_s": 480.0}
     arm = only_arm(
@@ -98,7 +100,7 @@ def test_executors_agree_where_workers_of_streaming_diloco_fail(parameters: str)
     assert ledger(arm, 0, True, 50) == ledger(arm, 0, False, 50)
 
 
-def test_after_a_crash_all_fragments_come_together_again() -> None:
+def test_all_fragments_reach_consensus_after_a_crash() -> None:
     """A worker that begins again at x⁰, when the others are at an odd fragment, is led back to the others' θ."""
     crash = {"name": "crash", "workers": [1], "at_s": 1.03, "back_after_s": 0.5, "parameters": "reset"}
     arm = only_arm(
@@ -112,7 +114,7 @@ def test_after_a_crash_all_fragments_come_together_again() -> None:
     torch.testing.assert_close(rows, rows[:1].expand_as(rows), rtol=0, atol=1e-6)
 
 
-def test_the_outer_schedule_goes_on_when_a_worker_recovers() -> None:
+def test_the_outer_schedule_continues_when_a_worker_recovers() -> None:
     """The outer rate is 0 after the rounds of 0.2 and 0.4 s. Worker 1 is down for a moment in the fourth round."""
     outer = {"learning_rate": 1.0, "schedule": {"name": "step", "over_steps": 2, "factor": 0.0}}
     arm = only_arm(
@@ -139,7 +141,7 @@ def test_the_outer_schedule_goes_on_when_a_worker_recovers() -> None:
         ({"mix": 1.0}, "mix = 1.0"),
     ],
 )
-def test_unfit_fragments_are_refused(setting: dict[str, Any], rule: str) -> None:
+def test_incompatible_fragments_are_rejected(setting: dict[str, Any], rule: str) -> None:
     with pytest.raises(ScenarioError, match=rule):
         scenario(algorithm={"name": "diloco", "period": 4, **OUTER, **setting})
 
@@ -155,7 +157,7 @@ def test_unfit_fragments_are_refused(setting: dict[str, Any], rule: str) -> None
         ({"name": "allreduce", "buckets": 41}, "buckets = 41: 41 buckets of 40 bytes are more than 40"),
     ],
 )
-def test_vectors_too_short_for_their_parts_are_refused_before_the_run(
+def test_vectors_too_short_for_their_parts_are_rejected_before_the_run(
     algorithm: dict[str, Any], rule: str, tmp_path: Path
 ) -> None:
     with pytest.raises(InputError, match=rule):

@@ -87,7 +87,7 @@ def test_rows_do_not_leak_when_workers_crash(name: str) -> None:
     assert len(rows) < 60
 
 
-def test_a_round_without_failures_has_no_use_for_a_timeout() -> None:
+def test_a_timeout_has_no_effect_without_failures() -> None:
     common = {"until": {"gradient_steps": 80}, "network": FREE}
     patient = trajectory(only_arm(algorithm={"name": "allreduce"}, **common))
     limited = trajectory(only_arm(algorithm={"name": "allreduce", "timeout_s": 100.0}, **common))
@@ -260,13 +260,13 @@ def synchronous(**sections: Any) -> Any:
     )
 
 
-def test_a_synchronous_round_waits_for_who_comes_back() -> None:
+def test_a_synchronous_round_waits_for_a_recovering_worker() -> None:
     """Down from 0.55 to 1.25 s: the round of 0.6 s ends at 1.25 s, without its gradient, and then there are 8 more."""
     world = world_of(synchronous(faults=[crash(2, 0.55, 0.7, "kept")]))
     assert steps_of(world) == [14, 14, 13, 14]
 
 
-def test_a_synchronous_round_goes_on_when_its_time_is_up() -> None:
+def test_a_synchronous_round_continues_after_its_timeout() -> None:
     """Rounds of 0.1 s; the sixth waits until 0.6 + 0.3 s, and the next ones for three only; back in at 1.6 s."""
     world = world_of(synchronous(timeout_s=0.3, faults=[crash(2, 0.55, 1.0, "kept")]))
     # By 0.9 s six rounds; 0.9 to 2.0 s eleven more; worker 2 joins at the end of the round of 1.55 s, at 1.6 s.
@@ -275,7 +275,7 @@ def test_a_synchronous_round_goes_on_when_its_time_is_up() -> None:
 
 @pytest.mark.parametrize("parameters", ["kept", "reset", "fetched"])
 @pytest.mark.parametrize("timeout_s", [None, 0.25])
-def test_synchronous_workers_are_at_one_x_whoever_fails(parameters: str, timeout_s: float | None) -> None:
+def test_synchronous_workers_stay_equal_under_failures(parameters: str, timeout_s: float | None) -> None:
     """At the end of every instant, all that take part have the same parameters and the same velocity, to the bit."""
     arm = synchronous(
         timeout_s=timeout_s,
@@ -324,7 +324,7 @@ def test_synchronous_workers_have_the_same_x_however_rounds_end(
             assert len({values[worker.row].numpy().tobytes() for worker in group.settled}) <= 1
 
 
-def test_a_run_stops_and_says_who_is_waited_for() -> None:
+def test_a_blocked_run_stops_and_names_the_missing_worker() -> None:
     message = r"at 0.6 s workers 0, 1, 3 wait for worker 2, down for good: give the algorithm a timeout_s"
     with pytest.raises(RunError, match=message):
         steps_of(world_of(synchronous(faults=[crash(2, 0.55)])))
@@ -356,7 +356,7 @@ def test_the_remaining_workers_of_a_ring_form_a_smaller_ring() -> None:
     assert stats[-1].messages_sent == 7 * 2 * 2 * 3
 
 
-def test_an_answer_that_is_lost_is_waited_for_no_longer_than_said() -> None:
+def test_waiting_for_a_lost_reply_ends_at_the_timeout() -> None:
     """The other worker is down for good: each of its pulls costs worker 0 a step of 0.1 s and 0.3 s of waiting."""
     arm = only_arm(
         algorithm={"name": "gosgd_pull", "pull_probability": 1.0, "timeout_s": 0.3},
@@ -419,7 +419,7 @@ def test_messages_not_completely_sent_before_a_crash_are_lost() -> None:
         ({"name": "churn", "mean_up_s": 1, "mean_down_s": 1}, "faults.0.parameters: is required"),
     ],
 )  # fmt: skip
-def test_impossible_faults_are_refused(fault: dict[str, Any], message: str) -> None:
+def test_impossible_faults_are_rejected(fault: dict[str, Any], message: str) -> None:
     with pytest.raises(ScenarioError, match=message):
         scenario(faults=[fault])
 
@@ -463,7 +463,7 @@ def test_a_returning_worker_is_not_in_the_mean() -> None:
         assert torch.equal(present, present[:1].expand_as(present))
 
 
-def test_probes_leave_out_who_is_down() -> None:
+def test_probes_exclude_workers_that_are_down() -> None:
     """The mean and the distances are of those that are up: the others' x would pull them away."""
     results = gossim.run(
         scenario(
@@ -502,7 +502,7 @@ def test_weights_do_not_vanish_however_much_is_lost() -> None:
 
 
 @pytest.mark.parametrize("parameters", ["kept", "reset"])
-def test_when_all_are_down_at_once_nobody_has_the_common_x(parameters: str) -> None:
+def test_the_shared_parameters_are_lost_when_all_workers_are_down(parameters: str) -> None:
     """Synchronous workers that come back from nothing begin where the fault says."""
     faults = [{**crash(m, 1.05, 0.2 + m / 100, parameters)} for m in range(4)]
     _, stats, rows = trajectory(
@@ -516,7 +516,7 @@ def test_when_all_are_down_at_once_nobody_has_the_common_x(parameters: str) -> N
 
 
 @pytest.mark.parametrize("name", sorted(ALGORITHMS))
-def test_a_short_outage_slows_nobody_down_for_good(name: str) -> None:
+def test_a_short_outage_causes_no_permanent_slowdown(name: str) -> None:
     """Worker 2 is down three times, for 5 s in all. Without a timeout, an algorithm either copes with that or is
     refused."""
     outages = [crash(2, at_s, down_s, "kept") for at_s, down_s in ((3.1, 1.8), (6.1, 2.2), (20.2, 1.0))]

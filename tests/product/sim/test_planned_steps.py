@@ -118,7 +118,7 @@ def test_times_beyond_the_range_of_an_integer_array_are_exact() -> None:
         assert (world.gradient_steps, world.clock.now_s) == (steps, end_s)
 
 
-def test_the_age_of_messages_of_a_run_that_broke_is_of_those_that_are_reckoned() -> None:
+def test_staleness_of_a_failed_run_covers_only_processed_messages() -> None:
     def staleness(every_s: float) -> tuple[float | None, float | None]:
         faults = [{"name": "crash", "workers": [0, 1, 2, 3], "at_s": 20.0}]
         world = world_of(only_arm(until={"time_s": 50}, faults=faults, probe={"every_s": every_s}))
@@ -167,7 +167,7 @@ class Odd(Algorithm):
         ("compute", RunError, "only one process"),
     ],
 )
-def test_operations_that_conflict_with_planned_steps_are_refused(what: str, error: Any, wanted: str) -> None:
+def test_operations_that_conflict_with_planned_steps_are_rejected(what: str, error: Any, wanted: str) -> None:
     arm = only_arm(until={"time_s": 5}).model_copy(update={"algorithm": Odd(what=what)})
     with pytest.raises(error, match=wanted):
         trajectory(arm)

@@ -48,7 +48,7 @@ def run(question: str) -> Any:
     return world
 
 
-def test_the_method_that_is_named_answers_where_it_is_asked() -> None:
+def test_the_named_handler_runs_on_the_receiving_node() -> None:
     HEARD.clear()
     world = run("meet")
     assert HEARD == [(0.35, 2, 0), (0.6, 2, 2)]
@@ -60,7 +60,7 @@ def test_the_method_that_is_named_answers_where_it_is_asked() -> None:
     ("question", "near"),
     [("met", "; did you mean 'meet'?"), ("give_halve", "; did you mean 'give_half'?"), ("alone", "valid: ")],
 )
-def test_a_name_without_a_method_is_refused(question: str, near: str) -> None:
+def test_a_name_without_a_method_is_rejected(question: str, near: str) -> None:
     with pytest.raises(RunError, match=rf"has no method {question}\(self, node, message, reply\)") as refused:
         run(question)
     assert near in str(refused.value)

@@ -27,7 +27,7 @@ WAYS = {**{name: ALGORITHMS[name] for name in COMPRESSING}, "streaming diloco": 
 """All that compress, and DiLoCo in fragments. Of `decoupled_diloco`, the parameters have fragments anyway."""
 
 
-def test_all_that_send_can_compress() -> None:
+def test_every_communicating_algorithm_supports_compression() -> None:
     assert [name for name, cls in REGISTRY.items() if not can_compress(cls)] == ["sgd"]
 
 
@@ -109,7 +109,7 @@ def rows_of(bits: int, count: int, v: np.ndarray, chunk: int = 512) -> np.ndarra
 
 @pytest.mark.sample("5")
 @pytest.mark.parametrize("bits", [2, 5])
-def test_quantized_numbers_are_right_in_the_mean(bits: int) -> None:
+def test_quantization_is_unbiased(bits: int) -> None:
     """Each is m/s · (⌊·⌋ or ⌈·⌉), and the mean is v within five standard errors."""
     v, levels, count = np.random.default_rng(2).standard_normal(12), 2 ** (bits - 1) - 1, 4000
     drawn = rows_of(bits, count, v)
@@ -182,7 +182,7 @@ def test_compressed_fragments_have_the_stated_size(kind: Any, size: int) -> None
     assert sent("decoupled_diloco", 0.35, **parts, quorum=8) == 8 * (size + 800)
 
 
-def test_what_is_passed_on_whole_takes_its_time() -> None:
+def test_all_gather_of_compressed_vectors_takes_the_expected_time() -> None:
     """p − 1 rounds of a tenth of 1,000 numbers, whose places count as much: 7 · (0.01 + 800/10⁴) s, formula or not."""
     for events in (False, True):
         ring = {"name": "ring", "events": events}
@@ -213,7 +213,7 @@ def test_what_is_passed_on_whole_takes_its_time() -> None:
         ({"name": "downpour", "compression": {"name": "quantize", "bits": 1}}, {}, "bits = 1: must be a whole number"),
     ],
 )
-def test_compression_that_does_not_fit_is_refused(algorithm: dict[str, Any], more: dict[str, Any], rule: str) -> None:
+def test_incompatible_compression_is_rejected(algorithm: dict[str, Any], more: dict[str, Any], rule: str) -> None:
     with pytest.raises(ScenarioError, match=rule):
         only_arm(algorithm={"compression": TOP, **algorithm}, **more)
 

@@ -64,7 +64,7 @@ def test_random_k_keeps_the_stated_number_of_entries_unchanged(seed: int, step: 
 
 
 @pytest.mark.parametrize("fraction", [0.07, 0.14, 0.28, 0.55, 0.56, 0.57, 0.58])
-def test_a_rounding_keeps_no_number_more(fraction: float) -> None:
+def test_float_rounding_does_not_increase_the_kept_count(fraction: float) -> None:
     """0.07 · 100 is 7.000000000000001 in floating point, and 7 numbers are to be kept."""
     assert np.count_nonzero(compressed([TopKFunction(fraction)], rows(0, 1, 100))) == round(100 * fraction)
 
@@ -152,7 +152,7 @@ def test_compression_agrees_one_at_a_time_and_many_at_once(name: str) -> None:
 
 
 @pytest.mark.parametrize(("name", "numbers_each"), [("random_k", 1), ("top_k", 2)])
-def test_bytes_that_are_whole_are_not_rounded_up(name: str, numbers_each: int) -> None:
+def test_integer_byte_counts_are_not_rounded_up(name: str, numbers_each: int) -> None:
     """Of 100 numbers of 8 bytes; 0.07 · 800 is 56.00000000000001 in floating point."""
     for hundredths in range(1, 100):
         compression = {"name": name, "fraction": hundredths / 100}

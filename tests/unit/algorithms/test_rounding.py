@@ -83,7 +83,7 @@ def test_averages_over_all_and_rounds_with_neighbours_have_their_own_sizes() -> 
         assert world.network.bytes_sent == (3 * 4 * 3 + 7 * 4 * 2) * SMALL
 
 
-def test_a_part_is_rounded_by_itself() -> None:
+def test_a_fragment_is_quantized_separately() -> None:
     """Of 100 numbers 30, of 4 bits each, and one of 64 bits: 23 bytes, from each of four workers to all others."""
     world = world_of(
         only_arm(algorithm=rounded("sparta"), compute={"time_s": 0.1}, network=IMMEDIATE, until={"time_s": 1.05})
@@ -92,7 +92,7 @@ def test_a_part_is_rounded_by_itself() -> None:
     assert world.network.bytes_sent == 10 * 4 * 3 * 23
 
 
-def test_only_what_leaves_a_group_is_rounded() -> None:
+def test_only_messages_between_groups_are_quantized() -> None:
     algorithm = rounded("hierarchical", push_probability=1.0)
     world = world_of(only_arm(algorithm=algorithm, compute={"time_s": 0.1}, network=IMMEDIATE, until={"time_s": 1.05}))
     list(world.windows(100, 10**9))
@@ -101,7 +101,7 @@ def test_only_what_leaves_a_group_is_rounded() -> None:
 
 @pytest.mark.parametrize("name", ROUNDING)
 @pytest.mark.parametrize("compression", ["sign", {"name": "top_k", "fraction": 0.4}])
-def test_what_leaves_something_out_is_refused(name: str, compression: Any) -> None:
+def test_sparsifying_parameters_is_rejected(name: str, compression: Any) -> None:
     with pytest.raises(ScenarioError, match="must be quantize, or none: the parameters themselves are sent"):
         only_arm(algorithm={**ALGORITHMS[name], "compression": compression})
 
