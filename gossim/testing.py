@@ -1,6 +1,6 @@
-"""Checks for your own algorithm, on small random clusters.
+"""Checks for a custom algorithm, run on small random clusters.
 
-They need no test runner: a violation is raised as an error, with a note that describes the cluster.
+They need no test runner: a violation raises an error, with a note that describes the cluster.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ __all__ = ["check_algorithm", "events", "trajectory", "transfer_times"]
 TIMES = (0.1, {"distribution": "expon", "scale": 0.1}, {"distribution": "lognorm", "s": 1.0, "scale": 0.07})
 LATENCIES = (0.0, 0.02, 0.1, {"distribution": "gamma", "a": 2.0, "scale": 0.02})
 TIMING_RUN_S, TRAINING_RUN_S = 24.0, 3.0
-"""Simulated seconds of the runs without and with gradients."""
+"""The simulated duration of the timing-only runs and of the runs with gradients."""
 
 
 def check_algorithm(
@@ -43,26 +43,26 @@ def check_algorithm(
     alone_is_sgd: bool = True,
     **sections: Any,
 ) -> None:
-    """Run an algorithm on random clusters of 1 to 5 workers, and check the rules for every algorithm.
+    """Run an algorithm on random clusters of 1 to 5 workers, and check the invariants that all algorithms share.
 
     - Both executors give the same parameters.
     - Recording the timeline changes neither parameters nor timing.
-    - Weights, if there are any, sum to exactly 1 at every event.
+    - Mixing weights, if there are any, sum to exactly 1 at every event.
     - No worker waits forever.
-    - Rows and messages are given back.
-    - A single worker does what plain SGD does.
+    - Rows and messages are released.
+    - With one worker, the algorithm is plain SGD.
 
     Args:
         algorithm: The algorithm, or its section of a scenario.
         clusters: The number of clusters to draw.
         seed: The seed from which they are drawn.
-        faults: Whether workers also go down and recover, and messages are lost.
-        alone_is_sgd: Whether to check that a single worker does what plain SGD does.
+        faults: Whether workers also fail and recover, and messages are lost.
+        alone_is_sgd: Whether to check that the algorithm is plain SGD with one worker.
         **sections: Sections for each scenario, such as `workers=4` or `topology={"name": "ring"}`.
 
     Raises:
         AssertionError: If a check fails.
-        ScenarioError: If the scenario refuses the algorithm.
+        ScenarioError: If the scenario rejects the algorithm.
         RunError: If the run fails.
     """
     for number in range(clusters):
@@ -115,9 +115,9 @@ def arm_of(algorithm: dict[str, Any] | Algorithm, cluster: dict[str, Any]) -> Ar
 
 
 def check_timing(arm: Arm, seed: int = 0) -> None:
-    """Check weights, waiting and rows in use, event by event, without gradients."""
+    """Check the sum of the weights, the workers' progress and the rows in use, event by event."""
     world, end_s = World(arm, arm.algorithm, seed, 40, steps_limit(arm), one=Fraction(1)), arm.until.time_s or math.inf
-    early, late = 0, math.inf  # rows in use: the most in the first quarter, the fewest in the last
+    early, late = 0, math.inf  # rows in use: the maximum in the first quarter, the minimum in the last
     computed: list[int] = []
     while not world.finished:
         world.clock.step()
@@ -134,22 +134,22 @@ def check_timing(arm: Arm, seed: int = 0) -> None:
             computed = [worker.gradients for worker in world.workers]
     for worker, before in zip(world.workers, computed, strict=True):
         stuck = worker.takes_part and worker.gradients == before
-        assert not stuck, f"worker {worker.index} computes nothing after {end_s / 2:g} s: it waits for what never comes"
+        assert not stuck, f"worker {worker.index} computes nothing after {end_s / 2:g} s: it appears to wait forever"
     assert late <= early, (
-        f"{early} rows at most are kept in the beginning, and {late} at least in the end: give rows back (step, drop, "
-        "give_back), and use up messages (merge, use_up, discard)"
+        f"the rows in use grow from at most {early} to at least {late}: release rows (step, drop, give_back) and "
+        "messages (merge, use_up, discard)"
     )
 
 
 def rows_held(world: World) -> int:
-    """Return the number of rows in use, without those in messages that have not arrived."""
+    """Return the number of rows in use, excluding those of messages in flight."""
     arrived = sum(len(message.rows) for w in world.workers for message in (*w.mailbox, *w.in_hand))
     sent = sum(len(message.rows) for message in world.network.in_flight)
     return sum(holders > 0 for holders in world.program.rows.holders) - sent + arrived
 
 
 def check_executors(arm: Arm, seed: int = 0) -> None:
-    """Check that the batched executor, in small windows, agrees with the reference, which has an event per step."""
+    """Check that the batched executor with small windows agrees with the reference executor run step by step."""
     from .execute.reference import Reference
 
     _, stats, rows = trajectory(arm, Reference, seed, window=10**9, stepwise=True)
@@ -169,12 +169,12 @@ def check_recording(arm: Arm, seed: int = 0) -> None:
 
 
 def check_single_worker(arm: Arm, plain: Arm, seed: int = 0) -> None:
-    """Check that a single worker sends nothing and does what `plain` does."""
+    """Check that a single worker sends nothing and follows the same trajectory as the arm `plain`."""
     (_, stats, rows), (_, plain_stats, plain_rows) = (trajectory(entry, seed=seed) for entry in (arm, plain))
     steps, plain_steps = stats[-1].gradient_steps, plain_stats[-1].gradient_steps
-    assert not stats[-1].bytes_sent, f"a worker that is alone sends {stats[-1].bytes_sent} bytes"
-    assert steps == plain_steps, f"a worker that is alone takes {steps} steps where SGD takes {plain_steps}"
-    check_close(rows, plain_rows, "the parameters of a worker that is alone are not those of SGD")
+    assert not stats[-1].bytes_sent, f"a single worker sends {stats[-1].bytes_sent} bytes"
+    assert steps == plain_steps, f"a single worker takes {steps} steps where SGD takes {plain_steps}"
+    check_close(rows, plain_rows, "the parameters of a single worker differ from those of SGD")
 
 
 def check_close(rows: list[Any], others: list[Any], rule: str) -> None:
@@ -183,7 +183,7 @@ def check_close(rows: list[Any], others: list[Any], rule: str) -> None:
 
 
 def transfer_times(rates: Sequence[tuple[float, float]], flows: Sequence[tuple[int, int, float, float]]) -> list[float]:
-    """Return when each transfer ends if links are `fair`, in seconds.
+    """Return the time in seconds at which each transfer finishes, with `fair` link sharing.
 
     Args:
         rates: For each worker, the bytes per second that it can send and that it can receive.
@@ -224,14 +224,14 @@ def trajectory(
 
     Args:
         arm: An arm of a scenario.
-        executor: The class of the executor; by default the batched one.
+        executor: The executor class. Defaults to the batched executor.
         seed: The seed of the run.
-        window: The number of operations by which the clock may run ahead.
-        problem: A problem instead of the arm's.
+        window: The number of gradients by which the timing plane may run ahead of the executor.
+        problem: A problem that replaces the arm's.
         **more: Options of the world, such as `stepwise=True`.
 
     Returns:
-        The world after its run, the facts of each probe, and the probed rows, a tensor `(M, dim)` for each probe.
+        The finished world, the statistics of each probe, and the probed parameters as one tensor `(M, dim)` per probe.
     """
     from .execute.batched import Batched
     from .problems.build import build, device_named
@@ -252,7 +252,7 @@ def trajectory(
 
 
 def events(arm: Arm, seed: int = 0, problem: Any = None) -> Iterator[tuple[World, dict[int, Any]]]:
-    """Go through a run event by event.
+    """Iterate over a run event by event.
 
     Worker m is `w = world.workers[m]`: its parameters are `rows[w.row]`, and its weight is `w.alpha`. A message in
     `world.network.in_flight` carries `rows[message.row]` and `message.alpha`. A row that was freed keeps its content
@@ -261,10 +261,10 @@ def events(arm: Arm, seed: int = 0, problem: Any = None) -> Iterator[tuple[World
     Args:
         arm: An arm of a scenario.
         seed: The seed of the run.
-        problem: A problem instead of the arm's.
+        problem: A problem that replaces the arm's.
 
     Yields:
-        The world, before the first event and after each one, and its rows, tensors `(dim,)` by number.
+        The world and a mapping from each row to its tensor `(dim,)`, before the first event and after every event.
     """
     from .execute.reference import Reference
     from .problems.build import build, device_named

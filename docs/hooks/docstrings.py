@@ -1,7 +1,7 @@
-"""Turn the plain text of docstrings into Markdown.
+"""Convert the plain text of docstrings to Markdown.
 
-Sources become links: `arXiv:1611.09726` and `doi:10.1214/aoms/1177729586`. What begins with
-`Worker:`, `Server:`, `Invariant:`, `Cost:`, `Evidence:`, `Differences:` or `Source:` becomes its own paragraph.
+Sources become links: `arXiv:1611.09726` and `doi:10.1214/aoms/1177729586`. Text that starts with `Worker:`, `Server:`,
+`Invariant:`, `Cost:`, `Evidence:`, `Differences:` or `Source:` becomes a separate paragraph.
 """
 
 import re
@@ -38,7 +38,7 @@ class Terms(Preprocessor):
 
 class Sentences(Extension):
     def extendMarkdown(self, md: Markdown) -> None:
-        md.preprocessors.register(Terms(md), "terms", 15)  # after fenced code, which is put aside at 25
+        md.preprocessors.register(Terms(md), "terms", 15)  # after fenced code, which is extracted at priority 25
         md.inlinePatterns.register(SourceLink(SOURCE, md), "source", 75)  # after code spans, at 190
 
 

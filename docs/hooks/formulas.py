@@ -1,4 +1,4 @@
-"""Formulas in LaTeX, `$x$` and `$$x$$`, become MathML when the site is built: browsers show it without any script."""
+"""Convert LaTeX formulas, `$x$` and `$$x$$`, to MathML at build time, so that browsers need no script."""
 
 import re
 from html import unescape
@@ -11,8 +11,8 @@ FORMULA = re.compile(r'<(span|div) class="arithmatex">\\[(\[](.*?)\\[)\]]</\1>',
 def on_page_content(html: str, **_: object) -> str:
     def formula(place: re.Match) -> str:
         tag, latex = place.groups()
-        braced = re.sub(r"\\mathbb (\w)", r"\\mathbb{\1}", unescape(latex))  # the only form that becomes a letter
-        written = convert(braced, display="block" if tag == "div" else "inline")
-        return f'<{tag} class="formula">{written}</{tag}>'
+        braced = re.sub(r"\\mathbb (\w)", r"\\mathbb{\1}", unescape(latex))  # the converter requires the braces
+        rendered = convert(braced, display="block" if tag == "div" else "inline")
+        return f'<{tag} class="formula">{rendered}</{tag}>'
 
     return FORMULA.sub(formula, html)

@@ -9,6 +9,6 @@ from gossim.scenario.json_schema import json_schema
 
 
 def on_files(files: Files, *, config: MkDocsConfig) -> Files:
-    written = json.dumps(json_schema(), indent=1, ensure_ascii=False) + "\n"
-    files.append(File.generated(config, "scenario.schema.json", content=written))
+    rendered = json.dumps(json_schema(), indent=1, ensure_ascii=False) + "\n"
+    files.append(File.generated(config, "scenario.schema.json", content=rendered))
     return files

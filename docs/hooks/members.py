@@ -1,12 +1,12 @@
-"""What a scenario can name, listed from the registries: what is registered is on its page without being added to it.
+"""Expand markers in the reference pages from the registries, so that every registered class is documented.
 
-`<!-- each of gossim.algorithms.ALGORITHMS -->`: all that a registry holds, under the names that scenarios use.
-`<!-- each file of gossim.theory -->`: the modules of a package, with all that they define.
+`<!-- each of gossim.algorithms.ALGORITHMS -->`: every entry of a registry, under the names that scenarios use.
+`<!-- each file of gossim.theory -->`: the modules of a package, with their members.
 `<!-- one: gossim.settings.Until as until -->`: a single section of a scenario.
 `<!-- whole: gossim.Results as {…} -->`: an object with its members, and options of mkdocstrings.
 
-Of each there is its docstring and, where it has parameters, these with their rules and defaults, as `gossim list` tells
-them. For readers of the repository, a list with links to the code follows each marker; running this file writes them.
+Each entry shows its docstring and its parameters, with constraints and defaults as in `gossim list`. For readers of the
+repository, each marker is followed by a list of links to the code. Run this file to regenerate these lists.
 """
 
 import inspect
@@ -26,7 +26,7 @@ PLACE = re.compile(r"^<!-- (each of|each file of|one:|whole:) (.+?)(?: as (.+))?
 
 
 def entry(name: str, path: str, level: int, options: str = "") -> str:
-    """The block that mkdocstrings replaces by what stands in the docstring."""
+    """Return the block that mkdocstrings replaces with the docstring."""
     return f'''::: {path}
     options: {{heading: "{name}", toc_label: "{name}", heading_level: {level}{options}}}
 '''
@@ -34,8 +34,8 @@ def entry(name: str, path: str, level: int, options: str = "") -> str:
 
 def member(name: str, thing: type | Callable, level: int) -> str:
     lines = parameters(thing) if isinstance(thing, type) and issubclass(thing, BaseModel) else []
-    written = entry(name, f"{thing.__module__}.{thing.__qualname__}", level, ", members: false")
-    return written + "".join(f"\n- `{line}`" for line in lines) + "\n"
+    rendered = entry(name, f"{thing.__module__}.{thing.__qualname__}", level, ", members: false")
+    return rendered + "".join(f"\n- `{line}`" for line in lines) + "\n"
 
 
 def files(package: ModuleType, level: int) -> str:
@@ -57,7 +57,7 @@ def on_page_markdown(markdown: str, **_: object) -> str:
 
 
 def link(name: str, thing: Any) -> str:
-    """A line with the first sentence of the docstring, and a link to the file that has the rest."""
+    """Return a list item with the first sentence of the docstring and a link to the source file."""
     file = Path(inspect.getfile(inspect.unwrap(thing))).resolve().relative_to(ROOT).as_posix()
     sentence = re.split(r"(?<=\.)(?<!al\.)\s|\n\n", inspect.getdoc(thing) or "")[0]
     return f"\n- [`{name}`](../../{file}): {' '.join(sentence.split())}"

@@ -1,4 +1,4 @@
-"""Makes pages that are written for the repository work on the site: the changelog is a page, and the animation runs."""
+"""Adapt pages written for the repository to the site: add the changelog as a page, and embed the animation."""
 
 import re
 from pathlib import Path

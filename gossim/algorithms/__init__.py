@@ -62,6 +62,7 @@ ALGORITHMS: Mapping[str, type[Algorithm]] = _LazyRegistry()
 
 
 AnyAlgorithm = Annotated[Algorithm, ChosenBy("name", ALGORITHMS, _by_path.parse_algorithm, when=_by_path.is_path)]
+"""The type of a scenario's `algorithm` section: a built-in name or an import path, with its parameters."""
 
 __all__ = [
     "ALGORITHMS",

@@ -1,4 +1,4 @@
-"""Averages of the changes that a server has received."""
+"""Averages of the updates that a server has received."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ from ..sim.nodes.node import Node
 
 
 class UnitFunction(NamedTuple):
-    """v/‖v‖, or 0 if ‖v‖ is at most `roundings` times the rounding error of 1."""
+    """v/‖v‖, or 0 if ‖v‖ is at most `roundings` times the machine epsilon."""
 
     roundings: float = 0.0
 
 
 class NormFunction(NamedTuple):
-    """‖v‖ at every place."""
+    """A vector with ‖v‖ in every element."""
 
 
 class ProductFunction(NamedTuple):
-    """The product u v, element by element."""
+    """The element-wise product of u and v."""
 
 
 def mean(node: Node, weights: Sequence[float], rows: Sequence[int]) -> int:

@@ -1,4 +1,4 @@
-"""What an algorithm is: its parameters, and the sequential code of one worker."""
+"""The base class of all algorithms."""
 
 from __future__ import annotations
 
@@ -16,28 +16,35 @@ from ..sim.state.protocols import Process
 
 
 class Algorithm(Frozen):
-    """A distributed training algorithm. Its fields are the parameters that a scenario sets.
+    """A distributed training algorithm. Its fields are the hyperparameters that a scenario sets.
 
-    A built-in algorithm has a `name` that is a `Literal` with a default. A class in your own file needs none: its name
-    is the path from which it is imported, `package.module:Class`.
+    The `name` of a built-in algorithm is a `Literal` with a default. A custom class does not define one: its name is
+    its import path, `package.module:Class`.
 
-    To let a node answer, write a method and pass its name to `ask`: `w.ask(peer, "average", [w.row])` calls
-    `average(self, other, message, reply)` when the message has reached the node `other`.
+    To handle requests, define a method and pass its name to `ask`: `w.ask(peer, "average", [w.row])` calls
+    `average(self, other, message, reply)` when the message reaches the node `other`.
+
+    The class attributes below describe the algorithm. Optional guarantees that speed up its runs are declared with
+    `gossim.algorithms.declare`.
 
     Attributes:
-        weighted: Whether workers carry weights α, which start at 1/M and always sum to 1, in flight and lost included.
-        counts_samples: Whether a worker can count for `w.counts_for` average ones, as `problem.weighting: samples`
-            asks.
-        one_rate: Why all workers must have the same learning rate, as the end of a sentence; empty if rates may differ.
-        servers: The number of nodes that it needs in addition to the workers.
-        brings_back: Whether it gives a recovering worker the parameters that it needs, whatever the fault says.
-        family: A heading in `gossim list`.
-        waits_for: Shown in `gossim list`, like the four needs below, which `unfit` must check too.
-        all_up: Whether it needs all workers up.
-        all_messages: Whether it needs every message to arrive in the end.
-        uses_topology: Whether workers send only along the links of the topology. Otherwise it has no effect.
-        undirected: Whether it needs an undirected topology.
-        static: Whether it needs a topology that does not change.
+        weighted: Whether workers carry mixing weights α. They start at 1/M and always sum to 1, including weight that
+            is in flight or lost.
+        counts_samples: Whether it supports `problem.weighting: samples`, where each worker has the weight
+            `w.counts_for`.
+        one_rate: Why all workers need the same learning rate, as a phrase that follows the algorithm's name in an error
+            message. Empty if the rates may differ.
+        servers: The number of servers that it needs in addition to the workers.
+        brings_back: Whether it restores the parameters of a recovering worker itself, regardless of the fault's
+            `parameters` setting.
+        family: The group under which `gossim list` shows it.
+        waits_for: The nodes that a worker waits for, as shown by `gossim list`.
+        all_up: Whether it requires that no worker fails. Like `all_messages`, `undirected` and `static`, this is shown
+            by `gossim list`, but must be enforced by `unfit`.
+        all_messages: Whether it requires that every message eventually arrives.
+        uses_topology: Whether workers send only along the edges of the topology. If not, the topology has no effect.
+        undirected: Whether it requires an undirected topology.
+        static: Whether it requires a topology that does not change over time.
     """
 
     weighted: ClassVar[bool] = False
@@ -62,31 +69,34 @@ class Algorithm(Frozen):
         return data
 
     def unfit(self, settings: Settings) -> str | None:
-        """Return why these settings cannot run this algorithm, as a rule for the scenario, or None if they can."""
+        """Return why the algorithm is incompatible with these settings, or None if it is compatible.
+
+        A scenario for which this returns a message is rejected before it runs.
+        """
         return None
 
     def check_size(self, settings: Settings, size_bytes: int) -> None:
-        """Raise InputError if vectors of that size cannot be sent as the parameters say."""
+        """Raise InputError if the hyperparameters are incompatible with a parameter vector of `size_bytes`."""
 
     def peers_each(self, settings: Settings) -> float:
-        """Return to how many neighbours a worker sends in every round; 0 if there are no such rounds."""
+        """Return the number of neighbours to which a worker sends per round, or 0 if there are no such rounds."""
         return 0.0
 
     def steps_counted_together(self) -> int:
-        """Return how many gradients are computed before any counts as a step. No limit of steps ends a run sooner."""
+        """Return how many gradients are computed before any counts as a step. A step limit cannot stop a run sooner."""
         return 1
 
     def uses_restart(self) -> bool:
-        """Return whether `restart` applies to it. Otherwise it treats failures in its own way."""
+        """Return whether the scenario's `restart` applies. If not, the algorithm handles failures itself."""
         return False
 
     def without_effect(self) -> dict[str, str]:
-        """Return the parameters that are set to no effect, each with the reason: `because ...`."""
+        """Return the fields that are set but have no effect, each with a reason that starts with `because`."""
         return {}
 
     @classmethod
     def requirements(cls) -> list[str]:
-        """Return what it needs of a cluster, one phrase each."""
+        """Return the algorithm's requirements on a cluster, one phrase each."""
         needs = {
             "a server": cls.servers > 0,
             "all workers up": cls.all_up,
@@ -97,11 +107,11 @@ class Algorithm(Frozen):
         return [need for need, needed in needs.items() if needed]
 
     def worker(self, w: Worker) -> Process:
-        """Do what worker `w` does, from start to end, using the methods of `gossim.sim.nodes.worker.Worker`."""
+        """Run one worker from start to end. Subclasses implement this as a generator that calls methods of `w`."""
         raise NotImplementedError
 
     def give_half(self, other: Worker, message: Message | None, reply: Reply) -> None:
-        """Answer `w.pull`, or a recovering worker that fetches its parameters, with x and half of α."""
+        """Reply with x and half of α. This handles `w.pull`, and the request of a recovering worker for parameters."""
         reply(other.row, alpha=other.halved(), version=other.version)
 
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 
 class Tiling(NamedTuple):
-    """A matrix of `down` × `across` blocks, each of `height` × `width` numbers."""
+    """A matrix of `down` × `across` blocks, each of `height` × `width` elements."""
 
     down: int
     height: int
@@ -16,17 +16,17 @@ class Tiling(NamedTuple):
 
 
 class Blocks(NamedTuple):
-    """Cuts tensors of these `shapes` into blocks. Without shapes, the vector is one tensor with one axis.
+    """A partition of tensors with these `shapes` into blocks. Without shapes, the vector is one 1-D tensor.
 
-    A tensor is a matrix of its first axis by all others. Each side of a block is the largest divisor of that side of
-    the matrix that is at most `chunk`.
+    Each tensor is viewed as a matrix, with all axes after the first flattened. Each side of a block is the largest
+    divisor of that side of the matrix that is at most `chunk`.
     """
 
     shapes: tuple[tuple[int, ...], ...]
     chunk: int
 
     def tilings(self, numbers: int) -> list[Tiling]:
-        """Return the blocks of each tensor in a vector of that many numbers."""
+        """Return the blocks of each tensor in a vector of `numbers` elements."""
         shapes = [shape for shape in self.shapes or [(numbers,)] if all(shape)]
         return [Tiling(*self._cut(math.prod(shape[:1])), *self._cut(math.prod(shape[1:]))) for shape in shapes]
 
@@ -42,7 +42,7 @@ class CosineFunction(NamedTuple):
 
 
 class BlockTopKFunction(NamedTuple):
-    """Keep in each block the `kept` coefficients with the largest modulus, and set the rest to zero."""
+    """Keep in each block the `kept` coefficients with the largest magnitude, and set the rest to zero."""
 
     blocks: Blocks
     kept: int
@@ -53,9 +53,9 @@ class NonzeroFunction(NamedTuple):
 
 
 class InverseCosineFunction(NamedTuple):
-    """The vector whose coefficients are u/v, or 0 where v is 0; with `sign`, its sign.
+    """The inverse DCT of the coefficients u/v (0 where v is 0); with `sign`, the sign of the result.
 
-    What is within the rounding error of its block becomes 0, so that rounding decides no sign.
+    Values within the rounding error of their block become 0, so that no sign depends on rounding.
     """
 
     blocks: Blocks

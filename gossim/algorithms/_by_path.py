@@ -1,4 +1,4 @@
-"""Your own algorithms, named by their path `package.module:Class`."""
+"""Loading of user-defined algorithms from their import path, `package.module:Class`."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from ..sim.state.capabilities import capabilities_of, declare
 from ._base import Algorithm, Process
 
 _renamed_classes: dict[type[Algorithm], type[Algorithm]] = {}
-"""Classes that were found, by what their file calls them."""
+"""For each class with a fixed `name`, its subclass that accepts an import path as the name."""
 
 
 def is_path(name: str) -> bool:
@@ -45,7 +45,7 @@ def algorithm_class(path: str) -> type[Algorithm]:
         raise broken_at(("name",), path, rule)
     named = _named_by_path(cls, path)
     try:
-        named.model_rebuild()  # what is wrong with its fields shows now
+        named.model_rebuild()  # raises now if a field's type is invalid
     except Exception as error:
         raise broken_at(("name",), path, f"cannot be used: {error_line(error)}") from None
     return named
@@ -56,7 +56,7 @@ def _is_algorithm(value: Any) -> bool:
 
 
 def _named_by_path(cls: type[Algorithm], path: str) -> type[Algorithm]:
-    """Return `cls`, with a free `name` if it has a fixed one, as subclasses of built-in algorithms do."""
+    """Return `cls`, or a subclass that accepts any `name` if it inherits a built-in algorithm's fixed one."""
     if cls.model_fields["name"].annotation is str:
         return cls
     if cls not in _renamed_classes:
@@ -68,7 +68,7 @@ def _named_by_path(cls: type[Algorithm], path: str) -> type[Algorithm]:
 
 
 class Unimported(Algorithm):
-    """Your own algorithm if it may not be imported: its name and its keys, as written."""
+    """A placeholder for a user-defined algorithm that may not be imported. It keeps the name and keys as written."""
 
     model_config = ConfigDict(extra="allow")
     __pydantic_extra__: dict[str, Any]

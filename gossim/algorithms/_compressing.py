@@ -1,4 +1,7 @@
-"""Algorithms that can compress what they send: gradients and changes in any way, parameters only by rounding."""
+"""Base classes for algorithms that compress their messages, and the per-worker state of the compression.
+
+Gradients and updates support every compression. Parameters support only quantization.
+"""
 
 from __future__ import annotations
 
@@ -14,11 +17,11 @@ from ._compression import AnyCompression, FragmentFunction, NoCompression, Quant
 
 
 class Compressing(Algorithm):
-    """Sends Q(v) instead of a vector v, where Q is `compression`.
+    """Base class for algorithms that send Q(v) instead of a vector v, where Q is the field `compression`.
 
     Attributes:
-        sends_parameters: Whether v are the parameters themselves. Q must then be `quantize`, which leaves nothing out
-            and rounds at random so that the mean is right.
+        sends_parameters: Whether v is the parameter vector itself. Q must then be `quantize`, which is unbiased and
+            keeps every coordinate.
     """
 
     sends_parameters: ClassVar[bool] = False
@@ -29,23 +32,25 @@ class Compressing(Algorithm):
         if self.sends_parameters and not isinstance(self.compression, NoCompression | Quantize):
             rule = (
                 "must be quantize, or none: the parameters themselves are sent, and must arrive complete; "
-                "choco, local_sgd and diloco send changes, which can be compressed in any way"
+                "choco, local_sgd and diloco send updates, which support every compression"
             )
             raise broken_at(("compression",), self.compression.name, rule)
         return self
 
     @property
     def compresses(self) -> bool:
-        """Whether Q changes anything."""
+        """Whether a compression is configured."""
         return not isinstance(self.compression, NoCompression)
 
 
 class WithErrorFeedback(Compressing):
-    """Sends Q(e) instead of a gradient or a change v: e ← βe + v, send Q(e), e ← e − Q(e), with e = 0 at first.
+    """Base class for algorithms that compress gradients or updates v with error feedback.
 
-    Q is `compression`, and β is `error_feedback`. With β = 0, what Q leaves out is lost; with β = 1, it is sent later.
-    If an average leaves v out, or a server drops it and says so in time, e stays as it was. A worker without an answer
-    assumes that v counted. One that fails and recovers starts with e = 0.
+    With Q = `compression`, β = `error_feedback`, and e = 0 initially: e ← βe + v, send Q(e), e ← e − Q(e). With β = 0,
+    the compression error is discarded; with β = 1, it is sent later.
+
+    If v is excluded from an average, or a server discards it and replies in time, e is left unchanged. A worker that
+    gets no reply assumes that v was used. After a failure, a worker starts with e = 0.
     """
 
     error_feedback: Probability = 0.0
@@ -53,18 +58,20 @@ class WithErrorFeedback(Compressing):
     @model_validator(mode="after")
     def _feedback_requires_compression(self) -> WithErrorFeedback:
         if self.error_feedback and not self.compresses:
-            raise broken_at(("error_feedback",), self.error_feedback, "needs a compression, which leaves something out")
+            raise broken_at(("error_feedback",), self.error_feedback, "needs a compression, whose error it feeds back")
         return self
 
 
 class Compressor:
-    """The compression of one worker: its memory, and the size of what it sends.
+    """Compresses one worker's gradients or updates, and keeps its error feedback memory e.
+
+    Call it on a row to compress the row in place, and send the row with `size_bytes`.
 
     Args:
         w: The worker.
-        algorithm: Where it is not `Compressing`, nothing is compressed.
-        fragment: What is sent, if it is not a whole vector.
-        droppable: Whether a row may turn out not to count; then `take_back` is needed.
+        algorithm: Its algorithm. Nothing is compressed unless this is a `Compressing`.
+        fragment: The fragment that is sent. Defaults to the full vector.
+        droppable: Whether a sent row can be discarded by the receiver. This enables `take_back`.
     """
 
     def __init__(
@@ -78,7 +85,7 @@ class Compressor:
         self.before = w.draft() if self.feedback and droppable else None
 
     def __call__(self, row: int) -> None:
-        """Row ← Q(e)."""
+        """Replace the row by Q(e), after adding it to e."""
         if self.compression is None:
             return
         if self.memory is None:
@@ -92,13 +99,13 @@ class Compressor:
         self.w.combine(self.memory, (1.0, self.memory), (-1.0, row))
 
     def take_back(self) -> None:
-        """Set e to what it was before the last row, because that row does not count."""
+        """Restore e to its value before the last call, because that row was discarded."""
         if self.memory is not None and self.before is not None:
             self.w.combine(self.memory, (1.0, self.before))
 
     @property
     def size_bytes(self) -> int | None:
-        """The size of what is sent, in bytes; None if it is a whole vector that is not compressed."""
+        """The transmitted size of a row, or None for a full, uncompressed vector."""
         if self.compression is not None:
             return self.compression.sent_bytes(self.w, self.fragment)
         return self.fragment.sent_bytes(self.w) if self.fragment else None

@@ -1,6 +1,6 @@
-"""Compression of messages: most numbers of a vector are set to zero, or all are rounded.
+"""Compression of messages by sparsification or quantization.
 
-The docstrings give Q(v) for a vector v of d numbers, and what is sent of it.
+The docstrings define the compressed form Q(v) of a vector v with d coordinates, and its encoding.
 """
 
 from __future__ import annotations
@@ -17,14 +17,15 @@ from ..sim.nodes.worker import Worker
 
 
 class TopKFunction(NamedTuple):
-    """Keep the ⌈fraction · d⌉ numbers with the largest modulus, and set the rest to zero."""
+    """Keep the ⌈fraction · d⌉ coordinates with the largest magnitude, and set the rest to zero."""
 
     fraction: float
 
 
 class RandomKFunction(NamedTuple):
-    """Keep ⌈fraction · d⌉ numbers at places drawn from `seed` and `number`, or apply `function` to them, and set the
-    rest to zero.
+    """Keep ⌈fraction · d⌉ random coordinates, and set the rest to zero.
+
+    `seed` and `number` determine the coordinates. If `function` is given, it is applied to the kept values.
     """
 
     fraction: float
@@ -33,7 +34,7 @@ class RandomKFunction(NamedTuple):
     function: Any = None
 
     def sent_bytes(self, node: Node) -> int:
-        """Return the size of these numbers on the network, in bytes."""
+        """Return the transmitted size of the kept coordinates, in bytes."""
         number_bits = node.context.settings.number_bits
         return RandomK(fraction=self.fraction).size_bytes(node.context.message_bytes, number_bits)
 
@@ -43,9 +44,9 @@ class SignFunction(NamedTuple):
 
 
 class QuantizeFunction(NamedTuple):
-    """Round each chunk of `chunk` numbers at random: ±m/s · ⌊s|v|/m + u⌋.
+    """Round each chunk of `chunk` coordinates stochastically: ±m/s · ⌊s|v|/m + u⌋.
 
-    m is the largest modulus in the chunk, s = 2^(bits − 1) − 1, and u is uniform on [0, 1), drawn from `seed` and
+    m is the largest magnitude in the chunk, s = 2^(bits − 1) − 1, and u is uniform on [0, 1), drawn from `seed` and
     `number`.
     """
 
@@ -56,18 +57,18 @@ class QuantizeFunction(NamedTuple):
 
 
 class FragmentFunction(NamedTuple):
-    """Keep the numbers of fragment `number` of `parts`, or apply `function` to them, and set the rest to zero."""
+    """Keep fragment `number` of `parts`, and set the rest to zero. An optional `function` is applied to it."""
 
     number: int
     parts: int
     function: Any = None
 
     def bounds(self, numbers: int) -> tuple[int, int]:
-        """Return the places, of a vector of that many numbers, at which the fragment begins and ends."""
+        """Return the start and end index of the fragment in a vector with `numbers` coordinates."""
         return numbers * self.number // self.parts, numbers * (self.number + 1) // self.parts
 
     def sent_bytes(self, node: Node) -> int:
-        """Return the size of a fragment on the network, in bytes. All together have the size of the vector."""
+        """Return the transmitted size of the fragment, in bytes. All fragments add up to the size of the vector."""
         size_bytes, number_bits = node.context.message_bytes, node.context.settings.number_bits
         numbers = size_bytes * 8 // number_bits
         begin, end = self.bounds(numbers)
@@ -76,32 +77,32 @@ class FragmentFunction(NamedTuple):
 
 
 SentPart = FragmentFunction | RandomKFunction
-"""What chooses the numbers of a vector that are sent, the same ones for all workers."""
+"""A selection of the coordinates to send, which is the same for all workers."""
 
 
 def kept_count(fraction: float, numbers: int) -> int:
     """Return ⌈fraction · numbers⌉."""
-    # Rounding puts a product such as 0.07 · 100 just above a whole number. It must not count as the next one.
+    # Rounding puts a product such as 0.07 · 100 just above an integer. It must not be rounded up to the next.
     return math.ceil(fraction * numbers * (1 - 1e-12))
 
 
 def next_draw_key(w: Worker) -> tuple[int, int]:
-    """Return a seed and a number that together determine the next random numbers for a row of this worker."""
+    """Return the seed and the counter for this worker's next random compression."""
     w.compressions += 1
     return key(w.context.seed, Purpose.COMPRESSION, w.index), w.compressions
 
 
 class Compression(Frozen):
-    """A way to send less than a whole vector."""
+    """Base class for methods that reduce the transmitted size of a vector."""
 
     name: str
 
     def bits_of(self, numbers: int, number_bits: int) -> int:
-        """Return the bits of Q(v) for a vector of `numbers` numbers with `number_bits` bits each."""
+        """Return the size of Q(v) in bits, for a vector of `numbers` coordinates with `number_bits` bits each."""
         raise NotImplementedError
 
     def size_bytes(self, whole_bytes: int, number_bits: int) -> int:
-        """Return the bytes of Q(v), which are never more than those of v, `whole_bytes`."""
+        """Return the size of Q(v) in bytes. It never exceeds `whole_bytes`, the size of v."""
         numbers = -(-8 * whole_bytes // number_bits)
         return min(whole_bytes, -(-self.bits_of(numbers, number_bits) // 8))
 
@@ -111,13 +112,13 @@ class Compression(Frozen):
         return self.size_bytes(whole_bytes, w.context.settings.number_bits)
 
     def compress(self, w: Worker, row: int, part: SentPart | None = None) -> None:
-        """Replace a row by Q(row). With `part`, Q is of that part alone, and the rest becomes zero."""
+        """Replace a row by Q(row). With `part`, only that part is compressed, and the rest becomes zero."""
         function = self.function(w)
         if function is not None:
             w.apply(row, function if part is None else part._replace(function=function), (row,))
 
     def function(self, w: Worker) -> Any:
-        """Return what the numeric plane applies, or None if Q changes nothing."""
+        """Return the function that the numeric plane applies, or None if Q is the identity."""
         raise NotImplementedError
 
 
@@ -134,9 +135,9 @@ class NoCompression(Compression):
 
 
 class TopK(Compression):
-    """Keep the `fraction` of the numbers with the largest modulus, and set the rest to 0.
+    """Keep the `fraction` of the coordinates with the largest magnitude, and set the rest to 0.
 
-    Each number is sent with its place, which takes as many bits.
+    Each value is sent with its index, which takes the same number of bits.
     """
 
     name: Literal["top_k"] = "top_k"
@@ -150,9 +151,9 @@ class TopK(Compression):
 
 
 class RandomK(Compression):
-    """Keep a random `fraction` of the numbers, drawn again each time, and set the rest to 0.
+    """Keep a random `fraction` of the coordinates, redrawn for every message, and set the rest to 0.
 
-    Only the numbers are sent, because the receiver knows the seed from which the places are drawn.
+    Only the values are sent, because the receiver knows the seed from which the indices are drawn.
     """
 
     name: Literal["random_k"] = "random_k"
@@ -168,7 +169,7 @@ class RandomK(Compression):
 class Sign(Compression):
     """Send only signs: (‖v‖₁/d) · sign(v).
 
-    One bit per number is sent, and the mean modulus.
+    The message has one bit per coordinate, and the mean magnitude.
     """
 
     name: Literal["sign"] = "sign"
@@ -181,10 +182,10 @@ class Sign(Compression):
 
 
 class Quantize(Compression):
-    """Round each number to `bits` bits, up or down at random, so that the mean is right.
+    """Quantize each coordinate to `bits` bits with unbiased stochastic rounding.
 
-    Numbers are rounded in chunks. If m is the largest modulus in a chunk and s = 2^(bits − 1) − 1, the results are
-    multiples of m/s. Each chunk is sent with its m.
+    Coordinates are quantized in chunks of `chunk`. If m is the largest magnitude in a chunk and s = 2^(bits − 1) − 1,
+    the results are multiples of m/s. Each chunk is sent with its m.
     """
 
     name: Literal["quantize"] = "quantize"
@@ -205,5 +206,6 @@ COMPRESSIONS: dict[str, type[Compression]] = {
     "sign": Sign,
     "quantize": Quantize,
 }
+"""Every compression by the name that scenarios use."""
 
 AnyCompression = Annotated[Compression, ChosenBy("name", COMPRESSIONS, alone=True)]

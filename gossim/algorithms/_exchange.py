@@ -1,4 +1,4 @@
-"""What a worker sends of its own parameters, rounded or not, and how it averages them with those of others."""
+"""Sending and averaging a worker's parameters, with optional quantization."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from ._compressing import Compressing
 
 
 class ParameterExchange:
-    """The parameters that one worker exchanges with others.
+    """Sends one worker's parameters and averages them with those of others, with optional quantization.
 
     Without `compression`, x is sent, and averaging is x_i ← Σ_j W_ij x_j. With it, Q(x) is sent, and x_i ← x_i + Σ_j
-    W_ij (Q(x_j) − Q(x_i)). This keeps the mean of all x too, because what one worker gets, another gives.
+    W_ij (Q(x_j) − Q(x_i)). This also preserves the mean of all x, because the differences cancel.
 
     Args:
         w: The worker.
-        algorithm: Its algorithm, which has the compression.
+        algorithm: Its algorithm, which defines the compression.
     """
 
     def __init__(self, w: Worker, algorithm: Compressing):
@@ -28,7 +28,7 @@ class ParameterExchange:
         self.rounded: tuple[int, ...] = ()
 
     def sent(self, *rows: int) -> tuple[int, ...]:
-        """Return what is sent instead of `rows`: the same, or rounded copies, which are kept until the next call."""
+        """Return the rows to send: `rows` themselves, or quantized copies that are valid until the next call."""
         if self.compression is None:
             return rows
         self.end()
@@ -38,7 +38,7 @@ class ParameterExchange:
         return self.rounded
 
     def end(self) -> None:
-        """Drop the rounded copies."""
+        """Release the quantized copies."""
         for row in self.rounded:
             self.w.drop(row)
         self.rounded = ()
@@ -60,7 +60,7 @@ class ParameterExchange:
         self.w.tell(*self.sent(*rows), size_bytes=self.size_bytes)
 
     def average(self, row: int, mixed: Sequence[tuple[float, Message]], place: int = 0) -> None:
-        """Average a row with those in messages, after its own copy has been sent at the same `place`."""
+        """Average a row with those in messages. The row must have been sent before, at the same index `place`."""
         self.w.average(row, mixed, place, self.rounded[place] if self.rounded else None)
 
     def mix_in(self, timeout_s: float | None = None, weights: dict[int, float] | None = None) -> Process:
@@ -68,11 +68,11 @@ class ParameterExchange:
         yield from self.w.mix_in(timeout_s, weights, self.rounded[0] if self.rounded else None)
 
     def brought(self) -> int:
-        """Return a new row with x, or Q(x), to bring to an average."""
+        """Return a new row with x, or Q(x), to contribute to an average."""
         return self.w.draft(*self.sent(self.w.row))
 
     def take(self, mean: int) -> None:
-        """Take over the mean of what was brought, and drop its row."""
+        """Update x with the mean of the rows from `brought`, and release the row `mean`."""
         if self.rounded:
             self.w.combine(self.w.row, (1.0, self.w.row), (1.0, mean), (-1.0, self.rounded[0]))
             self.w.drop(mean)

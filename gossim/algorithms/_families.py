@@ -21,7 +21,7 @@ from ._base import Algorithm, Process
 from ._compressing import Compressing, Compressor
 
 OPTIMIZER_ON_SERVER = "runs the optimizer on its server"
-"""Why all workers need the same learning rate."""
+"""The value of `one_rate` for algorithms whose server takes the optimizer steps."""
 
 WAITS_FOR_ALL = "starts before the participants are known, so it cannot be combined with faults, timeout_s or backup"
 
@@ -265,11 +265,12 @@ class WithServer(Algorithm):
 
 @declare(Capability.EPOCHS_BY_STEPS)
 class LocalStepsWithServer(WithServer):
-    """Takes `local_steps` from a server's x, sends the server their change or their result, and continues from its
-    answer.
+    """Base class for algorithms in which workers take `local_steps` from a server's x and send it the result.
 
-    The server may say in its answer how many steps the worker takes before it sends again. A worker that gets no answer
-    in time continues from where it is. Steps are counted when the workers take them.
+    A worker sends its update, or its parameters if `sends_change` is false, and continues from the server's reply.
+    Subclasses implement the server in `arrived`. The `note` of the reply can set the worker's next number of local
+    steps. If no reply arrives in time, the worker continues from its local parameters. Steps are counted when the
+    workers take them.
     """
 
     family: ClassVar[str] = "local steps"
@@ -294,5 +295,5 @@ class LocalStepsWithServer(WithServer):
             w.combine(start, (1.0, w.row))
 
     def arrived(self, server: Server, message: Message, reply: Reply) -> None:
-        """Process a change or parameters on the server, and answer."""
+        """Process a worker's update or parameters on the server, and reply."""
         raise NotImplementedError

@@ -19,7 +19,7 @@ from ._compression import FragmentFunction
 
 
 def check_fragments(parameter: str, parts: int, settings: Settings, size_bytes: int) -> None:
-    """Raise InputError if a vector of that size has fewer numbers than the `parts` that a parameter asks for."""
+    """Raise InputError if the vector has fewer coordinates than `parts`, the value of the field `parameter`."""
     numbers = size_bytes * 8 // settings.number_bits
     if settings.workers > 1 and parts > max(1, numbers):
         rule = f"more than the {numbers:,} numbers of a vector of {size_bytes:,} bytes"
@@ -27,7 +27,7 @@ def check_fragments(parameter: str, parts: int, settings: Settings, size_bytes: 
 
 
 def combine_by_fragment(w: Worker, out: int, parts: int, terms: Mapping[int, Sequence[tuple[float, int]]]) -> None:
-    """Set each of the `parts` fragments of a row to Σ coefficient · row over its own terms, or to 0 if it has none."""
+    """Set each of the `parts` fragments of `out` to Σ coefficient · row over its `terms`, or to 0 without terms."""
     if parts == 1:
         w.combine(out, *terms.get(0, ()))
         return
@@ -41,9 +41,10 @@ def combine_by_fragment(w: Worker, out: int, parts: int, terms: Mapping[int, Seq
 
 
 class InFragments(WithErrorFeedback):
-    """Cuts the vector into P = `fragments` ranges, and exchanges one of them after every H/P steps, with H = `period`.
+    """Base class for algorithms that exchange one of P = `fragments` ranges of the vector every H/P steps.
 
-    A worker that receives a fragment θ mixes it with its own: θ_m ← (1 − α) θ + α θ_m on this fragment, with α = `mix`.
+    Here H = `period`. A worker that receives a fragment θ mixes it into its local parameters: θ_m ← (1 − α) θ + α θ_m
+    on this fragment, with α = `mix`.
     """
 
     family: ClassVar[str] = "local steps"
@@ -62,7 +63,7 @@ class InFragments(WithErrorFeedback):
         super().check_size(settings, size_bytes // self.fragments)
 
     def fragment(self, number: int) -> FragmentFunction | None:
-        """Return what cuts out a fragment, or None if it is the whole vector."""
+        """Return the function that selects a fragment, or None if there is only one."""
         return FragmentFunction(number, self.fragments) if self.fragments > 1 else None
 
     def broadcast(self, server: Server, number: int) -> None:
@@ -79,8 +80,8 @@ class Fragment:
     """One fragment of a worker's parameters θ_m. Its rows are zero outside of the fragment.
 
     Attributes:
-        number: Its number, from 0.
-        theta: A row with θ: what was received last, or the first parameters.
+        number: Its index, from 0.
+        theta: The row with θ: the last value received, or the initial parameters.
         version: The version of the server's parameters to which θ belongs.
         since: The number of steps that the worker had taken when θ arrived.
     """
@@ -116,7 +117,7 @@ class Fragment:
         self.w.drop(local)
 
     def adopt(self, message: Message) -> None:
-        """Take over θ from a server's message, unless a newer one has come before."""
+        """Load θ from a server's message and mix it in, unless a newer version has already arrived."""
         version = message.version or 0
         if version > self.version:
             self.version, self.since = version, self.w.steps

@@ -97,7 +97,7 @@ class RelaySGD(BetweenExchanges, InRounds):
 
 
 def _summed(w: Worker, tree: int, received: Iterable[Relayed]) -> tuple[list[int], int]:
-    """Return the rows of x and of the sums that came along a tree, and the number of workers in them."""
+    """Return the rows of x and of the sums received along a tree, and the number of workers in them."""
     along = [relayed for relayed in received if tree in relayed.counts]
     return [w.row, *(relayed.row for relayed in along)], 1 + sum(relayed.counts[tree] for relayed in along)
 

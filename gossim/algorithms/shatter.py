@@ -89,7 +89,7 @@ class Shatter(BetweenExchanges, InRounds):
 
 
 def _mean(row: int, sent: int, number: int, to_self: int, received: list[Message]) -> list[tuple[float, int]]:
-    """Return the (weight, row) terms of a fragment's mean, including `to_self` copies that the worker sent to itself."""
+    """Return the (weight, row) terms of a fragment's mean. The worker sent `to_self` copies to itself."""
     copies = [message.row for message in received for _ in range(message.note[number])]
     share = 1 / (1 + to_self + len(copies))
     return [(1.0, row), (-share * len(copies), sent), *((share, copy) for copy in copies)]

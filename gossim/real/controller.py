@@ -1,4 +1,4 @@
-"""The event loop in real time. Gradients, messages and all-reduces end when the members say that they did."""
+"""The event loop of a real run. Gradients, messages and all-reduces finish when the member processes report it."""
 
 from __future__ import annotations
 
@@ -32,12 +32,16 @@ from .stepper import SpeculativeStep
 PING_S, FIRST_PINGS = 0.25, 5
 
 OVERDUE_FACTOR = 10
-"""Something hangs if it takes this many times the longest of its kind, and twice the patience."""
+"""An operation is considered hung if it is late by this many times the longest of its kind, and twice `--patience`."""
 
 
 @dataclass(slots=True)
 class Awaited:
-    """A row of the table `times`, for whose end the nodes `left` have yet to report. `then` gets tick and seconds."""
+    """An operation in progress, which becomes a row of the table `times`.
+
+    `left` holds the nodes that have not yet reported its end. `then` is called with the end tick and the duration in
+    seconds.
+    """
 
     activity: str
     nodes: Sequence[int]
@@ -61,14 +65,15 @@ class _RealClock(Clock):
             super().schedule(event, priority, delay)
 
     def peek(self) -> Any:
-        """Return a tick if anything is left to happen, which is how the world finds deadlocks."""
+        """Return the next tick, or the current one while operations are pending, so that no deadlock is reported."""
         return self.now if self.controller.awaited else super().peek()
 
 
 class Controller:
-    """The `Machines` of a world whose nodes are processes.
+    """Implements `Machines` for a world whose nodes are real processes.
 
-    `lost` has a sentence for each worker that it goes on without. `gradient_s` is the longest of the first gradients.
+    `lost` holds a warning for each worker that the run continues without. `gradient_s` is the longest time that a
+    worker took for its first gradient.
     """
 
     world: World
@@ -82,10 +87,10 @@ class Controller:
         self.longest_s = defaultdict(float, gradient=gradient_s)
         self.tickets, self.slots, self.origin_s = count(), 0, 0.0
         self.last_tick: dict[int, int] = defaultdict(int)
-        self.crowded = Counter[bool]()  # probes, by whether earlier snapshots were still under way
-        self.control_s = 0.0  # by which gradients began later than the algorithm allowed
+        self.crowded = Counter[bool]()  # probes, by whether earlier snapshots were still pending
+        self.control_s = 0.0  # total delay that the controller added to the start of gradients
         self.current: dict[int, Completion] = {}
-        self.idle: dict[int, int] = defaultdict(int)  # ticks that are still counted as computing
+        self.idle: dict[int, int] = defaultdict(int)  # ticks of delay that are still recorded as computing
 
     @property
     def now_s(self) -> float:
@@ -117,7 +122,7 @@ class Controller:
             self._listen(0.05)
         self._check_health()
 
-    # What the world asks for.
+    # The interface that the world calls.
 
     def compute(self, event: Completion, drawn_s: float) -> None:
         worker, began = self.world.workers[event.node], self.clock.now
@@ -137,6 +142,7 @@ class Controller:
         self.placement.commands[event.node].append(["work", ticket, drawn_s, self._speculative_step(event)])
 
     def _speculative_step(self, event: Completion) -> SpeculativeStep:
+        """Return the step that the worker may take after this gradient without waiting for a command."""
         worker = self.world.workers[event.node]
         step = worker.optimizer.plain if worker.optimizer else (1.0, 0.0)
         if self._averages_ahead():
@@ -146,7 +152,7 @@ class Controller:
         return SpeculativeStep(step, worker.listens) if continues else SpeculativeStep()
 
     def _averages_ahead(self) -> bool:
-        """Return whether every gradient is sure to be averaged with all others, as it is."""
+        """Return whether every gradient is certain to be averaged, unchanged, with those of all other workers."""
         arm, algorithm, context = self.arm, self.arm.algorithm, self.world.context
         return (
             Capability.AVERAGES_EVERY_GRADIENT in context.capabilities
@@ -163,12 +169,12 @@ class Controller:
             return self.clock.after(self.longest_s["message"], arrive)
         ticket = self._await("message", link, size_bytes, lambda tick, _: self.clock.at(tick, arrive))
         self.placement.send(*link, transfer.rows if self.world.context.with_gradients else (), size_bytes, ticket)
-        transfer.rows = ()  # if the scenario loses it and sends it again, only its size travels
+        transfer.rows = ()  # a retransmission after a simulated loss sends only padding of the same size
 
     def average(self, asked: Average, finish: Callable[[], Any]) -> None:
         members, row, size_bytes, gathers = asked
         ticket = self._await("allreduce", members, size_bytes, lambda tick, _: self.clock.at(tick, finish))
-        if not self.world.context.with_gradients:  # there are no rows, and only the bytes travel
+        if not self.world.context.with_gradients:  # a timing-only run has no rows, so only padding is sent
             row, gathers, size_bytes = -1, False, size_bytes * len(members) // 2 if gathers else size_bytes
             self.placement.rows[row] = self.placement.rows[0]
         if gathers:
@@ -183,13 +189,13 @@ class Controller:
     def _await(
         self, activity: str, nodes: Sequence[int], size_bytes: int | None, then: Callable[..., Any], min_s: float = 0
     ) -> int:
-        """Place the program so far, and return the ticket with which the end will be reported."""
+        """Assign the pending operations to members, and return the ticket with which the end will be reported."""
         self._place()
         ticket, left = next(self.tickets), set(nodes[1:] if activity == "message" else nodes)
         self.awaited[ticket] = Awaited(activity, nodes, size_bytes, left, then, self.clock.now_s + min_s)
         return ticket
 
-    # To the members.
+    # Commands to the members.
 
     def _place(self) -> None:
         freed = self.world.program.rows.freed
@@ -220,7 +226,7 @@ class Controller:
             if commands:
                 self.contacts.send(node, self.placement.take(node))
 
-    # From the members.
+    # Reports from the members.
 
     def _listen(self, timeout_s: float) -> None:
         for node, (what, *more) in self.contacts.reports(timeout_s):
@@ -232,7 +238,7 @@ class Controller:
                 self._ended(node, *more)
 
     def _ended(self, node: int, ticket: int, start_s: float, end_s: float) -> None:
-        """Take a report with the times of the members' clocks. An all-reduce begins when its last member does."""
+        """Process a report whose times are on the members' clocks. An all-reduce starts when its last member does."""
         pending, offsets_s = self.awaited[ticket], self.contacts.offsets_s
         starter = pending.nodes[0] if pending.activity == "message" else node
         pending.start_s = max(pending.start_s, start_s + offsets_s[starter] - self.origin_s)
@@ -259,7 +265,7 @@ class Controller:
         pending.then(self.last_tick[node], seconds)
 
     def _check_health(self) -> None:
-        """Look for a full disk, and for whatever hangs."""
+        """Check for a full disk and for hung operations."""
         self._flush()
         self.contacts.ping()
         if error := self.journal.error:
@@ -277,7 +283,7 @@ class Controller:
                 )
 
     def unended(self) -> list[str]:
-        """Return what seemed to hang when the run ended, but had not for long enough to be given up."""
+        """Return a warning for each operation that was overdue at the end of the run, but had not timed out yet."""
         return [
             f"at the end, the {pending.activity} of {' and '.join(map(self._name, pending.nodes))} was "
             f"{late_s:.1f} s late, and may have hung"
@@ -289,7 +295,7 @@ class Controller:
         return any(pending.activity == "allreduce" for pending in self.awaited.values())
 
     def _lose(self, node: int, why: str) -> None:
-        """Go on without a worker, as after a crash in a simulation. Raises ProcessLost if the algorithm cannot."""
+        """Continue without a worker, as after a simulated crash. Raises ProcessLost if the algorithm cannot."""
         arm, description = self.arm, f"at {self.now_s:.3g} s, the process of {self._name(node)} {why}"
         if (
             node >= arm.workers
@@ -297,10 +303,13 @@ class Controller:
             or isinstance(arm.algorithm, WithCollective)
             or self._allreduce_in_progress()
         ):
-            raise ProcessLost(f"{description}, and {arm.algorithm.name} cannot go on without it")
+            raise ProcessLost(f"{description}, and {arm.algorithm.name} cannot continue without it")
         if rule := arm.algorithm.unfit(arm.model_copy(update={"faults": (Crash(workers=(node,), at_s=0.0),)})):
             raise ProcessLost(f"{description}, and {arm.algorithm.name} {rule}")
-        self.lost[node], tick = f"{description}; the others went on without it", max(ticks(self.now_s), self.clock.now)
+        self.lost[node], tick = (
+            f"{description}; the others continued without it",
+            max(ticks(self.now_s), self.clock.now),
+        )
         self.contacts.live.remove(node)
         self.clock.at(tick, self._continue_without, node)
         if self.world.finished:
@@ -310,7 +319,7 @@ class Controller:
         lose_worker(self.world.workers[node])
         for ticket, pending in list(self.awaited.items()):
             if node in pending.nodes and self.awaited.pop(ticket).activity == "message":
-                pending.then(self.clock.now, 0.0)  # the world finds that it is lost
+                pending.then(self.clock.now, 0.0)  # the world then counts the message as lost
 
     def _name(self, node: int) -> str:
         return f"worker {node}" if node < self.arm.workers else "the server"

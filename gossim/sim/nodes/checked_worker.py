@@ -1,7 +1,9 @@
-"""The worker of your own algorithms, which notices a forgotten `yield` and steps along several gradients.
+"""Workers that detect a missing `yield` or `yield from` in a user-defined algorithm.
 
-Without `yield`, a worker goes on at the same instant, with wrong results or forever. Only sure mistakes are
-refused: an event may be kept and yielded later, as in `yield computed | w.wait(0.1)`.
+Without `yield`, a worker continues at the same instant, which gives wrong results or an endless loop. Calls on the
+worker are checked at run time. The algorithm's helper generators are checked in the source code, because without `yield
+from` they never run. Only certain mistakes are rejected: an event may be stored and yielded later, as in `yield
+computed | w.wait(0.1)`.
 """
 
 from __future__ import annotations
@@ -23,21 +25,21 @@ from ..state.protocols import DistributedAlgorithm
 from .worker import Worker
 
 EVENT_METHODS = ("compute", "wait", "news", "pull", "find_group")
-"""The verbs that need `yield`. A worker may `ask` without waiting for the answer."""
+"""The methods that need `yield`. `ask` is not listed, because a worker need not wait for the reply."""
 
 GENERATOR_METHODS = [
     name for name, _ in inspect.getmembers(Worker, inspect.isgeneratorfunction) if not name.startswith("_")
 ]
-"""The verbs that need `yield from`."""
+"""The methods that need `yield from`."""
 
 INSTANT_METHODS = ("gradient", "receive", "push", "spread", "tell", "ask")
-"""Other verbs of which an endless loop has at least one."""
+"""Other methods whose calls are counted, so that an endless loop is detected."""
 
 MISUSES = {"yield": ("POP_TOP", "GET_YIELD_FROM_ITER"), "yield from": ("POP_TOP", "YIELD_VALUE")}
-"""Python's instructions that drop the value of a call, or wait for it in the wrong way."""
+"""For each keyword, the bytecode instructions that discard the result of a call or wait for it in the wrong way."""
 
 MAX_CALLS_PER_INSTANT = 100_000
-"""Of one worker at one instant, besides ten for each worker that it may talk to."""
+"""The limit on one worker's calls at one instant. Ten more calls are allowed per worker in the cluster."""
 
 
 class GradientCountingWorker(Worker):
@@ -46,7 +48,7 @@ class GradientCountingWorker(Worker):
     _extra_gradients = 0  # gradients beyond one for each step
 
     def count_step(self) -> None:
-        """Count a step, and for `until.epochs` the samples of all gradients since the last one."""
+        """Count a step. If it used extra gradients, reduce the number of steps that `until.epochs` allows."""
         context, extra = self.context, self.gradients - (self.taken + 1) - self._extra_gradients
         if context.steps_in_epochs is not None and extra > 0:
             self._extra_gradients += extra
@@ -68,7 +70,7 @@ class CheckedWorker(GradientCountingWorker):
 
 
 def worker_class(algorithm: DistributedAlgorithm) -> type[Worker]:
-    """Return the class of an algorithm's workers. Raises RunError if its method `worker` can never yield."""
+    """Return the worker class for an algorithm. Raises RunError if its source lacks a required `yield`."""
     capabilities = capabilities_of(algorithm)
     if Capability.NO_YIELD_CHECKS in capabilities:
         return Worker if Capability.EPOCHS_BY_STEPS in capabilities else GradientCountingWorker
@@ -83,7 +85,7 @@ def worker_class(algorithm: DistributedAlgorithm) -> type[Worker]:
 
 
 def _checked_method(name: str, keyword: str = "") -> Callable[..., Any]:
-    """Return a verb that checks each of its calls. `keyword` must stand before it."""
+    """Return the `Worker` method `name`, wrapped to check each call. `keyword` must precede the call."""
     method = getattr(Worker, name)
 
     @wraps(method)
@@ -94,7 +96,7 @@ def _checked_method(name: str, keyword: str = "") -> Callable[..., Any]:
             mistake = f"`{call}` takes simulated time: write `{keyword} {call}`"
         elif worker._is_stuck():
             mistake = (
-                f"worker {worker.index} goes on and on at {worker.now_s:g} s, and no simulated time passes: "
+                f"worker {worker.index} keeps running at {worker.now_s:g} s, but no simulated time passes: "
                 "is a `yield` missing, as in `yield w.compute()`?"
             )
         else:
@@ -116,16 +118,16 @@ for _names, _keyword in ((EVENT_METHODS, "yield"), (GENERATOR_METHODS, "yield fr
 
 
 def find_missing_yield_from(algorithm: DistributedAlgorithm) -> str | None:
-    """Return the place of a generator that is dropped or merely yielded, with what to write, or None.
+    """Return an error message for the first generator call that lacks `yield from`, or None.
 
-    This looks at `worker` and the generators that it calls, as methods of `self` or by a global name.
+    This inspects `worker` and the generators that it calls as methods of `self` or by a global name.
     """
     functions: list[Any] = [type(algorithm).worker]
     for function in functions:
         try:
             lines, first = inspect.getsourcelines(function)
             tree = ast.parse(textwrap.dedent("".join(lines)))
-        except (OSError, TypeError, SyntaxError):  # typed at a prompt, for example
+        except (OSError, TypeError, SyntaxError):  # no source, as for code typed at a prompt
             continue
         for node in ast.walk(tree):
             if isinstance(node, ast.Expr | ast.Yield | ast.YieldFrom | ast.Return) and isinstance(node.value, ast.Call):

@@ -1,4 +1,4 @@
-"""A second parameter vector of a worker. As time passes, the two flow into each other."""
+"""An auxiliary parameter vector that is continuously mixed with a worker's parameters, as in A²CiD²."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from .computing import Computing
 
 
 class WithCompanion(Computing):
-    """Has a second row x̃ in addition to its parameters x, if the algorithm uses it.
+    """The part of a worker that maintains an optional auxiliary vector x̃.
 
-    `companion` is that row. `flowed` is the tick up to which the two have been mixed.
+    `companion` is the row of x̃. `flowed` is the tick up to which x and x̃ have been mixed.
     """
 
     companion: int
@@ -19,10 +19,10 @@ class WithCompanion(Computing):
     _flow_rate = 0.0
 
     def accompany(self, rate: float) -> None:
-        """Start with x̃ = x. From then on, the two flow into each other.
+        """Create the auxiliary vector x̃ = x in the row `companion`.
 
         Args:
-            rate: η, for `flow`.
+            rate: The rate η at which `flow` mixes x and x̃.
         """
         self.companion, self.flowed, self._flow_rate = self.draft(self.row), self.context.clock.now, rate
 
@@ -41,16 +41,16 @@ class WithCompanion(Computing):
         )
 
     def step_both(self, gradient: int) -> None:
-        """Take a step along a gradient, like `step`, and move x̃ by the same step."""
+        """Apply a gradient, like `step`, and add the same update to x̃."""
         before = self.draft(self.row)
         self.step(gradient)
         self.combine(self.companion, (1.0, self.companion), (1.0, self.row), (-1.0, before))
         self.drop(before)
 
     def move_both(self, own: tuple[tuple[float, int], ...], companion: tuple[tuple[float, int], ...]) -> None:
-        """Set x and x̃ to linear combinations of rows, each given as pairs `(coefficient, row)`.
+        """Set x to the linear combination `own` and x̃ to the linear combination `companion`.
 
-        Both combinations use the rows as they were before.
+        Each is given as pairs `(coefficient, row)`. Both use the values that the rows had before the call.
         """
         moved = self.draft()
         self.combine(moved, *own)

@@ -1,4 +1,4 @@
-"""A worker that computes gradients and takes steps along them."""
+"""Gradient computation and optimizer steps."""
 
 from __future__ import annotations
 
@@ -21,15 +21,15 @@ from .recovery import Recovering
 
 
 class Computing(Recovering):
-    """Computes gradients at its own pace, and takes steps along them."""
+    """The part of a worker that computes gradients, waits for their compute time, and applies them."""
 
     optimizer: Optimizer | None = None
     stretch: PlannedSteps | None = None
     spell = (0, 0)
     """The ticks at which the last `compute` began and will end."""
-    # Not from the common pool, because rows that change hands would make workers' gradients depend on each other.
+    # Each worker reuses one gradient row. Rows from the shared pool would create dependencies between workers.
     _spare_row: int | None = None
-    computed_s = 0.0  # spent on the gradients that `compute` has begun
+    computed_s = 0.0  # total compute time of the gradients started so far
 
     def __init__(self, context: Context, index: int, alpha: Any, peers: Peers):
         super().__init__(context, index, alpha, peers)
@@ -38,14 +38,14 @@ class Computing(Recovering):
             self.optimizer = optimizer_for(
                 settings.optimizer.of_worker(index), context.program, self.row, context.clock
             )
-        self.taken = 0  # counted steps; use `steps` to read their number
+        self.taken = 0  # steps counted so far; `steps` also includes finished planned steps
         self.gradients = 0
         self.activity = Activity(context.timeline, index)
         self.pace = settings.gradient_s(context.seed, index)
 
     @property
     def workers(self) -> int:
-        """The number of workers, this one included."""
+        """The number of workers M, including this one."""
         return self.context.settings.workers
 
     @property
@@ -55,21 +55,21 @@ class Computing(Recovering):
 
     @property
     def steps(self) -> int:
-        """The number of gradient steps that it has taken."""
+        """The number of steps that this worker has taken."""
         if self.stretch is not None:
             self.stretch.settle()
         return self.taken
 
     @property
     def mean_gradient_s(self) -> float:
-        """The mean time of this worker's gradients so far, in seconds; 0 before the first."""
+        """The mean compute time of this worker's gradients so far, in seconds; 0 before the first."""
         return self.computed_s / self.gradients if self.gradients else 0.0
 
     def gradient(self, at: int | None = None) -> int:
-        """Return the gradient on this worker's next minibatch. This takes no simulated time; `compute` does.
+        """Return the gradient on this worker's next minibatch. This takes no simulated time; `compute` waits for it.
 
         Args:
-            at: The row at which to take it, with its content at this instant; by default the worker's parameters.
+            at: The row whose current value is the point of evaluation. Defaults to the worker's parameters.
 
         Returns:
             The row of the gradient.
@@ -83,7 +83,7 @@ class Computing(Recovering):
         return row
 
     def compute(self) -> simpy.Event:
-        """Wait for the time of one gradient. Use `yield`.
+        """Wait for the compute time of one gradient. Use `yield`.
 
         Raises:
             RunError: If the time is less than a picosecond.
@@ -94,17 +94,20 @@ class Computing(Recovering):
         return Completion(self.context.clock, ends, self.index)
 
     def wait(self, seconds: float) -> simpy.Event:
-        """Wait for `seconds`, whatever the worker does meanwhile. Use `yield`, as in `yield computed | w.wait(0.1)`."""
+        """Return an event that occurs after `seconds`. Use `yield`, as in `yield computed | w.wait(0.1)`.
+
+        This does not change the activity that the timeline records for the worker.
+        """
         return self.context.clock.wait(seconds)
 
     def compute_unless_newer(self) -> Generator[simpy.Event, Any, bool]:
-        """Wait for the time of one gradient, but stop as soon as newer parameters of a server arrive. Use `yield from`.
+        """Wait for the compute time of one gradient, or until newer server parameters arrive. Use `yield from`.
 
-        The worker takes over (`adopt`s) newer parameters when they arrive, and discards older ones. Parameters that
-        arrive at exactly the tick at which the gradient ends still stop it.
+        The worker calls `adopt` on arriving parameters, so it loads newer ones and discards older ones. Parameters that
+        arrive exactly when the gradient finishes still interrupt it.
 
         Returns:
-            Whether the gradient is finished. If not, the worker has given it up, and its row must be given back.
+            Whether the gradient was finished. If not, release its row with `give_back`.
         """
         computed = self.compute()
         while True:
@@ -115,9 +118,9 @@ class Computing(Recovering):
                 return False
 
     def _end_of_gradient(self) -> int:
-        """Return the tick at which a gradient that begins now is finished.
+        """Return the tick at which a gradient that starts now finishes.
 
-        It is NEVER if the worker has no more recorded times. The run then ends with this instant.
+        If the worker has no recorded compute times left, return NEVER and stop the run at the end of this instant.
         """
         self.activity.enter("computing")
         clock = self.context.clock
@@ -127,23 +130,23 @@ class Computing(Recovering):
             self.context.steps.end()
             return NEVER
         if not (lasts := ticks(seconds)):
-            raise RunError(f"a gradient of {seconds} s is shorter than a picosecond, by which the clock counts")
+            raise RunError(f"a gradient of {seconds} s is shorter than a picosecond, the resolution of the clock")
         self.computed_s += seconds
         return clock.now + lasts
 
     def _require_idle(self) -> None:
         if self.stretch is not None:
             raise RunError(
-                f"worker {self.index} computes a gradient while it takes local steps: only one process at a time can"
+                f"worker {self.index} computes a gradient during its local steps: only one process may compute on it"
             )
 
     def step(self, gradient: int, own: bool = True, scale: float = 1.0) -> None:
-        """Take one step of the optimizer along a gradient, and give its row back.
+        """Apply a gradient with one optimizer step, and release its row.
 
         Args:
             gradient: The row of the gradient.
-            own: Whether the gradient is this worker's own, or contains it. Only then does the step count.
-            scale: Multiplies the learning rate of this step.
+            own: Whether the row is or includes this worker's gradient. Only then is the step counted.
+            scale: A factor on the learning rate of this step.
         """
         if self.optimizer:
             self.optimizer.step(gradient, scale)
@@ -152,12 +155,12 @@ class Computing(Recovering):
             self.count_step()
 
     def count_step(self) -> None:
-        """Count a step of this worker, because one of its gradients has changed parameters, here or elsewhere."""
+        """Count a step for this worker. Call this when one of its gradients is applied other than by `step`."""
         self.taken += 1
         self.context.steps.stepped(self.index)
 
     def give_back(self, row: int) -> None:
-        """Give up a row. It is kept for this worker's next gradient if nothing else holds it."""
+        """Release a gradient row. If nothing else refers to it, it is reused for this worker's next gradient."""
         rows = self.context.program.rows
         self.drafts.pop(row, None)
         if self._spare_row is None and rows.give_back(row):

@@ -32,7 +32,7 @@ def _outages(worker: Worker) -> Iterator[Outage]:
 
 
 def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[simpy.Event, Any, None]:
-    """Stop all workers at each outage. One that begins while the job loads makes it load again."""
+    """Stop and restart all workers at each outage. An outage during loading restarts the loading."""
     clock, outages = restarts.clock, heapq.merge(*map(_outages, workers))
     running, outage = [clock.process(_run_worker(worker)) for worker in workers], next(outages, None)
     while outage:
@@ -47,7 +47,7 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
         while outage and ticks(outage.down_s) <= ready:
             yield clock.until(max(clock.now, ticks(outage.down_s)))
             if outage.up_s == math.inf:
-                raise RunError(f"at {clock.now_s:g} s a worker is down for good, and the job restarts only with all")
+                raise RunError(f"at {clock.now_s:g} s a worker has failed permanently, but a restart needs all workers")
             ready, outage = max(ready, ticks(outage.up_s + restarts.settings.load_s)), next(outages, None)
         yield clock.until(ready)
         for worker in workers:
@@ -65,7 +65,7 @@ def _start_worker(worker: Worker) -> None:
 
 
 def lose_worker(worker: Worker, permanently: bool = True) -> None:
-    """Let a worker crash now."""
+    """Crash a worker at the current instant."""
     if worker.gone:
         return
     if worker.running.is_alive:
@@ -88,7 +88,7 @@ def _run_with_outages(
         lose_worker(worker, permanently=outage.up_s == math.inf)
         if worker.gone:
             if all(other.gone for other in worker.peers.workers):
-                raise RunError(f"at {clock.now_s:g} s every worker is down, and none comes back")
+                raise RunError(f"at {clock.now_s:g} s every worker is down, and none will recover")
             return
         yield clock.until(max(clock.now, ticks(outage.up_s)))
         if worker.gone:
@@ -110,4 +110,4 @@ def _run_worker(worker: Worker) -> Generator[simpy.Event, Any, None]:
             server.catch_up(worker.index)
         yield from algorithm.worker(worker)
     except simpy.Interrupt:
-        """The worker crashed: what its process knew is gone."""
+        """The worker crashed, so the local state of its process is lost."""

@@ -1,4 +1,4 @@
-"""A worker that takes many steps by itself."""
+"""Local steps: consecutive optimizer steps without communication."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ from .planned_steps import OneStep, PlannedSteps
 
 
 class WithLocalSteps(WithCompanion):
-    """Takes steps on its own gradients, one after the other. They are planned ahead if possible."""
+    """The part of a worker that takes local steps. If possible, they are planned as a single event."""
 
     rng: PeerRandom
-    listens = False  # whether a message ends its local steps
+    listens = False  # whether an arriving message interrupts the local steps
 
     def local_steps(self, count: int | None = None) -> Generator[simpy.Event, Any, None]:
-        """Take steps on its own gradients. Use `yield from`.
+        """Take local steps: compute a gradient, wait for its compute time, and apply it. Use `yield from`.
 
         Args:
-            count: The number of steps; without it, the worker never stops.
+            count: The number of steps. With None, the worker never stops.
         """
         self.listens = False
         while count is None or count > 0:
@@ -32,16 +32,16 @@ class WithLocalSteps(WithCompanion):
             count = None if count is None else count - taken
 
     def local_steps_until(self, probability: float) -> Generator[simpy.Event, Any, bool]:
-        """Take at least one step on its own gradients, until a random event happens or a message arrives. Use `yield
-        from`.
+        """Take local steps until a random draw succeeds or a message arrives. Use `yield from`.
 
-        After each step, the worker draws one of its own random numbers. A single worker draws none and never stops.
+        The worker takes at least one step, and draws one number from `rng` after each. If it is the only worker, it
+        draws none and never stops.
 
         Args:
-            probability: The worker stops after a step if the drawn number is below this.
+            probability: The probability of stopping after each step.
 
         Returns:
-            True if it stopped at a random number, False if there is a message in the mailbox.
+            True if the draw succeeded, False if the worker stopped because its mailbox has a message.
         """
         if self.alone:
             yield from self.local_steps()
@@ -62,7 +62,7 @@ class WithLocalSteps(WithCompanion):
                 return False
 
     def _begin_steps(self, limit: int | None) -> PlannedSteps | OneStep:
-        """Return the steps that can be planned at once: at least one, and at most `limit`. Use `yield`."""
+        """Start as many steps as can be planned together, from one to `limit`, and return their event."""
         self._require_idle()
         plannable = self.context.steps.plannable(self)
         known = min(self.pace.ahead(), limit or plannable, plannable) if plannable else 0
@@ -74,7 +74,7 @@ class WithLocalSteps(WithCompanion):
         return OneStep(self, self._end_of_gradient(), gradient, limit == 1)
 
     def _end_steps(self, steps: PlannedSteps | OneStep) -> int:
-        """End these steps and return how many there were."""
+        """Finish these steps and return their number."""
         if isinstance(steps, PlannedSteps):
             self.pace.skip(steps.planned)
             return steps.planned

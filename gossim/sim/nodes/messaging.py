@@ -1,4 +1,4 @@
-"""Gossip: messages that no node waits for, and the weight α that travels with them."""
+"""Asynchronous messages, and the mixing weight α that they can carry."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ from .node import Node
 from .round_ledger import RoundLedger
 
 TINY_WEIGHT = 2.0**-600
-"""A weight this small may mean that all of them are."""
+"""A weight below this triggers a check of whether all weights are close to underflow."""
 
 
 class Messaging(Node):
-    """A node with a mailbox and, if the algorithm has weights, a weight α. Its methods act at the current instant."""
+    """The part of a worker with the mailbox and the optional mixing weight α. No method takes simulated time."""
 
     activity: Activity
-    version = 0  # of the server's parameters that it has
+    version = 0  # of the server parameters that the worker last loaded
     _news: simpy.Event | None = None
     mailbox: list[Message] | tuple[()] = ()
 
@@ -34,29 +34,30 @@ class Messaging(Node):
 
     @cached_property
     def rounds(self) -> RoundLedger:
-        """The ledger of its rounds, created at the first use, because most workers have no rounds."""
+        """The ledger of round messages. It is created on first use, because many algorithms have no rounds."""
         return RoundLedger()
 
     def neighbours(self) -> Sequence[int]:
-        """Return the nodes to which it may send in this round."""
+        """Return the workers to which this worker may send in the current round."""
         return self.context.topology.neighbours(self.index, self._round)
 
     def weights(self, before: int = 0) -> dict[int, float]:
-        """Return its row of the mixing matrix W without the diagonal: the weight of each neighbour that sends to it.
+        """Return the weight W_ij of each in-neighbour j: this worker's row of the mixing matrix, without the diagonal.
 
         Args:
-            before: The number of rounds before the current one.
+            before: Use the matrix of this many rounds before the current one.
         """
         return self.context.topology.weights(self.index, self._round - before)
 
     def push(self, peer: int, row: int | None = None, size_bytes: int | None = None) -> None:
-        """Halve α and send (x, α) to a peer: α_s ← α_s/2. The sender does not wait, and does not know whether the
-        message arrives.
+        """Halve α, and send x with the other half to a peer.
+
+        The sender does not wait, and does not learn whether the message arrives.
 
         Args:
-            peer: The number of a worker.
-            row: A row to send instead of x, such as a rounded copy.
-            size_bytes: The size of each row on the network, if it is not a whole vector.
+            peer: The index of the receiving worker.
+            row: A row to send instead of x, such as a quantized copy.
+            size_bytes: The transmitted size of each row. Defaults to that of a full parameter vector.
         """
         self.post(self.pack(peer, self.row if row is None else row, alpha=self.halved()), size_bytes)
 
@@ -66,7 +67,7 @@ class Messaging(Node):
         """Split α into equal parts: keep one, and send one with x to each of `peers`.
 
         Args:
-            peers: The numbers of workers.
+            peers: The indices of the receiving workers.
             round: The round to which the messages belong, if the receivers wait for rounds.
             row: As in `push`.
             size_bytes: As in `push`.
@@ -77,11 +78,11 @@ class Messaging(Node):
         self.alpha = part
 
     def post(self, message: Message, size_bytes: int | None = None) -> None:
-        """Send a message to its receiver's mailbox.
+        """Send a message to its receiver's mailbox, without waiting.
 
         Args:
-            message: A message, made by `pack`.
-            size_bytes: The size of each row on the network, if it is not a whole vector.
+            message: A message created by `pack`.
+            size_bytes: The transmitted size of each row. Defaults to that of a full parameter vector.
         """
         self.context.network.send(
             message, self._size(len(message.rows), size_bytes), self.peers.workers[message.receiver].take_in
@@ -95,10 +96,10 @@ class Messaging(Node):
         return list(arrived)
 
     def merge(self, message: Message) -> None:
-        """Merge a message by weight: x ← (αx + α'x')/(α + α'), α ← α + α'. Its rows are freed."""
+        """Merge a message by weight: x ← (αx + α'x')/(α + α'), α ← α + α'. Its rows are released."""
         total = self.alpha + message.alpha
-        # Weights may be exact fractions, but the program's coefficients are floats. If both weights are 0 in comparison
-        # with others, they count the same.
+        # Weights may be exact fractions, but the program's coefficients are floats. If both weights have underflowed
+        # to 0, they count equally.
         mine, theirs = (float(self.alpha / total), float(message.alpha / total)) if total else (0.5, 0.5)
         self.combine(self.row, (mine, self.row), (theirs, message.row))
         self.alpha = total
@@ -110,23 +111,23 @@ class Messaging(Node):
         """Average a row with those in messages: row ← (1 − Σw) row + Σ w · (the row at `place` of each message).
 
         Args:
-            row: The row to change.
-            mixed: The weight w of each message, and the message.
-            place: Which of the rows in a message is meant.
-            sent: What this worker has sent instead of the row, such as a rounded copy. Then row ← row + Σ w · (the row
-                of the message − `sent`).
+            row: The row to update.
+            mixed: Pairs `(w, message)`, as returned by `mix`.
+            place: The index of the row to use in each message.
+            sent: The row that this worker sent instead of `row`, such as a quantized copy. The update is then row ← row
+                + Σ w · (the row of the message − `sent`).
         """
         total = sum([weight for weight, _ in mixed])
         local_terms = [(1 - total, row)] if sent is None else [(1.0, row), (-total, sent)]
         self.combine(row, *local_terms, *[(weight, message.rows[place]) for weight, message in mixed])
 
     def use_up_all(self, mixed: Sequence[tuple[float, Message]]) -> None:
-        """Free the rows of messages that have been used."""
+        """Release the rows of all messages in a list of pairs `(weight, message)`."""
         for _, message in mixed:
             self.use_up(message)
 
     def halved(self) -> Any:
-        """Halve α and return the other half, or None without weights."""
+        """Halve α and return the other half. Returns None if the algorithm has no mixing weights."""
         if self.alpha is not None:
             self.alpha = self.alpha / 2
             if self.alpha < TINY_WEIGHT:
@@ -134,7 +135,7 @@ class Messaging(Node):
         return self.alpha
 
     def take_in(self, message: Message) -> None:
-        """Put a `message` that has arrived into the mailbox. It is lost if the worker is down."""
+        """Put an arriving message into the mailbox. It is lost if the worker is down."""
         if not self.up:
             self.context.network.lose(message)
             return
@@ -157,10 +158,10 @@ class Messaging(Node):
         return self._news
 
     def accept(self, answer: Message | None) -> Any:
-        """Take over a server's parameters in the order in which they came: x ← what has arrived, then `answer`.
+        """Load server parameters into x in order of arrival: first those in the mailbox, then those in `answer`.
 
         Returns:
-            The plain values that came with the last of them, if any did.
+            The `note` of the last message, or None if there was no message.
         """
         note = None
         for fresh in [*self.receive(), *([answer] if answer else [])]:
@@ -170,13 +171,15 @@ class Messaging(Node):
         return note
 
     def adopt(self, answer: Message | None = None) -> bool:
-        """Take over a server's newest parameters: x ← those with the highest version that have arrived.
+        """Load the server parameters with the highest version into x, if they are newer than the worker's.
+
+        All messages in the mailbox are considered and released.
 
         Args:
-            answer: What the server has answered, if it did.
+            answer: The server's reply, if there is one.
 
         Returns:
-            Whether they were newer than the worker's own.
+            Whether x was replaced.
         """
         messages = [*self.receive(), *([answer] if answer else [])]
         newest = max(messages, key=lambda message: message.version or 0, default=None)
@@ -196,15 +199,15 @@ class Messaging(Node):
 
 
 class Weighted(Protocol):
-    """Something that holds weight: a worker or a message."""
+    """A worker or a message, which holds a mixing weight."""
 
     alpha: Any
 
 
 def enlarge_weights(context: Context, workers: Sequence[Weighted]) -> None:
-    """Express all weights in a smaller unit if so much weight was lost that hardly any is left.
+    """Rescale all mixing weights if so much weight was lost that they could underflow.
 
-    Only the ratios of weights matter, and they stay the same to the bit.
+    Only the ratios of the weights matter. The factor is a power of two, so they are preserved exactly.
     """
     if context.steps.taken < context.weights_due:
         return

@@ -1,4 +1,4 @@
-"""A node of the network: parameters, and messages with copies of rows."""
+"""The base class of workers and servers: parameters, scratch rows, and the creation and release of messages."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ from ..state.protocols import Peers
 
 
 class Node:
-    """A worker or a server. `row` has its parameters, and `index` is its number on the network.
+    """A worker or a server. `row` holds its parameters, and `index` identifies it on the network.
 
-    `drafts` are the other rows that its process holds, which are lost with it. `round` counts what it does in step with
-    others; nodes that wait for it see it change. Values that most of a million workers never change are attributes of
-    the class.
+    `drafts` are the scratch rows of its process, which are lost in a crash. Nodes that wait for this one are notified
+    when its `round` changes. Attributes that rarely change have class-level defaults, which saves memory with a million
+    workers.
     """
 
-    up, gone = True, False  # gone: down for good
+    up, gone = True, False  # gone: failed permanently
     takes_part = True  # false while it is down or recovering
-    compressions = 0  # the number of rows for whose compression it has drawn random numbers
+    compressions = 0  # the number of random compressions so far
     _round = 0
 
     def __init__(self, context: Context, index: int, peers: Peers):
@@ -38,7 +38,7 @@ class Node:
 
     @property
     def round(self) -> int:
-        """The number of its round, if it works in rounds with others."""
+        """The current round. An algorithm that works in rounds increments it."""
         return self._round
 
     @round.setter
@@ -46,7 +46,7 @@ class Node:
         self._round = number
         self.context.watches.changed(self.index)
 
-    # Dictionaries instead of sets, because they keep the order. They are created when something is put into them.
+    # These are dictionaries instead of sets to keep the insertion order. They are created on first use.
 
     @cached_property
     def drafts(self) -> dict[int, None]:
@@ -54,14 +54,14 @@ class Node:
 
     @cached_property
     def in_hand(self) -> dict[Message, None]:
-        """The messages that it has taken from the mailbox and not used up yet."""
+        """The messages that were taken from the mailbox and are not released yet."""
         return {}
 
     def draft(self, row: int | None = None) -> int:
-        """Return a new row.
+        """Allocate a scratch row and return it. Release it with `drop`.
 
         Args:
-            row: A row whose content it copies; by default the new row is zero.
+            row: A row to copy. By default, the new row is zero.
         """
         program = self.context.program
         if row is None:
@@ -73,7 +73,7 @@ class Node:
         return new
 
     def drop(self, row: int) -> None:
-        """Give up a row that is no longer needed."""
+        """Release a row that is no longer needed."""
         self.drafts.pop(row, None)
         self.context.program.rows.release(row)
 
@@ -87,7 +87,11 @@ class Node:
         self.context.program.combine(out, terms)
 
     def apply(self, out: int, function: tuple[Any, ...], rows: Sequence[int]) -> None:
-        """Set a row to a non-linear function of rows: `out` ← f(rows). See `gossim.program.Apply`."""
+        """Set a row to a non-linear function of rows: `out` ← f(rows).
+
+        `function` is a named tuple with the parameters of f. Its type must be a key of
+        `gossim.execute.functions.FUNCTIONS`.
+        """
         self.context.program.apply(out, function, rows)
 
     def pack(
@@ -99,23 +103,23 @@ class Node:
         version: int | None = None,
         note: Any = None,
     ) -> Message:
-        """Return a message with copies of rows as they are now.
+        """Return a message with copies of the current values of rows. Send it with `post`.
 
         Args:
-            receiver: The number of the receiving node.
+            receiver: The index of the receiving node.
             *rows: The rows to copy.
-            alpha: The weight that travels with them.
+            alpha: The mixing weight that the message carries.
             round: The round to which the message belongs, if the receiver waits for rounds.
             version: The version of the server's parameters that the message contains or depends on, if the receiver
                 needs it.
-            note: Plain values, which take no bytes.
+            note: Metadata: any Python value. It does not add to the size of the message.
         """
         context = self.context
         copies = tuple(map(context.program.copy, rows))
         return Message(self.index, receiver, copies, alpha, context.clock.now, round, version, note)
 
     def use_up(self, message: Message) -> None:
-        """Free the rows of a message that has been used."""
+        """Release the rows of a message that has been used."""
         self.in_hand.pop(message, None)
         for row in message.rows:
             self.context.program.rows.release(row)

@@ -1,11 +1,12 @@
 """Local steps that are planned together as one event.
 
-Between two exchanges, the times of a worker's steps are known in advance. `PlannedSteps` are such steps with one
-event at its end, instead of one for each step. Everything that happens meanwhile finds the worker as if each step had
-been an event: reading its row or counting its steps first brings them up to date (`settle`). A message that it listens
-for lets it finish only the current gradient (`cut`), and a crash loses that gradient (`abandon`).
+Between two exchanges, the durations of a worker's steps are known in advance. `PlannedSteps` schedules one event at
+their end instead of one per step. Observers still see the worker as if each step had been an event: reading its row or
+its step count first brings both up to date (`settle`). If the worker listens for messages, an arrival ends the planned
+steps after the current gradient (`cut`). A crash loses that gradient (`abandon`).
 
-Only built-in algorithms plan steps, because they are tested never to modify a worker in the middle of them.
+Steps are planned only for algorithms that declare `Capability.PLANNED_STEPS`, and thereby guarantee that nothing
+modifies a worker in the middle of them.
 """
 
 from __future__ import annotations
@@ -21,9 +22,10 @@ from ..state.context import Context
 
 
 class StepTaker(Protocol):
-    """A worker, as its planned steps see it.
+    """The attributes of a worker that planned steps use.
 
-    `taken` steps are counted. `gradients` are begun, without those that are only planned.
+    `taken` is the number of steps counted so far. `gradients` is the number of gradients started, excluding those that
+    are only planned.
     """
 
     context: Context
@@ -38,7 +40,7 @@ class StepTaker(Protocol):
 
 
 class OneStep(Completion):
-    """The end of one step, along the row `gradient`. Unless it `is_last`, another is to follow."""
+    """The event at the end of a single local step with the row `gradient`. Another follows unless `is_last`."""
 
     __slots__ = ("gradient", "is_last")
 
@@ -48,13 +50,13 @@ class OneStep(Completion):
 
 
 class PlannedSteps(Completion):
-    """A run of `planned` consecutive local steps whose durations are already drawn, scheduled as a single event.
+    """`planned` consecutive local steps whose durations are already drawn, scheduled as a single event.
 
-    If the worker learns, each step is x ← cx − ηg with the same numbers. `done` is the number of steps that are in the
-    program.
+    In a run with gradients, each step is x ← cx − ηg with the same c and η. `done` is the number of steps that have
+    been added to the program.
 
-    Step k, counted from 0, ends at the tick origin + sums[place + k] of the worker's pace. The pace does not move while
-    the worker has this stretch, so nothing else may draw from it. It is moved on when the stretch is over.
+    Step k, counted from 0, ends at the tick origin + sums[place + k] of the worker's pace. The pace is advanced only
+    after the planned steps have ended, so nothing else may draw from it until then.
     """
 
     __slots__ = ("done", "first", "origin", "planned", "worker")
@@ -64,13 +66,13 @@ class PlannedSteps(Completion):
         self.worker, self.planned, self.done, self.first = worker, count, 0, worker.gradients
         self.origin = context.clock.now - (int(pace.sums[pace.place - 1]) if pace.place else 0)
         super().__init__(context.clock, self._end(count - 1), worker.index)
-        worker.gradients += 1  # begun
+        worker.gradients += 1  # the first gradient starts now
         context.steps.ahead += count
         if context.with_gradients:  # a run without gradients has no rows
             context.program.behind[worker.row] = self.settle
 
     def settle(self) -> None:
-        """Add the steps that are over by now to the program and to the count."""
+        """Add the steps that have finished by now to the program and to the step count."""
         clock, pace = self.worker.context.clock, self.worker.pace
         begin, end = pace.place + self.done, pace.place + self.planned
         over = bisect_right(pace.sums, clock.now - self.origin, begin, end) - pace.place
@@ -80,7 +82,7 @@ class PlannedSteps(Completion):
             self._commit(over)
 
     def cut(self) -> None:
-        """End the stretch with the current step."""
+        """End the planned steps after the current one."""
         self.settle()
         if self.done + 1 < self.planned:
             self.worker.context.steps.ahead -= self.planned - self.done - 1
@@ -88,7 +90,7 @@ class PlannedSteps(Completion):
             Cut(self, self._end(self.done))
 
     def abandon(self) -> int:
-        """Give up the current step and all later ones. Returns the number of steps that were taken."""
+        """Cancel the current step and all later ones. Returns the number of completed steps."""
         self.settle()
         self.worker.context.steps.ahead -= self.planned - self.done
         self.worker.context.program.gradients += self.done + 1
@@ -109,8 +111,9 @@ class PlannedSteps(Completion):
         self._detach()
 
     def _commit(self, over: int) -> None:
+        """Add the first `over` steps to the program and to the step count, unless they were added before."""
         worker, pace, begin, count = self.worker, self.worker.pace, self.done, over - self.done
-        self.done = over  # first, because counting the steps may cut this stretch
+        self.done = over  # first, because counting the steps may call `cut`
         if worker.optimizer and worker.optimizer.plain:
             program = worker.context.program
             program.local_steps(worker.row, worker.index, self.first + begin, count, *worker.optimizer.plain)
@@ -118,7 +121,7 @@ class PlannedSteps(Completion):
         worker.taken += count
         worker.gradients = self.first + over + (over < self.planned)
         ends = pace.sums[pace.place + begin : pace.place + over]
-        followed = count - (over == self.planned)  # what the worker does next ends the interval of the last step
+        followed = count - (over == self.planned)  # the worker's next activity closes the last step's interval
         if followed and worker.activity.since <= worker.context.timeline.open_until:
             worker.activity.stepped((ends[:followed] + self.origin).tolist())
         worker.context.steps.stepped_at(ends, self.origin)
@@ -129,7 +132,7 @@ class PlannedSteps(Completion):
 
 
 class Cut(Completion):
-    """The end of a stretch that was cut short, at which the process that waits for `stretch` continues."""
+    """The early end of planned steps. It resumes the process that waits for them."""
 
     __slots__ = ("stretch",)
 
@@ -142,7 +145,7 @@ class Cut(Completion):
         if stretch.worker.stretch is not stretch:
             return
         stretch.come()
-        # When its planned end comes, no process waits for it any more.
+        # Take over the callbacks, so that the originally scheduled event resumes no process.
         waiting, stretch.callbacks = stretch.callbacks, []
         for callback in (waiting or ())[1:]:
             callback(stretch)

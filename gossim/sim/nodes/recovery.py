@@ -1,4 +1,4 @@
-"""A worker that fails and recovers."""
+"""Crash and recovery of a worker."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from .rpc import Asking
 
 
 class Recovering(Asking):
-    """Fails and recovers.
+    """The part of a worker that handles crashes and recovery.
 
-    Its parameters are then `kept`, `reset`, or `fetched` from another worker, as `returns` says.
+    `returns` selects the parameters after a recovery: `kept`, `reset`, or `fetched` from another worker.
     """
 
     optimizer: Optimizer | None
@@ -31,8 +31,9 @@ class Recovering(Asking):
         return stream(self.context.seed, Purpose.FETCHES, self.index)
 
     def crash(self, permanently: bool) -> None:
-        """Go down. What its process holds, has received or has not sent is lost. If it is `gone` for good, so is its
-        weight.
+        """Fail, losing all scratch rows and all received or unsent messages.
+
+        If the failure is permanent, the mixing weight is lost too.
         """
         context = self.context
         self.stop_stepping()
@@ -54,7 +55,7 @@ class Recovering(Asking):
             self._lose_weight()
 
     def come_back(self) -> Generator[simpy.Event, Any, None]:
-        """Recover, with parameters that are kept, reset, or fetched from a random worker that takes part."""
+        """Recover, with parameters that are kept, reset, or fetched from a random active worker."""
         answer = (yield from self._fetch()) if self.returns == "fetched" else None
         if answer is not None:
             self._lose_weight()
@@ -69,9 +70,7 @@ class Recovering(Asking):
         self.takes_part = True
 
     def begin_alone(self) -> None:
-        """Continue with its own parameters, or the initial ones, because there is no worker to ask or nothing to ask
-        for.
-        """
+        """Recover without another worker: keep the local parameters, or reset them if the fault says so."""
         if self.returns == "reset":
             self.combine(self.row, (1.0, INITIAL_ROW))
             self.version = 0
@@ -85,10 +84,12 @@ class Recovering(Asking):
             self.optimizer.take_over(other.optimizer)
 
     def _fetch(self) -> Generator[simpy.Event, Any, Message | None]:
-        """Ask other workers until one answers. A partition leaves out those that it cannot reach, if it can reach any.
+        """Request parameters from random active workers until one replies.
+
+        During a network partition, only reachable workers are asked, unless there are none.
 
         Returns:
-            The answer. It is None if no other worker takes part, and this one is drawn to start first.
+            The reply, or None if no other worker is active and this one was chosen at random to start first.
         """
         first: object = None
         while True:
@@ -109,7 +110,7 @@ class Recovering(Asking):
         return self.context.network.parted(self.index, other, self.context.clock.now)
 
     def stop_stepping(self) -> None:
-        """Give up the gradient that it is computing."""
+        """Abandon the gradient that is being computed."""
 
     def _lose_weight(self) -> None:
         if self.alpha is not None:

@@ -1,4 +1,4 @@
-"""Messages that belong to a round: which senders a worker has heard, and which it waits for."""
+"""Bookkeeping for round messages: which have arrived at a worker, and which it still waits for."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ import simpy
 
 
 class RoundLedger:
-    """The rounds of one worker.
+    """The state of one worker's rounds.
 
-    `awaited` has the senders whose message of the round `number` is missing. `arrival` occurs when at most `missing` of
-    them are. Finished rounds are forgotten, except for the `latest` round of each sender if the algorithm needs it;
-    `advance` then occurs with each message.
+    `awaited` holds the senders whose message for round `number` has not arrived. The event `arrival` occurs when at
+    most `missing` of them remain. Finished rounds are forgotten. If the algorithm requests it, `latest` holds each
+    sender's latest round, and the event `advance` occurs with every message.
     """
 
     __slots__ = ("advance", "arrival", "awaited", "heard", "latest", "missing", "number")
@@ -40,13 +40,13 @@ class RoundLedger:
                 self.advance.succeed()
 
     def begin(self, number: int, senders: Iterable[int], missing: int = 0) -> None:
-        """Wait for the messages of this round from `senders`, except for the last `missing` of them."""
+        """Start waiting for this round's messages from `senders`, except for the `missing` slowest."""
         self.number, self.missing = number, missing
         here = self.heard.pop(number, ())
         self.awaited = {sender: None for sender in senders if sender not in here}
 
     def end(self) -> None:
-        """Forget the workers that are late for this round."""
+        """Finish the round, and ignore messages that arrive late for it."""
         self.heard.pop(self.number, None)
         self.number += 1
 

@@ -12,17 +12,14 @@ from .messaging import Messaging
 
 
 class Rounds(Messaging):
-    """A node that works in rounds with its neighbours.
-
-    `round` is the number of its round, which the algorithm counts.
-    """
+    """The part of a worker that exchanges messages with its neighbours in rounds. The algorithm increments `round`."""
 
     def tell(self, *rows: int, size_bytes: int | None = None) -> None:
-        """Send copies of rows to all neighbours, as this worker's messages of the round.
+        """Send copies of rows to all neighbours, as messages of the current round.
 
         Args:
             *rows: The rows to send.
-            size_bytes: The size of each row on the network, if it is not a whole vector.
+            size_bytes: The transmitted size of each row. Defaults to that of a full parameter vector.
         """
         for peer in self.neighbours():
             self.post(self.pack(peer, *rows, round=self._round), size_bytes)
@@ -36,10 +33,10 @@ class Rounds(Messaging):
 
         Args:
             senders: The workers whose messages are awaited.
-            timeout_s: After this time, and after every further multiple of it, the worker stops waiting for senders
-                that are down or already in a later round. None: never.
+            timeout_s: At every multiple of this time, the worker stops waiting for senders that are down or already in
+                a later round. With None, it waits indefinitely.
             overlap: Wait for the messages of this many rounds before the current one.
-            missing: The number of senders, the last ones, that are not waited for.
+            missing: The number of slowest senders that are not waited for.
 
         Returns:
             The messages, in order of arrival.
@@ -49,29 +46,29 @@ class Rounds(Messaging):
         if self.rounds.awaited:
             yield from self._wait_for_awaited(timeout_s)
         if overlap or missing:
-            # Messages that arrive at the same instant are taken together, whatever their order.
+            # Messages that arrive at the same instant are taken together, regardless of their order.
             yield self.context.clock.deadline()
         return self._take_in_round()
 
     def expect(self, senders: Iterable[int]) -> None:
-        """Start to listen for a message of this round from each of `senders`, without waiting.
+        """Register that a message of the current round is expected from each of `senders`, without waiting.
 
-        `gathered` returns them.
+        Collect the messages with `gathered`.
         """
         self.rounds.begin(self.round, senders)
 
     def gathered(self, wait: bool, timeout_s: float | None = None) -> Generator[simpy.Event, Any, list[Message] | None]:
         """Return what is in the mailbox, like `gather`, if all expected messages have arrived. Use `yield from`.
 
-        A message that arrives at this very instant counts, whatever the order of events.
+        A message that arrives at the current instant counts, regardless of the order of events.
 
         Args:
             wait: Whether to wait if some have not arrived.
             timeout_s: As in `gather`.
 
         Returns:
-            The messages, in the order of rounds and senders, or None if some have not arrived and `wait` is false. They
-            then stay in the mailbox.
+            The messages, sorted by round and sender. If some have not arrived and `wait` is false, the result is None,
+            and the others stay in the mailbox.
         """
         if self.rounds.awaited and wait:
             self.activity.enter("waiting")
@@ -86,17 +83,17 @@ class Rounds(Messaging):
     def mix(
         self, timeout_s: float | None = None, weights: dict[int, float] | None = None, missing: int = 0
     ) -> Generator[simpy.Event, Any, list[tuple[float, Message]]]:
-        """Gather this round's messages from all neighbours with a weight. Use `yield from`.
+        """Wait for the current round's messages from all in-neighbours, and pair them with weights. Use `yield from`.
 
-        Messages that arrive too late for their round are lost.
+        Messages that arrive too late for their round are discarded.
 
         Args:
             timeout_s: As in `gather`.
-            weights: The weight of each sender; by default that of the mixing matrix.
+            weights: The weight of each sender. Defaults to this worker's row of the mixing matrix.
             missing: As in `gather`.
 
         Returns:
-            The weight W_ij and the message of each sender, in the order of senders.
+            A pair `(W_ij, message)` for each sender j, sorted by sender.
         """
         weights = self.weights() if weights is None else weights
         mixed = []
@@ -105,7 +102,7 @@ class Rounds(Messaging):
                 mixed.append((weights[message.sender], message))
             else:
                 self.discard(message)
-        # In the order of the workers, not of arrival, so that rounding does not depend on who was late.
+        # Sort by sender, so that floating-point rounding does not depend on the order of arrival.
         return sorted(mixed, key=lambda pair: pair[1].sender)
 
     def mix_in(
@@ -123,7 +120,7 @@ class Rounds(Messaging):
         self.use_up_all(mixed)
 
     def follow(self) -> None:
-        """Record the round of each sender from now on, for `let_catch_up`."""
+        """Start tracking the latest round of each sender, which `let_catch_up` requires."""
         self.rounds.latest = {}
 
     def let_catch_up(
@@ -131,13 +128,13 @@ class Rounds(Messaging):
     ) -> Generator[simpy.Event, Any, None]:
         """Wait until no sender is more than `gap` rounds behind this worker. Use `yield from`.
 
-        The worker must `follow` its senders, and knows their round from their messages.
+        Call `follow` first. The worker learns the senders' rounds from their messages.
 
         Args:
             senders: The workers that may be behind.
-            gap: The largest distance, in rounds.
-            timeout_s: After this time, and after every further multiple of it, the worker stops waiting for senders
-                that are down. None: never.
+            gap: The maximum lag, in rounds.
+            timeout_s: At every multiple of this time, the worker stops waiting for senders that are down. With None, it
+                waits indefinitely.
         """
         rounds, latest = self.rounds, self.rounds.latest
         assert latest is not None

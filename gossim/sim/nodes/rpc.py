@@ -1,14 +1,14 @@
-"""Questions and answers: a worker asks a node, and a method of the algorithm answers.
+"""Remote calls: a worker sends a request to a node, where a method of the algorithm handles it.
 
 `w.ask(peer, "average", [w.row])` sends a copy of x to `peer`. When it arrives, the algorithm's method `average` is
-called with the node that was asked:
+called with the receiving node:
 
     def average(self, other, message, reply):
         reply(other.row)
         other.combine(other.row, (0.5, other.row), (0.5, message.row))
         other.use_up(message)
 
-The method knows nothing of the node that asks but the message. So it does not matter where that node is.
+The handler sees only the message, not the requesting node, so that node can also be in another process.
 """
 
 from __future__ import annotations
@@ -27,18 +27,18 @@ from ..state.protocols import Answering, DistributedAlgorithm
 from .rounds import Rounds
 
 Reply = Callable[..., None]
-"""Sends copies of rows back to the node that asked, and weight with `alpha`."""
+"""The function `reply(*rows, alpha=None, version=None, size_bytes=None, note=None)` that a request handler receives."""
 
 Answer = Callable[[Any, Message | None, Reply], None]
-"""What a node does when it is asked. It is called with the node, the message (None without rows), and the reply."""
+"""A request handler. It receives the node, the message (None if no rows were sent), and the reply function."""
 
 
 def handler_for(algorithm: DistributedAlgorithm, question: str) -> Answer:
-    """Return the method that answers `question`. Raises RunError, with the nearest name, if it does not exist."""
+    """Return the algorithm's method `question`. Raises RunError, with the nearest name, if there is no such handler."""
     if question not in _handler_names(type(algorithm)):
         near = nearest(question, _handler_names(type(algorithm)))
         raise RunError(
-            f"the algorithm '{algorithm.name}' has no method {question}(self, node, message, reply), as asked for{near}"
+            f"the algorithm '{algorithm.name}' has no method {question}(self, node, message, reply) for w.ask{near}"
         )
     answer: Answer = getattr(algorithm, question)
     return answer
@@ -62,7 +62,7 @@ def _is_handler(kind: type, name: str) -> bool:
 
 
 class Asking(Rounds):
-    """Asks other nodes, and waits for their answers."""
+    """The part of a worker that sends requests to other nodes and waits for their replies."""
 
     asked: simpy.Event | None = None
 
@@ -79,30 +79,29 @@ class Asking(Rounds):
         size_bytes: int | None = None,
         note: Any = None,
     ) -> simpy.Event:
-        """Ask a node, and wait for its answer. Use `yield`.
+        """Send a request to a node. Use `yield` to wait for the reply.
 
-        When the request arrives, the algorithm's method `question` is called with the node that was asked, the message
-        (None if there are no rows), and a function `reply`. The method must use up the message. It calls `reply` with
-        the rows to send back, immediately or later. A request without rows takes the latency of the link. A node
-        answers at the instant of arrival, whatever it is doing.
+        When the request arrives, the algorithm's method `question` is called with the receiving node, the message (None
+        if there are no rows), and a function `reply`. This handler must release the message. It calls `reply` with the
+        rows to send back, immediately or later. It runs on arrival, even if the node is computing. A request without
+        rows takes only the latency of the link.
 
         Args:
-            peer: The number of a worker, or of the server.
-            question: The name of a method of the algorithm, `(self, node, message, reply)`.
+            peer: The index of a worker or of the server.
+            question: The name of the handler, a method `(self, node, message, reply)` of the algorithm.
             rows: The rows to send copies of.
-            timeout_s: How long to wait. None: forever.
-            reliable: Whether messages are sent until they arrive. If `peer` is down, or fails while it answers, a
-                reliable request is answered with None at once, and an unreliable one gets no answer.
-            by_lot: Whether requests that reach `peer` at the same tick are served in a random order
-                (`tie_breaking`). If not, they are served in the order in which they were sent, which is only right
-                if the order does not decide whose work counts.
+            timeout_s: The maximum time to wait for the reply. With None, there is no limit.
+            reliable: Whether lost messages are retransmitted. If `peer` is down, or fails while it replies, a reliable
+                request returns None immediately, and an unreliable one gets no reply.
+            by_lot: Whether requests that reach `peer` simultaneously are served in random order. Otherwise they are
+                served in the order of sending, which is fair only if the order does not decide whose work is used.
             version: The version of a server's parameters from which the rows were computed.
-            meanwhile: Whether the worker goes on computing, and does not count as waiting yet.
-            size_bytes: The size of the rows, if these are not whole vectors.
-            note: Plain values that go with the rows and take no bytes.
+            meanwhile: Whether the worker continues to compute, so that it is not yet recorded as waiting.
+            size_bytes: The total transmitted size of the rows. Defaults to one full parameter vector per row.
+            note: Metadata to send with the rows. It does not add to the size of the message.
 
         Returns:
-            An event whose value is the answer, a `Message`, or None after `timeout_s`. A later answer goes to the
+            An event whose value is the reply (a `Message`), or None after `timeout_s`. A late reply goes to the
             mailbox.
 
         Raises:
@@ -125,14 +124,14 @@ class Asking(Rounds):
         return asked.answered
 
     def answered(self, asked: simpy.Event, computed: simpy.Event) -> Generator[simpy.Event, Any, Message | None]:
-        """Wait for the answer to a question while a gradient is computed. To be yielded from.
+        """Wait for the reply to a request while a gradient is being computed. Use `yield from`.
 
         Args:
-            asked: What `ask` returned.
-            computed: What `compute` returned. After it, the worker is idle until the answer comes.
+            asked: The event that `ask` returned.
+            computed: The event that `compute` returned. After it, the worker is idle until the reply arrives.
 
         Returns:
-            The answer, or None if it has not come in time.
+            The reply, or None if the request timed out.
         """
         yield asked | computed
         if not asked.triggered:
@@ -140,21 +139,21 @@ class Asking(Rounds):
         return (yield asked)
 
     def pull(self, peer: int, timeout_s: float | None = None) -> simpy.Event:
-        """Ask a peer for its x and half of its α, using the algorithm's `give_half`. Use `yield`.
+        """Request a peer's x and half of its α. The algorithm's `give_half` handles the request. Use `yield`.
 
         Args:
-            peer: The number of a worker.
-            timeout_s: How long to wait. None: forever.
+            peer: The index of a worker.
+            timeout_s: The maximum time to wait for the reply. With None, there is no limit.
 
         Returns:
-            An event whose value is the answer, a `Message`, or None after `timeout_s`. A later answer goes to the
+            An event whose value is the reply (a `Message`), or None after `timeout_s`. A late reply goes to the
             mailbox.
         """
         return self.ask(peer, "give_half", timeout_s=timeout_s)
 
 
 class _Request:
-    """A request between two nodes, and then its answer."""
+    """A request from one node to another, and its reply."""
 
     __slots__ = ("answer", "answered", "asker", "by_lot", "node", "reliable", "sent")
 
@@ -165,13 +164,14 @@ class _Request:
         self.answered = asker.context.clock.event()
 
     def reach(self, message: Message | None) -> None:
-        """Deliver the request to the node, which serves it when it is its turn."""
+        """Deliver the request. With `by_lot`, simultaneous requests are served in random order."""
         if self.by_lot:
             self.asker.context.turns.serve(self.node.index, self.sent, lambda: self.attend(message))
         else:
             self.attend(message)
 
     def attend(self, message: Message | None) -> None:
+        """Run the handler, or fail the request if the node is down or recovering."""
         if self.node.takes_part:
             self.answer(self.node, message, self.reply)
             return
@@ -187,14 +187,14 @@ class _Request:
         size_bytes: int | None = None,
         note: Any = None,
     ) -> None:
-        """Send copies of `rows` back to the node that asked, each of `size_bytes`. Without rows, that is the total."""
+        """Send copies of `rows` to the requester. `size_bytes` is the size per row, or the total without rows."""
         asker = self.asker
         message = self.node.pack(asker.index, *rows, alpha=alpha, version=version, note=note)
         size = asker._size(len(rows), size_bytes) if rows else size_bytes or 0
         asker.context.network.send(message, size, self.arrive, self.reliable, self.fail)
 
     def arrive(self, answer: Message) -> None:
-        """Deliver the answer to the node that asked."""
+        """Deliver the reply to the requester."""
         if self.answered.triggered and self.reliable:
             self.asker.context.network.lose(answer)
         elif self.answered.triggered:
@@ -204,11 +204,11 @@ class _Request:
             self.answered.succeed(answer)
 
     def fail(self) -> None:
-        """Say that there will be no answer. Only who asked reliably finds out."""
+        """Handle a request that will get no reply. Only the sender of a reliable request is notified."""
         if self.reliable:
             self.expire()
 
     def expire(self) -> None:
-        """Stop waiting for an answer."""
+        """Stop waiting for the reply."""
         if not self.answered.triggered:
             self.answered.succeed(None)

@@ -16,13 +16,16 @@ State = TypeVar("State")
 
 
 class Server(Node):
-    """A node that computes sums in no time, and never fails. Its number follows that of the last worker.
+    """A parameter server. Its computations take no simulated time, and it never fails.
+
+    Its index follows that of the last worker. It has the same methods for rows and messages as a `Worker`: `draft`,
+    `drop`, `combine`, `apply`, `pack`, `use_up` and `discard`.
 
     Attributes:
-        version: The number of steps that it has taken.
-        known: The version that each worker has: the last that was sent to it, or that with which it recovered.
+        version: The number of updates applied to its parameters.
+        known: For each worker, the version last sent to it, or the version with which it recovered.
         clocks: The number of gradients that each worker has sent.
-        collected: The number of gradients or changes in its buffer.
+        collected: The number of gradients or updates in the buffer.
     """
 
     optimizer: Optimizer | None = None
@@ -38,7 +41,7 @@ class Server(Node):
         self.known = dict.fromkeys(range(settings.workers), 0)
         self.clocks = dict.fromkeys(range(settings.workers), 0)
         self.collected = 0
-        self._gradients_used = 0  # gradients along which its optimizer has stepped
+        self._gradients_used = 0  # by the optimizer so far
         self._gradient_s: dict[int, float] = {}
         self._pending_replies: list[Callable[[], None]] = []
         self._named_rows: dict[str, int] = {}
@@ -49,17 +52,15 @@ class Server(Node):
         self._missing: set[int] = set()
 
     def staleness(self, worker: int) -> int:
-        """Return how many gradients were applied since the server sent the parameters with which this worker has
-        computed.
-        """
+        """Return the number of server updates since parameters were last sent to `worker`."""
         return self.version - self.known[worker]
 
     def step_along(self, message: Message, scale: float) -> None:
-        """Take one step of the optimizer along the gradient in a message. It counts as a step of the sender.
+        """Apply the gradient in a message with one optimizer step. This counts as a step of the sender.
 
         Args:
-            message: The message; its rows are freed.
-            scale: Multiplies the learning rate of this step.
+            message: The message. Its rows are released.
+            scale: A factor on the learning rate of this step.
         """
         self._step(message.row, scale, 1)
         self.version += 1
@@ -68,12 +69,13 @@ class Server(Node):
         self.peers.workers[message.sender].count_step()
 
     def step_along_row(self, row: int, scale: float, senders: list[int]) -> None:
-        """Take one step of the optimizer along a row.
+        """Apply the gradient in a row with one optimizer step.
 
         Args:
-            row: The row, which stays as it is.
-            scale: Multiplies the learning rate of this step.
-            senders: The worker of each gradient that is used for the first time, which counts as its step.
+            row: The gradient. It is neither modified nor released.
+            scale: A factor on the learning rate of this step.
+            senders: The sender of each gradient that is used for the first time. Each entry counts as a step of that
+                worker.
         """
         self._step(row, scale, len(senders))
         self.version += 1
@@ -81,21 +83,21 @@ class Server(Node):
             self.peers.workers[worker].count_step()
 
     def _step(self, gradient: int, scale: float, count: int) -> None:
-        """Take a step along the mean of `count` gradients. The schedule goes by the gradients per worker before it."""
+        """Apply the mean of `count` gradients. The schedule advances by one step per M gradients."""
         if not self._one_rate:
-            raise RunError("a server takes its steps with one learning rate, and optimizer.learning_rate has several")
+            raise RunError("a server uses one learning rate, but optimizer.learning_rate has several")
         if self.optimizer:
             self.optimizer.step(gradient, scale, at=self._gradients_used / self.context.settings.workers)
         self._gradients_used += count
 
     def kept(self, name: str) -> int:
-        """Return a named row that the server keeps. It is zero at first."""
+        """Return the server's persistent row with this name. It is initially zero."""
         if name not in self._named_rows:
             self._named_rows[name] = self.draft()
         return self._named_rows[name]
 
     def state(self, kind: Callable[[Server], State]) -> State:
-        """Return an object that the server keeps for the algorithm. It is made at the first call, as `kind(server)`."""
+        """Return the algorithm's persistent state of this kind. The first call creates it as `kind(server)`."""
         if kind not in self._states:
             self._states[kind] = kind(self)
         return cast(State, self._states[kind])
@@ -108,15 +110,17 @@ class Server(Node):
         grace_s: float,
         act: Callable[[Server, int, list[Message]], None],
     ) -> None:
-        """Keep a message at a place until enough workers have sent one there, instead of an earlier one of its sender.
+        """Buffer a message until a quorum of workers has sent one for the same slot.
+
+        The message replaces an earlier one from the same sender in that slot.
 
         Args:
             message: The message.
-            place: The number of the place.
-            quorum: The number of workers that are enough.
-            grace_s: How long the server then waits for the others.
-            act: Called with the server, the place and its messages, in the order of their senders, at the end of an
-                instant. The messages are used up after it.
+            place: The index of the slot, such as the index of a fragment.
+            quorum: The number of workers required.
+            grace_s: How long the server waits for the other workers after the quorum is reached.
+            act: Called at the end of an instant with the server, the slot, and its messages sorted by sender. The
+                messages are released afterwards.
 
         Raises:
             RunError: If too few workers are left for the quorum.
@@ -135,12 +139,12 @@ class Server(Node):
     def _require_reachable_quorum(self, held: dict[int, Message], quorum: int) -> None:
         lost = [worker.index for worker in self.peers.workers if worker.gone and worker.index not in held]
         if len(self.known) - len(lost) < quorum:
-            rule = f"with {format_workers(lost)} down for good, a quorum of {quorum} is out of reach"
+            rule = f"with {format_workers(lost)} down permanently, a quorum of {quorum} is out of reach"
             raise RunError(f"at {self.context.clock.now_s:g} s, {rule}")
 
     def _act_on(self, place: int, held: dict[int, Message], act: Callable[[Server, int, list[Message]], None]) -> None:
         if self._held.get(place) is not held:
-            return  # all had sent one before the time was over
+            return  # already processed, because all workers sent before the grace period ended
         messages = [message for _, message in sorted(self._held.pop(place).items())]
         act(self, place, messages)
         for message in messages:
@@ -150,9 +154,9 @@ class Server(Node):
         """Add the row in a message to the buffer, times a weight.
 
         Args:
-            message: The message; its rows are freed.
-            weight: The weight.
-            counts: Whether it counts as a step of the sender when the server steps along it.
+            message: The message. Its rows are released.
+            weight: The factor on the row.
+            counts: Whether to count a step for the sender when the buffer is applied.
         """
         buffer = self.kept("buffer")
         self.combine(buffer, (1.0, buffer), (weight, message.row))
@@ -162,14 +166,14 @@ class Server(Node):
             self._contributors.append(message.sender)
 
     def step_along_collected(self, scale: float = 1.0) -> None:
-        """Take one step of the optimizer along the mean of the buffer, times `scale`, and empty the buffer."""
+        """Apply the buffer's mean with one optimizer step, and empty it. `scale` multiplies the learning rate."""
         buffer = self.kept("buffer")
         self.combine(buffer, (1 / self.collected, buffer))
         self._step(buffer, scale, self.collected)
         self._empty(buffer)
 
     def move_along_collected(self, rate: float) -> None:
-        """Move the parameters against the mean of the buffer, x ← x − rate · mean, and empty the buffer."""
+        """Update x ← x − rate · (the buffer's mean) without the optimizer, and empty the buffer."""
         buffer = self.kept("buffer")
         self.combine(self.row, (1.0, self.row), (-rate / self.collected, buffer))
         self._empty(buffer)
@@ -183,13 +187,13 @@ class Server(Node):
             self.peers.workers[worker].count_step()
 
     def send(self, worker: int, part: int | None = None, size_bytes: int | None = None, note: Any = None) -> None:
-        """Send the current parameters to a worker's mailbox, without being asked. They are sent until they arrive.
+        """Send the current parameters to a worker's mailbox without a request. Lost messages are retransmitted.
 
         Args:
-            worker: The number of the worker.
-            part: Another row to send.
-            size_bytes: The size of that row, if it is not a whole vector.
-            note: Plain values that go with it and take no bytes.
+            worker: The index of the worker.
+            part: A row to send instead of the parameters.
+            size_bytes: The transmitted size. Defaults to that of a full parameter vector.
+            note: Metadata. It does not add to the size of the message.
         """
         self.known[worker] = self.version
         message = self.pack(worker, self.row if part is None else part, version=self.version, note=note)
@@ -197,32 +201,30 @@ class Server(Node):
         self.context.network.send(message, size_bytes, self.peers.workers[worker].take_in, reliable=True)
 
     def answer(self, worker: int, reply: Callable[..., None], note: Any = None) -> None:
-        """Answer `worker` with the current parameters and their version, and plain values, which take no bytes."""
+        """Reply to `worker` with the current parameters, their version, and the metadata `note`."""
         self.known[worker] = self.version
         reply(self.row, version=self.version, note=note)
 
     def relative_speed(self, worker: int, gradient_s: float) -> float:
-        """Note how long a worker's gradients take, and return its speed as a share of the highest of workers that are
-        up.
-        """
+        """Record a worker's time per gradient, and return its speed relative to the fastest running worker."""
         self._gradient_s[worker] = gradient_s
         others = [seconds for other, seconds in self._gradient_s.items() if self.peers.workers[other].up]
         return min(gradient_s, *others) / gradient_s if gradient_s else 1.0
 
     def answer_together(self, grace_s: float, worker: int, reply: Callable[..., None], note: Any = None) -> None:
-        """Answer a worker with the parameters, together with all that ask in the next `grace_s` seconds.
+        """Reply with the parameters after a grace period, to all workers whose requests arrived during it.
 
         Args:
-            grace_s: The time from the first question to all answers; 0 answers at once.
-            worker: The worker that waits.
-            reply: Sends it a copy of a row.
-            note: Plain values, which take no bytes.
+            grace_s: The time from the first request to the replies. With 0, the reply is immediate.
+            worker: The index of the requesting worker.
+            reply: The reply function of its request.
+            note: Metadata. It does not add to the size of the message.
         """
         if not grace_s:
             self.answer(worker, reply, note)
             return
         clock = self.context.clock
-        if not self._pending_replies:  # what arrives at the last tick is in time, and is served in a deadline too
+        if not self._pending_replies:  # the second deadline lets requests at the last tick be served first
             clock.at_deadline(grace_s, lambda: clock.at_deadline(0, self._answer_all))
         self._pending_replies.append(lambda: self.answer(worker, reply, note))
 
@@ -232,13 +234,14 @@ class Server(Node):
             answer()
 
     def answer_within(self, staleness: int, worker: int, reply: Callable[..., None], timeout_s: float | None) -> None:
-        """Answer a worker with the parameters as soon as no worker is more than `staleness` gradients behind it.
+        """Reply with the parameters as soon as no worker is more than `staleness` gradients behind `worker`.
 
         Args:
-            staleness: The largest distance, in gradients.
-            worker: The worker that waits.
-            reply: Sends it a copy of a row.
-            timeout_s: After this time, the server stops waiting for workers that are down. None: never.
+            staleness: The maximum lag, in gradients.
+            worker: The index of the requesting worker.
+            reply: The reply function of its request.
+            timeout_s: After this time, the server stops waiting for workers that are down. With None, it waits
+                indefinitely.
         """
         self._waiting[worker] = lambda: self.answer(worker, reply)
         self._release(staleness)
@@ -246,9 +249,7 @@ class Server(Node):
             self.context.clock.at_deadline(timeout_s, lambda: self._on_timeout(staleness))
 
     def catch_up(self, worker: int) -> None:
-        """Note the version with which a worker recovers, and set its count to that of the others, so that it is not
-        behind them.
-        """
+        """Record the version of a recovering worker, and raise its gradient count to that of the slowest other one."""
         self.known[worker] = self.peers.workers[worker].version
         self._missing.discard(worker)
         self._waiting.pop(worker, None)

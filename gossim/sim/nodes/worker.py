@@ -1,24 +1,9 @@
-"""What a worker can do: the methods in which algorithms are written.
+"""The `Worker` class: the interface in which algorithms are written.
 
-A worker is built up in layers, one file each. `Worker` has the methods of all of them.
+`Worker` inherits from a chain of classes, one per file and concern: `node`, `messaging`, `rounds`, `rpc`, `recovery`,
+`computing`, `companion` and `local_steps`. This file adds peer selection and collectives.
 
-| methods | where |
-|---|---|
-| `random_peer`, `random_peers`, `server`, `take`, `checkpoint`, `optimizer_on` | here |
-| `allreduce`, `partial_allreduce`, `find_group`, `leave_group` | here |
-| `local_steps`, `local_steps_until` | `gossim.sim.nodes.local_steps.WithLocalSteps` |
-| `gradient`, `compute`, `compute_unless_newer`, `wait`, `step` | `gossim.sim.nodes.computing.Computing` |
-| `count_step`, `give_back` | `gossim.sim.nodes.computing.Computing` |
-| `accompany`, `flow`, `step_both`, `move_both` | `gossim.sim.nodes.companion.WithCompanion` |
-| `ask`, `answered`, `pull` | `gossim.sim.nodes.rpc.Asking` |
-| `tell`, `gather`, `mix`, `mix_in`, `expect`, `gathered` | `gossim.sim.nodes.rounds.Rounds` |
-| `follow`, `let_catch_up` | `gossim.sim.nodes.rounds.Rounds` |
-| `push`, `spread`, `post`, `receive`, `news`, `merge`, `average` | `gossim.sim.nodes.messaging.Messaging` |
-| `halved`, `use_up_all`, `neighbours`, `weights`, `accept`, `adopt` | `gossim.sim.nodes.messaging.Messaging` |
-| `draft`, `drop`, `combine`, `apply`, `pack`, `use_up`, `discard` | `gossim.sim.nodes.node.Node` |
-
-Only the cluster calls these methods, never an algorithm: `crash`, `come_back`, `begin_alone`, `take_over`
-(`gossim.sim.nodes.recovery`), `take_in`, `heard` and `stop_stepping`.
+Only the simulator calls `crash`, `come_back`, `begin_alone`, `take_over`, `take_in`, `heard` and `stop_stepping`.
 """
 
 from __future__ import annotations
@@ -41,21 +26,22 @@ from .local_steps import WithLocalSteps
 
 
 class Worker(WithLocalSteps):
-    """A worker of the simulated cluster, with its parameters x, its weight α and its mailbox.
+    """A worker of the simulated cluster, with its parameters x, its mixing weight α and its mailbox.
 
     Methods that take simulated time either return an event, which the algorithm yields (`yield w.compute()`), or are
-    generators (`yield from w.local_steps(4)`). All other methods act at the current instant. The table in
-    `gossim.sim.nodes.worker` says in which file each method is.
+    generators (`yield from w.local_steps(4)`). All other methods act at the current instant. A *row* is an integer
+    handle to a vector with the size of the parameters.
 
     Attributes:
-        index: Its number, from 0.
-        row: The number of the row with its parameters x.
-        alpha: Its weight; None without weights.
-        steps: The number of steps that it has taken.
-        gradients: The number of gradients that it has begun.
-        round: The number of its round, which the algorithm counts.
-        rng: Its own random numbers; `rng.random()` is in [0, 1).
-        now_s: The simulated time, in seconds.
+        index: The worker's index, from 0 to M − 1.
+        row: The row that holds its parameters x.
+        alpha: Its mixing weight α, or None if the algorithm is not `weighted`.
+        gradients: The number of gradients that it has started.
+        rng: Its random number generator. `rng.random()` returns a number in [0, 1).
+        version: The version of the server parameters that it last loaded.
+        companion: The row of the auxiliary vector x̃, after `accompany`.
+        optimizer: Its optimizer, or None in a timing-only run.
+        context: The state shared by all nodes, with the run's `seed`, `settings`, `topology` and `message_bytes`.
     """
 
     def __init__(self, context: Context, index: int, alpha: Any, peers: Peers, allreduces: AllReduces):
@@ -65,30 +51,33 @@ class Worker(WithLocalSteps):
 
     @property
     def counts_for(self) -> float:
-        """M n_m/n if workers count by the number n_m of their own samples (`problem.weighting`), otherwise 1."""
+        """The worker's sample weight: M n_m/n with `problem.weighting: samples`, otherwise 1.
+
+        The worker has n_m of the n training samples.
+        """
         counts_for = self.context.counts_for
         return 1.0 if counts_for is None else counts_for[self.index]
 
     def random_peer(self, round: int | None = None) -> int | None:
-        """Return a random neighbour in the topology, drawn with this worker's own random numbers.
+        """Return a random neighbour in the topology, drawn from `rng`.
 
         Args:
-            round: The round of a topology that changes; by default the number of steps that the worker has taken.
+            round: The round of a time-varying topology. Defaults to the worker's step count.
 
         Returns:
-            The number of the neighbour, or None if it has no neighbour in this round.
+            The index of the neighbour, or None if the worker has no neighbour in this round.
         """
         return self.context.topology.random_peer(self.index, self.rng.random(), self.steps if round is None else round)
 
     def random_peers(self, count: int, round: int | None = None) -> list[int]:
-        """Return different random neighbours, drawn with this worker's own random numbers.
+        """Return distinct random neighbours, drawn from `rng`.
 
         Args:
-            count: The number of neighbours; all of them if there are fewer.
+            count: The number of neighbours. If there are fewer, all are returned.
             round: As for `random_peer`.
 
         Returns:
-            The numbers of the neighbours.
+            The indices of the neighbours.
         """
         others = self.context.topology.neighbours(self.index, self.steps if round is None else round)
         places: list[int] = []
@@ -108,16 +97,18 @@ class Worker(WithLocalSteps):
         members: Sequence[int] | None = None,
         overlap: Overlap | None = None,
     ) -> Averaging:
-        """Return an all-reduce, the same object for each of its members. Yield the event that its `arrive` returns.
+        """Return the all-reduce of a group of workers. All members get the same `Averaging` object.
+
+        In each round, call its `enter`, and then yield the event that its `arrive` returns.
 
         Args:
-            collective: The collective, which determines how long it takes.
-            backup: The number of members, the last to arrive, that are not waited for.
-            reduction_s_per_byte: The time to add up a byte.
-            timeout_s: How long to wait for members that are down. None: forever.
-            members: The numbers of the workers that take part; by default all.
-            overlap: How it overlaps with the gradient before it. The worker must then call `computes` when that
-                gradient begins.
+            collective: The collective algorithm, which determines the duration.
+            backup: The number of slowest members that are not waited for.
+            reduction_s_per_byte: The time that the summation takes per byte.
+            timeout_s: A round closes at most this long after its first arrival. With None, it waits for all members.
+            members: The indices of the participating workers. Defaults to all workers.
+            overlap: How the all-reduce overlaps with the preceding gradient. If given, call `computes` on the result
+                when that gradient starts.
         """
         return self.allreduces.among(
             tuple(range(self.workers)) if members is None else tuple(members),
@@ -129,26 +120,29 @@ class Worker(WithLocalSteps):
         )
 
     def partial_allreduce(self, collective: Collective, majority: bool, size_bytes: int | None = None) -> PartialMean:
-        """Return the partial all-reduce of all workers, the same object for each. Yield the event that its `bring`
-        returns.
+        """Return an all-reduce that does not wait for all workers. All workers get the same object.
+
+        Contribute a gradient with `yield group.bring(w, gradient)`. At the end of each round, every worker takes a step
+        with the sum of the contributed gradients divided by M.
 
         Args:
-            collective: The collective, which determines how long it takes.
+            collective: The collective algorithm, which determines the duration.
             majority: Whether a random worker starts each round; otherwise the first to arrive does.
-            size_bytes: The size of the rows, if they are not whole vectors.
+            size_bytes: The transmitted size of a row. Defaults to that of a full parameter vector.
         """
         return self.allreduces.partial(collective, majority, size_bytes)
 
     def find_group(
         self, size: int, lead: int | None, collective: Collective, timeout_s: float | None = None
     ) -> simpy.Event:
-        """Get a random group to average with, formed of workers that have none. Use `yield`; this takes no time.
+        """Join a random group, formed from workers that are not in one. Use `yield`; this takes no simulated time.
 
         Args:
             size: The number of workers in a group.
-            lead: Workers that are more than this many rounds behind the one that asks get no group. None: all do.
-            collective: The collective of the group, which determines how long its average takes.
-            timeout_s: How long to wait for members that are down. None: forever.
+            lead: Workers more than this many rounds behind the caller are not assigned to a group. With None, there is
+                no limit.
+            collective: The collective algorithm, which determines the duration of the group's average.
+            timeout_s: A round closes at most this long after its first arrival. With None, it waits for all members.
 
         Returns:
             An event whose value is the all-reduce of the group. The worker belongs to it until it calls `leave_group`.
@@ -157,26 +151,27 @@ class Worker(WithLocalSteps):
         return self.allreduces.groups.ask(self, size, lead, collective, timeout_s)
 
     def leave_group(self) -> None:
-        """Leave the group."""
+        """Leave the group that `find_group` assigned."""
         self.allreduces.groups.leave(self)
 
     def checkpoint(self) -> Iterable[simpy.Event]:
-        """Mark the place between two rounds at which a job that `restart`s saves and loads. Use `yield from`."""
+        """Mark the point between two rounds at which the scenario's `restart` saves and loads. Use `yield from`."""
         return self.context.restarts.between_rounds(self) if self.context.restarts else ()
 
     def take(self, row: int) -> None:
-        """Take over the parameters in a row: x ← `row`. The row is dropped."""
+        """Set x ← `row`, and release the row."""
         self.combine(self.row, (1.0, row))
         self.drop(row)
 
     def server(self) -> int:
-        """Return the number of the algorithm's server, for `ask`. If there is only one worker, there is no server."""
+        """Return the index of the algorithm's server, for `ask`. A run with one worker has no server."""
         return self.workers
 
     def optimizer_on(self, row: int, settings: OptimizerSettings) -> Optimizer | None:
-        """Return another optimizer, for a row that the algorithm holds, or None in a run without gradients.
+        """Return an additional optimizer that updates `row`, or None in a timing-only run.
 
-        It is lost with the worker's process. For a schedule by steps that goes on, pass `at` to its `step`.
+        Its state is lost when the worker fails. To continue a step-based schedule after a failure, pass `at` to its
+        `step`.
         """
         if not self.optimizer:
             return None

@@ -1,4 +1,4 @@
-"""What a run has used so far: money, energy, and the time that failures did not take."""
+"""The running totals of a run: cost, energy, and goodput (the fraction of time not lost to failures)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ..network.network import Network
 
 
 class Stalls:
-    """The time that workers have waited while another was down. `waited_s` returns all their waiting so far."""
+    """Measures the time that workers wait while any worker is down. `waited_s` returns their total waiting time."""
 
     def __init__(self, waited_s: Callable[[], float]):
         self.waited_s, self.down, self._before_s = waited_s, set[int](), 0.0
@@ -35,7 +35,7 @@ def traffic_cost(settings: Settings, network: Network) -> float:
 
 
 def accounts(settings: Settings, network: Network, time_s: float, lost_s: float) -> dict[str, float]:
-    """Return the values of `settings.accounts`. `lost_s` is what failures have taken of a worker, on average."""
+    """Return the totals named in `settings.accounts`. `lost_s` is the mean time per worker lost to failures."""
     hourly = of_all(settings.prices.worker_per_hour, settings.workers) if settings.prices else 0
     totals = {
         "cost": hourly * time_s / 3600 + traffic_cost(settings, network),

@@ -1,4 +1,4 @@
-"""What all parts of a simulated cluster share: settings, clock, network and counters."""
+"""The state that all parts of a simulated cluster share: settings, clock, network and counters."""
 
 from __future__ import annotations
 
@@ -21,22 +21,22 @@ from .step_count import Steps
 
 
 class Context:
-    """What every node needs to know. The world builds and runs the nodes; the context knows no node.
+    """The state shared by all nodes. It does not refer to the nodes, which the world builds and runs.
 
-    `program` receives the operations on rows, and `steps` counts gradient steps. `ties`, `turns` and `lottery` break
-    ties at the same tick. `watches` are for nodes that wait with a timeout.
+    `program` receives the operations on rows, and `steps` counts gradient steps. `ties`, `turns` and `lottery` order
+    simultaneous events. `watches` detects failed nodes for workers that wait with a timeout.
 
     Args:
         settings: The sections of the scenario.
         algorithm: The algorithm that the workers run.
         seed: The seed of all random numbers.
         message_bytes: The size of one parameter vector on the network.
-        learns: Whether there are gradients. Without them, the program has only probes.
+        with_gradients: Whether gradients are computed. In a timing-only run, the program contains only probes.
         stepwise: Whether every local step is a separate event. Always true without `Capability.PLANNED_STEPS`.
-        gradient_steps: The number of steps of all workers together that ends the run, or None.
-        timeline_limit: The number of intervals of the timeline to record.
+        gradient_steps: The total number of steps over all workers after which the run stops, or None.
+        timeline_limit: The maximum number of timeline intervals to record.
         finish: Called with the time, in seconds, of the last of the `gradient_steps`.
-        machines: Real processes, in place of the simulated clock and links.
+        machines: Real processes that replace the simulated clock and links.
     """
 
     def __init__(
@@ -63,7 +63,7 @@ class Context:
         self.program = Program() if with_gradients else NoProgram()
         self.topology = settings.topology.build(settings.workers, seed)
         self.timeline = Timeline(self.clock, timeline_limit)
-        # A single worker has no network, and sends nothing through this one.
+        # A scenario with one worker may have no network settings. It sends nothing through this placeholder.
         links = settings.network or NetworkSettings(latency_s=0.0, bandwidth_bytes_per_s=None)
         devices = settings.trace.devices() if settings.trace else ()
         local_links = links.model_copy(update={"bandwidth_bytes_per_s": None}) if self.machines else links
@@ -95,7 +95,7 @@ class Context:
 
 
 def _counts_for(settings: Settings, seed: int) -> list[float] | None:
-    """Return M n_m/n for each worker if workers count by the size of their share of the samples, otherwise None."""
+    """Return each worker's sample weight M n_m/n with `problem.weighting: samples`, otherwise None."""
     if settings.problem is None or settings.problem.weighting != "samples":
         return None
     counts = settings.problem.sample_counts(settings.workers, seed)

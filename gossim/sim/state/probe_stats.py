@@ -1,4 +1,4 @@
-"""What the timing plane knows at a probe."""
+"""Probe statistics: the counters and weights that the timing plane records at each probe."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ..core.timeline import Activity
 
 
 class Probed(Protocol):
-    """A worker, as a probe sees it."""
+    """The attributes of a worker that a probe reads."""
 
     alpha: Any
     taken: int
@@ -19,10 +19,10 @@ class Probed(Protocol):
 
 
 class WorkerStats(NamedTuple):
-    """What the timing plane knows of one worker at a probe.
+    """The statistics of one worker at a probe.
 
-    `busy_s` is the time spent computing, `waiting_s` all other time. The worker `takes_part` unless it is down or
-    recovering. `gradients` have begun, so this is the number of the next one.
+    `busy_s` is the time spent computing, and `waiting_s` is all other time. `takes_part` is false while the worker is
+    down or recovering. `gradients` is the number of gradients started, and thus the index of the next one.
     """
 
     steps: int
@@ -34,7 +34,7 @@ class WorkerStats(NamedTuple):
 
 
 class ByWorker(NamedTuple):
-    """The facts of all workers, in order. They are stored by column, because there may be a million workers."""
+    """The statistics of all workers, stored by column because there may be a million workers."""
 
     steps: list[int]
     alpha: list[Any]
@@ -45,10 +45,10 @@ class ByWorker(NamedTuple):
 
 
 class ProbeStats(NamedTuple):
-    """What the timing plane knows at a probe. Weights are None for algorithms without weights.
+    """The statistics of a run at a probe. The `alpha` values are None for algorithms without mixing weights.
 
-    If it is `served`, the rows of the probe are those of the workers, followed by that of the server. `counts_for` has
-    M n_m/n for each worker, if they count by their samples.
+    If `served` is true, the probe's rows are those of the workers followed by that of the server. With
+    `problem.weighting: samples`, `counts_for` holds each worker's sample weight M n_m/n.
     """
 
     time_s: float
@@ -65,12 +65,12 @@ class ProbeStats(NamedTuple):
 
     @property
     def workers(self) -> tuple[WorkerStats, ...]:
-        """Yield the facts of each worker."""
+        """The statistics of each worker."""
         return tuple(map(WorkerStats, *self.by_worker))
 
     @property
     def participants(self) -> list[int]:
-        """The workers over which means are taken: those that take part, or all if none does."""
+        """The workers over which means are taken: the active ones, or all if none is active."""
         taking_part = self.by_worker.takes_part
         return [m for m, takes_part in enumerate(taking_part) if takes_part] or list(range(len(taking_part)))
 
@@ -85,7 +85,7 @@ class ProbeStats(NamedTuple):
 
 
 def by_worker(workers: Sequence[Probed], unit: Any, weighted: bool) -> ByWorker:
-    """Return the facts of these workers, whose steps must all be counted. `unit` is the unit of their weights."""
+    """Return the statistics of workers whose planned steps are settled. `unit` is the scale of their weights."""
     return ByWorker(
         [worker.taken for worker in workers],
         [worker.alpha * unit for worker in workers] if weighted else [None] * len(workers),

@@ -1,6 +1,6 @@
-"""Protocols: what the parts of a simulated cluster need of each other and of the algorithm.
+"""The interfaces through which the parts of a simulated cluster use each other and the algorithm.
 
-No module of `gossim.sim` imports a class that depends on it. Instead, it names here what it needs of that class.
+They avoid import cycles: instead of importing a class that depends on it, a module uses a protocol from here.
 """
 
 from __future__ import annotations
@@ -15,16 +15,16 @@ from ..core.timeline import Activity
 from ..network.message import Message
 
 Process = Generator[simpy.Event, Any, None]
-"""The sequential code of a node."""
+"""The sequential code of a node: a generator that yields the events for which it waits."""
 
 
 class DistributedAlgorithm(Protocol):
-    """The code of one worker, and what the cluster must know about the algorithm before it begins.
+    """The code of one worker, and the properties of the algorithm that are needed to build the cluster.
 
-    `weighted` says whether workers carry weights α that sum to 1. `servers` is the number of additional nodes.
-    `brings_back` says whether the algorithm gives a recovering worker the parameters that it needs.
+    `weighted` says whether workers carry mixing weights α that sum to 1. `servers` is the number of additional nodes.
+    `brings_back` says whether the algorithm itself restores the parameters of a recovering worker.
 
-    Its other methods `(self, node, message, reply)` are what a node does when it is asked; see `gossim.sim.nodes.rpc`.
+    Methods with the signature `(self, node, message, reply)` are request handlers; see `gossim.sim.nodes.rpc`.
     """
 
     weighted: ClassVar[bool]
@@ -58,7 +58,7 @@ class Stepping(Protocol):
 
 
 class Answering(Protocol):
-    """A node that can be asked: a worker or a server."""
+    """A node that can receive requests: a worker or a server."""
 
     index: int
     takes_part: bool
@@ -75,7 +75,7 @@ class Answering(Protocol):
 
 
 class Peer(Answering, Protocol):
-    """A worker, as the other nodes see it."""
+    """The interface of a worker for other nodes."""
 
     up: bool
     gone: bool
@@ -91,7 +91,7 @@ class Peer(Answering, Protocol):
 
 
 class Member(Peer, Protocol):
-    """A worker, as its all-reduce sees it."""
+    """The interface of a worker for its all-reduce."""
 
     activity: Activity
     spell: tuple[int, int]
@@ -119,13 +119,13 @@ class Member(Peer, Protocol):
 
 
 class Serving(Answering, Protocol):
-    """A server, as the workers see it."""
+    """The interface of a server for the workers."""
 
     def catch_up(self, worker: int) -> None: ...
 
 
 class Peers:
-    """All nodes on the network of one cluster. A node's number is its place: first the workers, then the servers.
+    """All nodes of one cluster. Node indices cover first the workers, then the servers.
 
     Args:
         workers: Filled while the world is built.
@@ -139,6 +139,6 @@ class Peers:
         self.servers = servers
 
     def node(self, number: int) -> Answering:
-        """Return the worker or server with this number."""
+        """Return the worker or server with this index."""
         count = len(self.workers)
         return self.workers[number] if number < count else self.servers[number - count]

@@ -1,4 +1,4 @@
-"""The checkpoint of a simulated job, to which all its workers go back after a failure."""
+"""Checkpoints of a simulated job, from which all workers restart after a failure."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from ..core.clock import Clock
 
 
 class WorkerCheckpoint(NamedTuple):
-    """Copies of a worker's parameters and optimizer, and of the rows that its algorithm holds; and its counts."""
+    """One worker's checkpoint: copies of its rows, and its counters.
+
+    `model` has the parameters and the optimizer state, and `held` has the algorithm's scratch rows.
+    """
 
     model: list[int]
     held: list[int]
@@ -24,7 +27,11 @@ class WorkerCheckpoint(NamedTuple):
 
 
 class Restarts:
-    """`lost` counts the ticks of work that was repeated, and of saving. Work `since` a tick is in no checkpoint."""
+    """Saves and restores the checkpoints of a job.
+
+    `lost` is the number of ticks spent on saving and on work that had to be repeated. `since` is the tick after which
+    work is not covered by a checkpoint.
+    """
 
     def __init__(self, settings: Restart, clock: Clock, program: Program):
         self.settings, self.clock, self.program = settings, clock, program
@@ -34,7 +41,10 @@ class Restarts:
         self._saving: simpy.Event | None = None
 
     def between_rounds(self, worker: Any) -> Generator[simpy.Event, Any, None]:
-        """Save if that is due, or after a restart load what the algorithm held. All workers come at the same tick."""
+        """Save a checkpoint if one is due, or restore the scratch rows after a restart.
+
+        All workers call this at the same tick.
+        """
         if worker.index in self._loading:
             self._loading.remove(worker.index)
             self._copy(self._algorithm_rows(worker), self._saved[worker.index].held)
@@ -49,7 +59,7 @@ class Restarts:
             self._save(worker)
 
     def go_back(self, workers: list[Any]) -> int:
-        """Give all workers the parameters and the next minibatch of the checkpoint. Returns the steps that are lost."""
+        """Restore every worker's parameters, optimizer and data position. Returns the number of lost steps."""
         self.lost, self._saving, steps = self.lost + self.clock.now - self.since, None, 0
         for worker in workers:
             saved = self._saved[worker.index]

@@ -1,4 +1,4 @@
-"""The number of gradient steps of all workers together, and how many steps each worker may plan ahead."""
+"""The total step count of a run, and the number of steps that each worker may plan ahead."""
 
 from __future__ import annotations
 
@@ -12,22 +12,20 @@ from ..network.network import Network
 from .protocols import Stepping
 
 UNLIMITED = 2**30
-"""Steps."""
+"""The number of steps that a worker may plan in a run without a step limit."""
 
 MAX_PLANNING_TICK = 2**61
-"""A tick after about a month of simulated time. Later planned steps might not fit into the numbers of an array."""
+"""About a month of simulated time. Steps are not planned after it, because their ticks could overflow int64."""
 
 MAX_PENDING, MAX_PENDING_PER_WORKER = 2**16, 8
-"""Steps and merges that are stored before they are processed: this many in total, or for each worker, whichever is
-more.
-"""
+"""Staleness is updated when the buffered steps and merges exceed both limits, in total and per worker."""
 
 
 class Steps:
-    """Counts the steps of a run. If there is a `limit`, it calls `finish` with the last step.
+    """Counts the steps of a run, and calls `finish` when they reach the optional `limit`.
 
-    `taken` steps are counted. `ahead` is the number of steps that are planned and not counted yet. If steps are taken
-    `stepwise`, none are planned.
+    `taken` is the number of steps counted so far. `ahead` is the number of planned steps that are not counted yet. With
+    `stepwise`, no steps are planned.
     """
 
     def __init__(
@@ -68,7 +66,7 @@ class Steps:
         self._count(1)
 
     def end_sooner(self, steps: int) -> None:
-        """Let the run end after at most these steps, but not before the next one."""
+        """Lower the step limit to `steps`, but allow at least one more step."""
         self.limit = min(self.limit, max(steps, self.taken + 1))
 
     def stepped_at(self, ends: np.ndarray, origin: int) -> None:
@@ -88,7 +86,7 @@ class Steps:
                 worker.stretch.settle()
 
     def reckon(self) -> None:
-        """Count every worker's steps up to now, and compute the ages of merged messages."""
+        """Count every worker's steps up to now, and compute the staleness of merged messages."""
         self._update_scheduled = False
         self.settle()
         self.ages.reckon(self.network.in_flight)
