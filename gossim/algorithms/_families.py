@@ -27,7 +27,7 @@ WAITS_FOR_ALL = "starts before the participants are known, so it cannot be combi
 
 
 def may_lose_answers(settings: Settings) -> bool:
-    """Return whether a worker may wait for a message that never comes."""
+    """Return whether a worker may wait for a message that never arrives."""
     return settings.workers > 1 and bool(settings.faults or (settings.network and settings.network.loses))
 
 

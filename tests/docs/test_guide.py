@@ -74,6 +74,7 @@ def test_every_method_in_the_guide_exists() -> None:
     """This includes the attributes of workers and messages."""
     arm = only_arm()
     worker = world_of(arm).workers[0]
+    worker.accompany(0.0)  # creates `companion`
     methods = set(re.findall(r"`w\.(\w+)", GUIDE))
     assert len(methods) > 25
     for method in methods:

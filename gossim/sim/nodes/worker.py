@@ -29,7 +29,7 @@ class Worker(WithLocalSteps):
     """A worker of the simulated cluster, with its parameters x, its mixing weight α and its mailbox.
 
     Methods that take simulated time either return an event, which the algorithm yields (`yield w.compute()`), or are
-    generators (`yield from w.local_steps(4)`). All other methods act at the current instant. A *row* is an integer
+    generators (`yield from w.local_steps(4)`). All other methods act at the current instant. A row is an integer
     handle to a vector with the size of the parameters.
 
     Attributes:

@@ -82,7 +82,7 @@ class _Declaration(NamedTuple):
     """The capabilities that a class declared, and its `worker` method at that time."""
 
     capabilities: Capability
-    worker: object
+    worker: Callable[..., Any]
 
 
 def declare(capabilities: Capability) -> Callable[[AlgorithmClass], AlgorithmClass]:
@@ -99,7 +99,7 @@ def declare(capabilities: Capability) -> Callable[[AlgorithmClass], AlgorithmCla
 
     def decorate(cls: Any) -> Any:
         earlier = vars(cls).get("__declaration__")
-        cls.__declaration__ = _Declaration(capabilities | earlier.capabilities if earlier else capabilities, _code(cls))
+        cls.__declaration__ = _Declaration(capabilities | earlier.capabilities if earlier else capabilities, cls.worker)
         return cls
 
     return decorate
@@ -107,22 +107,17 @@ def declare(capabilities: Capability) -> Callable[[AlgorithmClass], AlgorithmCla
 
 def capabilities_of(algorithm: object) -> Capability:
     """Return the capabilities that an algorithm, or an algorithm class, declares or inherits."""
-    cls = algorithm if isinstance(algorithm, type) else type(algorithm)
+    cls: Any = algorithm if isinstance(algorithm, type) else type(algorithm)
     capabilities, redefined = Capability(0), Capability(0)
     for base in cls.__mro__:
         if declaration := vars(base).get("__declaration__"):
             valid = Capability.ONLY_SENDS_AFTER_STEPS
             for capability in STANDARD_FIELDS.values():
                 valid |= capability & ~redefined
-            if declaration.worker is _code(cls):  # `worker` was neither overridden nor patched
+            if inspect.unwrap(declaration.worker) is inspect.unwrap(cls.worker):  # neither overridden nor patched
                 valid |= declaration.capabilities if base is cls else Capability.EPOCHS_BY_STEPS
             capabilities |= declaration.capabilities & valid
         for name, capability in STANDARD_FIELDS.items():
             if name in vars(base) or name in inspect.get_annotations(base):
                 redefined |= capability
     return capabilities
-
-
-def _code(cls: Any) -> object:
-    """Return the `worker` function of an algorithm class, without its decorators."""
-    return inspect.unwrap(cls.worker)

@@ -333,7 +333,7 @@ def test_a_blocked_run_stops_and_names_the_missing_worker() -> None:
     spared = synchronous(faults=[crash(2, 0.55)], algorithm={"backup": 1}, compute=compute)
     assert steps_of(world_of(spared)) == [20, 20, 5, 15]
     assert steps_of(world_of(synchronous(faults=[crash(2, 0.55)], timeout_s=0.1))) == [19, 19, 5, 19]
-    with pytest.raises(RunError, match=r"at 0.6 s every worker is down, and none comes back"):
+    with pytest.raises(RunError, match=r"at 0.6 s every worker is down, and none will recover"):
         steps_of(world_of(synchronous(faults=[crash(m, 0.5 if m else 0.6) for m in range(4)], timeout_s=0.1)))
 
 
@@ -342,7 +342,7 @@ def test_a_quorum_that_is_out_of_reach_stops_the_run() -> None:
     algorithm = {"name": "decoupled_diloco", "period": 5, "quorum": 3}
     lost = [{"name": "crash", "workers": [2, 3], "at_s": 1.0}]
     world = world_of(only_arm(algorithm=algorithm, faults=lost, until={"time_s": 4.0}))
-    with pytest.raises(RunError, match=r"with workers 2, 3 down for good, a quorum of 3 is out of reach"):
+    with pytest.raises(RunError, match=r"with workers 2, 3 down permanently, a quorum of 3 is out of reach"):
         list(world.windows(10**9, 10**9))
     world = world_of(only_arm(algorithm=algorithm | {"quorum": 2}, faults=lost, until={"time_s": 4.0}))
     assert list(world.windows(10**9, 10**9))
@@ -357,7 +357,7 @@ def test_the_remaining_workers_of_a_ring_form_a_smaller_ring() -> None:
 
 
 def test_waiting_for_a_lost_reply_ends_at_the_timeout() -> None:
-    """The other worker is down for good: each of its pulls costs worker 0 a step of 0.1 s and 0.3 s of waiting."""
+    """The other worker is down permanently: each of its pulls costs worker 0 a step of 0.1 s and 0.3 s of waiting."""
     arm = only_arm(
         algorithm={"name": "gosgd_pull", "pull_probability": 1.0, "timeout_s": 0.3},
         workers=2,
