@@ -13,7 +13,7 @@ import pytest
 
 import gossim
 from gossim import schema
-from gossim.algorithms import Capability  # noqa: TID251
+from gossim.algorithms import Capability
 from support.commands import ENVIRONMENT, ROOT, gossim_command
 from support.drawing import no_figures
 from support.processes import ran

@@ -7,7 +7,7 @@ from typing import Any, ClassVar
 import pytest
 
 from gossim import Algorithm, RunError
-from gossim.algorithms import Capability, declare  # noqa: TID251
+from gossim.algorithms import Capability, declare
 from gossim.testing import trajectory
 from support.algorithms import ALGORITHMS, UNRELIABLE
 from support.cases import in_turn
