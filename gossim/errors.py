@@ -10,11 +10,18 @@ from pathlib import Path
 from typing import Any
 
 
+class _Picklable(Exception):
+    """Base class of exceptions whose constructor arguments differ from `args`, so that they can cross processes."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self).__new__, (type(self), *self.args), self.__dict__
+
+
 class InputError(ValueError):
     """A user's input cannot be used. The command line prints it as one block and exits with status 2."""
 
 
-class ScenarioError(InputError):
+class ScenarioError(_Picklable, InputError):
     """A scenario breaks a rule. Each problem reads `path.to.key = value: rule`."""
 
     def __init__(self, source: str, problems: Sequence[object]):
@@ -47,14 +54,14 @@ class ProcessLost(RunError):
         return f"{self.args[0]}. What has ended is kept, and the same command continues from there"
 
 
-class FiguresFailed(RunError):
+class FiguresFailed(_Picklable, RunError):
     """The figures of a run cannot be written. Its tables are complete."""
 
     def __init__(self, reason: object):
         super().__init__(f"no figures could be written: {reason}; the tables are complete; `gossim plot` draws them")
 
 
-class Diverged(RunError):
+class Diverged(_Picklable, RunError):
     """The parameters or the losses are no longer finite numbers."""
 
     def __init__(self, time_s: float, gradient_steps: int):
