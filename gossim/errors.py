@@ -1,4 +1,4 @@
-"""Errors that the user can fix. They say where, what, which rule, and which name was probably meant."""
+"""Exception classes, and helpers for messages that give the location, the value, the rule and a likely fix."""
 
 from __future__ import annotations
 
@@ -18,11 +18,16 @@ class _Picklable(Exception):
 
 
 class InputError(ValueError):
-    """A user's input cannot be used. The command line prints it as one block and exits with status 2."""
+    """The user's input is invalid. The command line prints the message and exits with status 2."""
 
 
 class ScenarioError(_Picklable, InputError):
-    """A scenario breaks a rule. Each problem reads `path.to.key = value: rule`."""
+    """A scenario is invalid.
+
+    Attributes:
+        source: The file or other origin of the scenario.
+        problems: One string per problem, in the form `path.to.key = value: rule`.
+    """
 
     def __init__(self, source: str, problems: Sequence[object]):
         self.source = source
@@ -37,9 +42,10 @@ class ScenarioError(_Picklable, InputError):
 
 
 class RunError(RuntimeError):
-    """A run failed. The command line prints it and exits with status 1.
+    """A run failed. The command line prints the message and exits with status 1.
 
-    If `gossim.run` raises it, `results` has what was recorded.
+    Attributes:
+        results: The results recorded before the failure, if `gossim.run` raised the error; otherwise None.
     """
 
     def __init__(self, message: str = "", results: Any = None):
@@ -48,10 +54,10 @@ class RunError(RuntimeError):
 
 
 class ProcessLost(RunError):
-    """Another process, of which this one needs something, is gone."""
+    """Another process that this one depends on has exited."""
 
     def __str__(self) -> str:
-        return f"{self.args[0]}. What has ended is kept, and the same command continues from there"
+        return f"{self.args[0]}. Finished work is kept, and the same command continues from there"
 
 
 class FiguresFailed(_Picklable, RunError):
@@ -62,7 +68,7 @@ class FiguresFailed(_Picklable, RunError):
 
 
 class Diverged(_Picklable, RunError):
-    """The parameters or the losses are no longer finite numbers."""
+    """Training diverged: the parameters or the losses are no longer finite."""
 
     def __init__(self, time_s: float, gradient_steps: int):
         self.time_s = time_s
@@ -71,29 +77,29 @@ class Diverged(_Picklable, RunError):
 
 
 def error_line(error: BaseException) -> str:
-    """Return an error from another library on one line."""
+    """Format an exception as one line: its type and at most 300 characters of its message."""
     return f"{type(error).__name__}: {' '.join(str(error).split())[:300]}"
 
 
 def located_error(error: BaseException) -> str:
-    """Return an error of a user's code on one line, with the file and the line that raised it."""
+    """Format an exception from user code as one line, with the file and line number that raised it."""
     while type(error.__cause__) is type(error) and error.__cause__ and error.__cause__.__traceback__:
         error = error.__cause__  # SimPy raises a copy
-    place = traceback.extract_tb(error.__traceback__)[-1]
-    return f"{Path(place.filename).name}, line {place.lineno}: {error_line(error)}".removesuffix(": ")
+    frame = traceback.extract_tb(error.__traceback__)[-1]
+    return f"{Path(frame.filename).name}, line {frame.lineno}: {error_line(error)}".removesuffix(": ")
 
 
 def printable(text: str) -> str:
-    """Return `text` with control characters escaped, such as `\\x1b`, because a terminal would obey them."""
+    """Escape control characters such as `\\x1b`, which a terminal would otherwise interpret."""
     return "".join(c if c.isprintable() or c in "\n\t" else repr(c)[1:-1] for c in text)
 
 
 MANY = 20
-"""If there are more valid names than this, an error does not list them."""
+"""The maximum number of valid names that an error message lists."""
 
 
 def format_workers(workers: Iterable[int]) -> str:
-    """Return these workers for a message, such as `workers 2, 3`, at most eight of them."""
+    """Format worker numbers for a message, such as `workers 2, 3`. At most eight are listed."""
     numbers = sorted(workers)
     if len(numbers) == 1:
         return f"worker {numbers[0]}"
@@ -112,28 +118,31 @@ SYNONYMS = {
     "gosgd": "gosgd_push",
     "lr": "learning_rate",
 }
-"""What other programs call it."""
+"""Names that other tools use, mapped to their gossim equivalents."""
 
 OPPOSITES = (
     {"x", "y"}, {"train", "test", "val", "valid", "validation"}, {"push", "pull"}, {"min", "max"}, {"good", "bad"},
     {"up", "down"}, {"upload", "download"}, {"uplink", "downlink"}, {"sync", "async"}, {"mae", "mse", "rmse"},
     {"steps", "epochs", "s"}, {"forward", "backward"}, {"int", "float", "tf", "bf"}, {"rtt", "jitter", "latency"},
 )  # fmt: skip
-"""Words by which names that look alike mean different things."""
+"""Groups of words that give similar-looking names different meanings, such as `upload` and `download`."""
 
 
 def closest(name: object, valid: Iterable[str]) -> str | None:
-    """Return the valid name that was probably meant, or None. One with other digits or an opposite word never is."""
+    """Return the valid name that was most likely meant, or None.
+
+    A name that differs in its digits, or by a word in OPPOSITES, is never suggested.
+    """
     text, names = str(name)[:100], sorted(valid)
     if SYNONYMS.get(text.lower()) in names:
         return SYNONYMS[text.lower()]
-    own = _words(text)
-    alike = [other for other in names if not _contradict(own, _words(other))]
-    return next(iter(difflib.get_close_matches(text, alike, n=1, cutoff=0.6)), None)
+    words = _words(text)
+    candidates = [other for other in names if not _contradict(words, _words(other))]
+    return next(iter(difflib.get_close_matches(text, candidates, n=1, cutoff=0.6)), None)
 
 
 def _words(name: str) -> set[str]:
-    """Return the words and numbers in a name. Digits are sorted, because two that are swapped are a typo."""
+    """Return the words and numbers in a name. The digits of a number are sorted, so that a swap counts as a typo."""
     return {*re.findall("[a-z]+", name.lower()), *("".join(sorted(number)) for number in re.findall(r"\d+", name))}
 
 
@@ -143,7 +152,11 @@ def _contradict(one: set[str], other: set[str]) -> bool:
 
 
 def nearest(name: object, valid: Iterable[str]) -> str:
-    """Return `; did you mean 'x'?` for the closest valid name, else `; valid: a, b, c` unless there are too many."""
+    """Return a hint to append to an error about an unknown name.
+
+    The hint is `; did you mean 'x'?` if a valid name is close, otherwise `; valid: a, b, c`. If there are more than
+    MANY valid names, it refers to `gossim list` instead.
+    """
     names = sorted(valid)
     if close := closest(name, names):
         return f"; did you mean '{close}'?"

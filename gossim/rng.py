@@ -1,8 +1,8 @@
-"""Named random streams: every random number comes from a generator that is named by (seed, purpose, index…).
+"""Named random streams: every random number comes from a generator identified by (seed, purpose, index…).
 
 Streams with different names are independent (`numpy.random.SeedSequence` spawn keys), and drawing from one never
-changes another. So a worker's k-th gradient takes the same time and uses the same minibatch under every algorithm, and
-arms with the same seed are paired.
+affects another. A worker's k-th gradient therefore takes the same time and uses the same minibatch under every
+algorithm, so arms with the same seed are paired.
 """
 
 from __future__ import annotations
@@ -16,13 +16,17 @@ from typing import Any
 import numpy as np
 
 FIRST_BLOCK, LARGEST_BLOCK, GROWTH = 32, 512, 4
-"""Sizes of the blocks in which numbers are drawn. The first is small, because a hundred thousand workers may take only
-a few steps each; every further one is GROWTH times as large. Changing these constants would change the numbers of
-rejection samplers.
+"""Sizes of the blocks in which numbers are drawn.
+
+The first block is small, because a hundred thousand workers may take only a few steps each. Each further block is
+GROWTH times as large, up to LARGEST_BLOCK. Changing these constants would change the output of rejection samplers.
 """
 
 
 class Purpose(StrEnum):
+    """What a random stream is used for. The value is part of the stream's name."""
+
+    # Changing a value changes the numbers of its streams.
     COMPUTE = "compute"
     NETWORK = "network"
     JITTER = "jitter"
@@ -51,30 +55,29 @@ class Purpose(StrEnum):
 
 
 def _seed_sequence(seed: int, purpose: Purpose, index: tuple[int, ...]) -> np.random.SeedSequence:
-    # A checksum of the name, not its position in the list, so that a new purpose does not change the numbers of the
-    # others.
+    # Use a checksum of the purpose instead of its position, so that adding a purpose leaves other streams unchanged.
     return np.random.SeedSequence(seed, spawn_key=(zlib.crc32(purpose.encode()), *index))
 
 
 def stream(seed: int, purpose: Purpose, *index: int) -> np.random.Generator:
-    """Return the generator with this name."""
+    """Return a new generator at the start of the stream named (seed, purpose, index…)."""
     return np.random.Generator(np.random.PCG64(_seed_sequence(seed, purpose, index)))
 
 
 def key(seed: int, purpose: Purpose, *index: int) -> int:
-    """Return a signed 64-bit key for this name, for the draws of `problems.counter_random`."""
+    """Return a signed 64-bit key for the named stream, for the counter-based draws of `problems.counter_random`."""
     return int(_seed_sequence(seed, purpose, index).generate_state(1, np.uint64).view(np.int64)[0])
 
 
 Draw = Callable[["np.random.Generator", int], "np.ndarray"]
-"""Draws a number of values from a generator."""
+"""A function that draws a given number of values from a generator."""
 
 
 class Blocks:
-    """Endless blocks of float64 from the stream with this name, of any distribution.
+    """An endless sequence of float64 blocks, drawn from a named stream with any distribution.
 
-    Between two blocks only the packed state of the generator is stored, which takes less than a tenth of the memory.
-    Before the first block, only the name is stored.
+    Between blocks, only the packed state of the generator is stored, which takes less than a tenth of the memory of the
+    generator itself. Before the first block, only the stream's name is stored.
     """
 
     __slots__ = ("_size", "_start")
@@ -86,16 +89,16 @@ class Blocks:
     def take(self, draw: Draw) -> np.ndarray:
         """Draw the next block."""
         start = self._start
-        generator = _generator_in(start) if isinstance(start, bytes) else stream(*start)
+        generator = _unpack_generator(start) if isinstance(start, bytes) else stream(*start)
         block = np.ascontiguousarray(draw(generator, self._size), dtype=np.float64)
-        self._start = _state_of(generator)
+        self._start = _pack_generator(generator)
         self._size = min(GROWTH * self._size, LARGEST_BLOCK)
         return block
 
 
 @cache
 def _unseeded() -> Any:
-    """Return a seed for a generator whose state is set at once."""
+    """Return a placeholder seed for a generator whose state is overwritten immediately."""
     from numpy.random.bit_generator import ISeedSequence
 
     class Unseeded(ISeedSequence):
@@ -106,18 +109,18 @@ def _unseeded() -> Any:
 
 
 WORD, FLOAT = 16, 8
-"""Bytes of a number in a generator's state, and of a drawn number."""
+"""The size in bytes of an integer in the generator's state, and of a drawn number."""
 
 
-def _state_of(generator: np.random.Generator) -> bytes:
-    """Return PCG64's state, its increment, and the half of a draw that may be left over."""
-    told: Any = generator.bit_generator.state
-    numbers: dict[str, int] = told["state"]
+def _pack_generator(generator: np.random.Generator) -> bytes:
+    """Pack a PCG64 generator into bytes: its state, its increment, and the buffered 32-bit half of a draw, if any."""
+    full_state: Any = generator.bit_generator.state
+    numbers: dict[str, int] = full_state["state"]
     state = numbers["state"].to_bytes(WORD, "little") + numbers["inc"].to_bytes(WORD, "little")
-    return state + told["uinteger"].to_bytes(WORD, "little") if told["has_uint32"] else state
+    return state + full_state["uinteger"].to_bytes(WORD, "little") if full_state["has_uint32"] else state
 
 
-def _generator_in(state: bytes) -> np.random.Generator:
+def _unpack_generator(state: bytes) -> np.random.Generator:
     number, increment, *left = (int.from_bytes(state[at : at + WORD], "little") for at in range(0, len(state), WORD))
     bits = np.random.PCG64(_unseeded())
     bits.state = {
@@ -135,48 +138,50 @@ def draw_uniform(generator: np.random.Generator, count: int) -> np.ndarray:
 
 
 def in_blocks(draw: Draw, seed: int, purpose: Purpose, *index: int) -> Iterator[float]:
-    """Yield endless Python floats from the stream with this name, some 50 ns each; a call of scipy takes 50 µs."""
+    """Yield endless Python floats from a named stream, at about 50 ns each; a single scipy call takes 50 µs."""
     blocks = Blocks(seed, purpose, *index)
     while True:
         yield from memoryview(blocks.take(draw))  # type: ignore[arg-type]
 
 
 class PeerRandom(Blocks):
-    """A worker's own uniform numbers in [0, 1). They decide whether it communicates, and with which peer.
+    """A per-worker stream of uniform numbers in [0, 1) that decide whether it communicates, and with which peer.
 
-    Blocks are stored as bytes, because there may be a million workers: an array of 32 numbers takes a quarter more.
+    Blocks are stored as bytes because there may be a million workers, and a numpy array of 32 numbers takes 25% more
+    memory.
     """
 
-    __slots__ = ("_block", "_place")
+    __slots__ = ("_block", "_position")
 
     def __init__(self, seed: int, worker: int):
         super().__init__(seed, Purpose.PEERS, worker)
         self._block = b""
-        self._place = 0
+        self._position = 0
 
     def random(self) -> float:
         """Return the next number."""
         numbers = self._numbers()
-        self._place += 1
-        return float(numbers[self._place - 1])
+        self._position += 1
+        return float(numbers[self._position - 1])
 
     def ahead_until(self, probability: float) -> tuple[int, bool]:
-        """Look ahead for the first number below `probability`, without drawing it.
+        """Look ahead for the first number below `probability`, without consuming any numbers.
 
         Returns:
-            The number of draws up to and including it, and True; or the number of draws that are known so far, at least
-            one, and False.
+            `(count, True)` if the current block has such a number, where `count` is the number of draws up to and
+                including it. Otherwise `(count, False)`, where `count` is the number of draws left in the block, at
+                least one.
         """
-        below = self._numbers()[self._place :] < probability
+        below = self._numbers()[self._position :] < probability
         first = int(below.argmax())
         return (first + 1, True) if below[first] else (len(below), False)
 
     def skip(self, count: int) -> None:
-        """Skip `count` of the numbers ahead."""
-        self._place += count
+        """Consume the next `count` numbers, which must be in the current block."""
+        self._position += count
 
     def _numbers(self) -> np.ndarray:
-        """Return the block that has the next number."""
-        if FLOAT * self._place == len(self._block):
-            self._block, self._place = self.take(draw_uniform).tobytes(), 0
+        """Return the block that contains the next number, drawing a new one if necessary."""
+        if FLOAT * self._position == len(self._block):
+            self._block, self._position = self.take(draw_uniform).tobytes(), 0
         return np.frombuffer(self._block)

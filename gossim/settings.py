@@ -1,4 +1,4 @@
-"""The sections of a scenario that all arms share, and the rules that involve several of them."""
+"""The scenario sections that all arms share, and the validation rules that span several sections."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ from .schema.violations import MISSING, broken_at, rule_error
 
 
 class Until(Frozen):
-    """When a run ends: at the first limit that is reached. `gradient_steps` and `epochs` count all workers together."""
+    """When a run stops: at the first limit that is reached. `gradient_steps` and `epochs` count all workers."""
 
     time_s: PositiveQuantity | None = None
     gradient_steps: Count | None = None
@@ -49,22 +49,23 @@ class Until(Frozen):
     energy_kwh: PositiveQuantity | None = None
 
     @model_validator(mode="after")
-    def _something_ends_it(self) -> Until:
+    def _require_a_limit(self) -> Until:
         if all(limit is None for _, limit in self):
             raise rule_error("must have at least one of time_s, gradient_steps, epochs, cost, energy_kwh")
         return self
 
 
 class ProbeSettings(Frozen):
-    """When and what to measure: every `every_s` simulated seconds, at the start and at the end.
+    """When and what to measure. Probes are taken every `every_s` simulated seconds, at the start, and at the end.
 
     Attributes:
         every_s: Interval between probes, in simulated seconds.
         gradient_gap: Whether to measure the distance of each worker's gradient from the gradient at the mean
             parameters. This costs two more gradients per worker and probe.
         layers: Whether to measure the consensus distance in each parameter tensor of the model.
-        own_models: Whether to score each worker's own model too. Each costs as much as the mean model.
-        own_models_sample: The number of workers whose models are scored, drawn for each seed; by default all.
+        own_models: Whether to also evaluate each worker's local model. Each costs as much as evaluating the mean model.
+        own_models_sample: The number of workers whose local models are evaluated, sampled once per seed; by default
+            all.
     """
 
     every_s: Lasting
@@ -74,13 +75,13 @@ class ProbeSettings(Frozen):
     own_models_sample: Count | None = None
 
     @model_validator(mode="after")
-    def _sample_is_used(self) -> ProbeSettings:
+    def _check_sample(self) -> ProbeSettings:
         if self.own_models_sample and not self.own_models:
             raise broken_at(("own_models_sample",), self.own_models_sample, "needs own_models: true")
         return self
 
     def scored_workers(self, workers: int, seed: int) -> list[int]:
-        """Return the workers whose own models are scored."""
+        """Return the workers whose local models are evaluated."""
         if not self.own_models:
             return []
         return sorted(stream(seed, Purpose.SCORED).permutation(workers)[: self.own_models_sample].tolist())
@@ -90,10 +91,11 @@ Goal = Annotated[float, Bounds("in [-1e100, 1e100]", ge=-LARGEST_NUMBER, le=LARG
 
 
 class Target(Frozen):
-    """The goal whose time is compared between arms: one measure and its value. The first probe that meets it counts.
+    """The loss or metric value that arms should reach. Arms are compared by the time of the first probe that meets it.
 
-    The measure is `train_loss`, `test_loss`, `test_accuracy`, or `test_<metric>` for another metric in
-    `problem.metrics`; or one of these on validation data or of the workers' own models, such as `validation_loss`.
+    Give exactly one key: `train_loss`, `test_loss`, `test_accuracy`, or `test_<metric>` for another metric in
+    `problem.metrics`. The corresponding columns for validation data, such as `validation_loss`, and for the workers'
+    local models are also accepted.
     """
 
     model_config = ConfigDict(extra="allow")
@@ -103,7 +105,7 @@ class Target(Frozen):
     test_accuracy: Probability | None = None
 
     @model_validator(mode="after")
-    def _one_goal(self) -> Target:
+    def _require_one_goal(self) -> Target:
         for name in self.__pydantic_extra__:
             if not COLUMN.fullmatch(name):
                 rule = f"unknown key{nearest(name, [*Target.model_fields, 'validation_loss', 'test_<metric>'])}"
@@ -116,25 +118,26 @@ class Target(Frozen):
 
     @classmethod
     def __get_pydantic_json_schema__(cls, schema: Any, handler: GetJsonSchemaHandler) -> dict[str, Any]:
-        """Declare all other keys as metrics."""
+        """Allow additional keys in the JSON schema only if they are named like metric columns."""
         described = handler(schema)
-        own = handler.resolve_ref_schema(described)
-        own["patternProperties"] = {f"^{COLUMN.pattern}$": own.pop("additionalProperties", {})}
-        own["additionalProperties"] = False
+        definition = handler.resolve_ref_schema(described)
+        definition["patternProperties"] = {f"^{COLUMN.pattern}$": definition.pop("additionalProperties", {})}
+        definition["additionalProperties"] = False
         return described
 
     @property
     def measure(self) -> str:
-        """The column of `probes` that has to reach the goal."""
+        """The column of `probes` to which the target applies."""
         return next(name for name, goal in self if goal is not None)
 
     @property
     def goal(self) -> float:
+        """The value that the measure must reach."""
         return float(getattr(self, self.measure))
 
     @property
     def words(self) -> str:
-        """The measure and the goal, as they appear in sentences and figures."""
+        """The measure and its target value, formatted for sentences and figures."""
         return f"{self.measure.replace('_', ' ')} {self.goal:g}"
 
 
@@ -166,72 +169,72 @@ class Settings(Frozen):
     device: Annotated[str, named("device", ("auto", "cpu", "cuda"))] = "auto"
 
     @model_validator(mode="after")
-    def _fits_together(self) -> Self:
-        if not trust.current_trust().files:  # the files may not be opened; they fitted when the scenario was run
+    def _check_consistency(self) -> Self:
+        if not trust.current_trust().files:  # files must not be opened; these checks passed when it was run
             return self
         if self.dtype == "tf32" and self.device == "cpu":
-            raise broken_at(("dtype",), self.dtype, "is a way of GPUs, and here is device: cpu; use float32")
+            raise broken_at(("dtype",), self.dtype, "requires a GPU, but device is cpu; use float32")
         if self.problem is not None and self.optimizer is None:
             raise broken_at(("optimizer",), None, "is required if there is a problem", MISSING)
         if self.problem is None and self.network is not None and self.network.message_bytes is None:
             raise broken_at(("network", "message_bytes"), None, "is required if there is no problem", MISSING)
         for key in ("gradient_gap", "layers", "own_models"):
             if self.problem is None and getattr(self.probe, key):
-                raise broken_at(("probe", key), True, "there is no problem, so this cannot be measured")
+                raise broken_at(("probe", key), True, "cannot be measured without a `problem`")
         if self.probe.own_models and not self.custom_measures:
-            raise broken_at(("probe", "own_models"), True, "this model has no loss by which to score them")
+            raise broken_at(("probe", "own_models"), True, "this model has no loss to evaluate")
         if self.workers > 1 and self.network is None:
             raise broken_at(("network",), None, "is required if there is more than one worker", MISSING)
         if self.workers > 1 and self.network is not None and self.network.limited and self.network.sharing is None:
             rule = f"is required if bandwidth is limited and there are several workers: {', '.join(SHARINGS)}"
             raise broken_at(("network", "sharing"), None, rule, MISSING)
-        self._network_fits(self.workers)
-        unfit_topology = self.topology.unfit(self.workers)
-        if unfit_topology:
-            raise broken_at(("topology",), self.topology.model_dump(mode="json"), unfit_topology)
-        self._numbers_are_workers(("compute", "stragglers"), self.compute.stragglers)
-        self._numbers_are_workers(("faults",), self.faults)
-        self._one_for_each_worker()
-        self._trace_fits()
-        self._replay_fits()
-        self._work_is_known()
-        self._prices_fit()
+        self._check_network(self.workers)
+        topology_error = self.topology.unfit(self.workers)
+        if topology_error:
+            raise broken_at(("topology",), self.topology.model_dump(mode="json"), topology_error)
+        self._check_worker_numbers(("compute", "stragglers"), self.compute.stragglers)
+        self._check_worker_numbers(("faults",), self.faults)
+        self._check_per_worker_lists()
+        self._check_trace()
+        self._check_replay()
+        self._check_work_time()
+        self._check_prices()
         if self.until.epochs is not None and (self.problem is None or self.problem.data is None):
-            what = f"the model '{self.problem.model.name}'" if self.problem else "no problem"
-            rule = f"{what} has no data, so epochs cannot be counted"
+            subject = f"the model '{self.problem.model.name}'" if self.problem else "a timing-only scenario"
+            rule = f"{subject} has no data, so epochs cannot be counted"
             raise broken_at(("until", "epochs"), self.until.epochs, rule)
         return self
 
-    def _network_fits(self, nodes: int) -> None:
+    def _check_network(self, nodes: int) -> None:
         if self.network is None:
             return
         if (places := self.network.places) and places.workers < self.workers:
             raise broken_at(("network", "places"), dict(places), f"has {places.workers} of {self.workers} workers")
-        unfit = self.network.unfit(nodes)
-        if unfit:
-            key, rule = unfit
+        conflict = self.network.unfit(nodes)
+        if conflict:
+            key, rule = conflict
             server = f" (worker {self.workers} is the server)" if nodes > self.workers else ""
             raise broken_at(("network", key), self.network.model_dump(mode="json")[key], rule + server)
 
-    def _numbers_are_workers(self, path: tuple[str, ...], rules: Sequence[Chosen]) -> None:
+    def _check_worker_numbers(self, path: tuple[str, ...], rules: Sequence[Chosen]) -> None:
         for number, rule in enumerate(rules):
-            for place, worker in enumerate(rule.workers or ()):
+            for index, worker in enumerate(rule.workers or ()):
                 if worker >= self.workers:
-                    words = f"must be below {self.workers}: workers are numbered 0 to {self.workers - 1}"
-                    raise broken_at((*path, number, "workers", place), worker, words)
+                    message = f"must be below {self.workers}: workers are numbered 0 to {self.workers - 1}"
+                    raise broken_at((*path, number, "workers", index), worker, message)
 
-    def _one_for_each_worker(self) -> None:
+    def _check_per_worker_lists(self) -> None:
         sizes = self.problem.batch_size if self.problem else None
         rates = self.optimizer.learning_rate if self.optimizer else None
         for path, values in ((("problem", "batch_size"), sizes), (("optimizer", "learning_rate"), rates)):
             if isinstance(values, tuple) and len(values) != self.workers:
-                rule = f"must have one for each of {self.workers} workers, and has {len(values)}"
+                rule = f"must have one value for each of {self.workers} workers, but has {len(values)}"
                 raise broken_at(path, list(values), rule)
         if isinstance(sizes, tuple) and self.until.epochs is not None:
             rule = "epochs cannot be counted if batch sizes differ; use gradient_steps or time_s"
             raise broken_at(("until", "epochs"), self.until.epochs, rule)
 
-    def _trace_fits(self) -> None:
+    def _check_trace(self) -> None:
         timed = self.compute.time_s == "trace"
         limited = self.network is not None and self.network.bandwidth_bytes_per_s == "trace"
         if self.trace is None:
@@ -239,30 +242,30 @@ class Settings(Frozen):
                 if used:
                     raise broken_at(path, "trace", "there is no `trace: {file: ...}` in the scenario")
             return
-        unfit = self.trace.unfit(self.workers)
-        if unfit and (timed or limited):
-            raise broken_at(("trace",), self.trace.file, unfit)
+        reason = self.trace.unfit(self.workers)
+        if reason and (timed or limited):
+            raise broken_at(("trace",), self.trace.file, reason)
         if timed and self.samples_per_gradient(0) is None:
             raise broken_at(("trace", "samples_per_gradient"), None, "is required if there is no batch_size", MISSING)
 
-    def _replay_fits(self) -> None:
-        own = self.compute.time_s
-        unfit = own.unfit(self.workers) if isinstance(own, Replay) else None
-        if isinstance(own, Replay) and unfit:
-            raise broken_at(("compute", "time_s"), own.model_dump(mode="json"), unfit)
-        if self.times_of and (unfit := self.times_of.unfit(self.workers)):
-            raise broken_at(("times_of",), self.times_of.model_dump(), unfit)
-        if own == "measured" and self.compute.stragglers:
-            raise broken_at(("compute", "time_s"), own, "only the machines decide, so compute.stragglers must be []")
+    def _check_replay(self) -> None:
+        time_s = self.compute.time_s
+        reason = time_s.unfit(self.workers) if isinstance(time_s, Replay) else None
+        if isinstance(time_s, Replay) and reason:
+            raise broken_at(("compute", "time_s"), time_s.model_dump(mode="json"), reason)
+        if self.times_of and (reason := self.times_of.unfit(self.workers)):
+            raise broken_at(("times_of",), self.times_of.model_dump(), reason)
+        if time_s == "measured" and self.compute.stragglers:
+            raise broken_at(("compute", "time_s"), time_s, "uses only measured times, so compute.stragglers must be []")
 
-    def _work_is_known(self) -> None:
-        own, path = self.compute.time_s, ("compute", "time_s")
-        if isinstance(own, WorkTime) and self.samples_per_gradient(0) is None:
+    def _check_work_time(self) -> None:
+        time_s, path = self.compute.time_s, ("compute", "time_s")
+        if isinstance(time_s, WorkTime) and self.samples_per_gradient(0) is None:
             raise broken_at((*path, "samples_per_gradient"), None, "is required if there is no batch_size", MISSING)
-        if isinstance(own, ByOperations) and not (own.flops_per_sample or (self.problem and self.problem.data)):
-            raise broken_at((*path, "flops_per_sample"), None, "is required if there is no network to count", MISSING)
+        if isinstance(time_s, ByOperations) and not (time_s.flops_per_sample or (self.problem and self.problem.data)):
+            raise broken_at((*path, "flops_per_sample"), None, "is required without a model to count FLOPs in", MISSING)
 
-    def _prices_fit(self) -> None:
+    def _check_prices(self) -> None:
         hourly, between = (
             (self.prices.worker_per_hour, self.prices.between_regions_per_gb) if self.prices else (0, None)
         )
@@ -271,7 +274,7 @@ class Settings(Frozen):
             (("watts",), self.watts, "energy_kwh"),
         ):
             if isinstance(values, tuple) and len(values) < self.workers:
-                raise broken_at(path, list(values), f"must have one for each of {self.workers} workers")
+                raise broken_at(path, list(values), f"must have one value for each of {self.workers} workers")
             if getattr(self.until, limit) and not of_all(values or 0, self.workers):
                 raise broken_at(("until", limit), getattr(self.until, limit), f"needs {'.'.join(path)} above 0")
         if between is not None and self.workers > 1 and not (self.network and self.network.regions()):
@@ -279,12 +282,16 @@ class Settings(Frozen):
 
     @property
     def accounts(self) -> list[str]:
-        """Which of the columns `cost`, `energy_kwh` and `goodput` the probes have."""
+        """The accounting columns that `probes` has, out of `cost`, `energy_kwh` and `goodput`."""
         fails = self.restart or any(fault.name == "failures" for fault in self.faults)
         return [name for name, has in (("cost", self.prices), ("energy_kwh", self.watts), ("goodput", fails)) if has]
 
     def budget_s(self, traffic_cost: float = 0.0) -> float:
-        """Return when `until.cost` or `until.energy_kwh` is reached if nothing more is sent; infinity without them."""
+        """Return the simulated time at which `until.cost` or `until.energy_kwh` is reached; infinity if neither is set.
+
+        Args:
+            traffic_cost: The cost of the traffic so far. No further traffic is assumed.
+        """
         ends, until = [math.inf], self.until
         if until.cost and self.prices:
             ends.append(3600 * (until.cost - traffic_cost) / of_all(self.prices.worker_per_hour, self.workers))
@@ -298,73 +305,73 @@ class Settings(Frozen):
         return "trace" in (self.compute.time_s, self.network.bandwidth_bytes_per_s if self.network else None)
 
     def measures(self, measure: str) -> bool:
-        """Return whether the problem has this loss or metric."""
+        """Return whether `probes` has a column for this loss or metric."""
         return measure in self.probed_measures
 
     @property
     def custom_measures(self) -> dict[str, Measure]:
-        """The losses and metrics in the table `own_models`, by column."""
+        """The losses and metrics of the workers' local models (the table `own_models`), by column."""
         return self.problem.custom_measures if self.problem and self.probe.own_models else {}
 
     @property
     def probed_measures(self) -> dict[str, Measure]:
         """The losses and metrics in the table `probes`, by column."""
-        found = dict(self.problem.measures) if self.problem else {}
+        measures = dict(self.problem.measures) if self.problem else {}
         for column, measure in self.custom_measures.items():
-            found |= {f"own_{column}": measure} | ({f"worst_{column}": measure} if measure.better else {})
-        return found
+            measures |= {f"own_{column}": measure} | ({f"worst_{column}": measure} if measure.better else {})
+        return measures
 
     @property
     def number_bits(self) -> int:
-        """The bits of a parameter, in memory and in a message."""
+        """The size of one parameter in bits, both in memory and in a message."""
         return 64 if self.dtype == "float64" else 32
 
     @property
     def batch_sizes(self) -> list[int]:
-        """The number of samples in a gradient of each worker; 1 without a problem."""
+        """The batch size of each worker; 1 in a timing-only simulation."""
         return self.problem.batch_sizes(self.workers) if self.problem else [1] * self.workers
 
     def gradients_in_epochs(self) -> int | None:
-        """Return how many gradients have the samples of `until.epochs`, or None without that limit."""
+        """Return the total number of gradient steps that `until.epochs` corresponds to, or None if it is not set."""
         problem = self.problem
         if self.until.epochs is None or problem is None or not (problem.data and problem.batch_size):
             return None
-        # Different batch sizes are refused here.
+        # Validation has rejected per-worker batch sizes together with `epochs`.
         return math.ceil(min(self.until.epochs * problem.data.epoch_samples / self.batch_sizes[0], 2.0**62))
 
     @property
     def sends_a_network(self) -> bool:
-        """Whether a message is the parameters of a network, and not a number of bytes that the scenario states."""
+        """Whether messages carry the tensors of a model trained on data, and `network.message_bytes` is not set."""
         return bool(self.problem and self.problem.data) and not (self.network and self.network.message_bytes)
 
     def tensor_bytes(self) -> list[int]:
-        """Return the size of each tensor in a message, in the order of their definition; empty if it is not known."""
+        """Return the size in bytes of each tensor in a message, in definition order; empty if unknown."""
         sizes = self.problem.tensor_sizes() if self.problem and self.sends_a_network else []
         return [size * self.number_bits // 8 for size in sizes]
 
     def samples_per_gradient(self, worker: int) -> int | None:
-        """Return the samples per gradient that decide the time of a worker, or None if unknown."""
+        """Return the samples per gradient from which a worker's compute time is derived, or None if unknown."""
         section = self.compute.time_s if isinstance(self.compute.time_s, WorkTime) else self.trace
-        own = section.samples_per_gradient if section else None
-        if own or self.problem is None or self.problem.batch_size is None:
-            return own
+        stated = section.samples_per_gradient if section else None
+        if stated or self.problem is None or self.problem.batch_size is None:
+            return stated
         sizes = self.problem.batch_size
         return int(sizes[worker] if isinstance(sizes, tuple) else sizes)
 
     def work_s(self, worker: int) -> float | None:
-        """Return the time of a worker's gradient if it follows from the samples. Raises InputError."""
-        own, samples = self.compute.time_s, self.samples_per_gradient(worker) or 0
-        if own == "measured":
+        """Return a worker's time per gradient if it is derived from the number of samples. Raises InputError."""
+        time_s, samples = self.compute.time_s, self.samples_per_gradient(worker) or 0
+        if time_s == "measured":
             return 1000 * LEAST_S
-        if isinstance(own, PerSample):
-            return own.fixed_s + own.per_sample_s * samples
-        if isinstance(own, ByOperations):
-            counted = self.problem.gradient_flops(samples) if self.problem and not own.flops_per_sample else 0
-            return (counted or (own.flops_per_sample or 0) * samples) / (own.flops_per_s * own.efficiency)
+        if isinstance(time_s, PerSample):
+            return time_s.fixed_s + time_s.per_sample_s * samples
+        if isinstance(time_s, ByOperations):
+            counted = self.problem.gradient_flops(samples) if self.problem and not time_s.flops_per_sample else 0
+            return (counted or (time_s.flops_per_sample or 0) * samples) / (time_s.flops_per_s * time_s.efficiency)
         return self.trace.devices()[worker].s_per_sample * samples if self.trace else None
 
     def gradient_s(self, seed: int, worker: int) -> Pace:
-        """Return the times of the gradients of `worker`, in seconds, one after the other."""
+        """Return the sequence of a worker's gradient computation times, in seconds."""
         if self.times_of:
             return ReplayedPace(
                 seed, worker, Recorded(self.times_of.seconds(seed, Kind("gradient", worker)), True), [], True

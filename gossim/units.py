@@ -1,4 +1,4 @@
-"""The clock's ticks, each a picosecond, and units of bytes that suit a number."""
+"""Conversion of seconds to clock ticks (picoseconds), and formatting of byte counts."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ PER_SECOND = 10**12
 
 
 def ticks(seconds: float) -> int:
-    """Return the nearest whole number of picoseconds.
+    """Convert seconds to an integer number of picoseconds, rounded to the nearest.
 
     Raises:
         RunError: If `seconds` is negative, infinite or not a number.

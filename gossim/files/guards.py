@@ -1,4 +1,4 @@
-"""Refuse paths before anything is read from them or written to them."""
+"""Checks that reject unusable paths before anything is read or written."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from ..errors import InputError
 
 
 def require_writable(path: Path) -> None:
-    """Raise InputError for a path to which nothing can be written.
+    """Raise InputError if `path` cannot be used for output.
 
-    pyarrow accepts only UTF-8. If there is no folder `new`, there is no `new/..` either, and to create it would leave
-    `new` behind.
+    The path must be valid UTF-8, which pyarrow requires. It must not contain `new/..` for a missing directory `new`,
+    because creating such a path would leave `new` behind.
     """
     try:
         ok = str(path).encode("utf-8").find(0) < 0
@@ -22,34 +22,34 @@ def require_writable(path: Path) -> None:
         ok = False
     if not ok:
         raise InputError(f"{str(path)!a}: cannot be used: the path must be in UTF-8, without NUL")
-    for place, part in enumerate(path.parts):
-        if part == ".." and not (before := Path(*path.parts[:place])).exists():
-            raise InputError(f"{path}: cannot be used: there is no folder {before}")
+    for index, part in enumerate(path.parts):
+        if part == ".." and not (parent := Path(*path.parts[:index])).exists():
+            raise InputError(f"{path}: cannot be used: there is no folder {parent}")
 
 
 def reject_symlinks(*paths: Path) -> None:
-    """Raise InputError if one of `paths` is a symbolic link, because files elsewhere would be replaced."""
+    """Raise InputError if any path is a symbolic link, because writing through it would replace files elsewhere."""
     for path in paths:
         if path.is_symlink():
             raise InputError(f"{path}: is a symbolic link, which is not followed; remove it")
 
 
 def reject_special_file(path: Path) -> None:
-    """Raise InputError if `path` is a device, a pipe or a socket, which a file with the same name would replace."""
+    """Raise InputError if `path` is a device, a pipe or a socket, which an atomic write would replace."""
     with path_errors(path):
         if path.exists() and not (path.is_file() or path.is_dir()):
-            raise InputError(f"{path}: is not a regular file, and would be replaced by one; name another")
+            raise InputError(f"{path}: is not a regular file, and would be replaced by one; choose another path")
 
 
-def require_suffix(out: Path, *endings: str) -> None:
-    """Raise InputError if `--out` does not end in one of these, so that it replaces no other kind of file."""
-    if out.suffix not in endings:
-        raise InputError(f"--out {out}: must end in {' or '.join(endings)}")
+def require_suffix(out: Path, *suffixes: str) -> None:
+    """Raise InputError unless the `--out` path has one of these suffixes, so that no other file type is overwritten."""
+    if out.suffix not in suffixes:
+        raise InputError(f"--out {out}: must end in {' or '.join(suffixes)}")
 
 
 @contextmanager
 def path_errors(path: Path) -> Iterator[None]:
-    """Turn an error of the operating system within a `with` block into an InputError that names `path`."""
+    """Convert an OSError raised in the `with` block into an InputError that names `path`."""
     try:
         yield
     except OSError as error:
@@ -57,6 +57,6 @@ def path_errors(path: Path) -> Iterator[None]:
 
 
 def require_regular_file(file: str) -> None:
-    """Raise InputError if `file` exists and is not a regular file, because reading it might never end."""
+    """Raise InputError if `file` exists but is not a regular file, because reading it might block forever."""
     if os.path.exists(file) and not os.path.isfile(file):
         raise InputError(f"{file}: cannot be read: it is not a regular file")

@@ -9,11 +9,12 @@ from pathlib import Path
 from ..errors import InputError
 
 LOCK = ".lock"
-"""A file that exists while a process writes. The lock itself belongs to the operating system, so a file that a kill
-leaves behind blocks nobody.
+"""The name of the lock file, which exists while a process writes to the directory.
+
+The lock itself is held by the operating system, so a file left behind by a killed process does not block later runs.
 """
 
-UNDER_WAY = "another gossim is writing here; wait for its end or choose another directory with --out"
+LOCKED_MESSAGE = "another gossim is writing here; wait for it to finish or choose another directory with --out"
 
 
 @contextmanager
@@ -21,7 +22,7 @@ def locked(folder: Path) -> Iterator[None]:
     """Keep other threads and processes from writing to `folder` until the `with` block ends.
 
     Raises:
-        InputError: If another one is writing there.
+        InputError: If another thread or process holds the lock.
         OSError: If the lock cannot be created.
     """
     from filelock import FileLock, Timeout
@@ -30,7 +31,7 @@ def locked(folder: Path) -> Iterator[None]:
     try:
         lock.acquire(timeout=0)
     except Timeout:
-        raise InputError(f"{folder}: {UNDER_WAY}") from None
+        raise InputError(f"{folder}: {LOCKED_MESSAGE}") from None
     try:
         yield
     finally:

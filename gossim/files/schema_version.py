@@ -1,4 +1,4 @@
-"""The version of the files of a run: of its manifest and of its resolved scenario."""
+"""The format version of a run's manifest and resolved scenario."""
 
 from __future__ import annotations
 
@@ -6,8 +6,10 @@ from collections.abc import Mapping
 from typing import Any
 
 SCHEMA_VERSION = 1
-"""Increased only if an older file would be misread, because a key, column or unit keeps its name but changes its
-meaning. Then older files must be converted when they are read.
+"""The current format version.
+
+It is increased only if an older file would be misread, because a key, column or unit keeps its name but changes its
+meaning. Older files must then be converted when they are read.
 """
 
 SUPPORTED = f"{SCHEMA_VERSION}, the version that this gossim reads"
@@ -16,5 +18,5 @@ RULE = f"must be {SUPPORTED}"
 
 def other_version(data: Mapping[Any, Any]) -> int | None:
     """Return the version of a file if it differs from the current one, otherwise None."""
-    version = data.get("schema_version", 1)  # a file that states none means what it meant in the first version
+    version = data.get("schema_version", 1)  # a file without the key has version 1
     return version if type(version) is int and version != SCHEMA_VERSION else None

@@ -1,4 +1,7 @@
-"""Whether the modules and files that a scenario names may be used. The scenario may come from somebody else."""
+"""The trust level that decides whether the modules and files named in a scenario may be used.
+
+A scenario may come from another person, and importing a module that it names executes that module's code.
+"""
 
 from __future__ import annotations
 
@@ -9,10 +12,11 @@ from typing import NamedTuple
 
 
 class Trust(NamedTuple):
-    """`imports` says whether modules that a scenario names, `package.module:name`, may be imported, which runs their
-    code.
+    """What a scenario is allowed to access.
 
-    `files` says whether the files that it names may be opened.
+    Attributes:
+        imports: Whether the modules that it names as `package.module:name` may be imported, which runs their code.
+        files: Whether the files that it names may be opened.
     """
 
     imports: bool = True
@@ -20,25 +24,25 @@ class Trust(NamedTuple):
 
 
 OWN = Trust()
-"""The trust in a scenario that is run."""
+"""Full trust: the default, and the level of any scenario that is run."""
 
-_present: ContextVar[Trust] = ContextVar("trust", default=OWN)
+_current: ContextVar[Trust] = ContextVar("trust", default=OWN)
 
 
 def current_trust() -> Trust:
-    """Return the trust in the current context."""
-    return _present.get()
+    """Return the trust level of the current context."""
+    return _current.get()
 
 
 @contextmanager
 def trusting(trust: Trust) -> Iterator[None]:
-    """Apply `trust` to scenarios that are read, and models that are built, within a `with` block."""
-    before = _present.set(trust)
+    """Apply `trust` to the scenarios that are parsed and the models that are built in the `with` block."""
+    token = _current.set(trust)
     try:
         yield
     finally:
-        _present.reset(before)
+        _current.reset(token)
 
 
 ASK = "if you trust it, use --import, or imports=True in Results.open"
-"""Advice for errors about a module that may not be imported."""
+"""The hint appended to errors about a module or file that the trust level does not allow."""

@@ -1,6 +1,6 @@
-"""YAML 1.2 with its core schema: `1e-3` and `1.25e8` are numbers, `yes` is a text, and `010` is ten.
+"""YAML 1.2 with its core schema: `1e-3` and `1.25e8` are numbers, `yes` is a string, and `010` is ten.
 
-PyYAML follows YAML 1.1, and silently uses the last of two equal keys, which is an error here.
+PyYAML follows YAML 1.1 and silently keeps the last of two duplicate keys. This module rejects duplicate keys.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _SCALARS = {
     ),
     "merge": ("<<", "<"),
 }
-"""The types of plain scalars, each with a pattern and the characters with which it can begin."""
+"""The types of plain scalars, each with its pattern and its possible first characters."""
 
 
 def _resolvers() -> dict[str, list[tuple[str, re.Pattern[str]]]]:
@@ -39,11 +39,12 @@ def _resolvers() -> dict[str, list[tuple[str, re.Pattern[str]]]]:
 
 
 _MERGE = object()
-"""Stands for the merge key `<<`, which is another key than the text "<<"."""
+"""Sentinel for the merge key `<<`, which is distinct from the quoted string "<<"."""
 
-LARGEST_TEXT, MOST_VALUES, DEEPEST, MOST_DIGITS = 2**20, 50_000, 50, 1000
-"""Limits of a file: characters, values (those that aliases repeat count each time), levels of nesting, and digits of a
-number. A scenario with ten thousand workers, each with its own bandwidth, has a fifth of this.
+MAX_CHARACTERS, MAX_VALUES, MAX_DEPTH, MAX_DIGITS = 2**20, 50_000, 50, 1000
+"""Limits per file: characters, values (counted again for each alias), nesting depth, and digits in a number.
+
+A scenario that lists a bandwidth for each of ten thousand workers uses a fifth of the allowed values.
 """
 
 
@@ -53,36 +54,38 @@ class _Loader(yaml.SafeLoader):
     def __init__(self, text: str):
         super().__init__(text)
         self._values = self._depth = 0
-        self._sizes: dict[int, int] = {}  # by identity, for complete nodes
-        self._checked: set[int] = set()  # mappings, by identity
+        self._sizes: dict[int, int] = {}  # number of values in each composed node, by id
+        self._checked: set[int] = set()  # ids of the mappings checked for duplicate keys
 
     def compose_node(self, parent: Any, index: Any) -> Any:
-        """Compose a node as PyYAML does, but refuse small files that expand to more than fits in memory."""
+        """Compose a node as PyYAML does, but reject small files whose aliases would expand beyond the limits."""
         alias = self.check_event(yaml.AliasEvent)
         event, before = self.peek_event(), self._values
         self._depth += 1
-        if self._depth > DEEPEST:
-            raise _error(f"more than {DEEPEST} levels of nesting", event)
+        if self._depth > MAX_DEPTH:
+            raise _error(f"more than {MAX_DEPTH} levels of nesting", event)
         node = super().compose_node(parent, index)
         self._depth -= 1
         if alias and id(node) not in self._sizes:
-            raise _error("what an alias stands for cannot contain the alias", event)
+            raise _error("an anchored value cannot contain its own alias", event)
         self._values += self._sizes[id(node)] if alias else 1
-        if self._values > MOST_VALUES:
-            raise _error(f"more than {MOST_VALUES:,} values, those that aliases repeat included", event)
+        if self._values > MAX_VALUES:
+            raise _error(f"more than {MAX_VALUES:,} values, including those repeated by aliases", event)
         self._sizes[id(node)] = self._values - before
         return node
 
     def flatten_mapping(self, node: Any) -> None:
-        """Replace merge keys as PyYAML does, but refuse equal keys. PyYAML calls this for every mapping, and again for
-        one that is merged into others, which then has the merged keys beside its own.
+        """Expand merge keys as PyYAML does, but reject duplicate keys.
+
+        PyYAML calls this for every mapping, and again whenever the mapping is merged into another. By then the mapping
+        also contains the keys that were merged into it, so it is checked only on the first call.
         """
         if id(node) not in self._checked:
             self._checked.add(id(node))
-            self._refuse_equal_keys(node)
+            self._reject_duplicate_keys(node)
         super().flatten_mapping(node)
 
-    def _refuse_equal_keys(self, node: Any) -> None:
+    def _reject_duplicate_keys(self, node: Any) -> None:
         seen: set[Any] = set()
         for key_node, _ in node.value:
             if not isinstance(key_node, yaml.ScalarNode):
@@ -96,20 +99,21 @@ class _Loader(yaml.SafeLoader):
 
     def construct_int(self, node: Any) -> int:
         text = self.construct_scalar(node)
-        if len(text) > MOST_DIGITS:
-            raise _error(f"a number of {len(text):,} digits, more than {MOST_DIGITS:,}", node)
+        if len(text) > MAX_DIGITS:
+            raise _error(f"a number of {len(text):,} digits, more than {MAX_DIGITS:,} allowed", node)
         return int(text, 0) if text[:2] in ("0x", "0o") else int(text)
 
 
 def _strict(kind: str, construct: Callable[[_Loader, Any], Any]) -> Callable[[_Loader, Any], Any]:
-    """Return a constructor that accepts only what YAML 1.2 calls a `kind`. After a tag, as in `!!float 1:10`, PyYAML
-    also accepts what YAML 1.1 did.
+    """Wrap a constructor so that it accepts only scalars that are a valid `kind` in YAML 1.2.
+
+    After an explicit tag, as in `!!float 1:10`, PyYAML would also accept the forms of YAML 1.1.
     """
     pattern = re.compile(_SCALARS[kind][0] + ("|[-+]?[0-9]+" if kind == "float" else ""))
 
     def constructed(loader: _Loader, node: Any) -> Any:
         if not pattern.fullmatch(loader.construct_scalar(node)):
-            raise _error(f"'{node.value[:40]}' is no {kind} in YAML 1.2", node)
+            raise _error(f"'{node.value[:40]}' is not a valid {kind} in YAML 1.2", node)
         return construct(loader, node)
 
     return constructed
@@ -126,8 +130,8 @@ for _kind, _construct in {
 
 if CParser is not None:
 
-    class _QuickLoader(_Loader, CParser):
-        """The same, with the parser in C: a sixth of the time, and poorer words where something is wrong."""
+    class _FastLoader(_Loader, CParser):
+        """`_Loader` with libyaml's C parser, which is six times faster but gives less helpful error messages."""
 
         check_event, get_event, peek_event = CParser.check_event, CParser.get_event, CParser.peek_event
         dispose = CParser.dispose
@@ -142,72 +146,72 @@ if CParser is not None:
 
 
 _READ_DIFFERENTLY = re.compile(r"[\t\ufeff]|!(?!\S)|[|>]\S*#")
-"""Tabs, byte-order marks, an empty tag, and a comment right after `|`, of which the parser in C makes other values."""
+"""Input that the C parser reads differently: tabs, byte-order marks, an empty tag, a comment directly after `|`."""
 
 
 class _Dumper(yaml.SafeDumper):
-    # The same table as for reading decides which texts need quotes.
+    # The loader's resolvers decide which strings need quotes.
     yaml_implicit_resolvers = _Loader.yaml_implicit_resolvers
 
 
-def _represent_text(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
+def _represent_string(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
     # PyYAML writes some Unicode line breaks unchanged, but reads them as spaces. In double quotes, it escapes them.
     return dumper.represent_scalar("tag:yaml.org,2002:str", text, style=None if text.isprintable() else '"')
 
 
-_Dumper.add_representer(str, _represent_text)
+_Dumper.add_representer(str, _represent_string)
 
 
 def _error(message: str, node: yaml.Node | yaml.Event) -> yaml.MarkedYAMLError:
     return yaml.constructor.ConstructorError(None, None, message, node.start_mark)
 
 
-def _refuse_many_values(text: str) -> None:
-    """Count values without aliases before reading. With PyYAML's parser in C, this takes a tenth of the time.
+def _reject_too_many_values(text: str) -> None:
+    """Reject a document with too many values before it is loaded. Aliases are not expanded for this count.
 
-    Other errors in the text are left to the parser that follows.
+    With the C parser, counting takes a tenth of the time of loading. Syntax errors are left for the loader to report.
     """
     values = depth = 0
     try:
         for event in yaml.parse(text, getattr(yaml, "CLoader", yaml.SafeLoader)):
             values += isinstance(event, yaml.NodeEvent)
             depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-            if values > MOST_VALUES or depth > DEEPEST:
+            if values > MAX_VALUES or depth > MAX_DEPTH:
                 break
     except yaml.YAMLError:
         return
-    if values > MOST_VALUES:
-        raise yaml.YAMLError(f"has more than {MOST_VALUES:,} values")
+    if values > MAX_VALUES:
+        raise yaml.YAMLError(f"has more than {MAX_VALUES:,} values")
 
 
 def read(text: str) -> Any:
-    """Return the value of a YAML text. Raises `yaml.YAMLError`, whose `problem_mark`, if any, gives the place."""
-    if len(text) > LARGEST_TEXT:
-        raise yaml.YAMLError(f"has {len(text):,} characters, and a scenario at most {LARGEST_TEXT:,}")
-    if len(text) > MOST_VALUES:
-        _refuse_many_values(text)
+    """Parse a YAML document. Raises `yaml.YAMLError`, whose `problem_mark`, if present, gives the position."""
+    if len(text) > MAX_CHARACTERS:
+        raise yaml.YAMLError(f"has {len(text):,} characters; at most {MAX_CHARACTERS:,} are allowed")
+    if len(text) > MAX_VALUES:
+        _reject_too_many_values(text)
     if CParser is not None and not _READ_DIFFERENTLY.search(text):
         with suppress(Exception):
-            return yaml.load(text, _QuickLoader)
+            return yaml.load(text, _FastLoader)
     try:
         return yaml.load(text, _Loader)
     except (ValueError, RecursionError, OverflowError, KeyError, AttributeError) as error:
-        # For scalars with an explicit tag and for endless nesting, PyYAML raises Python's own errors.
+        # For scalars with an explicit tag and for endless nesting, PyYAML raises built-in exceptions.
         raise yaml.YAMLError(f"{type(error).__name__}: {error}") from None
 
 
 def empty_values(text: str) -> Iterator[tuple[str, int]]:
-    """Yield each key of a valid text that has nothing after it, with its line. YAML reads that as null."""
+    """Yield each key of a valid document that has no value, with its line number. YAML reads such values as null."""
     if re.search(r":[ \t]*($|[,}#])", text, re.MULTILINE):
         key = None
-        with suppress(yaml.YAMLError):  # the parser in C refuses a few texts that `read` takes
+        with suppress(yaml.YAMLError):  # the C parser rejects a few documents that `read` accepts
             for event in yaml.parse(text, getattr(yaml, "CLoader", yaml.SafeLoader)):
-                own = event if isinstance(event, yaml.ScalarEvent) else None
-                if key and own and not (own.value or own.style) and key.start_mark:
+                scalar = event if isinstance(event, yaml.ScalarEvent) else None
+                if key and scalar and not (scalar.value or scalar.style) and key.start_mark:
                     yield key.value, key.start_mark.line + 1
-                key = own
+                key = scalar
 
 
 def write(value: Any) -> str:
-    """Return a YAML text from which `read` returns `value`."""
+    """Serialize `value` as a YAML document that `read` parses back to the same value."""
     return yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=110)

@@ -1,6 +1,6 @@
-"""What your own functions return is kept for the length of one call, such as `gossim.run`.
+"""A cache for the results of user-defined functions that lasts for one top-level call, such as `gossim.run`.
 
-They may return something else in the next, because a file that they read, or their code, has changed meanwhile.
+Results are not reused in the next call, because the function's code or a file that it reads may have changed.
 """
 
 from __future__ import annotations
@@ -10,36 +10,36 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
-Kept = dict[Any, Any]
+Cache = dict[Any, Any]
 
-_present: ContextVar[Kept | None] = ContextVar("kept", default=None)
+_current: ContextVar[Cache | None] = ContextVar("call_cache", default=None)
 
-_last: Kept = {}
-"""What the last call kept. It is used between two calls, for example to draw the figures of a run."""
+_last: Cache = {}
+"""The cache of the most recent call. It is used between calls, for example to draw the figures of a run."""
 
 
-def call_cache() -> Kept:
-    """Return what has been kept so far. The caller adds to it."""
-    found = _present.get()
-    return _last if found is None else found
+def call_cache() -> Cache:
+    """Return the cache of the current call, as a dictionary that the caller may add to."""
+    cache = _current.get()
+    return _last if cache is None else cache
 
 
 @contextmanager
 def one_call() -> Iterator[None]:
-    """Begin without anything kept, in a `with` block or a decorated function. An inner one belongs to the outer one."""
+    """Start with an empty cache for a `with` block or a decorated function. Nested uses share the outermost cache."""
     global _last
-    if _present.get() is not None:
+    if _current.get() is not None:
         yield
         return
-    own: Kept = {}
-    before = _present.set(own)
+    cache: Cache = {}
+    token = _current.set(cache)
     try:
         yield
     finally:
-        _last = own
-        _present.reset(before)
+        _last = cache
+        _current.reset(token)
 
 
 def one_call_until_the_end() -> None:
-    """Let everything that this process does from now on belong to one call."""
-    _present.set({})
+    """Use a single cache for everything that this process does from now on."""
+    _current.set({})

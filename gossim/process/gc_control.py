@@ -1,4 +1,4 @@
-"""Python's garbage collector, which searches all objects again and again."""
+"""Control of Python's cyclic garbage collector, whose repeated scans slow down imports and simulations."""
 
 from __future__ import annotations
 
@@ -8,39 +8,39 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-SELDOM = (50_000, 20, 20)
-"""The number of new objects before the youngest are searched, and the number of such searches before one of older
-objects.
+GC_THRESHOLDS = (50_000, 20, 20)
+"""Thresholds for `gc.set_threshold`: the allocations that trigger a collection of the youngest generation, then the
+collections of each generation that trigger one of the next.
 """
 
 
 def collect_seldom() -> None:
-    """Let this process collect garbage less often, and not when it ends, because its memory is freed anyway.
+    """Make this process collect garbage less often, and skip the collection at exit, when memory is freed anyway.
 
-    Imports create hundreds of thousands of objects that stay. Searching them for garbage takes a quarter of the time
-    that torch, pandas, matplotlib and pyarrow need to start and to end.
+    Imports create hundreds of thousands of long-lived objects. Scanning them accounts for a quarter of the startup and
+    shutdown time of torch, pandas, matplotlib and pyarrow.
     """
-    gc.set_threshold(*SELDOM)
+    gc.set_threshold(*GC_THRESHOLDS)
     atexit.register(gc.freeze)
 
 
 class _Collector:
-    """Python's garbage collector, which all threads share, and the number of runs that have paused it."""
+    """Counts the runs that have paused the garbage collector, which all threads share."""
 
     def __init__(self) -> None:
-        self.lock, self.runs, self.was_on = threading.Lock(), 0, False
+        self.lock, self.runs, self.was_enabled = threading.Lock(), 0, False
 
-    def rest(self) -> None:
+    def pause(self) -> None:
         with self.lock:
             if self.runs == 0:
-                self.was_on = gc.isenabled()
+                self.was_enabled = gc.isenabled()
                 gc.disable()
             self.runs += 1
 
-    def work(self) -> None:
+    def resume(self) -> None:
         with self.lock:
             self.runs -= 1
-            if self.runs == 0 and self.was_on:
+            if self.runs == 0 and self.was_enabled:
                 gc.enable()
 
 
@@ -49,12 +49,12 @@ _COLLECTOR = _Collector()
 
 @contextmanager
 def collector_resting() -> Iterator[None]:
-    """Pause Python's garbage collector.
+    """Pause Python's garbage collector for the `with` block.
 
-    A window has some hundred thousand small tuples without cycles, which it would search again and again.
+    A window holds several hundred thousand small tuples without reference cycles, which it would scan repeatedly.
     """
-    _COLLECTOR.rest()
+    _COLLECTOR.pause()
     try:
         yield
     finally:
-        _COLLECTOR.work()
+        _COLLECTOR.resume()

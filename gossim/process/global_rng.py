@@ -1,4 +1,4 @@
-"""The global generators of torch, numpy and Python, from which modules and networks may draw."""
+"""Seeding of the global random generators of torch, numpy and Python, which user modules and models may use."""
 
 from __future__ import annotations
 
@@ -11,47 +11,46 @@ from contextlib import contextmanager
 from types import ModuleType
 
 PROCESS = threading.RLock()
-"""Held by the thread that uses this state, because several threads may run scenarios at the same time."""
+"""Lock held while a thread uses the global generators, because several threads may run scenarios at once."""
 
 UNSEEDED = 67280421310721
-"""The seed of torch's generator in a process that has not seeded it."""
+"""The default seed of torch's global generator."""
 
 
 @contextmanager
 def seeded(key: int) -> Iterator[None]:
-    """Start the global generators of torch, numpy and Python from `key` for a `with` block. They are restored
-    afterwards.
+    """Seed the global generators of torch, numpy and Python with `key`, and restore them after the `with` block.
 
-    Layers draw from torch's generator when they are made, and your own function may draw from any of them. torch is not
-    imported for this.
+    Layers draw their initial weights from torch's generator, and a user-defined function may draw from any of the
+    three. torch is seeded only if it has already been imported.
     """
     import numpy as np
 
     with PROCESS:
         states = np.random.get_state(), random.getstate()  # noqa: NPY002
         torch = sys.modules.get("torch")
-        torchs = torch.get_rng_state() if torch else None
+        torch_state = torch.get_rng_state() if torch else None
         try:
             if torch:
                 torch.default_generator.manual_seed(key)
-            np.random.seed(key % 2**32)  # noqa: NPY002 (the global generator is what a factory may draw from)
+            np.random.seed(key % 2**32)  # noqa: NPY002 (a factory may draw from the global generator)
             random.seed(key)
             yield
         finally:
             if torch:
-                torch.set_rng_state(torchs)
+                torch.set_rng_state(torch_state)
             np.random.set_state(states[0])  # noqa: NPY002
             random.setstate(states[1])
 
 
 def module_named(name: str) -> ModuleType:
-    """Import a module that a scenario names.
+    """Import a module that a scenario names, with the global generators seeded.
 
-    Its random draws during the import, such as the parameters of a layer, do not depend on what the process has
-    imported before. They also leave alone any generator that another thread has started for its own use.
+    Random numbers drawn during the import, such as the parameters of a layer, then do not depend on what the process
+    imported earlier. Nor do they disturb a generator that another thread has seeded.
 
     Args:
-        name: The name, such as `package.module`.
+        name: The module name, such as `package.module`.
 
     Raises:
         Exception: Any error that the module raises.

@@ -1,4 +1,4 @@
-"""Signals that ask a process to end: Ctrl-C, SIGTERM and SIGHUP."""
+"""Handling of the signals that ask a process to stop: Ctrl-C (SIGINT), SIGTERM and SIGHUP."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from types import FrameType
 from typing import Any
 
 ENDING = tuple(getattr(signal, name) for name in ("SIGTERM", "SIGHUP") if hasattr(signal, name))
-"""Signals of another process, or of a terminal that is closed. Windows has no SIGHUP."""
+"""Termination signals, sent by another process or when the terminal is closed. Windows has no SIGHUP."""
 
 ASKING = (signal.SIGINT, *ENDING)
-"""All signals that ask a process to end."""
+"""All signals that ask a process to stop."""
 
 
 class Terminated(KeyboardInterrupt):
-    """Raised by SIGTERM or SIGHUP. The sender only waits for the end of the process."""
+    """Raised on SIGTERM or SIGHUP, whose sender expects nothing but that the process exits."""
 
 
 @contextmanager
@@ -26,7 +26,7 @@ def signals_deferred() -> Iterator[None]:
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    deferring = _Deferring()
+    deferring = _DeferringHandler()
     try:
         deferring.begin()
         yield
@@ -34,52 +34,53 @@ def signals_deferred() -> Iterator[None]:
         deferring.end()
 
 
-class _Deferring:
-    """A handler that remembers the signals that came.
+class _DeferringHandler:
+    """A signal handler that records the signals it receives, so that they can be raised later.
 
-    A signal may interrupt the restoring of the earlier handlers. If this handler is still in place afterwards, it
-    passes signals on.
+    A signal may arrive while the previous handlers are being restored. If this handler is still installed afterwards,
+    it forwards signals immediately.
     """
 
     def __init__(self) -> None:
-        self.before: dict[int, Any] = {}
-        self.told: list[int] = []
-        self.over = False
+        self.previous: dict[int, Any] = {}
+        self.received: list[int] = []
+        self.finished = False
 
     def __call__(self, number: int, _: FrameType | None) -> None:
-        if self.over:
-            signal.signal(number, self.before[number])
+        if self.finished:
+            signal.signal(number, self.previous[number])
             signal.raise_signal(number)
         else:
-            self.told.append(number)
+            self.received.append(number)
 
     def begin(self) -> None:
         for number in ASKING:
             handler = signal.getsignal(number)
-            if handler not in (signal.SIG_IGN, None):  # as under nohup, or set by a library in C
-                self.before[number] = handler
+            if handler not in (signal.SIG_IGN, None):  # ignored, as under nohup, or installed by a C library
+                self.previous[number] = handler
                 signal.signal(number, self)
 
     def end(self) -> None:
-        """Restore the earlier handlers, and pass the signals on to them."""
-        self.over = True
-        for number, handler in self.before.items():
+        """Restore the previous handlers, and raise the first deferred signal, if any."""
+        self.finished = True
+        for number, handler in self.previous.items():
             signal.signal(number, handler)
-        if self.told:
-            signal.raise_signal(self.told[0])
+        if self.received:
+            signal.raise_signal(self.received[0])
 
 
 @contextmanager
 def kept_from_children(name: str) -> Iterator[None]:
-    """Keep a signal, which a terminal sends to all its processes, from those that are started within a `with` block.
+    """Block a signal in the child processes that are started in the `with` block.
 
-    They inherit that it is blocked. In this process, it is deferred to the end of the block.
+    A terminal sends signals to its whole process group, and children inherit the signal mask. In this process, the
+    signal is deferred to the end of the block.
     """
     if not hasattr(signal, "pthread_sigmask"):  # Windows
         yield
         return
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, [getattr(signal, name)])
+    previous = signal.pthread_sigmask(signal.SIG_BLOCK, [getattr(signal, name)])
     try:
         yield
     finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+        signal.pthread_sigmask(signal.SIG_SETMASK, previous)

@@ -1,4 +1,4 @@
-"""The lines of a table as texts, in whatever encoding and with whatever separator it was saved."""
+"""Splitting of a table file into lines of string cells, with detection of its encoding and separator."""
 
 from __future__ import annotations
 
@@ -16,23 +16,23 @@ from ..errors import InputError
 from ..files.guards import require_regular_file
 
 SEPARATORS = ";\t,| "
-"""In the order in which they are tried. Between semicolons or tabs, a comma is part of a number."""
+"""The separators, in the order in which they are tried. With semicolons or tabs, a comma is part of a number."""
 
 LONGEST_LINE = 2**23
 
 COMMENT = re.compile(r"\s*(#(?!N/A|NV|[A-Z/0]+[!?])|%|//)")
-"""The beginning of a comment. `#N/A` and `#DIV/0!` are values that a spreadsheet could not compute."""
+"""Matches the start of a comment. `#N/A` and `#DIV/0!` are spreadsheet error values, not comments."""
 
 DECORATION = re.compile(r"\s*(```\w*|[ |:+]*[-=]{3,}[-=|:+ ]*)\s*")
-"""A line that only frames a table."""
+"""Matches a line that only frames a table, such as a Markdown rule or a code fence."""
 
 
 SPACED = re.compile(r"\d+(,\d+)?( +(?!\d{3}\b)\d+(,\d+)?)+")
-"""Numbers between spaces, whose commas are decimal ones."""
+"""Matches space-separated numbers whose commas are decimal commas."""
 
 
 class Line(NamedTuple):
-    """The cells of a line, without spaces around them. Lines are numbered from 1."""
+    """The line number, from 1, and the cells of a line, with surrounding whitespace removed."""
 
     number: int
     cells: list[str]
@@ -43,7 +43,7 @@ class Line(NamedTuple):
 
 
 class TableText:
-    """The text of a file, and the `separators` that it may have. Raises InputError if it cannot be read."""
+    """The decoded text of a file and its candidate `separators`. Raises InputError if the file cannot be read."""
 
     def __init__(self, file: str):
         self.file, self.separators = file, SEPARATORS
@@ -56,36 +56,36 @@ class TableText:
 
     def likely_separator(self) -> str:
         """Return the most common separator of the last lines, since the first may be titles."""
-        found = []
+        candidates = []
         for line in islice((line for line in reversed(self._lines) if line.strip() and not COMMENT.match(line)), 3):
             unquoted = re.sub(r'"[^"]*"|\{.*\}|\s#.*', "", line).strip()
             marks = unquoted.replace(",", "") if SPACED.fullmatch(unquoted) else unquoted
-            found += [mark for mark in self.separators if mark in marks][:1]
-        return mode(found) if found else self.separators[-1]
+            candidates += [mark for mark in self.separators if mark in marks][:1]
+        return mode(candidates) if candidates else self.separators[-1]
 
     def lines(self, separator: str, strict: bool = True) -> Iterator[Line]:
-        """Yield the lines that have any text. With `strict`, a quote that is out of place raises InputError."""
-        texts = (line.strip().replace("\t", " ") for line in self._lines) if separator == " " else self._lines
+        """Yield the non-empty lines. With `strict`, a misplaced quote raises InputError."""
+        contents = (line.strip().replace("\t", " ") for line in self._lines) if separator == " " else self._lines
         # A quote in a comment must not swallow the lines after it.
-        texts = (line.replace('"', "") if re.match(r"\s*[#%]\s", line) else line for line in texts)
-        reader = csv.reader(texts, delimiter=separator, skipinitialspace=True, strict=strict)
+        contents = (line.replace('"', "") if re.match(r"\s*[#%]\s", line) else line for line in contents)
+        reader = csv.reader(contents, delimiter=separator, skipinitialspace=True, strict=strict)
         try:
             for row in reader:
                 if any(cells := [cell.strip() for cell in row]):
                     yield Line(reader.line_num, cells)
         except csv.Error as error:
             if strict:
-                raise InputError(f"{self.file}, line {reader.line_num}: is no CSV: {error}") from None
+                raise InputError(f"{self.file}, line {reader.line_num}: is not valid CSV: {error}") from None
 
 
 def _decoded(file: str) -> str:
-    """Return the text of a file in UTF-8 or UTF-16, or else in Windows-1252, which can misspell only names."""
+    """Decode a file as UTF-8, UTF-16 or UTF-32, or else as Windows-1252, which can garble names but not numbers."""
     require_regular_file(file)
     try:
         content = Path(file).read_bytes()
         if is_utf16(content):
             text = content.decode("utf-32" if content.startswith(codecs.BOM_UTF32_LE) else "utf-16")
-        elif content[:4].count(0) == 2:  # without the mark
+        elif content[:4].count(0) == 2:  # UTF-16 without a byte-order mark
             text = content.decode("utf-16-le" if content[0] else "utf-16-be")
         else:
             text = content.decode("utf-8-sig")
@@ -94,10 +94,10 @@ def _decoded(file: str) -> str:
     except (OSError, ValueError) as error:
         raise InputError(f"{file}: cannot be read: {getattr(error, 'strerror', None) or error}") from None
     if "\0" in text:
-        raise InputError(f"{file}: is no text; save a workbook as CSV, and unpack an archive")
+        raise InputError(f"{file}: is not a text file; save a workbook as CSV, or unpack an archive")
     return text
 
 
 def is_utf16(first: bytes) -> bool:
-    """Whether a file that begins with these bytes is marked as UTF-16."""
+    """Return whether these leading bytes of a file are a UTF-16 byte-order mark."""
     return first.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))

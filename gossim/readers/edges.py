@@ -1,4 +1,4 @@
-"""Lists of the links of a graph, as networkx, KONECT, SNAP, pandas and spreadsheets write them."""
+"""Reader for edge lists, as written by networkx, KONECT, SNAP, pandas and spreadsheets."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from .from_file import Reading, cache_by_file
 from .numerals import RANK, number_or_nan, readings
 
 ENDS = (("source", "src", "from", "sender", "u"), ("target", "dst", "destination", "to", "receiver", "v"))
-"""The names of the columns with the two ends of a link."""
+"""Accepted column names for the two endpoints of a link."""
 
 NUMBERING = ("", "id", "index", "edge", "edge_id", "unnamed: 0")
-"""The names of a first column that numbers the links."""
+"""Accepted names for a first column that only numbers the links."""
 
 
 class Edge(NamedTuple):
@@ -25,7 +25,7 @@ class Edge(NamedTuple):
 
 @cache_by_file
 def read_edges(file: str) -> Reading[tuple[Edge, ...]]:
-    """Return the links in a file. networkx reads such files too, but ignores lines that it does not understand.
+    """Read the links in a file. Unlike networkx, this does not silently skip lines that it cannot parse.
 
     Raises:
         InputError: If a line is not a link. The message names file and line.
@@ -40,34 +40,34 @@ def read_edges(file: str) -> Reading[tuple[Edge, ...]]:
             notes.append(f"{file}, line {number}: is read as a title, not as a link")
     if not rows:
         raise InputError(f"{file}: lists no links")
-    ends = _ends(header, len(rows[0].cells))
+    ends = _endpoint_columns(header, len(rows[0].cells))
     edges = tuple(_edge(file, row, ends) for row in rows)
     if longer := [row for row in rows if any(cell not in ("", "{}") for cell in row.cells[max(ends) + 1 :])]:
         announced = any("weight" in " ".join(line.cells).lower() for line in lines if line.is_comment)
         if not announced and len(header) < len(longer[0].cells):
-            _refuse_neighbours(file, rows, longer)
+            _reject_adjacency_list(file, rows, longer)
         notes.append(
-            f"{file}, line {longer[0].number}: what follows the two workers is not used; `mixing` sets the weights"
+            f"{file}, line {longer[0].number}: columns after the two workers are not used; `mixing` sets the weights"
         )
     return Reading(edges, notes)
 
 
 def _split(line: Line) -> Line:
-    """Return a line without its comment. A line of two numbers may have another separator than the file."""
+    """Strip a trailing comment from a line. A line of two numbers may use a different separator than the file."""
     text = re.split(r"(?<=.)#", "\n".join(line.cells), flags=re.DOTALL)[0].rstrip()
     pair = re.fullmatch(r"(\d+)[,;\s]+(\d+)[,;]*", text)
     return Line(line.number, list(pair.groups()) if pair else text.split("\n"))
 
 
 def _is_heading(cells: list[str], header: list[str]) -> bool:
-    """Return whether a line is no link, given the line above it. pandas writes `,0,1` for columns without names."""
+    """Return whether a line is a title or header, given the line above. pandas writes `,0,1` for unnamed columns."""
     if all(set(names) & set(header) for names in ENDS):
         return False
     return cells[:3] == ["", "0", "1"] or not readings(next(filter(None, cells), ""))
 
 
-def _ends(header: list[str], width: int) -> tuple[int, int]:
-    """Return the places of the two workers in a row."""
+def _endpoint_columns(header: list[str], width: int) -> tuple[int, int]:
+    """Return the column indices of the two endpoints."""
     first, second = (next((at for at, name in enumerate(header) if name in names), None) for names in ENDS)
     if first is not None and second is not None and len(header) >= width > max(first, second):
         return first, second
@@ -86,8 +86,11 @@ def _edge(file: str, row: Line, ends: tuple[int, int]) -> Edge:
     return Edge(row.number, i, j)
 
 
-def _refuse_neighbours(file: str, rows: list[Line], longer: list[Line]) -> None:
-    """Raise InputError if the third numbers may be workers too. Then no two lines begin with the same worker."""
+def _reject_adjacency_list(file: str, rows: list[Line], longer: list[Line]) -> None:
+    """Raise InputError if the file could be an adjacency list, in which the third column also holds workers.
+
+    In an adjacency list, no two lines begin with the same worker.
+    """
     thirds = {row.cells[2] for row in longer}
     are_weights = len(longer) == len(rows) > 1 and (len(thirds) == 1 or len({row.cells[0] for row in rows}) < len(rows))
     if all(map(str.isdecimal, thirds)) and not are_weights:

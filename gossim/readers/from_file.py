@@ -1,4 +1,4 @@
-"""Sections of a scenario that name a file, which is read once."""
+"""The base class of scenario sections that name a file, and a cache so that each file is read only once."""
 
 from __future__ import annotations
 
@@ -19,17 +19,17 @@ T = TypeVar("T")
 
 
 class Reading(NamedTuple, Generic[T]):
-    """What a file says, and a sentence for each assumption or doubt that may change a number."""
+    """The parsed content of a file, and a note for each assumption or ambiguity that may affect the results."""
 
     content: T
     notes: Sequence[str]
 
 
 class FromFile(Frozen):
-    """A section that is refused if its file cannot be read. The notes of the reading are warnings of the scenario."""
+    """A section that is invalid if its file cannot be read. The reader's notes become warnings of the scenario."""
 
     def read(self) -> Reading[Any]:
-        """Return what the file says. Raises InputError, which names file and line."""
+        """Return the parsed file. Raises InputError, whose message names the file and line."""
         raise NotImplementedError
 
     @model_validator(mode="after")
@@ -39,7 +39,7 @@ class FromFile(Frozen):
 
 
 def try_reading(section: Frozen, read: Callable[[], object]) -> None:
-    """Call `read` if files may be opened, and raise its InputError as pydantic's error about the section or its key."""
+    """Call `read` if files may be opened, and convert an InputError to a validation error of the section or key."""
     if trust.current_trust().files:
         try:
             read()
@@ -52,18 +52,18 @@ def try_reading(section: Frozen, read: Callable[[], object]) -> None:
 
 
 def cache_by_file(read: Callable[..., T]) -> Callable[..., T]:
-    """Call `read(file, ...)` only once, unless the file has changed since."""
-    known: dict[tuple[Any, ...], T] = {}
+    """Cache the results of `read(file, ...)` until the file changes."""
+    cache: dict[tuple[Any, ...], T] = {}
 
     @wraps(read)
-    def again(file: str, *more: Any) -> T:
+    def cached(file: str, *args: Any) -> T:
         try:
             stat = os.stat(file)
         except (OSError, ValueError):
-            return read(file, *more)
-        state = (file, stat.st_dev, stat.st_ino, stat.st_mtime_ns, stat.st_size, more)
-        if state not in known:
-            known[state] = read(file, *more)
-        return known[state]
+            return read(file, *args)
+        state = (file, stat.st_dev, stat.st_ino, stat.st_mtime_ns, stat.st_size, args)
+        if state not in cache:
+            cache[state] = read(file, *args)
+        return cache[state]
 
-    return again
+    return cached

@@ -24,36 +24,36 @@ COLLECTIVES = ("c10d::", "gloo:", "nccl:", "ncclKernel", "ncclDevKernel")
 
 
 LAUNCHES, DEVICE_WORK = ("cuda_runtime", "cuda_driver", "runtime"), ("kernel", "gpu_memcpy", "gpu_memset")
-"""The categories of events by which the CPU gives work to a device, and of that work."""
+"""The categories of the CPU events that launch work on a device, and of the device events that perform it."""
 
 STUB_SHARE = 0.05
-"""A last step that is shorter than this share of the shortest other one has no work in it."""
+"""A last step that is shorter than this fraction of the shortest other step is considered empty."""
 
 Event = dict[str, Any]
 
 
 def read_kineto(file: str) -> Profile:
-    """Read a file of torch.profiler's `export_chrome_trace` or `tensorboard_trace_handler`, `.json` or `.json.gz`.
+    """Read a `.json` or `.json.gz` trace from torch.profiler's `export_chrome_trace` or `tensorboard_trace_handler`.
 
     Raises:
         InputError: If the file has another format, or has no steps.
     """
-    text = _text(file)
+    text = _read_text(file)
     try:
         data = json.loads(text)
     except (ValueError, RecursionError) as error:
-        raise InputError(f"{file}: is no JSON: {error}") from None
-    found = data.get("traceEvents") if isinstance(data, dict) else None
-    if not isinstance(found, list):
-        raise InputError(f"{file}: is no trace of PyTorch's profiler: it has no list `traceEvents`")
-    events = [event for event in found if isinstance(event, dict) and isinstance(event.get("name"), str)]
+        raise InputError(f"{file}: is not valid JSON: {error}") from None
+    raw_events = data.get("traceEvents") if isinstance(data, dict) else None
+    if not isinstance(raw_events, list):
+        raise InputError(f"{file}: is not a trace of PyTorch's profiler: it has no list `traceEvents`")
+    events = [event for event in raw_events if isinstance(event, dict) and isinstance(event.get("name"), str)]
     marks = [event for event in events if _is_step(event)]
     if not marks:
         raise InputError(
             f"{file}: has no ProfilerStep# event: give torch.profiler.profile a schedule, call its step() "
-            "each step, and write the file in on_trace_ready, for the events of a cycle are dropped after it"
+            "after each step, and write the file in on_trace_ready, because events are dropped after each cycle"
         )
-    rank, world_size = _place(data, file)
+    rank, world_size = _rank_and_world_size(data, file)
     origin_us = _number(marks[0], "ts", INSTANT, file)  # seconds since 1970 would be rounded to 0.2 µs
     steps, warnings = in_order([_step(mark, origin_us, file) for mark in marks], file), []
     timed = [
@@ -68,19 +68,21 @@ def read_kineto(file: str) -> Profile:
     ]
     if _ends_with_a_stub(steps, timed):
         warnings.append(f"{file}: step {steps.pop().number} is left out, because the profiler was closed as it began")
-    if talks := [event["name"] for event in timed if event["name"].startswith(COLLECTIVES) and _during(steps, event)]:
-        warnings.append(f"{file}: steps include communication ({talks[0]}); compute.time_s should not")
+    if collectives := [
+        event["name"] for event in timed if event["name"].startswith(COLLECTIVES) and _during(steps, event)
+    ]:
+        warnings.append(f"{file}: steps include communication ({collectives[0]}); compute.time_s should exclude it")
     if exact := on_device(steps, _device_spans(steps, timed)):
         steps = exact
     elif data.get("deviceProperties") or any(event["cat"] in (*LAUNCHES, *DEVICE_WORK) for event in timed):
         warnings.append(
-            f"{file}: does not show each step on the device, so the times are the CPU's, which may be ahead"
+            f"{file}: does not show each step on the device, so CPU times are used, and the CPU may run ahead"
         )
     process = f"{data.get('host_name')}:{marks[0]['pid']}" if "pid" in marks[0] else None
     return Profile(file, rank, world_size, steps, tuple(warnings), process)
 
 
-def _text(file: str) -> str:
+def _read_text(file: str) -> str:
     require_regular_file(file)
     try:
         content = Path(file).read_bytes()
@@ -109,14 +111,14 @@ def _number(event: Event, key: str, rule: Rule, file: str) -> float:
     return float(text)
 
 
-def _place(data: dict[str, Any], file: str) -> tuple[int | None, int | None]:
-    """Return the rank and the number of ranks. They are known if torch.distributed was initialised."""
-    told = data.get("distributedInfo")
-    if told is None:
+def _rank_and_world_size(data: dict[str, Any], file: str) -> tuple[int | None, int | None]:
+    """Return the rank and world size, which the trace records if torch.distributed was initialised."""
+    info = data.get("distributedInfo")
+    if info is None:
         return None, None
-    rank, size = (told.get("rank"), told.get("world_size")) if isinstance(told, dict) else (None, None)
+    rank, size = (info.get("rank"), info.get("world_size")) if isinstance(info, dict) else (None, None)
     if type(rank) is not int or type(size) is not int or not 0 <= rank < size:
-        raise InputError(f"{file}: distributedInfo = {short(told)}: must say a rank below its world_size")
+        raise InputError(f"{file}: distributedInfo = {short(info)}: must have a rank below its world_size")
     return rank, size
 
 
@@ -127,9 +129,9 @@ def _during(steps: list[ProfiledStep], event: Event) -> ProfiledStep | None:
 
 
 def _ends_with_a_stub(steps: list[ProfiledStep], events: list[Event]) -> bool:
-    """Return whether the last step is the one that `step()` opened when the loop had ended.
+    """Return whether the last step is the empty one that the final `step()` call opened after the training loop.
 
-    It has no work in it, but may be long, because the profiler waits for the device when it is closed.
+    It contains no work but may still be long, because the profiler waits for the device when it is closed.
     """
     *others, last = steps
     work = [event for event in events if event["cat"] == "cpu_op" or "LaunchKernel" in event["name"]]
@@ -140,7 +142,7 @@ def _ends_with_a_stub(steps: list[ProfiledStep], events: list[Event]) -> bool:
 
 
 def _device_spans(steps: list[ProfiledStep], events: list[Event]) -> dict[int, tuple[float, float]]:
-    """Return when the device began and ended the work that each step launched, by the step's number."""
+    """Return the start and end time on the device of the work that each step launched, by step number."""
 
     def correlation(event: Event) -> str:
         return str(event["args"].get("correlation", "")) if isinstance(event.get("args"), dict) else ""

@@ -20,32 +20,32 @@ ON_DEVICE = (
 def read_nsys(file: str, name: str) -> Profile:
     """Read the CSV of `nsys stats --format csv`, with the report `nvtx_gpu_proj_trace` or `nvtx_pushpop_trace`.
 
-    A step is a range that is called `name`, or `name` and a number.
+    Each NVTX range named `name`, optionally followed by a number, is one step.
 
     Raises:
         InputError: If the file has another format, has no such range, or has ranges of several threads.
     """
     table = Table(file, *ON_CPU, "Name", "PID", "TID")
     names = table.texts("Name")
-    matches = [re.fullmatch(rf":?{re.escape(name)}[\s#_:-]*(\d*)", called) for called in names]
+    matches = [re.fullmatch(rf":?{re.escape(name)}[\s#_:-]*(\d*)", range_name) for range_name in names]
     table.rows = [row for row, match in zip(table.rows, matches, strict=True) if match]
     if not table.rows:
-        seen = ", ".join(dict.fromkeys(called.removeprefix(":") for called in names[:1000]))
+        seen = ", ".join(dict.fromkeys(range_name.removeprefix(":") for range_name in names[:1000]))
         raise InputError(f"{file}: has no range '{name}'; it has {short(seen)}")
     if (threads := len({*zip(table.texts("PID"), table.texts("TID"), strict=True)})) > 1:
-        raise InputError(f"{file}: has ranges '{name}' of {threads} threads: each rank needs a file of its own")
+        raise InputError(f"{file}: has ranges '{name}' of {threads} threads: each rank needs a separate file")
     ranges, numbers = _ranges_s(table, *ON_CPU), [int(match[1]) for match in matches if match and match[1]]
     if 0 < len(numbers) < len(ranges):
-        raise InputError(f"{file}: of its ranges '{name}' some are numbered and some are not")
-    in_time = {own: place for place, own in enumerate(sorted(ranges))}
-    numbers = numbers or [in_time[own] for own in ranges]
-    steps = in_order([ProfiledStep(number, *own) for number, own in zip(numbers, ranges, strict=True)], file)
+        raise InputError(f"{file}: some of its ranges '{name}' are numbered and some are not")
+    chronological = {span: index for index, span in enumerate(sorted(ranges))}
+    numbers = numbers or [chronological[span] for span in ranges]
+    steps = in_order([ProfiledStep(number, *span) for number, span in zip(numbers, ranges, strict=True)], file)
     projected = _ranges_s(table, *ON_DEVICE) if all(column.places(table.names) for column in ON_DEVICE) else []
     exact = on_device(
         steps, {number: (at_s, at_s + lasts_s) for number, (at_s, lasts_s) in zip(numbers, projected, strict=False)}
     )
     if exact is None:
-        table.notes.append(f"{file}: the times are the CPU's, which may be ahead; nvtx_gpu_proj_trace has the device's")
+        table.notes.append(f"{file}: CPU times are used, and the CPU may run ahead; nvtx_gpu_proj_trace has GPU times")
     return Profile(file, None, None, exact or steps, tuple(table.notes))
 
 

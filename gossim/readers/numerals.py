@@ -1,4 +1,4 @@
-"""Numbers in tables, with a decimal point or a decimal comma, and with or without marks between thousands."""
+"""Parsing of numbers in tables, with a decimal point or a decimal comma, and with optional thousands separators."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from typing import NamedTuple
 from ..errors import InputError
 from ..schema.fields import LARGEST_NUMBER, SMALLEST_NUMBER
 from ..schema.quantities import WITH_UNIT
-from ..schema.unit_names import size_named, unit_key
+from ..schema.unit_names import size_unit_key, unit_key
 
 
 class Rule(NamedTuple):
-    """A rule for a number: its words, and a function that checks it."""
+    """A constraint on a number: its description for messages, and a predicate that checks it."""
 
     words: str
     holds: Callable[[float], bool]
@@ -22,85 +22,85 @@ class Rule(NamedTuple):
 
 POSITIVE = Rule("a number > 0, from 1e-100 to 1e100", lambda x: SMALLEST_NUMBER <= x <= LARGEST_NUMBER)
 SECONDS = Rule("a number of seconds >= 0, at most 1e100", lambda x: 0 <= x <= LARGEST_NUMBER)
-RANK = Rule("a whole number >= 0", lambda x: x >= 0 and x.is_integer() and x < 2**53)
+RANK = Rule("an integer >= 0", lambda x: x >= 0 and x.is_integer() and x < 2**53)
 
 
 def _form(decimal: str, thousands: str) -> re.Pattern[str]:
-    whole = rf"[1-9]\d{{0,2}}(?:[{thousands}\s'’]\d{{3}})+|\d*"
-    return re.compile(rf"([-+]?)({whole})(?:[{decimal}](\d*))?([eE][-+]?\d+)?")
+    integer = rf"[1-9]\d{{0,2}}(?:[{thousands}\s'’]\d{{3}})+|\d*"
+    return re.compile(rf"([-+]?)({integer})(?:[{decimal}](\d*))?([eE][-+]?\d+)?")
 
 
 FORMS = {".": _form(".", ","), ",": _form(",", ".")}
-"""What a number looks like, by its decimal mark."""
+"""The pattern of a number for each decimal mark."""
 
 
 def number_or_nan(text: str) -> float:
     """Return the number in `text`, or NaN if it is not a number."""
     try:
-        return math.nan if "_" in text else float(text)  # Python reads 1_0 as ten; other programs do not write so
+        return math.nan if "_" in text else float(text)  # Python reads 1_0 as ten; no program writes numbers that way
     except ValueError:
         return math.nan
 
 
 def readings(text: str) -> dict[str, float]:
-    """Return the number in `text` for each decimal mark with which it is one."""
-    found = {}
+    """Return the value of `text` under each decimal mark with which it is a valid number."""
+    values = {}
     for mark, form in FORMS.items():
         if (match := form.fullmatch(text.replace("−", "-"))) and (match[2] or match[3]):
-            sign, whole, fraction, exponent = match.groups("")
-            found[mark] = float(f"{sign}{''.join(filter(str.isdecimal, whole))}.{fraction}{exponent}")
-    return found
+            sign, integer, fraction, exponent = match.groups("")
+            values[mark] = float(f"{sign}{''.join(filter(str.isdecimal, integer))}.{fraction}{exponent}")
+    return values
 
 
 def decimal_marks(texts: Iterable[str]) -> set[str]:
-    """Return the decimal marks that these texts prove: `0,5` proves a comma, and `1,500` nothing."""
-    return {mark for text in texts if len(found := readings(text)) == 1 for mark in found}
+    """Return the decimal marks that these strings imply: `0,5` implies a comma, and `1,500` implies nothing."""
+    return {mark for text in texts if len(values := readings(text)) == 1 for mark in values}
 
 
 def numbers_in(
     texts: Sequence[str], separator: str, place: Callable[[int], str], notes: list[str], others: Iterable[str] = ()
 ) -> list[float]:
-    """Return the numbers of a column or a matrix, with NaN for a text that is none.
+    """Parse the cells of a column or matrix as numbers, with NaN for a cell that is not a number.
 
-    What `1,234` and `1.234` mean follows from the other numbers, and else from the separator.
+    The meaning of `1,234` and `1.234` is inferred from the other numbers, or failing that from the separator.
 
     Args:
         texts: The cells.
-        separator: What separates the cells of the file.
-        place: Returns where a cell is, for messages.
-        notes: Gets a sentence if only the separator has decided.
+        separator: The cell separator of the file.
+        place: Returns the location of the cell at an index, for messages.
+        notes: A note is appended to this list if the decimal mark was inferred from the separator alone.
         others: The other cells of the file.
 
     Raises:
-        InputError: If a number can be read in two ways.
+        InputError: If a number is ambiguous.
     """
     plain = [number_or_nan(text) for text in texts]
     if separator == "," and not any(map(math.isnan, plain)):
         return plain
     read = [readings(text) for text in texts]
-    marks = {mark for found in read if len(found) == 1 for mark in found}
-    unclear = next((at for at, found in enumerate(read) if len(set(found.values())) > 1), None)
-    if unclear is not None and len(marks) != 1:
-        text, written = texts[unclear], {mark for mark in FORMS if any(mark in text for text in texts)}
-        own, other = ".," if "." in text else ",."
-        likely, unlikely = (f"{read[unclear][mark]:g}" for mark in (own, other))
+    marks = {mark for values in read if len(values) == 1 for mark in values}
+    ambiguous = next((at for at, values in enumerate(read) if len(set(values.values())) > 1), None)
+    if ambiguous is not None and len(marks) != 1:
+        text, written = texts[ambiguous], {mark for mark in FORMS if any(mark in text for text in texts)}
+        present, other = ".," if "." in text else ",."
+        likely, unlikely = (f"{read[ambiguous][mark]:g}" for mark in (present, other))
         marks = marks or decimal_marks(others)
-        if other in marks | written or (not marks and own == "," and separator != ";"):
+        if other in marks | written or (not marks and present == "," and separator != ";"):
             raise InputError(
-                f"{place(unclear)}{text!r}: may be {likely} or {unlikely}; "
-                "write the numbers with a decimal point, and nothing between thousands"
+                f"{place(ambiguous)}{text!r}: may be {likely} or {unlikely}; "
+                "write the numbers with a decimal point, and without thousands separators"
             )
         if not marks and separator == ";":
-            notes.append(f"{place(unclear)}{text!r} is read as {likely}, not as {unlikely}")
-        marks = {own}
+            notes.append(f"{place(ambiguous)}{text!r} is read as {likely}, not as {unlikely}")
+        marks = {present}
     mark = min(marks, default=".")
-    return [found.get(mark, min(found.values(), default=number)) for found, number in zip(read, plain, strict=True)]
+    return [values.get(mark, min(values.values(), default=number)) for values, number in zip(read, plain, strict=True)]
 
 
 def without_unit(texts: Sequence[str]) -> tuple[Sequence[str], str]:
-    """Return the numbers and the unit of cells such as `5 ms`, if all have the same. Otherwise the unit is empty."""
+    """Split cells such as `5 ms` into numbers and their common unit. Without one, return the cells and ""."""
     first = re.match(WITH_UNIT, next(filter(None, texts), ""))
-    if first and (unit_key(first[2]) or size_named(first[2])):
+    if first and (unit_key(first[2]) or size_unit_key(first[2])):
         bare = [text.removesuffix(first[2]).rstrip() for text in texts]
         if all(number != text and readings(number) for number, text in zip(bare, texts, strict=True) if text):
             return bare, first[2]
@@ -108,7 +108,7 @@ def without_unit(texts: Sequence[str]) -> tuple[Sequence[str], str]:
 
 
 def require(rule: Rule, numbers: Sequence[float], texts: Sequence[str], place: Callable[[int], str]) -> None:
-    """Raise InputError for the first of the numbers that breaks the rule."""
+    """Raise InputError for the first number that violates the rule."""
     for at, number in enumerate(numbers):
         if not rule.holds(number):
             raise InputError(f"{place(at)}{texts[at]!r}: must be {rule.words}")

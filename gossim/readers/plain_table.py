@@ -1,4 +1,4 @@
-"""Large tables as programs write them, read by numpy. Anything unusual is left to `Table`, which explains it."""
+"""A fast numpy reader for large, machine-written tables. Anything unusual falls back to `Table`."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ WORD = re.compile(r"[\w.+-]+( [\w.+-]+)*")
 
 
 class PlainTable(Table):
-    """A header in the first line, then cells between commas: words in these `columns`, finite numbers in all others.
+    """A comma-separated table with a header in line 1, words in the given `columns`, and finite numbers elsewhere.
 
     Raises:
-        ValueError: If the file is not like that.
+        ValueError: If the file does not have this format.
     """
 
     def __init__(self, file: str, *columns: str):
@@ -33,8 +33,10 @@ class PlainTable(Table):
             header = lines.readline(LONGEST_LINE)
             self.header = self.names = header[:-1].split(",") if header.endswith("\n") else []
             self._texts: dict[int, list[str]] = {self.names.index(column): [] for column in columns}
-            kept: Any = {place: partial(_keep, texts) for place, texts in self._texts.items()}
-            self._numbers = np.loadtxt(_without_gaps(lines), delimiter=",", comments=None, converters=kept, ndmin=2)
+            converters: Any = {place: partial(_keep, texts) for place, texts in self._texts.items()}
+            self._numbers = np.loadtxt(
+                _without_gaps(lines), delimiter=",", comments=None, converters=converters, ndmin=2
+            )
         words = {word for texts in self._texts.values() for word in texts}
         is_plain = (
             len(self._texts) < len(self.names) == self._numbers.shape[1]
@@ -65,7 +67,7 @@ def _keep(texts: list[str], text: str) -> float:
 
 
 def _without_gaps(lines: TextIO) -> Iterator[str]:
-    """Yield the lines. numpy would skip empty ones, after which messages would name wrong lines."""
+    """Yield the lines, and raise ValueError at an empty line between rows, which would shift reported line numbers."""
     yield next(lines, "").rstrip("\n") or "no rows"
     for line in lines:
         if line.isspace() and lines.read().strip():
@@ -74,7 +76,7 @@ def _without_gaps(lines: TextIO) -> Iterator[str]:
 
 
 def read_samples(file: str, *columns: str) -> Table:
-    """Read a table that has numbers in all but these columns. Raises InputError."""
+    """Read a table in which all columns except the given ones are numeric. Raises InputError."""
     with suppress(ValueError, OSError):
         if os.path.getsize(file) >= LARGE_BYTES:
             return PlainTable(file, *columns)

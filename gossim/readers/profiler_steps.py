@@ -1,4 +1,4 @@
-"""The training steps that profilers have recorded, one worker for each process."""
+"""Training steps recorded by a profiler, with each profiled process as one worker."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ INSTANT = Rule("a finite number", lambda x: abs(x) < 1e21)
 
 
 class ProfiledStep(NamedTuple):
-    """A step of a rank, with the profiler's `number`."""
+    """One training step of a rank. `number` is the step number that the profiler assigned."""
 
     number: int
     begins_s: float
@@ -24,10 +24,15 @@ class ProfiledStep(NamedTuple):
 
 
 class Profile(NamedTuple):
-    """The content of one file.
+    """The content of one profiler file.
 
-    It has `rank` and `world_size`, if the file states them, the steps in order, `warnings`, and the host and number
-    of the `process`.
+    Attributes:
+        file: The path of the file.
+        rank: The rank of the process, if the file states it.
+        world_size: The number of ranks, if the file states it.
+        steps: The steps, in order.
+        warnings: Warnings about how the file was interpreted.
+        process: The host name and process id, if known.
     """
 
     file: str
@@ -50,56 +55,57 @@ def in_order(steps: list[ProfiledStep], file: str) -> list[ProfiledStep]:
 
 
 def on_device(steps: Sequence[ProfiledStep], spans_s: Mapping[int, tuple[float, float]]) -> list[ProfiledStep] | None:
-    """Return the steps with the times between their ends on the device, or None if they do not end there in turn.
+    """Return the steps with device durations, or None if a step has no device span or they finish out of order.
 
-    The CPU only launches the work, and may be ahead by several steps. A step without one before it takes the longer of
-    its times on the CPU and on the device.
+    The CPU only launches work and may run several steps ahead. A step's duration is therefore the time between the end
+    of the previous step and its end on the device. A step without a predecessor takes the longer of its CPU and device
+    times.
 
     Args:
         steps: The steps on the CPU, in order.
-        spans_s: When the device began and ended the work of each, by its number.
+        spans_s: The start and end time of each step's work on the device, by step number.
     """
-    found = []
+    timed = []
     for step in steps:
         if step.number not in spans_s:
             return None
         (begins_s, ends_s), before = spans_s[step.number], spans_s.get(step.number - 1)
-        found.append(step._replace(seconds=ends_s - before[1] if before else max(step.seconds, ends_s - begins_s)))
-    return found if all(step.seconds > 0 for step in found) else None
+        timed.append(step._replace(seconds=ends_s - before[1] if before else max(step.seconds, ends_s - begins_s)))
+    return timed if all(step.seconds > 0 for step in timed) else None
 
 
 def by_rank(profiles: Sequence[Profile]) -> list[Profile]:
-    """Return one profile for each process, by the ranks that the files state. If none states one, their order stays.
+    """Return one profile per process, sorted by rank. If no file states a rank, ranks follow the order of the files.
 
     Raises:
         InputError: If two files have the same step of a rank, or if only some files state their rank.
     """
-    said, silent = ([each for each in profiles if (each.rank is None) == unknown] for unknown in (False, True))
-    if said and silent:
-        raise InputError(f"{silent[0].file}: does not say its rank, and {said[0].file} does")
-    if other := next((each for each in said if each.world_size != said[0].world_size), None):
-        raise InputError(f"{other.file}: is of {other.world_size} ranks, and {said[0].file} of {said[0].world_size}")
-    found: dict[object, Profile] = {}
+    ranked, unranked = ([item for item in profiles if (item.rank is None) == unknown] for unknown in (False, True))
+    if ranked and unranked:
+        raise InputError(f"{unranked[0].file}: does not state its rank, but {ranked[0].file} does")
+    if other := next((item for item in ranked if item.world_size != ranked[0].world_size), None):
+        raise InputError(f"{other.file}: has {other.world_size} ranks, but {ranked[0].file} has {ranked[0].world_size}")
+    merged: dict[object, Profile] = {}
     for profile in profiles:
-        key = profile.rank if said else profile.process or profile.file
-        other = found.get(key)
+        key = profile.rank if ranked else profile.process or profile.file
+        other = merged.get(key)
         if other is None:
-            found[key] = profile
+            merged[key] = profile
         elif {step.number for step in other.steps}.isdisjoint(step.number for step in profile.steps):  # another cycle
             steps, warnings = sorted(other.steps + profile.steps), other.warnings + profile.warnings
-            found[key] = other._replace(file=f"{other.file}, {profile.file}", steps=steps, warnings=warnings)
-        elif said:
-            raise InputError(f"{profile.file}: is of rank {profile.rank}, and so is {other.file}, with the same steps")
-        else:  # processes in containers often have the same number
-            warning = f"{profile.file}: has the process and the steps of {other.file}, and is taken for another worker"
-            found[profile.file] = profile._replace(warnings=(*profile.warnings, warning))
-    if said:
-        return sorted(found.values(), key=lambda profile: profile.rank or 0)
-    return [profile._replace(rank=place) for place, profile in enumerate(found.values())]
+            merged[key] = other._replace(file=f"{other.file}, {profile.file}", steps=steps, warnings=warnings)
+        elif ranked:
+            raise InputError(f"{profile.file}: has rank {profile.rank}, and so does {other.file}, with the same steps")
+        else:  # processes in containers often have the same id
+            warning = f"{profile.file}: has the same process id and steps as {other.file}; read as another worker"
+            merged[profile.file] = profile._replace(warnings=(*profile.warnings, warning))
+    if ranked:
+        return sorted(merged.values(), key=lambda profile: profile.rank or 0)
+    return [profile._replace(rank=index) for index, profile in enumerate(merged.values())]
 
 
 def steps_csv(profiles: Sequence[Profile]) -> str:
-    """Return a CSV text with the columns `rank`, `step` and `seconds`."""
+    """Return the steps as a CSV string with the columns `rank`, `step` and `seconds`."""
     text = io.StringIO()
     rows = csv.writer(text, lineterminator="\n")
     rows.writerow(["rank", "step", "seconds"])

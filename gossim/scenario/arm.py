@@ -14,13 +14,13 @@ from ..settings import Settings
 
 
 class Arm(Settings):
-    """One of the things to compare: an algorithm and the complete settings under which it runs."""
+    """One configuration to compare: an algorithm and the complete settings under which it runs."""
 
     algorithm: AnyAlgorithm
 
     @property
     def nodes(self) -> int:
-        """The number of nodes: the workers, the algorithm's servers, and one if a collective needs a server."""
+        """The number of network nodes: the workers, the algorithm's servers, and the collective's server, if any."""
         if self.workers == 1:
             return 1
         return self.workers + self.algorithm.servers + self._collective_servers()
@@ -38,26 +38,26 @@ class Arm(Settings):
         return collective.servers if collective.sends or differs else 0
 
     @model_validator(mode="after")
-    def _algorithm_fits(self) -> Self:
+    def _check_algorithm(self) -> Self:
         if not trust.current_trust().files:
             return self
-        self._network_fits(self.nodes)
+        self._check_network(self.nodes)
         if self.trace is not None and self.uses_trace:
-            short = self.trace.unfit(self.workers, self.nodes - self.workers)
-            if short:
-                raise broken_at(("trace",), self.trace.file, short)
+            trace_error = self.trace.unfit(self.workers, self.nodes - self.workers)
+            if trace_error:
+                raise broken_at(("trace",), self.trace.file, trace_error)
         if self.problem is not None and self.problem.weighting == "samples" and self.workers > 1:
-            self._algorithm_counts_samples()
+            self._require_sample_weighting()
         if self.algorithm.one_rate and self.optimizer is not None and not self.optimizer.one_rate:
-            rule = f"'{self.algorithm.name}' {self.algorithm.one_rate}, and has one learning rate; give it a number"
+            rule = f"'{self.algorithm.name}' {self.algorithm.one_rate}, so it needs a single learning rate"
             raise broken_at(("optimizer", "learning_rate"), list(self.optimizer.learning_rate), rule)
-        unfit = self.algorithm.unfit(self)
-        if unfit:
-            raise broken_at(("algorithm",), self.algorithm.model_dump(mode="json"), unfit)
+        reason = self.algorithm.unfit(self)
+        if reason:
+            raise broken_at(("algorithm",), self.algorithm.model_dump(mode="json"), reason)
         return self
 
-    def _algorithm_counts_samples(self) -> None:
+    def _require_sample_weighting(self) -> None:
         if not self.algorithm.counts_samples:
-            those = ", ".join(name for name, algorithm in ALGORITHMS.items() if algorithm.counts_samples)
-            rule = f"'{self.algorithm.name}' makes all workers count alike; those that count samples are {those}"
+            supported = ", ".join(name for name, algorithm in ALGORITHMS.items() if algorithm.counts_samples)
+            rule = f"'{self.algorithm.name}' weights all workers equally; use one of {supported}"
             raise broken_at(("problem", "weighting"), "samples", rule)

@@ -1,4 +1,4 @@
-"""The code of your own algorithms, models, losses and metrics, by content."""
+"""Content hashes of the source code of user-defined algorithms, models, losses and metrics."""
 
 from __future__ import annotations
 
@@ -15,50 +15,50 @@ from uuid import uuid4
 from ..readers.from_file import cache_by_file
 
 IN_NO_FILE = "in no file: "
-"""Begins the digest of code that nobody can compare, such as that of a notebook's cells. It equals no other digest."""
+"""Prefix of the digest of code without a source file, such as notebook cells. Such a digest matches no other."""
 
 EDITED = ", edited since its import"
-"""Ends the digest of a module's file if that has changed, and the code that runs is still the earlier one."""
+"""Suffix of the digest of a file that has changed since it was imported, so that the earlier code is still running."""
 
-_known: dict[str, tuple[Any, str | None]] = {}
-"""The digest of the file of each imported module, with the module's spec, which is another after a reload."""
+_first_digests: dict[str, tuple[Any, str | None]] = {}
+"""The digest of each imported module's file, stored with the module's spec, which changes when it is reloaded."""
 
 
 def code_digests(module: str) -> dict[str, str | None]:
-    """Return the SHA-256 of each file of the package of `module`, and of neighbouring packages that it imports.
+    """Return the SHA-256 of each file in the package of `module`, and in the sibling packages that it imports.
 
-    A file that has been edited since it was imported has its earlier digest, marked as EDITED, because its earlier code
-    runs.
+    A file that was edited after its import keeps its earlier digest with the suffix EDITED, because the earlier code is
+    what runs.
     """
-    if is_in_no_file(module):
+    if is_interactive(module):
         return {module: f"{IN_NO_FILE}{uuid4()}"}
-    module = getattr(getattr(sys.modules.get(module), "__spec__", None), "name", module)  # of `python -m package`
-    found: dict[str, str | None] = {}
-    home, known, todo = None, set(), [module.partition(".")[0]]
+    module = getattr(getattr(sys.modules.get(module), "__spec__", None), "name", module)  # for `python -m package`
+    digests: dict[str, str | None] = {}
+    root, visited, todo = None, set(), [module.partition(".")[0]]
     while todo:
-        known.add(name := todo.pop())
-        place = _place(name)
-        if place is None or (home is not None and place.parent != home):
+        visited.add(name := todo.pop())
+        location = _locate(name)
+        if location is None or (root is not None and location.parent != root):
             continue
-        home = place.parent
-        files = sorted(place.rglob("*.py")) if place.is_dir() else [place]
-        found |= {path.relative_to(home).as_posix(): _as_imported(path, home) for path in files}
-        if home not in _installed():
-            todo += {top for path in files for top in _imported(str(path))} - known
-    return found
+        root = location.parent
+        files = sorted(location.rglob("*.py")) if location.is_dir() else [location]
+        digests |= {path.relative_to(root).as_posix(): _as_imported(path, root) for path in files}
+        if root not in _installed():
+            todo += {top for path in files for top in _imported(str(path))} - visited
+    return digests
 
 
-def is_in_no_file(module: str) -> bool:
-    """Return whether the code of a module was typed in, as in a notebook, or may have been changed in that way."""
-    there = sys.modules.get(module)
-    if there is None:
+def is_interactive(module: str) -> bool:
+    """Return whether a module was defined interactively, as in a notebook, or may have been modified that way."""
+    loaded = sys.modules.get(module)
+    if loaded is None:
         return False
-    typed = module == "__main__" and hasattr(sys, "ps1")
-    return typed or (getattr(there, "__spec__", None) is None and getattr(there, "__file__", None) is None)
+    interactive = module == "__main__" and hasattr(sys, "ps1")
+    return interactive or (getattr(loaded, "__spec__", None) is None and getattr(loaded, "__file__", None) is None)
 
 
-def _place(package: str) -> Path | None:
-    """Return the folder of a package or the file of a module, or None if it has neither."""
+def _locate(package: str) -> Path | None:
+    """Return the directory of a package or the file of a module, or None if it has neither."""
     script = getattr(sys.modules["__main__"], "__file__", None)
     if package == "__main__" and script:
         return Path(script).absolute()
@@ -73,22 +73,22 @@ def _place(package: str) -> Path | None:
 
 
 def _installed() -> Iterable[Path]:
-    """Return the folders of installed packages, which have a version."""
+    """Return the directories of installed packages. Their imports are not followed, because they are versioned."""
     return {Path(sysconfig.get_path(kind)) for kind in ("purelib", "platlib", "stdlib", "platstdlib")}
 
 
-def _as_imported(path: Path, home: Path) -> str | None:
-    """Return the digest of a module's file, or the one that it had when the imported module was first seen here."""
+def _as_imported(path: Path, root: Path) -> str | None:
+    """Return the digest of a module's file. For an imported module, it is the digest from when it was first hashed."""
     script, file = sys.modules["__main__"], str(path)
-    name = ".".join(path.relative_to(home).with_suffix("").parts).removesuffix(".__init__")
-    there = script if getattr(script, "__file__", None) == file else sys.modules.get(name)
-    if there is None:
+    name = ".".join(path.relative_to(root).with_suffix("").parts).removesuffix(".__init__")
+    module = script if getattr(script, "__file__", None) == file else sys.modules.get(name)
+    if module is None:
         return file_digest(file)
-    spec = getattr(there, "__spec__", None) or there
-    if file not in _known or _known[file][0] is not spec:
-        _known[file] = spec, file_digest(file)
-    was = _known[file][1]
-    return was if was == file_digest(file) else f"{was}{EDITED}"
+    spec = getattr(module, "__spec__", None) or module
+    if file not in _first_digests or _first_digests[file][0] is not spec:
+        _first_digests[file] = spec, file_digest(file)
+    original = _first_digests[file][1]
+    return original if original == file_digest(file) else f"{original}{EDITED}"
 
 
 @cache_by_file
@@ -103,7 +103,7 @@ def file_digest(file: str) -> str | None:
 
 @cache_by_file
 def _imported(file: str) -> frozenset[str]:
-    """Return the packages that a Python file imports by name, anywhere in it."""
+    """Return the top-level packages of all absolute imports in a Python file."""
     try:
         tree = ast.parse(Path(file).read_bytes())
     except (OSError, SyntaxError, ValueError):
@@ -115,7 +115,7 @@ def _imported(file: str) -> frozenset[str]:
 
 
 def _statements(node: ast.AST) -> Iterator[ast.AST]:
-    """Return the statements in `node`, without their expressions, which are most of a file and import nothing."""
+    """Yield the statements in `node` recursively, skipping expressions, which are most nodes and contain no imports."""
     for child in ast.iter_child_nodes(node):
         if isinstance(child, (ast.stmt, ast.excepthandler, ast.match_case)):
             yield child

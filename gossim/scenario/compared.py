@@ -1,4 +1,4 @@
-"""What a scenario compares."""
+"""The arms of a scenario, and the check that a measure is comparable between them."""
 
 from __future__ import annotations
 
@@ -13,28 +13,31 @@ from .shared import Shared
 
 
 class Compared(Shared):
-    """The arms of a scenario, and what they share."""
+    """The arms of a scenario together with its shared sections."""
 
     arms: dict[str, Arm]
 
     def unlike(self, measure: str, among: Iterable[str] | None = None) -> str:
-        """Say in which arms `measure` is of different losses or data sets, so that it cannot be compared.
+        """Describe why `measure` is not comparable between arms: they use different loss functions or data sets.
 
         Args:
             measure: A column of `probes`.
             among: The names of the arms to compare; by default all.
 
         Returns:
-            The first two neighbours that differ, or an empty text.
+            A description of the first two consecutive arms that differ, or an empty string if the measure is
+                comparable.
         """
         return unlike(measure, ((f"arm {name}", self.arms[name].problem) for name in among or self.arms))
 
 
 def unlike(measure: str, problems: Iterable[tuple[object, ProblemSettings | None]]) -> str:
-    """Do the same for problems, each with the place where it stands. Those without the measure are skipped."""
+    """Like `Compared.unlike`, for pairs of a label and a problem. Problems without the measure are skipped."""
     measure = of_mean_model(measure)
-    taken = ((place, own.taken_of(measure)) for place, own in problems if own and measure in own.measures)
-    for (first, one), (second, other) in itertools.pairwise(taken):
+    definitions = (
+        (label, problem.taken_of(measure)) for label, problem in problems if problem and measure in problem.measures
+    )
+    for (first, one), (second, other) in itertools.pairwise(definitions):
         if one != other:
             return f"{first}: {short(one)}; {second}: {short(other)}"
     return ""

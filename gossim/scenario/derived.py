@@ -1,4 +1,4 @@
-"""What follows from an arm's settings: the size of messages and rows, of windows, and the number of steps."""
+"""Quantities derived from an arm's settings: message, row and window sizes, and the step limit."""
 
 from __future__ import annotations
 
@@ -6,34 +6,37 @@ from ..errors import InputError
 from .arm import Arm
 
 WINDOW_GRADIENTS = 128
-"""Gradients per worker by which the clock runs ahead of the arithmetic, unless this frees more than WINDOW_BYTES of
-rows.
+"""Gradients per worker by which the timing plane runs ahead of the numeric plane.
+
+A window closes earlier if it would free more than WINDOW_BYTES of rows.
 """
 
 WINDOW_BYTES = 2**28
 
 LARGEST_MESSAGE = 2**40
-"""The largest message in bytes, as for `network.message_bytes`, because tables count bytes in 64 bits."""
+"""The maximum message size in bytes, as for `network.message_bytes`, because tables count bytes in 64 bits."""
 
-MANY_GRADIENTS, AT_LEAST = 2**20, 4
-"""The most gradients of all workers together, because more take memory without making a run faster; and the fewest of
-each worker.
+MAX_WINDOW_GRADIENTS, MIN_WORKER_GRADIENTS = 2**20, 4
+"""The cap on the total number of gradients in a window, and the minimum per worker, which takes precedence.
+
+Larger windows use more memory without making a run faster.
 """
 
 
 def window_size(workers: int, row_bytes: int) -> tuple[int, int]:
-    """Return the number of gradients in a window, of all workers together, and the number of rows that it may free.
+    """Return the total number of gradients in a window, and the number of rows that it may free.
 
     See `Program.is_full`.
     """
-    gradients = min(WINDOW_GRADIENTS * workers, max(MANY_GRADIENTS, AT_LEAST * workers))
+    gradients = min(WINDOW_GRADIENTS * workers, max(MAX_WINDOW_GRADIENTS, MIN_WORKER_GRADIENTS * workers))
     return gradients, max(1, WINDOW_BYTES // row_bytes)
 
 
 def message_bytes(arm: Arm) -> int:
-    """Return the size of one parameter vector on the network: as the scenario states, or that of the model.
+    """Return the size of one parameter vector on the network: `network.message_bytes`, or else the model's size.
 
-    Raises InputError if neither is known without building the model, or if it is larger than the scenario could state.
+    Raises:
+        InputError: If the model has to be built and this fails, or if it is larger than LARGEST_MESSAGE.
     """
     if arm.network is not None and arm.network.message_bytes is not None:
         return arm.network.message_bytes
@@ -41,7 +44,7 @@ def message_bytes(arm: Arm) -> int:
         return 0  # only for a single worker; several need network.message_bytes
     size = parameter_bytes(arm)
     if size > LARGEST_MESSAGE:
-        raise InputError(f"problem.model: its parameters take {size:,} bytes, and a message has at most 2**40")
+        raise InputError(f"problem.model: its parameters take {size:,} bytes, but a message is limited to 2**40")
     return size
 
 
@@ -58,6 +61,6 @@ def parameter_bytes(arm: Arm) -> int:
     return dim * arm.number_bits // 8
 
 
-def steps_limit(settings: Arm) -> int | None:
-    """Return the number of gradient steps of all workers that ends a run, or None if only time ends it."""
-    return min(filter(None, (settings.until.gradient_steps, settings.gradients_in_epochs())), default=None)
+def steps_limit(arm: Arm) -> int | None:
+    """Return the total number of gradient steps after which a run stops, or None if it has no step or epoch limit."""
+    return min(filter(None, (arm.until.gradient_steps, arm.gradients_in_epochs())), default=None)

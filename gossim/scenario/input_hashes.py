@@ -1,4 +1,4 @@
-"""What decides a run's numbers in addition to its scenario, by content: files, code, and what this code returns."""
+"""Content hashes of the inputs that determine a run's results besides its scenario: files, code, models and data."""
 
 from __future__ import annotations
 
@@ -21,37 +21,44 @@ from .scenario import Scenario
 
 
 def inputs(scenario: Scenario) -> dict[str, str]:
-    """Return the SHA-256 of everything on which the run depends, by name.
+    """Return the SHA-256 of every input of the run, by name.
 
-    A file has the path that is written in the scenario; one of a module, that relative to the folder of its package.
-    Any text of an arm that is the path of a file counts, including parameters of your own algorithms and models. For a
-    `directory`, its `*.bin` and idx files count; for a data set, its `files`. For a module `package.module:Name`, the
-    whole package counts, and what it imports from the same folder. If your own algorithm or model gets a folder, each
-    file in it counts.
+    The following are hashed:
 
-    Your own data count by their samples, and your own networks also by their layers and shapes, because their functions
-    may read anything. Their names are `package.module:function(parameters)`. What cannot be read is left out, because
-    the run itself reports it.
+    * Every string in an arm that is the path of a file, including parameters of custom algorithms and models.
+    * The `*.bin` and idx files in a `directory`, and the `files` of a data set.
+    * Every file in a directory that is passed to a custom algorithm or model.
+    * For `package.module:Name`, the whole package and the packages that it imports from the same directory.
+    * The samples of a custom data set and the layers and shapes of a custom model, whose factories may read anything.
+
+    A file is named by its path as written in the scenario, a source file by its path from the directory that contains
+    its package, and the result of a factory as `package.module:function(parameters)`. Inputs that cannot be read are
+    omitted, because the run itself reports the error.
     """
     files: dict[str, Path] = {}
-    found: dict[str, str | None] = {}
+    digests: dict[str, str | None] = {}
     for arm in scenario.arms.values():
         data = arm.problem and arm.problem.data
-        for key, text in _texts(arm.model_dump(mode="json")):
+        for key, text in _strings(arm.model_dump(mode="json")):
             if key in ("name", "loss", "metrics"):
-                is_code = ":" in text and not (data and text == data.name)  # of data, the samples count
-                found |= code_digests(text.partition(":")[0]) if is_code else {}
+                is_code = ":" in text and not (data and text == data.name)  # data are hashed by their samples
+                digests |= code_digests(text.partition(":")[0]) if is_code else {}
             elif key == "directory":
-                there = (path for kind in ("*.bin", "*-ubyte", "*-ubyte.gz") for path in Path(text).rglob(kind))
-                files |= {path.as_posix(): path for path in there}
+                paths = (path for pattern in ("*.bin", "*-ubyte", "*-ubyte.gz") for path in Path(text).rglob(pattern))
+                files |= {path.as_posix(): path for path in paths}
             elif os.path.isfile(text):
                 files[text] = Path(text)
-        files |= {path.as_posix(): path for folder in _own_folders(arm) for path in folder.rglob("*") if path.is_file()}
+        files |= {
+            path.as_posix(): path
+            for folder in _parameter_directories(arm)
+            for path in folder.rglob("*")
+            if path.is_file()
+        }
         if arm.problem and data:
             files |= data.files()
-            found |= _returned(arm.problem, data)
-    found = {name: file_digest(str(path)) for name, path in files.items()} | found
-    return {name: known for name, known in sorted(found.items()) if known is not None}
+            digests |= _factory_digests(arm.problem, data)
+    digests = {name: file_digest(str(path)) for name, path in files.items()} | digests
+    return {name: digest for name, digest in sorted(digests.items()) if digest is not None}
 
 
 def initial_weights(scenario: Scenario, seeds: Sequence[int]) -> dict[str, str]:
@@ -59,18 +66,19 @@ def initial_weights(scenario: Scenario, seeds: Sequence[int]) -> dict[str, str]:
 
     A model that cannot be built is left out, because the run reports the error.
     """
-    found: dict[str, str] = {}
+    fingerprints: dict[str, str] = {}
     for arm in scenario.arms.values():
         if (problem := arm.problem) and (data := problem.data) and ":" in problem.model.name:
             from ..problems.models._fingerprint import fingerprint  # imports torch
 
             for seed in seeds:
                 with suppress(InputError):
-                    name = f"{_call(problem.model)} [input shape {data.shape}, {outputs_of(data)} outputs, seed {seed}]"
+                    call = _format_call(problem.model)
+                    name = f"{call} [input shape {data.shape}, {outputs_of(data)} outputs, seed {seed}]"
                     if ("weights", name) not in call_cache():
                         call_cache()["weights", name] = fingerprint(partial(problem.built, seed))
-                    found[name] = call_cache()["weights", name]
-    return found
+                    fingerprints[name] = call_cache()["weights", name]
+    return fingerprints
 
 
 def changed_weights(before: Mapping[str, str], now: Mapping[str, str]) -> list[str]:
@@ -84,52 +92,49 @@ def changed_weights(before: Mapping[str, str], now: Mapping[str, str]) -> list[s
     return []
 
 
-def _own_folders(arm: Arm) -> Iterator[Path]:
-    """Return the folders that your own algorithm or model gets as parameters."""
+def _parameter_directories(arm: Arm) -> Iterator[Path]:
+    """Yield the directories that are passed as parameters to a custom algorithm or model."""
     for part in (arm.algorithm, arm.problem.model if arm.problem else None):
         if part is not None and ":" in part.name:
-            yield from (Path(text) for _, text in _texts(part.model_dump(mode="json")) if os.path.isdir(text))
+            yield from (Path(text) for _, text in _strings(part.model_dump(mode="json")) if os.path.isdir(text))
 
 
-def _returned(problem: ProblemSettings, data: DataSpec) -> dict[str, str]:
-    """Return the digests of what your own functions return for a problem, if it has any."""
-    found: dict[str, str] = {}
+def _factory_digests(problem: ProblemSettings, data: DataSpec) -> dict[str, str]:
+    """Return the digests of the data and the model that a problem's user-defined factories return, if any."""
+    digests: dict[str, str] = {}
     with suppress(InputError):
         if ":" in data.name:
-            found[_call(data)] = load_data(data).digest
+            digests[_format_call(data)] = load_data(data).digest
         if ":" in problem.model.name:
-            found[_call(problem.model)] = _layers(problem)
-    return found
+            digests[_format_call(problem.model)] = _layers_digest(problem)
+    return digests
 
 
-def _call(part: DataSpec | ModelSpec) -> str:
-    """Return the call of your own function, as `package.module:function(width=4)`."""
+def _format_call(part: DataSpec | ModelSpec) -> str:
+    """Format the call of a user-defined factory, as in `package.module:function(width=4)`."""
     given = part.model_dump(mode="json", exclude={"name", "partition"}, exclude_defaults=True)
     return f"{part.name}({', '.join(f'{key}={value!r}' for key, value in given.items())})"
 
 
-def _layers(problem: ProblemSettings) -> str:
-    """Return the digest of a network's layers and their shapes.
-
-    Their values are covered by `initial_weights`.
-    """
+def _layers_digest(problem: ProblemSettings) -> str:
+    """Return the digest of a model's layers and parameter shapes. `initial_weights` covers the parameter values."""
     key = "layers", problem.model, problem.data
     if key not in call_cache():
-        network = problem.built()
-        shapes = [(name, tuple(p.shape), str(p.dtype)) for name, p in network.named_parameters()]
-        told = re.sub(" at 0x[0-9a-f]+", "", f"{network} {shapes}")  # without addresses in memory
-        call_cache()[key] = hashlib.sha256(told.encode()).hexdigest()
-    found: str = call_cache()[key]
-    return found
+        model = problem.built()
+        shapes = [(name, tuple(p.shape), str(p.dtype)) for name, p in model.named_parameters()]
+        description = re.sub(" at 0x[0-9a-f]+", "", f"{model} {shapes}")  # without memory addresses
+        call_cache()[key] = hashlib.sha256(description.encode()).hexdigest()
+    digest: str = call_cache()[key]
+    return digest
 
 
-def _texts(data: Any, key: str = "") -> Iterator[tuple[str, str]]:
-    """Return each text in `data` with its key."""
+def _strings(data: Any, key: str = "") -> Iterator[tuple[str, str]]:
+    """Yield each string in `data`, at any depth, with its key."""
     if isinstance(data, str):
         yield key, data
     elif isinstance(data, Mapping):
         for inner, value in data.items():
-            yield from _texts(value, inner)
+            yield from _strings(value, inner)
     elif isinstance(data, list):
         for value in data:
-            yield from _texts(value, key)
+            yield from _strings(value, key)

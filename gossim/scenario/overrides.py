@@ -1,4 +1,4 @@
-"""Scenarios as plain mappings: combine arms with the shared sections, and change values by dotted path."""
+"""Operations on scenarios as plain mappings: merge arms with the shared sections, and set values by dotted path."""
 
 from __future__ import annotations
 
@@ -11,56 +11,61 @@ from ..optimizers import sgd_unless_named
 from ..schema.violations import Violation, short
 
 
-def merged_arm(shared: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the sections of an arm: `shared`, changed by the arm's own.
+def merged_arm(shared: Mapping[str, Any], overrides: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the complete sections of an arm: `shared`, updated with the arm's `overrides`.
 
-    An arm with fewer workers has the first of them, and the shared stragglers and faults apply only to these.
+    An arm with fewer workers keeps the lowest-numbered ones, and shared stragglers and faults apply only to those.
     """
-    if "optimizer" in shared:  # with its default name written out, because an arm may name another
+    if "optimizer" in shared:  # make the default name explicit, because the arm may choose another
         shared = {**shared, "optimizer": sgd_unless_named(shared["optimizer"])}
-    arm = _merge(shared, own)
+    arm = _merge(shared, overrides)
     workers = arm.get("workers")
-    if "workers" not in own or type(workers) not in (int, float):  # 1e3 is a whole number
+    if "workers" not in overrides or type(workers) not in (int, float):  # a float such as 1e3 is accepted as an integer
         return arm
-    compute, own_compute = arm.get("compute"), own.get("compute")
-    inherits = not (isinstance(own_compute, Mapping) and "stragglers" in own_compute)
+    compute, arm_compute = arm.get("compute"), overrides.get("compute")
+    inherits = not (isinstance(arm_compute, Mapping) and "stragglers" in arm_compute)
     if inherits and isinstance(compute, Mapping) and "stragglers" in compute:
-        arm["compute"] = {**compute, "stragglers": _present(compute["stragglers"], workers)}
-    if "faults" in arm and "faults" not in own:
-        arm["faults"] = _present(arm["faults"], workers)
+        arm["compute"] = {**compute, "stragglers": _without_absent_workers(compute["stragglers"], workers)}
+    if "faults" in arm and "faults" not in overrides:
+        arm["faults"] = _without_absent_workers(arm["faults"], workers)
     return arm
 
 
-def _present(rules: Any, workers: float) -> Any:
-    """Return `rules` without absent workers. Malformed rules are left for the validation to refuse."""
+def _without_absent_workers(rules: Any, workers: float) -> Any:
+    """Remove the workers that the arm lacks from `rules`. Malformed rules are left for validation to reject."""
     if not isinstance(rules, list):
         return rules
     present = []
     for rule in rules:
         if isinstance(rule, Mapping) and isinstance(rule.get("workers"), list):
             left = [worker for worker in rule["workers"] if not (type(worker) in (int, float) and worker >= workers)]
-            present.append({**rule, "workers": left})  # kept even if empty, because its place names its random numbers
+            present.append({**rule, "workers": left})  # kept even if empty: a rule's index selects its random stream
         else:
             present.append(rule)
     return present
 
 
-_KIND = ("name", "distribution")
-"""Keys whose value says what a mapping describes."""
+_TYPE_KEYS = ("name", "distribution")
+"""Keys whose value selects the type of a section."""
 
-_MEMBERS = ("distribution", "matrix", "regions", "replay", "per_sample_s", "flops_per_s")
-"""Keys whose presence says it."""
+_MARKER_KEYS = ("distribution", "matrix", "regions", "replay", "per_sample_s", "flops_per_s")
+"""Keys whose presence selects the type of a section."""
 
 
-def _merge(base: Any, own: Any) -> Any:
-    """Merge `own` into `base`, mapping by mapping. A mapping that describes something else replaces the old one."""
-    if not (isinstance(base, Mapping) and isinstance(own, Mapping)):
-        return own
-    if any(key in own and own[key] != base.get(key) for key in _KIND):
-        return own
-    if any((key in own) != (key in base) for key in _MEMBERS) and any(key in own for key in _MEMBERS):
-        return own
-    return {**base, **{key: value if key == "places" else _merge(base.get(key), value) for key, value in own.items()}}
+def _merge(base: Any, overrides: Any) -> Any:
+    """Merge `overrides` into `base` recursively. A mapping of a different section type replaces the old one."""
+    if not (isinstance(base, Mapping) and isinstance(overrides, Mapping)):
+        return overrides
+    if any(key in overrides and overrides[key] != base.get(key) for key in _TYPE_KEYS):
+        return overrides
+    if any((key in overrides) != (key in base) for key in _MARKER_KEYS) and any(
+        key in overrides for key in _MARKER_KEYS
+    ):
+        return overrides
+    return {
+        **base,
+        **{key: value if key == "places" else _merge(base.get(key), value) for key, value in overrides.items()},
+    }
 
 
 def difference(arm: Mapping[str, Any], base: Mapping[str, Any]) -> dict[str, Any]:
@@ -82,40 +87,40 @@ def difference(arm: Mapping[str, Any], base: Mapping[str, Any]) -> dict[str, Any
 
 
 def set_path(data: Any, path: str, value: Any, source: str) -> None:
-    """Set the value at the dotted `path`, in which numbers count list items.
+    """Set the value at a dotted `path`, in which numbers are list indices.
 
-    `data` must come from `plain`. If another place had the same dictionary, it would change too.
+    `data` must come from `plain_copy`, because a dictionary that is shared between two locations would change in both.
     """
-    *way, last = path.split(".")
-    here = data
-    for part in way:
-        if isinstance(here, list) and part.isdecimal() and int(part) < len(here):
-            inner = here[int(part)]
-        elif isinstance(here, dict):
-            inner = here[part] = {} if here.get(part) is None else here[part]
+    *parents, last = path.split(".")
+    node = data
+    for part in parents:
+        if isinstance(node, list) and part.isdecimal() and int(part) < len(node):
+            inner = node[int(part)]
+        elif isinstance(node, dict):
+            inner = node[part] = {} if node.get(part) is None else node[part]
         else:
             raise ScenarioError(source, [f"{path}: there is no '{part}' to change"])
         if not isinstance(inner, dict | list):
-            rule = f"'{part}' is {short(inner)}, which has no parts; set it as a whole"
+            rule = f"'{part}' is {short(inner)}, not a mapping or a list; set it as a whole"
             raise ScenarioError(source, [Violation((path,), value, rule)])
-        here = inner
-    if isinstance(here, list):
-        if not (last.isdecimal() and int(last) < len(here)):
+        node = inner
+    if isinstance(node, list):
+        if not (last.isdecimal() and int(last) < len(node)):
             raise ScenarioError(source, [f"{path}: the list has no item '{last}'"])
-        here[int(last)] = plain_copy(value)
+        node[int(last)] = plain_copy(value)
     else:
-        here[last] = plain_copy(value)
+        node[last] = plain_copy(value)
 
 
 def reject_misspelled_arms(data: Any, paths: Collection[str], source: str) -> None:
-    """Raise ScenarioError if one of the `paths` that were set has made an arm without an algorithm's name."""
+    """Raise ScenarioError if setting one of `paths` created an arm without an algorithm, which suggests a typo."""
     arms = data["arms"] if isinstance(get_path(data, "arms"), Mapping) else {}
-    whole = [str(name) for name, arm in arms.items() if _has_algorithm(arm)]
-    whole += [name for name in arms if {f"arms.{name}", f"arms.{name}.algorithm"} & set(paths)]  # refused later
+    known = [str(name) for name, arm in arms.items() if _has_algorithm(arm)]
+    known += [name for name in arms if {f"arms.{name}", f"arms.{name}.algorithm"} & set(paths)]  # rejected later
     for path in paths:
         section, *rest = path.split(".")
-        if section == "arms" and rest and rest[0] not in whole:
-            raise ScenarioError(source, [f"{path}: unknown arm '{rest[0]}'{nearest(rest[0], whole)}"])
+        if section == "arms" and rest and rest[0] not in known:
+            raise ScenarioError(source, [f"{path}: unknown arm '{rest[0]}'{nearest(rest[0], known)}"])
 
 
 def _has_algorithm(arm: Any) -> bool:
@@ -134,19 +139,22 @@ def get_path(data: Any, path: str) -> Any:
 
 
 def overlapping_keys(key: str, keys: Iterable[Any]) -> list[str]:
-    """Return those of `keys` that set `key`, a part of it, or something that contains it."""
-    texts = [other for other in keys if isinstance(other, str)]
-    return [other for other in texts if f"{other}.".startswith(f"{key}.") or f"{key}.".startswith(f"{other}.")]
+    """Return the dotted keys in `keys` that equal `key`, are nested in it, or contain it."""
+    names = [other for other in keys if isinstance(other, str)]
+    return [other for other in names if f"{other}.".startswith(f"{key}.") or f"{key}.".startswith(f"{other}.")]
 
 
-_UNCHANGEABLE = frozenset({str, int, float, bool, type(None)})
+_IMMUTABLE = frozenset({str, int, float, bool, type(None)})
 
 
 def plain_copy(value: Any) -> Any:
-    """Return a copy in which every place has a value of its own, with numpy's numbers and arrays converted to Python's.
+    """Return a deep copy without shared objects, with numpy scalars and arrays converted to Python values.
 
-    Aliases in a file and dictionaries from Python can be the same object at several places, and `copy.deepcopy` keeps
-    that. Raises InputError if a value contains itself.
+    YAML aliases and dictionaries built in Python can put one object at several locations, and `copy.deepcopy` would
+    preserve that sharing.
+
+    Raises:
+        InputError: If a value contains itself or is nested too deeply.
     """
     try:
         return _plain(value)
@@ -156,10 +164,10 @@ def plain_copy(value: Any) -> Any:
 
 def _plain(value: Any) -> Any:
     kind = type(value)
-    if kind in _UNCHANGEABLE:
+    if kind in _IMMUTABLE:
         return value
     if kind is list:
         return [_plain(inner) for inner in value]
     if kind is dict or isinstance(value, Mapping):
         return {key: _plain(inner) for key, inner in value.items()}
-    return value.tolist() if hasattr(value, "tolist") else copy.deepcopy(value)  # numpy need not be imported for this
+    return value.tolist() if hasattr(value, "tolist") else copy.deepcopy(value)  # avoids importing numpy

@@ -1,4 +1,4 @@
-"""The scenario: a YAML file as immutable, validated values, with every default written out."""
+"""The `Scenario` class, and the parser that builds it from a mapping and reports all errors with their paths."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from ..settings import Settings, Target
 from .arm import Arm
 from .compared import Compared
 from .overrides import difference, get_path, merged_arm, plain_copy, reject_misspelled_arms, set_path
-from .shared import ARM_RULE, Shared, names_an_arm
+from .shared import ARM_RULE, Shared, is_valid_arm_name
 from .unused import unused_settings
 from .user_objects import with_names
 from .warnings import scenario_warnings
@@ -28,7 +28,10 @@ from .yaml_file import read_scenario
 
 
 class Scenario(Compared):
-    """What to compare: shared settings, arms, and the seeds `seed`, `seed + 1`, …, which all arms use."""
+    """An immutable, validated description of an experiment: shared settings, the arms to compare, and the seeds.
+
+    Every arm runs with the same seeds: `seed`, `seed + 1`, and so on, `repeats` in total.
+    """
 
     _written: dict[str, Any] = PrivateAttr(default_factory=dict)
     _trust: Trust = PrivateAttr(default=OWN)
@@ -46,41 +49,42 @@ class Scenario(Compared):
 
     @property
     def warnings(self) -> list[str]:
-        """Settings that are valid but probably not intended, as `path = value: what follows from it`."""
+        """Warnings about settings that are valid but probably unintended, each as `path = value: consequence`."""
         with trusting(self._trust):
             return [str(warning) for warning in scenario_warnings(self)]
 
     @classmethod
     @one_call()
     def parse(cls, data: Any, source: str = "scenario", alone: bool = True) -> Scenario:
-        """Return the scenario that a mapping describes.
+        """Validate a mapping and return the scenario that it describes.
 
         Args:
             data: The content of a scenario file.
-            source: Its name in messages.
+            source: The name of the scenario in error messages.
             alone: Whether settings that no arm uses are an error. In a sweep, another point may use them.
 
         Raises:
-            ScenarioError: With all errors in it.
+            ScenarioError: If the scenario is invalid. The error lists all problems found.
         """
         _require_scenario_data(data, source)
         data = with_names(data)
         shared, merged = _shared_and_arms(data, source)
         scenario = cls.model_validate({**shared, "arms": merged})
-        if twice := scenario._of_two_kinds():
-            raise ScenarioError(source, [twice])
-        if current_trust().files and (unlike := scenario._target_unlike()):
-            raise ScenarioError(source, [unlike])
+        if conflict := scenario._conflicting_metric():
+            raise ScenarioError(source, [conflict])
+        if current_trust().files and (incomparable := scenario._incomparable_target()):
+            raise ScenarioError(source, [incomparable])
         if len({arm.prices.currency for arm in scenario.arms.values() if arm.prices}) > 1:
             raise ScenarioError(source, ["prices.currency: must be the same in all arms"])
         scenario._written, scenario._trust = plain_copy(data), current_trust()
-        if alone and current_trust().files and scenario.unused == "refuse" and (idle := unused_settings([scenario])):
-            raise ScenarioError(source, idle)
+        if alone and current_trust().files and scenario.unused == "refuse" and (unused := unused_settings([scenario])):
+            raise ScenarioError(source, unused)
         return scenario
 
     def to_data(self) -> dict[str, Any]:
-        """Return the mapping from which `parse` makes this scenario again: every default, and for each arm what
-        differs.
+        """Return the resolved scenario as a mapping that `parse` accepts.
+
+        All defaults are included. Each arm lists its algorithm and the values that differ from the shared sections.
         """
         dumped = self.model_dump(mode="json")
         arms = dumped.pop("arms")
@@ -95,14 +99,21 @@ class Scenario(Compared):
         return plain_copy(self._written)
 
     def to_yaml(self) -> str:
-        """Return `to_data` as the text of a file. Running that file gives the same results."""
+        """Return `to_data` as YAML. Running that file gives the same results."""
         return yaml12.write(self.to_data())
 
     def override(self, changes: Mapping[str, Any], source: str = "override") -> Scenario:
-        """Return this scenario with other values, such as `{"workers": 16, "problem.batch_size": 32}`.
+        """Return a copy with some values changed, such as `{"workers": 16, "problem.batch_size": 32}`.
 
-        This is the same as changing them in the file: an arm keeps its own values, and inherited ones change with their
-        source. A change that affects no arm is refused. Raises ScenarioError.
+        This is equivalent to editing the file: an arm keeps the values that it overrides, and inherits the changed
+        ones.
+
+        Args:
+            changes: The new values, by dotted key.
+            source: The name of the changed scenario in error messages.
+
+        Raises:
+            ScenarioError: If the result is invalid, or if a change has no effect because every arm overrides that key.
         """
         data = self.written()
         for path, value in with_names(changes).items():
@@ -110,14 +121,14 @@ class Scenario(Compared):
         reject_misspelled_arms(data, changes, source)
         with trusting(self._trust):
             changed = Scenario.parse(data, source)
-        idle = changed._kept_out(self, changes)
-        if idle:
-            rule = "has no effect: every arm has its own"
-            raise ScenarioError(source, [Violation((path,), changes[path], rule) for path in idle])
+        ineffective = changed._ineffective_paths(self, changes)
+        if ineffective:
+            rule = "has no effect: every arm overrides it"
+            raise ScenarioError(source, [Violation((path,), changes[path], rule) for path in ineffective])
         return changed
 
-    def _kept_out(self, before: Scenario, paths: Iterable[str]) -> list[str]:
-        """Return those of the `paths` that have changed in the shared sections, but in no arm."""
+    def _ineffective_paths(self, before: Scenario, paths: Iterable[str]) -> list[str]:
+        """Return the `paths` whose value changed in the shared sections but not in any arm."""
         dumped, old = self.model_dump(mode="json"), before.model_dump(mode="json")
         arms = [(arm, old["arms"].get(name)) for name, arm in dumped["arms"].items()]
         return [
@@ -125,62 +136,65 @@ class Scenario(Compared):
             for path in paths
             if path.partition(".")[0] in Settings.model_fields
             and get_path(dumped, path) != get_path(old, path)
-            and all(was is not None and get_path(arm, path) == get_path(was, path) for arm, was in arms)
+            and all(old_arm is not None and get_path(arm, path) == get_path(old_arm, path) for arm, old_arm in arms)
         ]
 
     @property
     def trust(self) -> Trust:
-        """Whether the files and modules that it names may be used."""
+        """Whether the files and modules that the scenario names may be used."""
         return self._trust
 
     @property
     def measured(self) -> dict[str, Measure]:
-        """What is measured of the parameters in any arm, by column of `probes`."""
-        found: dict[str, Measure] = {}
+        """The losses and metrics that any arm measures, by column of `probes`."""
+        measures: dict[str, Measure] = {}
         for arm in self.arms.values():
-            found = {**arm.probed_measures, **found}
-        return found
+            measures = {**arm.probed_measures, **measures}
+        return measures
 
     @property
     def metric_columns(self) -> list[str]:
-        """The columns of `probes` that only some runs have, in the order of arms and metrics."""
-        return _beyond_the_usual([*arm.probed_measures, *arm.accounts] for arm in self.arms.values())
+        """The scenario-specific columns of `probes`: additional metrics and accounting, ordered by arm and metric."""
+        return _extra_columns([*arm.probed_measures, *arm.accounts] for arm in self.arms.values())
 
     @property
     def currency(self) -> str:
+        """The currency of `prices`, or an empty string if no arm has prices."""
         return next((arm.prices.currency for arm in self.arms.values() if arm.prices), "")
 
     @property
     def own_columns(self) -> list[str]:
-        """The same for the table `own_models`."""
-        return _beyond_the_usual(arm.custom_measures for arm in self.arms.values())
+        """The scenario-specific metric columns of the table `own_models`, ordered by arm and metric."""
+        return _extra_columns(arm.custom_measures for arm in self.arms.values())
 
-    def _of_two_kinds(self) -> Violation | None:
-        """Return a metric whose column has another unit, or another better direction, in a different arm."""
+    def _conflicting_metric(self) -> Violation | None:
+        """Return a violation for a metric whose unit or `better` direction differs between arms, or None."""
         for name, arm in self.arms.items():
-            for place, metric in enumerate(arm.problem.measured_metrics if arm.problem else ()):
+            for index, metric in enumerate(arm.problem.measured_metrics if arm.problem else ()):
                 if metric.measure != self.measured[metric.column]:
-                    rule = f"{metric.column} has another unit, or is better another way, in another arm"
-                    return Violation(("arms", name, "problem", "metrics", str(place)), metric.name, rule)
+                    rule = f"{metric.column} has a different unit or `better` direction in another arm"
+                    return Violation(("arms", name, "problem", "metrics", str(index)), metric.name, rule)
         return None
 
-    def _target_unlike(self) -> Violation | None:
-        """Return the target if it is of different losses or data sets in different arms."""
-        if self.target is None or not (unlike := self.unlike(self.target.measure)):
+    def _incomparable_target(self) -> Violation | None:
+        """Return a violation if the target refers to different losses or data sets in different arms, or None."""
+        if self.target is None or not (mismatch := self.unlike(self.target.measure)):
             return None
-        rule = f"does not mean the same in all arms ({unlike}); choose a measure that does"
+        rule = f"does not mean the same in all arms ({mismatch}); choose a measure that does"
         return Violation(("target", self.target.measure), self.target.goal, rule)
 
     @property
     def imports(self) -> bool:
-        """Whether modules that it names may be imported. They may not if it was opened with a run directory."""
+        """Whether the modules that the scenario names may be imported. By default not, if it was read from a run
+        directory.
+        """
         return self._trust.imports
 
     def trusted(self, imports: bool = True) -> Scenario:
         """Return the scenario after reading the files that it names and, with `imports`, importing its algorithms.
 
         Raises:
-            ScenarioError: If a file or an algorithm does not fit the scenario.
+            ScenarioError: If a file or an algorithm is incompatible with the scenario.
         """
         wanted = Trust(imports=imports)
         if self._trust in (wanted, OWN):
@@ -189,8 +203,8 @@ class Scenario(Compared):
             return Scenario.parse(self.written(), "scenario")
 
     def own_code(self) -> list[str]:
-        """Return the names `package.module:name` that running it imports: algorithms, models, data sets, losses and
-        metrics.
+        """Return the `package.module:name` of each custom algorithm, model, data set, loss and metric that a run
+        imports.
         """
         named = {arm.algorithm.name for arm in self.arms.values()}
         for arm in self.arms.values():
@@ -200,72 +214,78 @@ class Scenario(Compared):
         return sorted(name for name in named if ":" in name)
 
 
-def _beyond_the_usual(of_arms: Iterable[Iterable[str]]) -> list[str]:
-    return list(dict.fromkeys(column for own in of_arms for column in own if column not in Target.model_fields))
+def _extra_columns(columns_by_arm: Iterable[Iterable[str]]) -> list[str]:
+    return list(
+        dict.fromkeys(column for columns in columns_by_arm for column in columns if column not in Target.model_fields)
+    )
 
 
 def load(path: str | Path | Mapping[str, Any]) -> Scenario:
-    """Read a scenario from a file. If it names your own algorithms, these are imported, which runs their code.
+    """Load a scenario. Custom algorithms that it names are imported, which runs their code.
 
     Args:
-        path: A YAML file, the name of a scenario that comes with gossim, or what a file would hold, as a dictionary.
+        path: A YAML file, the name of a scenario that ships with gossim, or a dictionary with the content of a file.
 
     Raises:
-        ScenarioError: If the scenario is invalid, with all errors in it.
+        ScenarioError: If the scenario is invalid. The error lists all problems found.
     """
     return Scenario.parse(read_scenario(path), str(path)) if isinstance(path, str | PathLike) else Scenario.parse(path)
 
 
 def _require_scenario_data(data: Any, source: str) -> None:
-    """Raise ScenarioError if the data are not a scenario of this version."""
+    """Raise ScenarioError unless `data` is a mapping with the supported schema version and no sweep."""
     if not isinstance(data, Mapping):
-        raise ScenarioError(source, ["must be a mapping of keys to values, as `title: ...` makes one"])
-    if (version := other_version(data)) is not None:  # keys may mean something else there
+        raise ScenarioError(source, ["must be a mapping of keys to values, such as `title: ...`"])
+    if (version := other_version(data)) is not None:  # keys may have other meanings in that version
         raise ScenarioError(source, [Violation(("schema_version",), version, RULE)])
     if "sweep" in data:
         raise ScenarioError(source, ["sweep: describes many runs; use `gossim sweep`, or gossim.sweep in Python"])
 
 
 def _shared_and_arms(data: Mapping[str, Any], source: str) -> tuple[dict[str, Any], dict[str, dict[str, Any]]]:
-    """Return the shared sections of `data`, and every arm by name with the sections that it inherits.
+    """Return the shared sections of `data`, and each arm by name, merged with the sections that it inherits.
 
     Raises:
-        ScenarioError: With all errors in them.
+        ScenarioError: If any section or arm is invalid. The error lists all problems found.
     """
     shared = {key: value for key, value in data.items() if key != "arms"}
-    wrong = violations(Shared, shared)
-    known = {(each.path, each.rule) for each in wrong}
+    errors = violations(Shared, shared)
+    known = {(error.path, error.rule) for error in errors}
     arms = data.get("arms")
     if not isinstance(arms, Mapping) or not arms:
         shown = arms if "arms" in data else None
-        wrong.append(Violation(("arms",), shown, "must be a mapping with at least one arm: `name: {algorithm: ...}`"))
+        errors.append(Violation(("arms",), shown, "must be a mapping with at least one arm: `name: {algorithm: ...}`"))
         arms = {}
     sections = {key: value for key, value in shared.items() if key in Settings.model_fields}
     merged = {}
-    for name, own in arms.items():
-        if (misfit := _misfit(name, own)) is not None:
-            wrong.append(misfit)
+    for name, overrides in arms.items():
+        if (malformed := _malformed_arm(name, overrides)) is not None:
+            errors.append(malformed)
             continue
-        merged[str(name)] = merged_arm(sections, own)
-        # Inherited sections were checked above, so their errors are reported only once, at their own place.
-        wrong += [each for each in _wrong_in(str(name), merged[str(name)]) if (each.path[2:], each.rule) not in known]
-    if wrong:
-        raise ScenarioError(source, wrong)
+        merged[str(name)] = merged_arm(sections, overrides)
+        # Inherited sections were checked above, so their errors are reported only once, at the shared path.
+        errors += [
+            error
+            for error in _arm_violations(str(name), merged[str(name)])
+            if (error.path[2:], error.rule) not in known
+        ]
+    if errors:
+        raise ScenarioError(source, errors)
     if shared.get("trace") is not None and not any(Arm.model_validate(arm).uses_trace for arm in merged.values()):
         rule = "is not used: write `trace` for compute.time_s, network.bandwidth_bytes_per_s or both"
         raise ScenarioError(source, [Violation(("trace",), shared["trace"], rule)])
     return shared, merged
 
 
-def _misfit(name: Any, own: Any) -> Violation | None:
-    """Return why an entry of `arms` is not an arm at all, or None."""
-    if not names_an_arm(name):
+def _malformed_arm(name: Any, overrides: Any) -> Violation | None:
+    """Return a violation if an entry of `arms` has an invalid name or is not a mapping, or None."""
+    if not is_valid_arm_name(name):
         return Violation(("arms", shown_name(name)), None, ARM_RULE)
-    if not isinstance(own, Mapping):
-        return Violation(("arms", str(name)), own, "must be a mapping with an `algorithm`")
+    if not isinstance(overrides, Mapping):
+        return Violation(("arms", str(name)), overrides, "must be a mapping with an `algorithm`")
     return None
 
 
-def _wrong_in(name: str, arm: Any) -> Iterator[Violation]:
-    for each in violations(Arm, arm):
-        yield each._replace(path=("arms", name, *each.path))
+def _arm_violations(name: str, arm: Any) -> Iterator[Violation]:
+    for error in violations(Arm, arm):
+        yield error._replace(path=("arms", name, *error.path))

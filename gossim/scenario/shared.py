@@ -1,4 +1,4 @@
-"""The parts of a scenario that are not arms, and the rules for the names of arms."""
+"""The top-level keys of a scenario other than `arms`, and the rules for titles and arm names."""
 
 from __future__ import annotations
 
@@ -15,47 +15,46 @@ from ..schema.fields import AS_WHOLE, must, named
 from ..schema.violations import broken_at
 from ..settings import Settings, Target
 
-LARGEST_SEED = 2**62
-"""The tables hold seeds in 64 bits with a sign."""
+MAX_SEED = 2**62
+"""The maximum seed. Tables store seeds as signed 64-bit integers."""
 
-LONGEST_NAME, LONGEST_TITLE = 200, 1000
-"""The most characters that fit on a figure."""
+LONGEST_NAME, MAX_TITLE_LENGTH = 200, 1000
+"""The maximum lengths of an arm name and a title, in characters, so that they fit in a figure."""
 
 UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]")
-"""Control characters, halves of surrogate pairs and invalid characters, which XML and therefore SVG cannot contain; and
-characters that change the direction of writing, which can make one name look like another.
+"""Characters that are not allowed in names.
+
+These are control characters, surrogates and noncharacters, which XML and therefore SVG cannot contain, and
+bidirectional controls, which can make one name look like another.
 """
 
 
 def _writable(text: str) -> bool:
-    """Return whether `text` can be written on a line of any file."""
+    """Return whether `text` can be written on a single line in every output format."""
     return not UNPRINTABLE.search(text)
 
 
-def _title(text: str) -> bool:
-    return _writable(re.sub("[\t\n]", " ", text)) and len(text) <= LONGEST_TITLE
+def _is_valid_title(text: str) -> bool:
+    return _writable(re.sub("[\t\n]", " ", text)) and len(text) <= MAX_TITLE_LENGTH
 
 
-TITLE_RULE = (
-    "a text that UTF-8 can write, without lone surrogates, nor control characters, of at most "
-    f"{LONGEST_TITLE:,} characters"
-)
+TITLE_RULE = f"a string of at most {MAX_TITLE_LENGTH:,} characters, without lone surrogates or control characters"
 
 
 class Shared(Settings):
     """A scenario without its arms.
 
-    `schema_version` is the version of the file format, by default 1. `unused` says what to do with settings for workers
-    that no arm has, and fractions that choose no worker: `refuse` or `warn`.
+    `schema_version` is the version of the file format, by default 1. `unused` decides how to treat settings for workers
+    that no arm has, and fractions that select no worker: `refuse` raises an error, and `warn` gives a warning.
     """
 
-    read_apart = ("arms", "sweep")
+    extra_keys = ("arms", "sweep")
     schema_version: Annotated[int, Bounds(SUPPORTED, ge=SCHEMA_VERSION, le=SCHEMA_VERSION), AS_WHOLE] = SCHEMA_VERSION
-    title: Annotated[str, must(TITLE_RULE, _title)] = ""
-    seed: Annotated[int, Bounds(f"a whole number from 0 to {LARGEST_SEED}", ge=0, le=LARGEST_SEED), AS_WHOLE] = 0
-    repeats: Annotated[int, Bounds(f"a whole number from 1 to {LARGEST_SEED}", ge=1, le=LARGEST_SEED), AS_WHOLE] = 1
+    title: Annotated[str, must(TITLE_RULE, _is_valid_title)] = ""
+    seed: Annotated[int, Bounds(f"an integer from 0 to {MAX_SEED}", ge=0, le=MAX_SEED), AS_WHOLE] = 0
+    repeats: Annotated[int, Bounds(f"an integer from 1 to {MAX_SEED}", ge=1, le=MAX_SEED), AS_WHOLE] = 1
     target: Target | None = None
-    unused: Annotated[str, named("way to treat what no arm uses", ("refuse", "warn"))] = "refuse"
+    unused: Annotated[str, named("policy for unused settings", ("refuse", "warn"))] = "refuse"
 
     @model_validator(mode="after")
     def _target_is_measured(self) -> Self:
@@ -63,28 +62,28 @@ class Shared(Settings):
             if goal is None:
                 continue
             if not self.measures(measure):
-                whose = f"the model '{self.problem.model.name}'" if self.problem else "no problem"
+                subject = f"the model '{self.problem.model.name}'" if self.problem else "a timing-only scenario"
                 known = self.probed_measures
                 if part_of(measure) == "validation" and "validation_loss" not in known:
                     raise broken_at(("target", measure), goal, "needs problem.data.validation, such as 0.1")
                 if of_mean_model(measure) != measure and not self.probe.own_models:
                     raise broken_at(("target", measure), goal, "needs probe.own_models: true")
                 if self.problem and self.problem.data:
-                    whose = f"problem.data = {self.problem.data.name} with these metrics"
-                raise broken_at(("target", measure), goal, f"{whose} has none{nearest(measure, known)}")
+                    subject = f"problem.data = {self.problem.data.name} with these metrics"
+                raise broken_at(("target", measure), goal, f"{subject} has no such measure{nearest(measure, known)}")
             if self.probed_measures[measure].better is None:
-                rule = "which way is better? say so: problem.metrics: [{name: package.module:function, better: higher}]"
+                rule = "needs a direction: problem.metrics: [{name: package.module:function, better: higher}]"
                 raise broken_at(("target", measure), goal, rule)
         return self
 
 
 ARM_RULE = (
-    "must be a text without $, [, ], \\, line breaks and surrogates, to stand in tables and figures; nor may it have "
-    f"other control characters, or more than {LONGEST_NAME}"
+    "must be a string without $, [, ], \\, line breaks, surrogates or control characters, and with at most "
+    f"{LONGEST_NAME} characters, because it is shown in tables and figures"
 )
 
 
-def names_an_arm(name: Any) -> bool:
+def is_valid_arm_name(name: Any) -> bool:
     if not isinstance(name, str) or not name.strip() or len(name) > LONGEST_NAME:
         return False
     return _writable(name) and not set(name) & set("$[]\\")

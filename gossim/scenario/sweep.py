@@ -16,7 +16,7 @@ from ..errors import ScenarioError, nearest
 from ..files.trust import trusting
 from ..problems.data._targets import Tasks, found_tasks
 from ..process.call_cache import one_call
-from ..schema.quantities import tried_values
+from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation, short
 from .compared import unlike
 from .overrides import overlapping_keys, plain_copy, reject_misspelled_arms, set_path
@@ -26,14 +26,14 @@ from .user_objects import with_names
 from .warnings import scenario_warnings
 from .yaml_file import read_scenario
 
-LARGEST_GRID = 10_000
-"""The most points, because each is read, checked and written separately."""
+MAX_POINTS = 10_000
+"""The maximum number of points, because each is parsed, validated and written separately."""
 
 FIXED = {
     "seed": "for more seeds use repeats",
     "repeats": "every point has the same seeds",
     "arms": "every point has the same arms; name a key in one",
-    "sweep": "a point is one run",
+    "sweep": "each point is a single run",
     "schema_version": "it belongs to the whole file",
 }
 """Keys that cannot be swept, and why: the rows of the table would not be comparable."""
@@ -41,16 +41,16 @@ FIXED = {
 
 @dataclass(frozen=True)
 class Point:
-    """The values of a sweep's keys at one point, and the scenario with these values."""
+    """One grid point: the values of the swept keys, and the scenario with these values."""
 
     values: Mapping[str, Any]
     scenario: Scenario
 
     @cached_property
     def name(self) -> str:
-        """A name by which its run is found again. It depends on the resolved scenario, not on the sweep around it.
+        """A hash that identifies the point's run directory. It depends only on the resolved scenario, not on the sweep.
 
-        A version with more keys gives other names; `SweepDirectory` finds the earlier ones.
+        A gossim version with more scenario keys gives different names; `SweepDirectory` finds the earlier ones.
         """
         data = self.scenario.to_data()
         del data["schema_version"]  # it says how to read the file, not what to run
@@ -58,7 +58,7 @@ class Point:
 
     @property
     def runs(self) -> str:
-        """What determines the results: the arms with all their settings."""
+        """A hash of everything that determines the results: the arms with their settings, the seeds and the target."""
         kept = self.scenario.model_dump(mode="json", include={"arms", "seed", "repeats", "target"})
         return hashlib.sha256(json.dumps(kept).encode()).hexdigest()
 
@@ -68,15 +68,16 @@ class Point:
 
 @dataclass(frozen=True)
 class Sweep:
-    """`sweep: {key: [values], ...}` with dotted keys of a scenario: every combination, with the last key changing
-    fastest.
+    """A grid of scenarios, defined by `sweep: {key: [values], ...}` with dotted scenario keys.
+
+    The points are all combinations of the values, with the last key varying fastest.
     """
 
     keys: tuple[str, ...]
     points: tuple[Point, ...]
     data: Mapping[str, Any]
     tasks: dict[str, Tasks] = field(default_factory=dict)
-    """What the targets of your own data allow, where `data` states no task."""
+    """The task types that the targets of custom data sets allow, for data that do not specify a task."""
 
     @property
     def scenario(self) -> Scenario:
@@ -86,55 +87,58 @@ class Sweep:
     @classmethod
     @one_call()
     def parse(cls, data: Any, source: str = "scenario") -> Sweep:
-        """Return the sweep that a file describes. Raises ScenarioError with all errors at any point."""
+        """Validate a mapping and return its sweep. Raises ScenarioError, which lists the problems of all points."""
         if not isinstance(data, Mapping) or "sweep" not in data:
             raise ScenarioError(
                 source, ["sweep: is required, as in `sweep: {workers: [4, 8]}`; for a single run, use `gossim run`"]
             )
         base = with_names(plain_copy(data))
         grid = base.pop("sweep")
-        wrong = _wrong(grid, base)
-        if wrong:
-            raise ScenarioError(source, wrong)
-        grid = {key: tried_values(key, values) for key, values in grid.items()}
-        every = [dict(zip(grid, values, strict=True)) for values in itertools.product(*grid.values())]
+        errors = _grid_violations(grid, base)
+        if errors:
+            raise ScenarioError(source, errors)
+        grid = {key: convert_grid_values(key, values) for key, values in grid.items()}
+        combinations = [dict(zip(grid, values, strict=True)) for values in itertools.product(*grid.values())]
         points: list[Point] = []
         failures: list[tuple[object, Mapping[str, Any]]] = []
-        for values in every:
+        for values in combinations:
             try:
-                points.append(Point(values, _at(base, values, source)))
+                points.append(Point(values, _scenario_at(base, values, source)))
             except ScenarioError as error:
                 failures += [(problem, values) for problem in error.details()]
         if failures:
-            raise ScenarioError(source, _grouped(failures, len(every)))
-        idle = unused_settings(point.scenario for point in points if point.scenario.unused == "refuse")
-        if idle:
-            raise ScenarioError(source, idle)
-        points = [_alone(point, source) for point in points]
+            raise ScenarioError(source, _grouped(failures, len(combinations)))
+        unused = unused_settings(point.scenario for point in points if point.scenario.unused == "refuse")
+        if unused:
+            raise ScenarioError(source, unused)
+        points = [_standalone(point, source) for point in points]
         runs: dict[str, Point] = {}
         for point in points:
             other = runs.setdefault(point.runs, point)
             if other is not point:
-                own = "" if point.name == other.name else ": every arm has its own values for what differs"
-                raise ScenarioError(source, [f"sweep: {other} and {point} are the same run{own}"])
+                reason = "" if point.name == other.name else ": every arm overrides the values that differ"
+                raise ScenarioError(source, [f"sweep: {other} and {point} are the same run{reason}"])
         return cls(tuple(grid), tuple(points), {**base, "sweep": grid}, dict(found_tasks()))
 
     def part(self, number: int, parts: int) -> tuple[Point, ...]:
-        """Return the points of one of several parts, which are numbered from 1: every `parts`-th point."""
+        """Return part `number` of `parts`, counted from 1. A part consists of every `parts`-th point."""
         return self.points[number - 1 :: parts]
 
     @property
     def warnings(self) -> list[str]:
-        """The warnings of the points' scenarios, with the points to which each applies, unless it applies to all."""
-        found: list[tuple[object, Mapping[str, Any]]] = []
+        """The warnings of all points. A warning that applies to only some points names them."""
+        occurrences: list[tuple[object, Mapping[str, Any]]] = []
         for point in self.points:
             with trusting(point.scenario.trust):
-                found += [(warning, point.values) for warning in scenario_warnings(point.scenario)]
-        told = _grouped(found, len(self.points))
+                occurrences += [(warning, point.values) for warning in scenario_warnings(point.scenario)]
+        messages = _grouped(occurrences, len(self.points))
         for arm in self.scenario.arms:
             if differs := unlike("train_loss", ((point, point.scenario.arms[arm].problem) for point in self.points)):
-                return [*told, f"problem: the loss does not mean the same at all points ({differs}); do not compare it"]
-        return told
+                return [
+                    *messages,
+                    f"problem: the loss does not mean the same at all points ({differs}); do not compare it",
+                ]
+        return messages
 
     @classmethod
     def load(cls, path: str | Path) -> Sweep:
@@ -147,10 +151,10 @@ class Sweep:
 
 
 def cells(values: Sequence[Any]) -> list[Any]:
-    """Return the values of a key as they are written in a table, one for each point.
+    """Convert the values of a swept key, one per point, to table cells.
 
-    Columns with only numbers, only texts or only booleans are unchanged. Lists, mappings and mixed values become JSON;
-    null is empty.
+    A column of only numbers, only strings or only booleans is unchanged. Lists, mappings and mixed values become JSON,
+    and null becomes an empty cell.
     """
     kinds = {type(value) for value in values if value is not None}
     if kinds <= {int, float} or kinds in ({str}, {bool}):
@@ -159,55 +163,56 @@ def cells(values: Sequence[Any]) -> list[Any]:
 
 
 def override_sweep(data: Any, changes: Mapping[str, Any], source: str) -> Any:
-    """Return the content of a file with a sweep, with other values.
+    """Return a copy of the content of a sweep file with some values changed.
 
-    Raises ScenarioError if the sweep sets the same key, a part of it, or something that contains it.
+    Raises:
+        ScenarioError: If a changed key is swept, is nested in a swept key, or contains one.
     """
     data = plain_copy(data)
     grid = data.get("sweep") if isinstance(data, Mapping) else None
     for path, value in changes.items():
-        if isinstance(grid, Mapping) and (taken := overlapping_keys(path, grid)):
-            what = "this key itself" if taken == [path] else f"{taken[0]}, one of which contains the other"
+        if isinstance(grid, Mapping) and (overlapping := overlapping_keys(path, grid)):
+            what = "this key itself" if overlapping == [path] else f"{overlapping[0]}, one of which contains the other"
             raise ScenarioError(source, [f"{path} = {short(value)}: the sweep sets {what}"])
         set_path(data, path, value, source)
     reject_misspelled_arms(data, changes, source)
     return data
 
 
-def _wrong(grid: Any, base: Mapping[str, Any]) -> list[Violation]:
+def _grid_violations(grid: Any, base: Mapping[str, Any]) -> list[Violation]:
     if not isinstance(grid, Mapping) or not grid:
-        rule = "must be a mapping of dotted keys to lists of values, as `workers: [4, 8]`"
+        rule = "must be a mapping of dotted keys to lists of values, such as `workers: [4, 8]`"
         return [Violation(("sweep",), grid, rule)]
-    wrong = []
+    errors = []
     arms = base.get("arms")
-    for place, (key, values) in enumerate(grid.items()):
+    for index, (key, values) in enumerate(grid.items()):
         path = ("sweep", str(key))
         if not isinstance(key, str) or not all(key.split(".")):
-            wrong.append(Violation(path, None, "must be a dotted key, as problem.batch_size"))
+            errors.append(Violation(path, None, "must be a dotted key, such as problem.batch_size"))
             continue
         section, *rest = key.split(".")
         if key in FIXED:
-            wrong.append(Violation(path, None, f"cannot be swept: {FIXED[key]}"))
-        for other in overlapping_keys(key, list(grid)[:place]):
-            wrong.append(Violation(path, None, f"cannot be swept beside {other}: one is a part of the other"))
+            errors.append(Violation(path, None, f"cannot be swept: {FIXED[key]}"))
+        for other in overlapping_keys(key, list(grid)[:index]):
+            errors.append(Violation(path, None, f"cannot be swept together with {other}: one contains the other"))
         if section == "arms" and rest and isinstance(arms, Mapping) and rest[0] not in arms:
-            wrong.append(Violation(path, None, f"unknown arm '{rest[0]}'{nearest(rest[0], map(str, arms))}"))
+            errors.append(Violation(path, None, f"unknown arm '{rest[0]}'{nearest(rest[0], map(str, arms))}"))
         if not isinstance(values, list) or not values:
-            wrong.append(Violation(path, values, "must be a list of values"))
-    if not wrong and (size := math.prod(len(values) for values in grid.values())) > LARGEST_GRID:
-        wrong.append(Violation(("sweep",), None, f"has {size:,} points; at most {LARGEST_GRID:,} are allowed"))
-    return wrong
+            errors.append(Violation(path, values, "must be a list of values"))
+    if not errors and (size := math.prod(len(values) for values in grid.values())) > MAX_POINTS:
+        errors.append(Violation(("sweep",), None, f"has {size:,} points; at most {MAX_POINTS:,} are allowed"))
+    return errors
 
 
-def _at(base: Mapping[str, Any], values: Mapping[str, Any], source: str) -> Scenario:
+def _scenario_at(base: Mapping[str, Any], values: Mapping[str, Any], source: str) -> Scenario:
     data = plain_copy(base)
     for key, value in values.items():
         set_path(data, key, value, source)
     return Scenario.parse(data, source, alone=False)
 
 
-def _alone(point: Point, source: str) -> Point:
-    """Return the point as a run by itself. Settings that only other points use cause a warning."""
+def _standalone(point: Point, source: str) -> Point:
+    """Return the point as a standalone run, in which settings that only other points use cause a warning."""
     if point.scenario.unused == "warn" or not unused_settings([point.scenario]):
         return point
     return Point(point.values, Scenario.parse({**point.scenario.written(), "unused": "warn"}, source))
@@ -218,18 +223,18 @@ def _grouped(occurrences: Sequence[tuple[object, Mapping[str, Any]]], points: in
     groups: dict[str, tuple[object, list[Mapping[str, Any]]]] = {}
     for problem, values in occurrences:
         groups.setdefault(str(problem), (problem, []))[1].append(values)
-    return [_where(problem, at, points) for problem, at in groups.values()]
+    return [_with_points(problem, at, points) for problem, at in groups.values()]
 
 
-def _where(problem: object, at: list[Mapping[str, Any]], points: int) -> str:
-    """Return the problem, with the points at which it occurs, unless it occurs at all."""
+def _with_points(problem: object, at: list[Mapping[str, Any]], points: int) -> str:
+    """Format a problem with the points at which it occurs, unless it occurs at every point."""
     first = at[0]
     common = {key: value for key, value in first.items() if all(_same(values[key], value) for values in at)}
-    left = {key: value for key, value in common.items() if not _shows(problem, key, value)}
-    if len(at) == points or (common and not left):
+    unnamed = {key: value for key, value in common.items() if not _shows(problem, key, value)}
+    if len(at) == points or (common and not unnamed):
         return str(problem)
-    if left:
-        return f"{problem} (at {_describe(left)})"
+    if unnamed:
+        return f"{problem} (at {_describe(unnamed)})"
     return f"{problem} (at {len(at)} points, the first of them {_describe(first)})"
 
 
@@ -241,7 +246,7 @@ def _shows(problem: object, key: str, value: Any) -> bool:
 
 
 def _same(one: Any, other: Any) -> bool:
-    """Return whether two values of a grid are the same; .nan is not equal to itself."""
+    """Return whether two grid values are the same. The identity check covers .nan, which is not equal to itself."""
     return one is other or bool(one == other)
 
 

@@ -1,4 +1,4 @@
-"""Classes and functions in a scenario from Python become the names that a file would have, `module:Name`."""
+"""Conversion of the classes and functions in a scenario built in Python to the `module:Name` strings of a file."""
 
 from __future__ import annotations
 
@@ -12,19 +12,19 @@ from ..errors import InputError
 SECTIONS, NAMES = ("model", "data", "algorithm"), ("name", "loss", "metrics")
 """The keys that take a mapping with a `name`, and those that take the name itself."""
 
-DEEPEST = 6
+MAX_DEPTH = 6
 """The depth of `arms.ARM.problem.metrics.0.name`."""
 
 
 def with_names(data: Any, key: str = "", depth: int = 0) -> Any:
-    """Return `data` with names in place of your classes and functions. Raises InputError for one that has none."""
-    if isinstance(data, Mapping) and depth < DEEPEST:
+    """Replace the classes and functions in `data` with their names. Raises InputError if one cannot be imported."""
+    if isinstance(data, Mapping) and depth < MAX_DEPTH:
         return {inner: with_names(value, _last(inner), depth + 1) for inner, value in data.items()}
     if key not in SECTIONS + NAMES:
         if inspect.isclass(data) or inspect.isroutine(data):
-            raise InputError(f"{key} = {data.__name__}: is stored with the run, so it must be a number, text or list")
+            raise InputError(f"{key} = {data.__name__}: is stored with the run, so it must be a number, string or list")
         return data
-    if isinstance(data, list | tuple) and depth < DEEPEST:
+    if isinstance(data, list | tuple) and depth < MAX_DEPTH:
         named = [with_names(value, key, depth + 1) for value in data]
         return named if isinstance(data, list) else tuple(named)
     if not callable(data):
@@ -35,12 +35,12 @@ def with_names(data: Any, key: str = "", depth: int = 0) -> Any:
     name = f"{data.__module__}:{data.__name__}"
     if getattr(sys.modules.get(data.__module__), data.__name__, None) is not data:
         raise InputError(
-            f"{key} = {data.__qualname__}: is not found by its name; define it at the top level of the script or "
-            "notebook, and after each new definition make the scenario again"
+            f"{key} = {data.__qualname__}: cannot be found by its name; define it at the top level of the script or "
+            "notebook, and create the scenario again whenever you redefine it"
         )
     return {"name": name} if key in SECTIONS else name
 
 
 def _last(key: object) -> str:
-    """Return the end of a dotted key, as a sweep has them."""
+    """Return the last component of a dotted key, such as a key of a sweep."""
     return key.rpartition(".")[2] if isinstance(key, str) else ""

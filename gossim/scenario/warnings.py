@@ -23,21 +23,21 @@ from ..readers.from_file import FromFile
 from ..schema.violations import Violation
 from .arm import Arm
 from .compared import Compared
-from .unused import choosing_nobody, rules, unused_settings
+from .unused import empty_selections, rules, unused_settings
 
 
 def scenario_warnings(scenario: Compared) -> list[Violation]:
     """Return the warnings, each once, in the order of the scenario's keys."""
-    found: dict[str, Violation] = {}
+    unique: dict[str, Violation] = {}
     for problem in (
         *unused_settings([scenario]),
-        *choosing_nobody(scenario),
-        *_numbers(scenario),
+        *empty_selections(scenario),
+        *_absent_workers(scenario),
         *(_in_arms(scenario, _files) if trust.current_trust().files else ()),
         *_in_arms(scenario, _without_effect),
         *_in_arms(scenario, _buckets),
-        *_in_arms(scenario, _counted),
-        *_unpaid(scenario),
+        *_in_arms(scenario, _counted_flops),
+        *_surplus_prices(scenario),
         *_restarts(scenario),
         *_topologies(scenario),
         *_replays(scenario),
@@ -46,12 +46,12 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
         *_losses(scenario),
         *_token_metrics(scenario),
     ):
-        found.setdefault(str(problem), problem)
-    return list(found.values())
+        unique.setdefault(str(problem), problem)
+    return list(unique.values())
 
 
 def log_warnings(warnings: list[str]) -> None:
-    """Log warnings as `gossim`. By default, Python prints them on the standard error stream."""
+    """Log warnings to the `gossim` logger. By default, Python prints them on the standard error stream."""
     for warning in warnings:
         logging.getLogger("gossim").warning("%s", warning)
 
@@ -59,41 +59,41 @@ def log_warnings(warnings: list[str]) -> None:
 def _token_metrics(scenario: Compared) -> Iterator[Violation]:
     """Warn if arms with different losses may compute a token metric over different positions."""
     problems = [arm.problem for arm in scenario.arms.values() if arm.problem]
-    masked = [metric for each in problems for metric in each.measured_metrics if isinstance(metric, MaskedMetric)]
+    masked = [metric for problem in problems for metric in problem.measured_metrics if isinstance(metric, MaskedMetric)]
     for metric in masked:
-        if any(each.loss != metric.loss and metric.column in each.measures for each in problems):
+        if any(problem.loss != metric.loss and metric.column in problem.measures for problem in problems):
             rule = (
                 f"differs between arms, so {metric.column} is comparable only if the losses ignore the same positions"
             )
             yield Violation(("problem", "loss"), None, rule)
 
 
-def _numbers(scenario: Compared) -> Iterator[Violation]:
-    """Return rules that no arm uses completely. Each arm uses the parts for its own workers."""
-    most = max(arm.workers for arm in scenario.arms.values())
+def _absent_workers(scenario: Compared) -> Iterator[Violation]:
+    """Warn about workers that a shared rule lists but no arm has. Each arm applies the rule to the workers it has."""
+    max_workers = max(arm.workers for arm in scenario.arms.values())
     for path, rule in rules(scenario):
-        for place, worker in enumerate(rule.workers or ()):
-            if worker >= most:
-                yield Violation((*path, "workers", str(place)), worker, "no arm has that worker")
+        for index, worker in enumerate(rule.workers or ()):
+            if worker >= max_workers:
+                yield Violation((*path, "workers", str(index)), worker, "no arm has that worker")
 
 
-def _in_arms(scenario: Compared, found_in: Callable[[Arm], Iterator[Violation]]) -> Iterator[Violation]:
-    """Return what is found in arms, once each, with the names of the arms unless it is in all.
+def _in_arms(scenario: Compared, check: Callable[[Arm], Iterator[Violation]]) -> Iterator[Violation]:
+    """Run a check on every arm and yield each warning once, naming the affected arms unless it applies to all.
 
-    An algorithm stands in its own arm.
+    A warning about an algorithm is reported at the path of its arm.
     """
-    told: dict[tuple[tuple[str, ...], Any, str], list[str]] = {}
+    affected: dict[tuple[tuple[str, ...], Any, str], list[str]] = {}
     for name, arm in scenario.arms.items():
-        for problem in found_in(arm):
+        for problem in check(arm):
             path = ("arms", name, *problem.path) if problem.path[0] == "algorithm" else problem.path
-            told.setdefault((path, problem.value, problem.rule), []).append(name)
-    for (path, value, rule), arms in told.items():
+            affected.setdefault((path, problem.value, problem.rule), []).append(name)
+    for (path, value, rule), arms in affected.items():
         where = "" if len(arms) == len(scenario.arms) or path[0] == "arms" else f", in {_arms(arms)}"
         yield Violation(path, value, rule + where)
 
 
 def _files(section: Any, path: tuple[str, ...] = ()) -> Iterator[Violation]:
-    """Return what was assumed, or is doubtful, in the files that a section and those in it name."""
+    """Yield the readers' assumptions and warnings for the files named in a section and its subsections."""
     if isinstance(section, FromFile | Empirical):
         yield from (Violation(path, None, note) for note in dict.fromkeys(section.read().notes))
     if isinstance(section, ReadSpec):
@@ -107,7 +107,7 @@ def _files(section: Any, path: tuple[str, ...] = ()) -> Iterator[Violation]:
 
 
 def _without_effect(arm: Arm) -> Iterator[Violation]:
-    """Return the settings without effect in this arm, each with the reason."""
+    """Yield the settings that have no effect in this arm, each with the reason."""
     yield from _too_late(arm)
     network, algorithm = arm.network, arm.algorithm
     if network is not None and network.efficiency != 1 and not network.limited:
@@ -119,14 +119,15 @@ def _without_effect(arm: Arm) -> Iterator[Violation]:
         yield Violation(("algorithm", key), getattr(algorithm, key), f"has no effect, {rule}")
     size = built_in_parameter(algorithm, "group_size", 0)
     if size > arm.workers > 1:
-        rule = f"is more than the {arm.workers} workers, which are all in one group"
+        rule = f"is more than the {arm.workers} workers, so they all form one group"
         yield Violation(("algorithm", "group_size"), size, rule)
 
 
 def _too_late(arm: Arm) -> Iterator[Violation]:
+    """Warn about faults and partitions that begin after the run has stopped."""
     end_s = math.inf if arm.until.time_s is None else arm.until.time_s
     for number, fault in enumerate(arm.faults):
-        # Without workers, it is a shared fault of which nothing is left for an arm with fewer workers.
+        # An empty `workers` means a shared fault that applies to none of this arm's workers.
         if isinstance(fault, Availability) and fault.workers != () and fault.first_s(arm.workers) >= end_s:
             yield Violation(("faults", str(number), "file"), fault.file, "has no outage of these workers in the run")
     crashes = [(number, fault) for number, fault in enumerate(arm.faults) if isinstance(fault, Crash)]
@@ -139,30 +140,34 @@ def _too_late(arm: Arm) -> Iterator[Violation]:
 
 
 def _buckets(arm: Arm) -> Iterator[Violation]:
+    """Warn if DDP buckets are requested but the tensor sizes are unknown."""
     if built_in_parameter(arm.algorithm, "buckets", None) == "ddp" and not arm.sends_a_network:
-        rule = (
-            "no model says which tensors a message has, so equal parts are assumed: 25 MiB each, after a first of 1 MiB"
-        )
+        rule = "the tensor sizes are unknown, so the first bucket is assumed to be 1 MiB and the others 25 MiB each"
         yield Violation(("algorithm", "buckets"), "ddp", rule)
 
 
-def _counted(arm: Arm) -> Iterator[Violation]:
-    if isinstance(own := arm.compute.time_s, ByOperations) and not own.flops_per_sample:
-        rule = "torch counts matrix products, convolutions and attention; efficiency must cover all else"
-        yield Violation(("compute", "time_s", "flops_per_s"), own.flops_per_s, rule)
+def _counted_flops(arm: Arm) -> Iterator[Violation]:
+    """Warn that FLOPs counted by torch cover only some operations."""
+    if isinstance(time_s := arm.compute.time_s, ByOperations) and not time_s.flops_per_sample:
+        rule = "torch counts matrix products, convolutions and attention; efficiency must account for everything else"
+        yield Violation(("compute", "time_s", "flops_per_s"), time_s.flops_per_s, rule)
 
 
-def _unpaid(scenario: Compared) -> Iterator[Violation]:
-    most, hourly = (
+def _surplus_prices(scenario: Compared) -> Iterator[Violation]:
+    """Warn about per-worker prices and power values for workers that no arm has."""
+    max_workers, hourly = (
         max(arm.workers for arm in scenario.arms.values()),
         scenario.prices and scenario.prices.worker_per_hour,
     )
     for path, values in ((("prices", "worker_per_hour"), hourly), (("watts",), scenario.watts)):
-        if isinstance(values, tuple) and len(values) > most:
-            yield Violation(path, list(values), f"only the first {most} count, because no arm has more workers")
+        if isinstance(values, tuple) and len(values) > max_workers:
+            yield Violation(
+                path, list(values), f"only the first {max_workers} are used, because no arm has more workers"
+            )
 
 
 def _restarts(scenario: Compared) -> Iterator[Violation]:
+    """Warn if `restart` is set for algorithms that do not use it."""
     others = [name for name, arm in scenario.arms.items() if arm.restart and not arm.algorithm.uses_restart()]
     if others:
         rule = f"has no effect in {_arms(others)}; it is for allreduce, local_sgd and diloco without a timeout_s"
@@ -170,7 +175,7 @@ def _restarts(scenario: Compared) -> Iterator[Violation]:
 
 
 def _topologies(scenario: Compared) -> Iterator[Violation]:
-    """Return the topologies that no algorithm uses. The shared one may concern only some arms."""
+    """Warn about topologies that no algorithm uses. The shared topology is fine if at least one arm uses it."""
     arms = scenario.arms
     places = {name: ("arms", name) if arm.topology != scenario.topology else () for name, arm in arms.items()}
     used = {place for name, place in places.items() if arms[name].algorithm.uses_topology}
@@ -182,31 +187,32 @@ def _topologies(scenario: Compared) -> Iterator[Violation]:
 
 
 def _replays(scenario: Compared) -> Iterator[Violation]:
-    """Return recorded times that are shorter than the run and therefore repeated."""
+    """Warn about recorded step times that are shorter than the run and are therefore repeated."""
     for arm in scenario.arms.values():
-        own, until = arm.compute.time_s, arm.until
-        if not isinstance(own, Replay) or own.at_end != "wrap" or until.time_s is None:
+        replay, until = arm.compute.time_s, arm.until
+        if not isinstance(replay, Replay) or replay.at_end != "wrap" or until.time_s is None:
             continue
-        together = {rank: float(times.sum()) for rank, times in own.recorded().items() if rank < arm.workers}
-        rank = min(together, key=together.__getitem__)
-        if together[rank] < until.time_s:
-            rule = f"has {together[rank]:g} s of worker {rank}, and the run may last {until.time_s:g} s"
-            yield Violation(("compute", "time_s", "replay"), own.file, f"{rule}; its times are repeated")
+        total_s = {rank: float(times.sum()) for rank, times in replay.recorded().items() if rank < arm.workers}
+        rank = min(total_s, key=total_s.__getitem__)
+        if total_s[rank] < until.time_s:
+            rule = f"has {total_s[rank]:g} s of steps for worker {rank}, but the run may last {until.time_s:g} s"
+            yield Violation(("compute", "time_s", "replay"), replay.file, f"{rule}; its times are repeated")
 
 
 def _arrays(scenario: Compared) -> Iterator[Violation]:
-    """Return the arrays in files of data that no arm reads."""
+    """Warn about arrays in data files that no arm reads."""
     unused: dict[str, set[str]] = {}
     for arm in scenario.arms.values():
         for file, names in (arm.problem.data.unused() if arm.problem and arm.problem.data else {}).items():
             unused[file] = unused.get(file, names) & names
     for file, names in unused.items():
         if names:
-            told = ", ".join(f"'{name}'" for name in sorted(names)[:MANY])
-            yield Violation(("problem", "data", "file"), file, f"has arrays that are not used: {told}")
+            listed = ", ".join(f"'{name}'" for name in sorted(names)[:MANY])
+            yield Violation(("problem", "data", "file"), file, f"has arrays that are not used: {listed}")
 
 
 def _target(scenario: Compared) -> Iterator[Violation]:
+    """Warn if some arms do not measure the target."""
     for measure, goal in scenario.target or ():
         without = [name for name, arm in scenario.arms.items() if goal is not None and not arm.measures(measure)]
         if without:
@@ -214,8 +220,9 @@ def _target(scenario: Compared) -> Iterator[Violation]:
 
 
 def _losses(scenario: Compared) -> Iterator[Violation]:
-    if unlike := scenario.unlike("train_loss"):
-        rule = f"the loss does not mean the same in all arms ({unlike}), and is not compared"
+    """Warn if the training loss is not comparable between arms."""
+    if mismatch := scenario.unlike("train_loss"):
+        rule = f"the loss does not mean the same in all arms ({mismatch}), and is not compared"
         yield Violation(("problem",), None, rule)
 
 
@@ -224,14 +231,14 @@ def _arms(names: list[str]) -> str:
 
 
 def not_real(arms: Mapping[str, Arm]) -> list[str]:
-    """Return a sentence for each part of a scenario that a real run does not follow."""
+    """Return a warning for each part of a scenario that a real run ignores."""
     arms = {name: arm for name, arm in arms.items() if arm.workers > 1}
-    found = ["the machines' own links take the place of the scenario's latency and bandwidth"] * bool(arms)
+    messages = ["the real network is used instead of the scenario's latency and bandwidth"] * bool(arms)
     for name, arm in arms.items():
         collective = built_in_parameter(arm.algorithm, "collective", None)
         is_plain = collective is None or (collective.name in ("ring", "ring_events", "gloo") and collective.in_front)
         if not is_plain or built_in_parameter(arm.algorithm, "buckets", None):
-            found.append(
-                f"arms.{name}: the all-reduce is torch's, of whole vectors, whatever `collective` and `buckets` say"
+            messages.append(
+                f"arms.{name}: torch's all-reduce of whole vectors is used; `collective` and `buckets` are ignored"
             )
-    return found
+    return messages

@@ -1,4 +1,4 @@
-"""Read the files of scenarios and sweeps: YAML 1.2 in UTF-8, with a limit on their size."""
+"""Reading of scenario and sweep files: YAML 1.2 in UTF-8, with a size limit."""
 
 from __future__ import annotations
 
@@ -19,25 +19,25 @@ from ..files.shipped import scenario_file, shipped_scenarios
 FILE_KEYS = ("file", "matrix", "replay", "directory")
 
 LIMITS = ("bandwidth_bytes_per_s", "up", "down", "uplink")
-"""Keys whose null lifts a limit."""
+"""Keys for which null means unlimited, so that an accidentally empty value is an error."""
 
 
 def read_scenario(path: str | Path) -> Any:
-    """Read a YAML file, or a scenario of gossim by its name, without checking that it is a scenario.
+    """Read a YAML file, or a shipped scenario by name, without validating it as a scenario.
 
-    A file that it names is looked for from the working directory, and then beside it.
+    Relative paths in the file are looked up in the working directory first, and then in the file's directory.
 
     Raises:
-        ScenarioError: If it cannot be read or is not YAML.
+        ScenarioError: If the file cannot be read, is not valid YAML, or leaves a bandwidth limit empty.
     """
     path = os.path.expanduser(scenario_file(path))
     text, data = _parse(path, suggest=True)
     for key, line in yaml12.empty_values(text):
         if key in LIMITS:
             raise ScenarioError(str(path), [f"line {line}: {key} is empty; for no limit, write null"])
-        if not key.isdecimal():  # half of a number with a decimal comma, which the scenario refuses
+        if not key.isdecimal():  # a numeric key comes from a decimal comma, which validation rejects
             logging.getLogger("gossim").warning("%s, line %d: %r is empty, and is read as null", path, line, key)
-    return _beside(data, os.path.dirname(path)) if trust.current_trust().files else data
+    return _resolve_paths(data, os.path.dirname(path)) if trust.current_trust().files else data
 
 
 def read(path: str | Path) -> Any:
@@ -65,13 +65,13 @@ def _parse(path: str, suggest: bool) -> tuple[str, Any]:
         ScenarioError: If the file cannot be read or is not valid YAML.
     """
     try:
-        text = _text(Path(path))
+        text = _read_text(Path(path))
         return text, yaml12.read(text)
     except OSError as error:
-        hint = f"; did you mean {meant}?" if suggest and (meant := _meant(path)) else ""
+        hint = f"; did you mean {meant}?" if suggest and (meant := _suggestion(path)) else ""
         raise ScenarioError(path, [f"cannot be read: {error.strerror}{hint}"]) from None
     except UnicodeDecodeError:  # refers to the content; a path may have any encoding
-        raise ScenarioError(path, ["is not a text in UTF-8"]) from None
+        raise ScenarioError(path, ["is not UTF-8 text"]) from None
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark
         place = f"line {mark.line + 1}, column {mark.column + 1}: " if mark else ""
@@ -80,32 +80,32 @@ def _parse(path: str, suggest: bool) -> tuple[str, Any]:
         raise ScenarioError(path, [f"not valid YAML: {' '.join(str(error).split())}"]) from None
 
 
-def _meant(path: str) -> str | None:
+def _suggestion(path: str) -> str | None:
     """Return the file or the shipped scenario that was probably meant, if `path` is not a file."""
     if os.path.isfile(path):
         return None
-    stem, ending = os.path.splitext(path)
-    own = filter(os.path.isfile, (name + end for name in (path, stem) for end in (".yaml", ".yml")))
+    stem, suffix = os.path.splitext(path)
+    local = filter(os.path.isfile, (name + extension for name in (path, stem) for extension in (".yaml", ".yml")))
     name = os.path.basename(stem)
-    return next(own, closest(name, shipped_scenarios()) if name in shipped_scenarios() or not ending else None)
+    return next(local, closest(name, shipped_scenarios()) if name in shipped_scenarios() or not suffix else None)
 
 
-def _beside(data: Any, folder: str, key: object = "") -> Any:
-    """Return `data` with the path of each file that is only in `folder`. Parameters of your own code stay."""
+def _resolve_paths(data: Any, folder: str, key: object = "") -> Any:
+    """Resolve the paths in `data` that exist only relative to `folder`. Parameters of custom code are unchanged."""
     if isinstance(data, dict) and ":" not in str(data.get("name")):
-        return {inner: _beside(value, folder, inner) for inner, value in data.items()}
+        return {inner: _resolve_paths(value, folder, inner) for inner, value in data.items()}
     if isinstance(data, list):
-        return [_beside(value, folder, key) for value in data]
+        return [_resolve_paths(value, folder, key) for value in data]
     if isinstance(data, str) and data and str(key).rpartition(".")[2] in FILE_KEYS and not os.path.exists(data):
-        return there if os.path.exists(there := os.path.join(folder, data)) else data
+        return resolved if os.path.exists(resolved := os.path.join(folder, data)) else data
     return data
 
 
-def _text(path: Path) -> str:
-    """Return the text of a regular file. Reading a pipe might never end.
+def _read_text(path: Path) -> str:
+    """Return the text of a regular file. Other file types are rejected, because reading a pipe might block forever.
 
     Raises:
-        OSError, UnicodeDecodeError, yaml.YAMLError: If the file has no valid text.
+        OSError, UnicodeDecodeError, yaml.YAMLError: If the file cannot be read as text.
     """
     descriptor = os.open(path, os.O_RDONLY | getattr(os, "O_NONBLOCK", 0))
     with open(descriptor, "rb") as file:
@@ -113,7 +113,7 @@ def _text(path: Path) -> str:
             raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR))
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             raise yaml.YAMLError("it is not a regular file")
-        content = file.read(4 * yaml12.LARGEST_TEXT + 1)  # at most four bytes per character
-    if len(content) > 4 * yaml12.LARGEST_TEXT:
-        raise yaml.YAMLError(f"it is larger than {4 * yaml12.LARGEST_TEXT:,} bytes")
+        content = file.read(4 * yaml12.MAX_CHARACTERS + 1)  # at most four bytes per character
+    if len(content) > 4 * yaml12.MAX_CHARACTERS:
+        raise yaml.YAMLError(f"it is larger than {4 * yaml12.MAX_CHARACTERS:,} bytes")
     return content.decode("utf-8").replace("\r\n", "\n").replace("\r", "\n")

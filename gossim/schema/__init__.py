@@ -1,6 +1,8 @@
-"""The types of the values in a scenario, and how broken rules are reported.
+"""Validated types for the values in a scenario, and readable messages for invalid values.
 
-Algorithms use these types for their parameters.
+Scenario sections are immutable pydantic models. This package provides their base class, bounded number types, values
+with units such as `5 ms`, and sections that are selected by name. It also converts pydantic's errors to the form `path
+= value: rule`. The types in `__all__` are public: use them for the parameters of a custom algorithm.
 """
 
 from .fields import (

@@ -1,4 +1,4 @@
-"""The bounds of numbers: enforced by pydantic, published in the JSON schema, and put into words in errors."""
+"""Numeric bounds that are enforced by pydantic, published in the JSON schema, and described in error messages."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from annotated_types import Ge, GroupedMetadata, Gt, Le, Lt, MultipleOf
 from pydantic.fields import FieldInfo
 
 BOUND_ERRORS = {"greater_than", "greater_than_equal", "less_than", "less_than_equal", "multiple_of"}
-"""The types of pydantic's errors for a broken bound."""
+"""The pydantic error types for a value that is out of bounds."""
 
 
 @dataclass(frozen=True)
 class Bounds(GroupedMetadata):
-    """The bounds of an annotated number, and their rule in words, which follows "must be"."""
+    """The bounds of an annotated number. `rule` describes them as a phrase that follows "must be" in messages."""
 
     rule: str
     gt: float | None = None
@@ -25,7 +25,7 @@ class Bounds(GroupedMetadata):
     multiple_of: int | None = None
 
     def __iter__(self) -> Iterator[Any]:
-        """Yield the bounds as `annotated_types`, which is how pydantic finds them."""
+        """Yield the bounds as `annotated_types` constraints, which pydantic enforces."""
         kinds = ((Gt, self.gt), (Ge, self.ge), (Lt, self.lt), (Le, self.le), (MultipleOf, self.multiple_of))
         yield from (kind(limit) for kind, limit in kinds if limit is not None)
 
@@ -40,24 +40,24 @@ class Bounds(GroupedMetadata):
         )
 
 
-def broken_bound(field: FieldInfo, number: float, bound: tuple[str, float]) -> str | None:
-    """Return the rule that `number` in `field` breaks, or None if it breaks none of its `Bounds`.
+def violated_rule(field: FieldInfo, number: float, bound: tuple[str, float]) -> str | None:
+    """Return the rule that `number` violates in `field`, or None if it satisfies the field's `Bounds`.
 
     Args:
         field: A field of the section's class; its type may be a list or a union of bounded numbers.
-        number: The value that was refused.
+        number: The rejected value.
         bound: The bound that pydantic reports, such as `("ge", 1)`; it identifies the type in the union.
     """
-    for together in _bounded(field.annotation, field.metadata):
-        if any(getattr(bounds, bound[0]) == bound[1] for bounds in together):
-            return next((bounds.rule for bounds in together if not bounds.hold(number)), None)
+    for group in _bounded(field.annotation, field.metadata):
+        if any(getattr(bounds, bound[0]) == bound[1] for bounds in group):
+            return next((bounds.rule for bounds in group if not bounds.hold(number)), None)
     return None
 
 
 def _bounded(annotation: Any, metadata: Iterable[Any]) -> Iterator[list[Bounds]]:
-    """Return the bounds of each type of number in an annotation."""
-    if together := [part for part in metadata if isinstance(part, Bounds)]:
-        yield together
+    """Yield the list of `Bounds` of each number type in an annotation."""
+    if group := [part for part in metadata if isinstance(part, Bounds)]:
+        yield group
     if get_origin(annotation) is Annotated:
         inner, *more = get_args(annotation)
         yield from _bounded(inner, more)

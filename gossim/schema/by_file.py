@@ -1,4 +1,4 @@
-"""Tables of the classes in a folder with one file per class. New files are found automatically."""
+"""Registries built from a package with one class per module. New modules are discovered automatically."""
 
 from __future__ import annotations
 
@@ -14,9 +14,10 @@ Class = TypeVar("Class", bound=Frozen)
 
 
 def classes_by_file(package: str, path: Iterable[str], kind: type[Class]) -> dict[str, type[Class]]:
-    """Return the class of each file, by the file's name, which must be the default of its field `name`.
+    """Return the class that each module of a package defines, keyed by module name.
 
-    Files whose names begin with an underscore are left out.
+    The default of the class's `name` field must equal the module name. Modules whose names begin with an underscore are
+    skipped.
 
     Args:
         package: The package's `__name__`.
@@ -24,7 +25,7 @@ def classes_by_file(package: str, path: Iterable[str], kind: type[Class]) -> dic
         kind: The common base class.
 
     Raises:
-        ImportError: A file does not define such a class.
+        ImportError: If a module does not define such a class.
     """
     names = sorted(file.name for file in pkgutil.iter_modules(path) if not file.name.startswith("_"))
     return {name: class_in_file(f"{package}.{name}", kind) for name in names}
@@ -32,11 +33,11 @@ def classes_by_file(package: str, path: Iterable[str], kind: type[Class]) -> dic
 
 @cache
 def class_in_file(module_name: str, kind: type[Class]) -> type[Class]:
-    """Return the subclass of `kind` in that module whose `name` is the file's. Raises ImportError if it has none."""
+    """Return the subclass of `kind` whose `name` equals the module's name. Raises ImportError if none exists."""
     module = importlib.import_module(module_name)
     name = module_name.rpartition(".")[2]
     for value in vars(module).values():
         if isinstance(value, type) and issubclass(value, kind) and value.model_fields["name"].default == name:
             return value
-    what = kind.__name__
-    raise ImportError(f"{module.__file__} must define a subclass of {what} with the name '{name}', as the file has it")
+    base = kind.__name__
+    raise ImportError(f"{module.__file__} must define a subclass of {base} with the name '{name}', like the file")

@@ -1,4 +1,4 @@
-"""Sections that are chosen by name: an algorithm, a topology, a distribution."""
+"""Sections whose class is selected by name, such as an algorithm, a topology or a distribution."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from .violations import broken_at, rule_error
 
 
 class ChosenBy:
-    """Annotates a type: the `key` of a mapping chooses one of `classes`.
+    """Type annotation for a mapping whose `key` entry selects one of `classes`.
 
-    Only the chosen class is validated. With a union, pydantic would build the validators of all classes.
+    Only the selected class is validated. With a union, pydantic would build the validators of all classes.
     """
 
     def __init__(
@@ -28,16 +28,16 @@ class ChosenBy:
         alone: bool = False,
         unnamed: str | None = None,
     ):
-        """Choose among `classes`.
+        """Define the available classes.
 
         Args:
             key: The key whose value is the name.
             classes: The classes to choose from, by name.
-            otherwise: Makes a model from a mapping with any other name.
-            when: Says whether `otherwise` accepts a name.
-            listed: All names that `otherwise` takes, if they can be listed. Their parameters are numbers.
-            alone: Whether a name may be given without a mapping.
-            unnamed: The name of a mapping that has none.
+            otherwise: A fallback that builds a pydantic model from a mapping with any other name.
+            when: A predicate for the names that `otherwise` accepts.
+            listed: Returns all names that `otherwise` accepts, if they can be listed. Their parameters are numbers.
+            alone: Whether a bare name is accepted in place of a mapping.
+            unnamed: The default name, for a mapping without `key`.
         """
         self.key, self.classes, self.otherwise, self.when = key, classes, otherwise, when
         self.listed, self.alone, self.unnamed = listed, alone, unnamed
@@ -67,14 +67,14 @@ class ChosenBy:
         return dict(member) if name == self.unnamed else {**member, "required": [self.key]}
 
     def read(self, value: Any) -> BaseModel:
-        """Return the model that a mapping describes, or a model unchanged. Raises pydantic's errors."""
+        """Validate a mapping as the class that it selects, or return an instance as is. Raises pydantic's errors."""
         if self.alone and isinstance(value, str):
             value = {self.key: value}
         if self.unnamed is not None and isinstance(value, dict) and self.key not in value:
             value = {self.key: self.unnamed, **value}
         name = value.get(self.key) if isinstance(value, dict) else getattr(value, self.key, None)
         if name is None:
-            raise rule_error(f"must be a mapping that says by its `{self.key}` what it is")
+            raise rule_error(f"must be a mapping with the key `{self.key}`")
         if isinstance(name, str) and name in self.classes:
             return self.classes[name].model_validate(value)
         if self.otherwise is None or not isinstance(name, str) or not self.when(name):

@@ -1,4 +1,4 @@
-"""The parameters of a section in words: `push_probability in [0, 1] (required)`, `collective = ring`."""
+"""One-line descriptions of a section's parameters: `push_probability in [0, 1] (required)`, `collective = ring`."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from .bounds import Bounds
 from .chosen import ChosenBy
 from .fields import FOR_EACH, Must
 
-FEW = 6
-"""The largest number of names that are listed on one line."""
+MAX_CHOICES = 6
+"""The maximum number of choices that are listed on one line."""
 
 
 def parameters(cls: type[BaseModel]) -> list[str]:
@@ -28,20 +28,20 @@ def _describe(name: str, field: FieldInfo) -> str:
     if FOR_EACH in choices:
         rule, choices = f"{_rule_of_one(field.annotation)}, or a list, one for each worker", []
     if field.is_required():
-        named = ": " + ", ".join(choices) if 1 < len(choices) <= FEW else ""
+        named = ": " + ", ".join(choices) if 1 < len(choices) <= MAX_CHOICES else ""
         or_null = " or null" if rule and _may_be_null(field.annotation) else ""
         return f"{name}{rule and ' ' + rule}{or_null}{named} (required)"
     default = getattr(field.default, "name", field.default)
     others = [choice for choice in choices if choice != default] if get_origin(field.annotation) is Literal else []
     bracket = rule or ("or " + ", ".join(others) if others else "")
-    return f"{name} = {_plain(default)}" + (f" ({bracket})" if bracket else "")
+    return f"{name} = {_format_value(default)}" + (f" ({bracket})" if bracket else "")
 
 
 def _rule(annotation: Any, metadata: Iterable[Any]) -> str:
-    """Return the rule as text: `>= 1`, or `each >= 1` for a list; empty without a rule."""
+    """Return the rule as a string: `>= 1`, or `each >= 1` for a list. It is empty if the type has no rule."""
     for part in metadata:
         if isinstance(part, Bounds | Must):
-            return part.rule.removeprefix("a whole number ")
+            return part.rule.removeprefix("an integer ")
     members = [part for part in get_args(annotation) if part not in (types.NoneType, Ellipsis)]
     if get_origin(annotation) not in (Union, types.UnionType, tuple) or len(members) != 1:
         return ""
@@ -51,7 +51,7 @@ def _rule(annotation: Any, metadata: Iterable[Any]) -> str:
 
 
 def _rule_of_one(annotation: Any) -> str:
-    """Return the rule of a number, or of the numbers in a list."""
+    """Return the rule for a single number of a `one_or_each` type."""
     kind, *more = get_args(get_args(annotation)[0])
     return _rule(kind, more)
 
@@ -59,7 +59,7 @@ def _rule_of_one(annotation: Any) -> str:
 def _choices(field: FieldInfo) -> list[str]:
     """Return the values of a `Literal` or the names of the sections to choose from, with … if there are others."""
     if get_origin(field.annotation) is Literal:
-        return [_plain(value) for value in get_args(field.annotation)]
+        return [_format_value(value) for value in get_args(field.annotation)]
     for part in field.metadata:
         if isinstance(part, ChosenBy):
             return [*part.classes, *(["…"] if part.otherwise else [])]
@@ -71,8 +71,8 @@ def _may_be_null(annotation: Any) -> bool:
     return types.NoneType in get_args(annotation)
 
 
-def _plain(value: Any) -> str:
-    """Return a value as it is written in a scenario."""
+def _format_value(value: Any) -> str:
+    """Format a value as it would be written in a scenario file."""
     if isinstance(value, float):
         return f"{value:g}"
     if isinstance(value, BaseModel):

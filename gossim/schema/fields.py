@@ -1,4 +1,4 @@
-"""The types of the values in a scenario: immutable, strict and finite, each with its rule in words."""
+"""Types for the values in a scenario. They are immutable, strict and finite, and each carries a readable rule."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ from pydantic_core import core_schema
 from ..errors import InputError, nearest
 from .bounds import Bounds
 from .quantities import in_unit_of, unit_of_key
-from .violations import broken_at, in_words, rule_error
+from .violations import broken_at, rule_error, with_readable_messages
 
 
 class Frozen(BaseModel):
-    """An immutable section. It refuses unknown keys, wrong types and numbers that are not finite."""
+    """Base class of immutable scenario sections. It rejects unknown keys, wrong types and non-finite numbers."""
 
     model_config = ConfigDict(
         frozen=True,
@@ -40,20 +40,20 @@ class Frozen(BaseModel):
         defer_build=True,  # there are about a hundred classes, and a scenario uses sixteen
     )
 
-    read_apart: ClassVar[tuple[str, ...]] = ()
-    """Keys that are valid beside the fields, because something else reads them before."""
+    extra_keys: ClassVar[tuple[str, ...]] = ()
+    """Keys that are valid although they are not fields, because they are parsed separately. Used to suggest names."""
 
     @model_validator(mode="wrap")
     @classmethod
-    def _tell_in_words(cls, data: Any, handler: ModelWrapValidatorHandler[Self]) -> Self:
+    def _validate_with_readable_errors(cls, data: Any, handler: ModelWrapValidatorHandler[Self]) -> Self:
         try:
             return handler(_without_units(cls, data))
         except ValidationError as error:
-            raise in_words(error, cls.model_fields, cls.read_apart) from None
+            raise with_readable_messages(error, cls.model_fields, cls.extra_keys) from None
 
 
 def _without_units(section: type[Frozen], data: Any) -> Any:
-    """Return the data of a section with numbers in place of values such as `5 ms`."""
+    """Convert the values with units in a section's data, such as `5 ms`, to plain numbers."""
     for key in _keys_with_units(section) if isinstance(data, dict) else ():
         if isinstance(data.get(key), str | list | dict):
             try:
@@ -65,13 +65,13 @@ def _without_units(section: type[Frozen], data: Any) -> Any:
 
 @cache
 def _keys_with_units(section: type[Frozen]) -> list[str]:
-    """Return the keys that have a unit, except those that take any text, as one of your own algorithm may."""
+    """Return the keys that have a unit, except those that accept any string, as a custom algorithm's keys may."""
     kinds = {key: (field.annotation, *get_args(field.annotation)) for key, field in section.model_fields.items()}
     return [key for key in kinds if unit_of_key(key) and str not in kinds[key] and Any not in kinds[key]]
 
 
 class Must:
-    """Annotates a type: a value for which `holds` is false is refused with `rule`."""
+    """Type annotation that rejects a value for which `holds` is false, with the message "must be `rule`"."""
 
     def __init__(self, rule: str, holds: Callable[[Any], bool]):
         self.rule = rule
@@ -91,7 +91,7 @@ def must(rule: str, holds: Callable[[Any], bool]) -> Must:
 
 
 class OneOf:
-    """Annotates a text: it must be one of `names`. Any other is refused as an unknown `kind`, with the nearest name."""
+    """Type annotation for a string in `names`. Any other is reported as an unknown `kind`, with the nearest name."""
 
     def __init__(self, kind: str, names: Collection[str]):
         self.kind = kind
@@ -114,7 +114,7 @@ def named(kind: str, names: Collection[str]) -> OneOf:
 
 
 def tagged(*words: str) -> Discriminator:
-    """Return what tells the members of a union apart: `a number`, `a mapping` and, for these `words`, `a word`."""
+    """Return a union discriminator with the tags `a number`, `a mapping` and, for the given `words`, `a word`."""
 
     def tag(value: Any) -> str:
         # These names appear in pydantic's error paths, so they must not be possible keys of the data.
@@ -131,53 +131,53 @@ Probability = Annotated[float, Bounds("in [0, 1]", ge=0, le=1)]
 SomeProbability = Annotated[float, Bounds("in (0, 1]", gt=0, le=1)]
 Fraction01 = Annotated[float, Bounds("in [0, 1)", ge=0, lt=1)]
 LARGEST_NUMBER = 1e100
-"""The largest time, rate or factor. The clock counts picoseconds, and products of larger numbers would overflow."""
+"""The maximum time, rate or factor. The clock counts picoseconds, and products of larger numbers would overflow."""
 SMALLEST_NUMBER = 1e-100
-"""The smallest one that is not 0. What takes longer at a rate would overflow as well."""
+"""The minimum positive time, rate or factor. Durations computed from a smaller rate would also overflow."""
 _NOT_HUGE = Bounds("at most 1e100", le=LARGEST_NUMBER)
 _NOT_TINY = Bounds(">= 1e-100", ge=SMALLEST_NUMBER)
 Positive = Annotated[float, Bounds("> 0", gt=0)]
 NonNegative = Annotated[float, Bounds(">= 0", ge=0)]
 PositiveQuantity = Annotated[Positive, _NOT_TINY, _NOT_HUGE]
 Quantity = Annotated[NonNegative, _NOT_HUGE]
-"""A measured value: a time, a rate, or a factor of one."""
+"""A non-negative time, rate or factor."""
 _A_NANOSECOND = Bounds(">= 1e-9, a nanosecond", ge=1e-9)
 Lasting = Annotated[float, _A_NANOSECOND, _NOT_HUGE]
 Timeout = Annotated[PositiveQuantity, _A_NANOSECOND]
-_A_TICK = Bounds(">= 1e-12, a picosecond, by which the clock counts", ge=1e-12)
+_A_TICK = Bounds(">= 1e-12, a picosecond, the resolution of the clock", ge=1e-12)
 AtLeastATick = Annotated[PositiveQuantity, _A_TICK]
 LARGEST = 2**62
 _BOUNDED = Bounds("at most 2**62", le=LARGEST)
 
 LARGEST_EXACT = 2.0**53
-"""Up to this size, a float represents every whole number exactly."""
+"""A float represents every integer up to this value exactly."""
 
 
-def _whole(value: Any) -> Any:
-    """Return a float such as `1e3` as a whole number, and anything else unchanged."""
+def _to_integer(value: Any) -> Any:
+    """Convert an integral float such as `1e3` to an int, and return anything else unchanged."""
     return int(value) if type(value) is float and value.is_integer() and abs(value) <= LARGEST_EXACT else value
 
 
-AS_WHOLE = BeforeValidator(_whole)
-"""Comes after the bounds of a whole number, so that pydantic combines them."""
-Count = Annotated[int, Bounds("a whole number >= 1", ge=1), _BOUNDED, AS_WHOLE]
-Index = Annotated[int, Bounds("a whole number >= 0", ge=0), _BOUNDED, AS_WHOLE]
+AS_WHOLE = BeforeValidator(_to_integer)
+"""Accepts integral floats for an integer. List it after the bounds, so that pydantic combines them with the type."""
+Count = Annotated[int, Bounds("an integer >= 1", ge=1), _BOUNDED, AS_WHOLE]
+Index = Annotated[int, Bounds("an integer >= 0", ge=0), _BOUNDED, AS_WHOLE]
 
-# In strict mode, pydantic refuses a list for a tuple. But YAML has only lists, and only tuples are immutable.
+# In strict mode, pydantic rejects a list for a tuple, but YAML has only lists and sections must be immutable.
 AS_TUPLE = BeforeValidator(lambda value: tuple(value) if isinstance(value, list) else value)
 Counts = Annotated[tuple[Count, ...], AS_TUPLE]
 Indices = Annotated[tuple[Index, ...], AS_TUPLE]
 
 
 FOR_ALL, FOR_EACH = "one for all", "one for each"
-"""Names of the two alternatives in pydantic's error paths; as above, they must not be keys of the data."""
+"""Tags of the two alternatives of `one_or_each`. They appear in pydantic's error paths, so they must not be keys."""
 
 
 def one_or_each(number: Any) -> Any:
-    """Return the type of a value that is one `number` for all workers, or a list with one for each."""
+    """Return a type that accepts either one `number` for all workers or a list with one per worker."""
 
     def tag(value: Any) -> str:
         return FOR_EACH if isinstance(value, list | tuple) else FOR_ALL
 
-    each = Annotated[tuple[number, ...], AS_TUPLE, Tag(FOR_EACH)]
-    return Annotated[Union[Annotated[number, Tag(FOR_ALL)], each], Discriminator(tag)]  # noqa: UP007
+    per_worker = Annotated[tuple[number, ...], AS_TUPLE, Tag(FOR_EACH)]
+    return Annotated[Union[Annotated[number, Tag(FOR_ALL)], per_worker], Discriminator(tag)]  # noqa: UP007

@@ -1,4 +1,4 @@
-"""Values with units, such as `5 ms` and `1 Gbit/s`, become numbers in the unit that ends the name of their key."""
+"""Conversion of values with units, such as `5 ms` and `1 Gbit/s`, to the unit that the key's suffix specifies."""
 
 from __future__ import annotations
 
@@ -8,20 +8,20 @@ from decimal import Decimal
 from typing import Any
 
 from ..errors import InputError, closest, nearest
-from .unit_names import UNITS, size_named, unit_key
+from .unit_names import UNITS, size_unit_key, unit_key
 
 WITH_UNIT = r"^\s*([-+]?(?:\d[\d,]*\.?\d*|\.\d+)(?:[eE][-+]?\d{1,3})?)\s*([A-Za-zµμ][A-Za-z/ ]*)$"
-"""A number and a unit."""
+"""Regular expression for a number followed by a unit."""
 
-INHERITING = ("loc", "scale", "up", "down", "within", "between", "uplink")
-"""Keys that have the unit of the key under which they stand."""
+UNIT_INHERITING_KEYS = ("loc", "scale", "up", "down", "within", "between", "uplink")
+"""Keys that inherit the unit of their parent key."""
 
 EXAMPLES = {"s": "5 ms, 2 min", "B": "500 kB, 25 MiB", "B/s": "1 Gbit/s, 125 MB/s"}
 
 
 def unit_of_key(key: object) -> str | None:
     """Return the unit of the numbers under a key, which may be a dotted path, or None if they have none."""
-    parts = [part for part in str(key).split(".") if part not in INHERITING and not part.isdecimal()]
+    parts = [part for part in str(key).split(".") if part not in UNIT_INHERITING_KEYS and not part.isdecimal()]
     name = parts[-1] if parts else ""
     if name.endswith("_per_s"):
         return "B/s" if name.endswith("bytes_per_s") else None
@@ -29,15 +29,15 @@ def unit_of_key(key: object) -> str | None:
 
 
 def in_unit(value: Any, wanted: str | None) -> Any:
-    """Return `value` with each text such as `5 ms` in it as a number in the unit `wanted`. All else stays as it is.
+    """Convert each string such as `5 ms` in `value` to a number in the unit `wanted`. Everything else is unchanged.
 
     Raises:
-        InputError: With the rule alone, if a unit is unknown, of another quantity, or could be two.
+        InputError: If a unit is unknown, ambiguous, or of the wrong quantity. The message has no path or value.
     """
     if wanted is None:
         return value
     if isinstance(value, dict):
-        return {key: in_unit(inner, wanted) if key in INHERITING else inner for key, inner in value.items()}
+        return {key: in_unit(inner, wanted) if key in UNIT_INHERITING_KEYS else inner for key, inner in value.items()}
     if isinstance(value, list):
         return [in_unit(inner, wanted) if isinstance(inner, str) else inner for inner in value]
     match = re.match(WITH_UNIT, value) if isinstance(value, str) and len(value) < 100 else None
@@ -46,48 +46,51 @@ def in_unit(value: Any, wanted: str | None) -> Any:
     number, written = match[1], match[2].strip()
     if "," in number:
         raise InputError(
-            f"may be {number.replace(',', '.')} {written} or {number.replace(',', '')} {written}; write which"
+            f"may be {number.replace(',', '.')} {written} or {number.replace(',', '')} {written}; write one of these"
         )
-    # In decimal, so that 4.1 ms is the same float as 0.0041.
+    # Multiply in decimal, so that 4.1 ms gives the same float as 0.0041.
     return float(Decimal(number) * Decimal(repr(UNITS[_unit(number, written, wanted)].factor)))
 
 
 def in_unit_of(key: object, value: Any) -> Any:
-    """Return `value` in the unit of its key. Whole bytes are an `int`, except in `buckets`, where that is a count."""
-    found = in_unit(value, unit_of_key(key))
-    are_bytes = str(key).endswith("_bytes") and isinstance(value, str) and isinstance(found, float)
-    return int(found) if are_bytes and found.is_integer() else found
+    """Convert `value` to the unit of its key.
+
+    An integral number of bytes becomes an `int`, except for `buckets`, where an `int` means the number of buckets.
+    """
+    converted = in_unit(value, unit_of_key(key))
+    are_bytes = str(key).endswith("_bytes") and isinstance(value, str) and isinstance(converted, float)
+    return int(converted) if are_bytes and converted.is_integer() else converted
 
 
-def tried_values(key: object, values: Any) -> Any:
-    """Return the values of a sweep or of `--vary` in the unit of their key. What is wrong is left to the scenario."""
+def convert_grid_values(key: object, values: Any) -> Any:
+    """Convert the values of a sweep or `--vary` to the unit of their key. Errors are left to scenario validation."""
     with suppress(InputError):
         return [in_unit_of(key, value) for value in values] if isinstance(values, list) else values
     return values
 
 
 def _unit(number: str, written: str, wanted: str) -> str:
-    name = {"kb": "kbit", "kb/s": "kbit/s"}.get(written) or unit_key(written) or size_named(written)
+    name = {"kb": "kbit", "kb/s": "kbit/s"}.get(written) or unit_key(written) or size_unit_key(written)
     if name and UNITS[name].quantity == UNITS[wanted].quantity:
         return name
     if name is None and wanted == "s" and written.lower() == "m":
-        raise InputError(f"may be {number} ms (milliseconds) or {number} min (minutes); write which")
-    if name is None and wanted != "s" and (unclear := re.fullmatch(r"([kmgt]i?)b?(/s|ps)?", written.lower())):
-        bits, whole = (f"{number} {size_named(unclear[1] + base)}{wanted[1:]}" for base in ("bit", "B"))
-        raise InputError(f"may be {bits} (bits) or {whole} (bytes); write which")
-    raise InputError(f"'{written}' is no unit of {UNITS[wanted].quantity}; write it as in {EXAMPLES[wanted]}")
+        raise InputError(f"may be {number} ms (milliseconds) or {number} min (minutes); write one of these")
+    if name is None and wanted != "s" and (ambiguous := re.fullmatch(r"([kmgt]i?)b?(/s|ps)?", written.lower())):
+        in_bits, in_bytes = (f"{number} {size_unit_key(ambiguous[1] + base)}{wanted[1:]}" for base in ("bit", "B"))
+        raise InputError(f"may be {in_bits} (bits) or {in_bytes} (bytes); write one of these")
+    raise InputError(f"'{written}' is not a unit of {UNITS[wanted].quantity}; write it as in {EXAMPLES[wanted]}")
 
 
 def nearest_key(key: object, value: Any, valid: list[str]) -> str:
-    """Return a hint at the key that was meant. If the two may have different units, it says how to write the value."""
-    stem, _, ending = str(key).replace("_per_", "/").rpartition("_")
+    """Return a hint that names the intended key. If the units may differ, it also shows how to write the value."""
+    stem, _, suffix = str(key).replace("_per_", "/").rpartition("_")
     with_units = {re.sub("_(bytes_per_s|s|bytes)$", "", name): name for name in valid if unit_of_key(name)}
     meant = with_units.get(str(key)) or with_units.get(stem) or closest(key, valid)
     wanted = unit_of_key(meant)
     if wanted is None or wanted == unit_of_key(key):
         return nearest(key, valid)
-    own = unit_key(ending) or size_named(ending)
-    if own and UNITS[own].quantity == UNITS[wanted].quantity and type(value) in (int, float) and abs(value) < 1e100:
-        return f"; write `{meant}: {value} {own}`"
-    plain = "their number" if meant == "buckets" else UNITS[wanted].words
+    unit = unit_key(suffix) or size_unit_key(suffix)
+    if unit and UNITS[unit].quantity == UNITS[wanted].quantity and type(value) in (int, float) and abs(value) < 1e100:
+        return f"; write `{meant}: {value} {unit}`"
+    plain = "the number of buckets" if meant == "buckets" else UNITS[wanted].words
     return f"; '{meant}' takes {plain}, or a value with its unit, as in {EXAMPLES[wanted]}"

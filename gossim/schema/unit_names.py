@@ -1,4 +1,4 @@
-"""Units of time, size and rate, and the ways in which people write them."""
+"""Units of time, size and rate, and their common spellings."""
 
 from __future__ import annotations
 
@@ -64,23 +64,23 @@ _RATE = re.compile(
 
 
 def unit_key(text: str) -> str | None:
-    """Return the key in `UNITS` of the time or rate that `text` names, or None if it names none, or two.
+    """Return the key in `UNITS` of the time or rate unit that `text` names, or None if it is unknown or ambiguous.
 
-    Upper and lower case matter only to tell bits from bytes: `Mbps` and `mbps` are Mbit/s, and `MBps` is MB/s. People
-    write `mb/s` and `MBPS` for both, so these are neither.
+    Case matters only to distinguish bits from bytes: `Mbps` and `mbps` are Mbit/s, and `MBps` is MB/s. `mb/s` and
+    `MBPS` are used for both, so they are ambiguous.
     """
     text = normalise_unit(text)
-    return time_named(text) or _rate(text)
+    return time_unit_key(text) or _rate(text)
 
 
-def size_named(text: str) -> str | None:
-    """Return the same for a unit of size."""
+def size_unit_key(text: str) -> str | None:
+    """Return the key in `UNITS` of the size unit that `text` names, or None."""
     rate = _rate(f"{text}/s")
     return rate and rate.removesuffix("/s")
 
 
-def time_named(text: str) -> str | None:
-    """Return the same for a unit of time."""
+def time_unit_key(text: str) -> str | None:
+    """Return the key in `UNITS` of the time unit that `text` names, or None."""
     return next((name for name, spelled in _TIMES.items() if re.fullmatch(spelled, text.lower())), None)
 
 
@@ -93,8 +93,8 @@ def _rate(text: str) -> str | None:
     if one_letter and prefix in ("m", "g", "t", "k", "mi", "gi", "ti", "ki") and base == "b" and per != "ps":
         return None
     if prefix.lower() in _WRITTEN_OUT:
-        place = _WRITTEN_OUT.index(prefix.lower())
-        prefix = "kMGT"[place] if place < 4 else "KMGT"[place - 4] + "i"
+        index = _WRITTEN_OUT.index(prefix.lower())
+        prefix = "kMGT"[index] if index < 4 else "KMGT"[index - 4] + "i"
     elif prefix:
         binary = prefix.endswith("i")
         prefix = prefix[0].upper() + "i" if binary else prefix[0].upper().replace("K", "k")
@@ -103,7 +103,7 @@ def _rate(text: str) -> str | None:
 
 
 def normalise_unit(text: str) -> str:
-    """Normalise `text`, with one character for the micro sign, and `/` for `per`."""
-    text = unicodedata.normalize("NFKC", text).replace("\u03bc", "u").strip()  # the micro sign becomes a mu
+    """Normalise the spelling of a unit: the micro sign becomes `u`, and `per` becomes `/`."""
+    text = unicodedata.normalize("NFKC", text).replace("\u03bc", "u").strip()  # NFKC maps the micro sign to mu
     text = re.sub(r"(?i:[\s_-]+per[\s_-]+)|(?<=[a-z])Per(?=[A-Z])", "/", text)
     return re.sub(r"\s*/\s*", "/", text)

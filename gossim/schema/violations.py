@@ -1,4 +1,4 @@
-"""Turns pydantic's errors into readable violations: path, value, rule, nearest valid name."""
+"""Conversion of pydantic's errors to readable violations with the path, value, rule and nearest valid name."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pydantic import BaseModel, ValidationError
 from pydantic.fields import FieldInfo
 from pydantic_core import InitErrorDetails, PydanticCustomError
 
-from .bounds import BOUND_ERRORS, broken_bound
+from .bounds import BOUND_ERRORS, violated_rule
 from .quantities import nearest_key
 
 MISSING = "missing"
@@ -21,45 +21,49 @@ MISSING = "missing"
 RULE = "rule"
 
 _RULES = {
-    "int_type": "must be a whole number",
-    "int_from_float": "must be a whole number",
+    "int_type": "must be an integer",
+    "int_from_float": "must be an integer",
     "float_type": "must be a number",
     "finite_number": "must be finite",
-    "string_type": "must be a text",
+    "string_type": "must be a string",
     "tuple_type": "must be a list",
     "too_short": "must not be empty",
     "dict_type": "must be a mapping of keys to values",
     "model_type": "must be a mapping of keys to values",
     "model_attributes_type": "must be a mapping of keys to values",
-    "invalid_key": "must be a text: put it in quotes",
+    "invalid_key": "must be a string: put it in quotes",
 }
 
 _SIGNS = {"gt": ">", "ge": ">=", "lt": "<", "le": "<=", "multiple_of": "a multiple of"}
 
 
 def rule_error(rule: str, kind: str = RULE) -> PydanticCustomError:
-    """Return the error for a value that breaks `rule`. The message is the path, the value, and this phrase."""
+    """Return the pydantic error for a value that violates `rule`. It is reported as `path = value: rule`."""
     return PydanticCustomError(kind, "{rule}", {"rule": rule})
 
 
 def broken_at(path: tuple[str | int, ...], value: Any, rule: str, kind: str = RULE) -> ValidationError:
-    """Return the error for a section whose value at `path` breaks `rule`."""
+    """Return the validation error for a section whose value at `path` violates `rule`."""
     return ValidationError.from_exception_data(
         "section", [InitErrorDetails(type=rule_error(rule, kind), loc=path, input=value)]
     )
 
 
-def in_words(
-    error: ValidationError, fields: Mapping[str, FieldInfo], read_apart: tuple[str, ...] = ()
+def with_readable_messages(
+    error: ValidationError, fields: Mapping[str, FieldInfo], extra_keys: tuple[str, ...] = ()
 ) -> ValidationError:
-    """Return the same error with its rules in words, for a section that has these `fields`, and keys that are
-    `read_apart`.
+    """Return a copy of `error` with readable messages.
+
+    Args:
+        error: The error that pydantic raised for a section.
+        fields: The fields of that section.
+        extra_keys: Additional valid keys, which may be suggested for an unknown key.
     """
     lines = []
     for details in error.errors(include_url=False):
         kind, path, value = details["type"], details["loc"], details["input"]
         unknown = (
-            f"unknown key{nearest_key(path[-1], value, [*fields, *read_apart])}" if kind == "extra_forbidden" else None
+            f"unknown key{nearest_key(path[-1], value, [*fields, *extra_keys])}" if kind == "extra_forbidden" else None
         )
         rule = unknown or _rule(kind, details, fields)
         lines.append(
@@ -85,15 +89,15 @@ def _rule(kind: str, details: Any, fields: Mapping[str, FieldInfo]) -> str:
 
 
 def _bound(details: Any, fields: Mapping[str, FieldInfo]) -> str:
-    """Return the rule of a broken bound, from its `Bounds` if it has them, otherwise from pydantic's error."""
+    """Describe a violated bound, using the field's `Bounds` if it has any and pydantic's error otherwise."""
     ((bound, limit),) = details["ctx"].items()
     field = fields.get(details["loc"][0]) if details["loc"] else None
-    rule = broken_bound(field, details["input"], (bound, limit)) if field else None
+    rule = violated_rule(field, details["input"], (bound, limit)) if field else None
     return rule or f"{_SIGNS[bound]} {limit:g}"
 
 
 class Violation(NamedTuple):
-    """One broken rule: the keys that lead to the value, the value, and what it should be."""
+    """One violated rule: the keys that lead to the value, the value itself, and the rule as a phrase."""
 
     path: tuple[str, ...]
     value: Any
@@ -105,7 +109,7 @@ class Violation(NamedTuple):
 
 
 def violations(model: type[BaseModel], data: Any) -> list[Violation]:
-    """Return what is wrong with `data` as a `model`; empty if it is valid."""
+    """Validate `data` as a `model` and return all violations; the list is empty if the data are valid."""
     try:
         model.model_validate(data)
     except ValidationError as error:
@@ -116,7 +120,7 @@ def violations(model: type[BaseModel], data: Any) -> list[Violation]:
 def _violation(details: Any, data: Any) -> Violation:
     path: list[str] = []
     for position, part in enumerate(details["loc"]):
-        # pydantic's path also has the member of a union that it tried, which is not a key of the data.
+        # pydantic's path also includes the member of a union that it tried, which is not a key of the data.
         is_absent_key = details["type"] == MISSING and position == len(details["loc"]) - 1
         is_key = isinstance(data, Mapping) and part in data
         if is_key or (isinstance(data, list | tuple) and isinstance(part, int)):
@@ -128,38 +132,38 @@ def _violation(details: Any, data: Any) -> Violation:
 
 
 def shown_name(name: object) -> str:
-    """Return a name on one line; one that cannot be printed appears as Python would write it."""
+    """Format a name for one line of a message: escape unprintable characters, and truncate it if it is long."""
     text = name if isinstance(name, str) else short(name)
     text = text if text.isprintable() else repr(text)[1:-1]
-    return text if len(text) <= LONGEST_SHOWN else text[: LONGEST_SHOWN - 3] + "..."
+    return text if len(text) <= MAX_CHARS_SHOWN else text[: MAX_CHARS_SHOWN - 3] + "..."
 
 
-LONGEST_SHOWN, MOST_SHOWN, DEEPEST_SHOWN = 80, 40, 6
-MOST_BITS = 8192
-"""The largest size of a number that Python writes in decimal."""
+MAX_CHARS_SHOWN, MAX_ITEMS_SHOWN, MAX_DEPTH_SHOWN = 80, 40, 6
+MAX_DECIMAL_BITS = 8192
+"""Integers with more bits are shown in hexadecimal, because Python limits the length of decimal conversions."""
 
 
 def short(value: Any) -> str:
-    """Return `value` on one line, as it would be written in a scenario."""
+    """Format `value` as one line of YAML, truncated if it is long."""
     try:
-        value = _beginning(value)
+        value = _truncated(value)
         text = yaml.safe_dump(value, default_flow_style=True, width=10_000, allow_unicode=True, sort_keys=False)
-    except (yaml.YAMLError, ValueError):  # also a number with more digits than Python writes
+    except (yaml.YAMLError, ValueError):  # ValueError: an integer with too many digits to print
         text = reprlib.repr(value)
     text = text.removesuffix("...\n").strip()
-    return text if len(text) <= LONGEST_SHOWN else text[: LONGEST_SHOWN - 3] + "..."
+    return text if len(text) <= MAX_CHARS_SHOWN else text[: MAX_CHARS_SHOWN - 3] + "..."
 
 
-def _beginning(value: Any, depth: int = 0) -> Any:
-    """Return the part of `value` to show. The value may be large, or contain itself."""
+def _truncated(value: Any, depth: int = 0) -> Any:
+    """Return the leading part of `value` for display. The value may be very large or contain itself."""
     if isinstance(value, str):
-        return value[: LONGEST_SHOWN + 1]
-    if isinstance(value, int) and value.bit_length() > MOST_BITS:
-        return f"{value:#x}"[: LONGEST_SHOWN + 1]
-    if depth == DEEPEST_SHOWN and isinstance(value, dict | list | tuple):
+        return value[: MAX_CHARS_SHOWN + 1]
+    if isinstance(value, int) and value.bit_length() > MAX_DECIMAL_BITS:
+        return f"{value:#x}"[: MAX_CHARS_SHOWN + 1]
+    if depth == MAX_DEPTH_SHOWN and isinstance(value, dict | list | tuple):
         return "..."
     if isinstance(value, dict):
-        return {key: _beginning(inner, depth + 1) for key, inner in itertools.islice(value.items(), MOST_SHOWN)}
+        return {key: _truncated(inner, depth + 1) for key, inner in itertools.islice(value.items(), MAX_ITEMS_SHOWN)}
     if isinstance(value, list | tuple):
-        return [_beginning(inner, depth + 1) for inner in value[:MOST_SHOWN]]
+        return [_truncated(inner, depth + 1) for inner in value[:MAX_ITEMS_SHOWN]]
     return value

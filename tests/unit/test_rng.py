@@ -27,7 +27,7 @@ DRAWS: dict[str, Draw] = {
 
 
 @pytest.mark.parametrize("draw", DRAWS.values(), ids=DRAWS.keys())
-def test_a_block_goes_on_where_the_last_one_ended(draw):
+def test_a_block_continues_where_the_last_one_ended(draw):
     """Though nothing but the generator's state is kept between them."""
     blocks, generator, size = Blocks(3, Purpose.PEERS, 5), stream(3, Purpose.PEERS, 5), FIRST_BLOCK
     for _ in range(6):

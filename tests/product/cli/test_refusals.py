@@ -1,4 +1,4 @@
-"""Unusual and hostile input is refused at once, with status 2, and leaves no files."""
+"""Unusual and hostile input is rejected at once, with status 2, and leaves no files."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ TEXTS = {
 
 
 @pytest.mark.parametrize("kind", TEXTS)
-def test_a_text_that_stands_for_too_much_is_refused_at_once(kind: str) -> None:
+def test_oversized_yaml_is_rejected_quickly(kind: str) -> None:
     begun_s = time.process_time()
     with pytest.raises(yaml.YAMLError):
         read_yaml(TEXTS[kind])
@@ -55,14 +55,14 @@ def test_a_text_that_stands_for_too_much_is_refused_at_once(kind: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["a\0b", "a\x1bb", "a\ufffeb", "a\u202eb", "a\u2066b", "a\x85b", "a" * 201, "a\nb"])
-def test_a_name_that_has_no_place_in_a_figure_is_refused(name: str) -> None:
+def test_a_name_that_cannot_be_shown_in_a_figure_is_rejected(name: str) -> None:
     with pytest.raises(ScenarioError) as refused:
         scenario(arms={name: BASE["arms"]["arm"]})
     assert str(refused.value).isprintable() or "\n" in str(refused.value)
     assert "\0" not in str(refused.value)
 
 
-def test_a_scenario_that_is_not_a_regular_text_file_is_refused(tmp_path: Path) -> None:
+def test_a_scenario_that_is_not_a_regular_text_file_is_rejected(tmp_path: Path) -> None:
     pipe, large, wide = tmp_path / "pipe", tmp_path / "large", tmp_path / "wide"
     os.mkfifo(pipe)
     with large.open("wb") as file:
@@ -73,7 +73,7 @@ def test_a_scenario_that_is_not_a_regular_text_file_is_refused(tmp_path: Path) -
             gossim.load(path)
 
 
-def test_an_out_that_is_not_utf8_is_refused_and_not_made(tmp_path: Path) -> None:
+def test_an_out_that_is_not_utf8_is_rejected_and_not_made(tmp_path: Path) -> None:
     out = tmp_path / os.fsdecode(b"a\xff")
     for run in (lambda: gossim.run(scenario(), out), lambda: gossim.sweep(scenario(), over={"workers": [2]}, out=out)):
         with pytest.raises(InputError, match="must be in UTF-8"):
@@ -81,7 +81,7 @@ def test_an_out_that_is_not_utf8_is_refused_and_not_made(tmp_path: Path) -> None
     assert not list(tmp_path.iterdir())
 
 
-def test_a_folder_above_one_that_is_missing_is_refused_and_nothing_made(tmp_path: Path) -> None:
+def test_the_parent_of_a_missing_directory_is_rejected_and_nothing_is_created(tmp_path: Path) -> None:
     out = tmp_path / "new" / ".." / "out"
     for write in (
         lambda: gossim.run(scenario(), out),
@@ -121,7 +121,7 @@ def test_names_are_printed_in_any_locale(tmp_path: Path) -> None:
         ("problem.model.dim", 2**62),
     ],
 )
-def test_a_number_that_no_run_can_hold_is_refused_with_its_key(path: str, value: float) -> None:
+def test_a_number_that_no_run_can_hold_is_rejected_with_its_key(path: str, value: float) -> None:
     with pytest.raises(InputError, match=path.rpartition(".dim")[0] or path):
         gossim.run(scenario().override({path: value}), gradients=False)
 
@@ -140,7 +140,7 @@ def test_a_run_in_which_nobody_computes_is_recorded_and_drawn() -> None:
         {"topology": {"name": "edge_list", "file": "edges.csv"}},
     ],
 )
-def test_more_workers_than_are_named_are_refused_without_counting_to_the_last(
+def test_too_many_workers_are_rejected_without_enumerating_them(
     sections: dict[str, Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)

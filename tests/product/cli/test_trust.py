@@ -182,7 +182,7 @@ def test_what_needs_the_module_asks_for_import(here: Path) -> None:
     assert imported(here)
 
 
-def test_the_clock_alone_needs_a_users_model_only_for_its_size(here: Path) -> None:
+def test_a_timing_only_run_needs_a_custom_model_only_for_its_size(here: Path) -> None:
     data = {**DATA, "problem": TINY, "arms": {"push": ARMS["push"]}, "until": {"time_s": 0.3}}
     run = recorded(here, data)
     status, told = command("weights", run)
@@ -199,7 +199,7 @@ def test_the_clock_alone_needs_a_users_model_only_for_its_size(here: Path) -> No
     assert not imported(here)
 
 
-def test_to_run_what_was_opened_is_to_trust_it(here: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_running_an_opened_scenario_trusts_it(here: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     run = recorded(here, DATA)
     opened = Results.open(run)
     changed = opened.scenario.override({"seed": 3})
@@ -263,7 +263,7 @@ def test_run_imports_a_named_module_and_validate_does_not(here: Path) -> None:
     assert imported(here)
 
 
-def test_texts_in_a_csv_are_no_formulas(here: Path) -> None:
+def test_strings_in_a_csv_are_not_formulas(here: Path) -> None:
     arms = dict.fromkeys(("=1+cmd|A0", "+x", "-x", "@x", "x=1"), ARMS["push"])
     described = Scenario.parse({**DATA, "arms": arms, "until": {"time_s": 0.4}})
     gossim.run(described, here / "run")
@@ -275,7 +275,7 @@ def test_texts_in_a_csv_are_no_formulas(here: Path) -> None:
     pd.testing.assert_series_equal(own["eta_a"], exact["eta_a"], check_exact=True)
 
 
-def test_data_of_a_function_are_named_as_unchecked_and_not_refused(tmp_path: Path) -> None:
+def test_data_of_a_function_are_named_as_unchecked_and_not_rejected(tmp_path: Path) -> None:
     problem = {"model": {"name": "logistic"}, "data": {"name": "marking_data:make"}, "batch_size": 4}
     (tmp_path / "marking_data.py").write_text("raise SystemExit")
     (tmp_path / "own.yaml").write_text(yaml.safe_dump({**BASE, "problem": problem}))

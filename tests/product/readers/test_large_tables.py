@@ -40,12 +40,12 @@ def read(file, text):
         "u,y,v",
     ],
 )
-def test_whatever_follows(folder, pretend, more):
+def test_large_and_small_tables_are_read_alike(folder, pretend, more):
     small = read("small.csv", PLAIN + more)
     pretend.limits(bytes_of_a_large_table=0)
     assert read("large.csv", PLAIN + more) == small
 
 
-def test_an_endless_line_is_refused(folder, pretend):
+def test_an_endless_line_is_rejected(folder, pretend):
     pretend.limits(characters_of_a_line=100)
     assert "has a line of 201 characters" in read("long.csv", "x," * 100 + "y")

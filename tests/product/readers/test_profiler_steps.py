@@ -61,7 +61,7 @@ def test_profiles_of_several_ranks_become_one_table(tmp_path: Path) -> None:
     assert all(seconds >= 0.01 for rank, _, seconds in found if rank == 0)
     shown_s = float(re.search(r"rank 0: 3 steps of ([\d.]+)", done.stdout)[1])
     assert 0.99 * min(own[:3]) <= shown_s <= 1.01 * max(own[:3])
-    assert "fast.json: has the process and the steps of slow.json, and is taken for another worker" in done.stderr
+    assert "fast.json: has the same process id and steps as slow.json; read as another worker" in done.stderr
 
 
 @pytest.mark.filterwarnings("ignore:.*Profiler clears events:UserWarning")
@@ -76,7 +76,7 @@ def test_ranks_are_those_that_torch_distributed_has_written(tmp_path: Path) -> N
     assert [rank for rank, *_ in rows(tmp_path / "steps.csv")] == [1, 1, 1]
     wrong = {
         ("0.json.gz", "./0.json.gz"): "0.json.gz: is given twice",
-        ("0.json.gz", "again.json.gz"): "again.json.gz: is of rank 0, and so is 0.json.gz",
+        ("0.json.gz", "again.json.gz"): "again.json.gz: has rank 0, and so does 0.json.gz",
     }
     (tmp_path / "again.json.gz").write_bytes((tmp_path / "0.json.gz").read_bytes())
     for files, message in wrong.items():
@@ -102,22 +102,24 @@ RANK_0 = {"distributedInfo": {"rank": 0, "world_size": 2}}
     [
         (None, "error: a.json: cannot be read: No such file"),
         (b"\xff\xfe", "a.json: cannot be read"),
-        ("rank,seconds\n", "a.json: is no JSON"),
-        ("[" * 100_000, "a.json: is no JSON"),
-        ("[1]", "a.json: is no trace of PyTorch's profiler"),
-        ('{"traceEvents": 1}', "a.json: is no trace of PyTorch's profiler"),
+        ("rank,seconds\n", "a.json: is not valid JSON"),
+        ("[" * 100_000, "a.json: is not valid JSON"),
+        ("[1]", "a.json: is not a trace of PyTorch's profiler"),
+        ('{"traceEvents": 1}', "a.json: is not a trace of PyTorch's profiler"),
         (trace(), "a.json: has no ProfilerStep# event"),
         (trace(event(1, 0.0, cat="gpu_user_annotation")), "a.json: has no ProfilerStep# event"),
         (trace(event(1, 0.0), event(1, 9.0)), "a.json: has step 1 twice"),
         (trace(event(1, 9.0), event(2, 0.0)), "a.json: step 2 begins before step 1 has ended"),
         (trace(event(1, 0.0, dur=0)), "a.json, ProfilerStep#1: dur = '0': must be a number > 0"),
         (trace(event(1, 0.0, dur=None)), "a.json, ProfilerStep#1: dur = 'None': must be a number > 0"),
-        (trace(event(1, 0.0), distributedInfo={"rank": 2, "world_size": 2}), "must say a rank below its world_size"),
-        (trace(event(1, 0.0), distributedInfo=7), "must say a rank below its world_size"),
-        (trace(event(1, 0.0), **RANK_0), "b.json: does not say its rank, and a.json does"),
+        (trace(event(1, 0.0), distributedInfo={"rank": 2, "world_size": 2}), "must have a rank below its world_size"),
+        (trace(event(1, 0.0), distributedInfo=7), "must have a rank below its world_size"),
+        (trace(event(1, 0.0), **RANK_0), "b.json: does not state its rank, but a.json does"),
     ],
 )
-def test_wrong_profiles_are_refused_in_words(tmp_path: Path, content: str | bytes | None, message: str) -> None:
+def test_invalid_profiles_are_rejected_with_a_message(
+    tmp_path: Path, content: str | bytes | None, message: str
+) -> None:
     if content is not None:
         (tmp_path / "a.json").write_bytes(content if isinstance(content, bytes) else content.encode())
     (tmp_path / "b.json").write_text(trace(event(1, 0.0)))
@@ -126,14 +128,14 @@ def test_wrong_profiles_are_refused_in_words(tmp_path: Path, content: str | byte
     assert not (tmp_path / "steps.csv").exists()
 
 
-def test_steps_stand_in_their_order_and_are_the_cpus_unless_the_device_shows_all(tmp_path: Path) -> None:
+def test_steps_are_sorted_and_use_cpu_times_unless_all_have_device_times(tmp_path: Path) -> None:
     on_gpu = event(9, 11.0, 3.0, cat="gpu_user_annotation")
     (tmp_path / "a.json").write_text(trace(event(10, 20.0, 6.0), on_gpu, event(9, 10.0, 5.0), {"ph": "M"}))
     assert gossim_command("import", "kineto", "a.json", "--out", "steps.csv", cwd=tmp_path).returncode == 0
     assert rows(tmp_path / "steps.csv") == [(0, 9, 5e-6), (0, 10, 6e-6)]
 
 
-def test_a_damaged_gzip_file_and_an_unusable_output_are_refused(tmp_path: Path) -> None:
+def test_a_damaged_gzip_file_and_an_unusable_output_are_rejected(tmp_path: Path) -> None:
     (tmp_path / "a.json").write_text(trace(event(1, 0.0)))
     (tmp_path / "a.json.gz").write_bytes(gzip.compress(trace(event(1, 0.0)).encode())[:-9])
     for files, out, message in [
@@ -179,18 +181,18 @@ def test_nvtx_ranges_from_nsys_become_steps(tmp_path: Path) -> None:
         (ranges((":forward", 0, 9)), "a.csv: has no range 'step'; it has forward"),
         (ranges(("step", 0, 9)) + ranges(("step", 99, 9), pid=54).partition("\n")[2], "of 2 threads"),
         (ranges(("step", 0, 9000), ("step", 5000, 9000)), "step 1 begins before step 0 has ended"),
-        (ranges(("step 1", 0, 9), ("step", 50, 9)), "some are numbered and some are not"),
+        (ranges(("step 1", 0, 9), ("step", 50, 9)), "are numbered and some are not"),
         (ranges(("step", 0, 0)), "line 2: Duration (ns) = '0': must be a number > 0"),
     ],
 )
-def test_wrong_files_of_nsys_are_refused(tmp_path: Path, content: str, message: str) -> None:
+def test_wrong_files_of_nsys_are_rejected(tmp_path: Path, content: str, message: str) -> None:
     (tmp_path / "a.csv").write_text(content)
     done = gossim_command("import", "nsys", "a.csv", "--range", "step", "--out", "steps.csv", cwd=tmp_path)
     assert (done.returncode, message in done.stderr) == (2, True), done.stderr
     assert not (tmp_path / "steps.csv").exists()
 
 
-def test_the_range_is_for_nsys(tmp_path: Path) -> None:
+def test_the_range_option_is_only_for_nsys(tmp_path: Path) -> None:
     for arguments, message in [(["nsys"], "is required for nsys"), (["kineto", "--range", "x"], "is only for nsys")]:
         done = gossim_command("import", *arguments, "a", "--out", "steps.csv", cwd=tmp_path)
         assert (done.returncode, message in done.stderr) == (2, True), done.stderr
@@ -219,7 +221,7 @@ def test_steps_take_the_time_of_the_device_if_the_cpu_is_ahead(shown_by, tmp_pat
             events.append(event(step, 9 + 95.0 * step, 95.0, cat="gpu_user_annotation"))
     assert imported(tmp_path, trace(*events)) == ([(0, 0, 95), (0, 1, 95), (0, 2, 95)], "")
     steps, warnings = imported(tmp_path, trace(*events[:3], deviceProperties=[{"id": 0}]))
-    assert (steps[0], "the times are the CPU's" in warnings) == ((0, 0, 65), True)
+    assert (steps[0], "CPU times are used" in warnings) == ((0, 0, 65), True)
 
 
 @pytest.mark.filterwarnings("ignore:.*Profiler clears events:UserWarning")
@@ -238,7 +240,7 @@ def test_two_cycles_of_one_process_are_one_worker(tmp_path):
     assert imported(tmp_path, *files) == ([(0, 2, 6), (0, 7, 5), (1, 2, 5)], "")
 
 
-def test_nsys_gives_the_times_of_the_device_below_the_lines_that_it_logs(tmp_path):
+def test_nsys_device_times_are_read_below_its_log_lines(tmp_path):
     report = (
         "Generating SQLite file a.sqlite from a.nsys-rep\nProcessing [a.sqlite] with [nvtx_gpu_proj_trace.py]...\n\n"
         "Name,Projected Start (ns),Projected Duration (ns),Orig Start (ns),Orig Duration (ns),PID,TID\n"

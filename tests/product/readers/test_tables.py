@@ -87,7 +87,8 @@ def test_a_table_means_the_same_however_it_is_saved(kind):
     ("matrix", "from/to,EU,NA,AS\nNA,0.01,,0.02\nEU,,0.03,0.04\nAS,0.06,0.05,\n", ""),
     ("matrix", "Latency (ms)\n- 10 20\n30 - 40\n50 60 -\n", "is read as milliseconds"),
     ("matrix", "dst,b,a,c\nsrc,,,\na,10ms,,20ms\nb,,30ms,40ms\nc,60ms,50ms,\nSource: own\n", "is read as milliseconds"),
-    ("matrix", ",a,b,c,Mean\na,0,.01,.02,1\nb,.03,0,.04,1\nc,.05,.06,0,1\nMean,1,1,1,1\n", "the column 'Mean' sums up"),
+    ("matrix", ",a,b,c,Mean\na,0,.01,.02,1\nb,.03,0,.04,1\nc,.05,.06,0,1\nMean,1,1,1,1\n",
+     "the column 'Mean' is a summary"),
     ("matrix", "# every 100 ms\n0 0,01 0,02\n0,03 0 0,04\n0,05 0,06 0\n", ""),
     ("empirical", "step,seconds\n0,0.25 # cold\n#1,40\n1,0.5\n2,0.05\n", "line 3: rows that begin like this"),
     ("empirical", "host,seconds\n//a,0.25\nb,0.5\nmax,0.05\n", "are read as values, not as comments"),
@@ -97,11 +98,11 @@ def test_a_table_means_the_same_however_it_is_saved(kind):
     ("edges", "0 1 {}\n1 2 {}\n", ""),
     ("edges", "% sym unweighted\n0 1\n1 2\n", ""),
     ("edges", ",source,target\n0,0,1\n1,1,2\n", ""),
-    ("edges", "Source;Target;Weight\n0;1;2\n1.0;2.0;0\n", "line 2: what follows the two workers is not used"),
+    ("edges", "Source;Target;Weight\n0;1;2\n1.0;2.0;0\n", "line 2: columns after the two workers are not used"),
     ("outages", "Rank,Down (ms),Up (ms)\n0.0,50,250\n1.0,500,\n", ""),
     ("outages", "worker,down,up\n,ms,ms\n0,50,250\n1,500,\n", ""),
     ("measured", "Operation,Workers,size (kB),time_us\nAll-Reduce,3,0.1,250000\ngather,3,0.1,7\n", "line 3: Operation"),
-    ("empirical", "step,seconds\n0,0.25\n1,0.5\n2,0.05\nTotal,0.8\n", "line 5: the row 'Total' sums up others"),
+    ("empirical", "step,seconds\n0,0.25\n1,0.5\n2,0.05\nTotal,0.8\n", "line 5: the row 'Total' is a summary"),
     ("empirical", "# seconds\n0,25\n0,5\n0,05\n", ""),
 ])  # fmt: skip
 def test_labels_units_and_sums_are_not_taken_for_values(kind, content, said):
@@ -111,38 +112,38 @@ def test_labels_units_and_sums_are_not_taken_for_values(kind, content, said):
 
 
 @pytest.mark.parametrize(("kind", "content", "said"), [
-    ("matrix", "0,82.3,9\n82.3,0,9\n9,9,0\n", "states no unit, so 82.3 is read as seconds; say `unit: ms`"),
-    ("matrix", "RTT in ms\n0,8,9\n8,0,9\n9,9,0\n", "seems to have round trips, and is read as one way"),
+    ("matrix", "0,82.3,9\n82.3,0,9\n9,9,0\n", "states no unit, so 82.3 is read as seconds; write `unit: ms`"),
+    ("matrix", "RTT in ms\n0,8,9\n8,0,9\n9,9,0\n", "seems to hold round-trip times but is read as one-way"),
     ("empirical", "seconds\n1\n2.1\n3\n4.2\n5\n", "seconds grows from row to row"),
     ("empirical", "seconds\n2\n1\n2\n5\n", "line 5: seconds = 5: is the sum of the rows above it"),
-    ("empirical", "phase,seconds\nforward,1\nbackward,2\n", "phase tells forward from backward"),
+    ("empirical", "phase,seconds\nforward,1\nbackward,2\n", "phase separates forward from backward"),
     ("empirical", "step,seconds\n0,1\n1,2\n0,1\n", "line 4: step = 0: is in line 2 too"),
     ("empirical", "step;seconds\n0;1,250\n", "line 2: seconds = '1,250' is read as 1.25, not as 1250"),
 ])  # fmt: skip
-def test_a_doubt_is_a_warning(kind, content, said):
+def test_doubtful_tables_cause_a_warning(kind, content, said):
     assert said in described(kind, content)[1]
 
 
 @pytest.mark.parametrize(("kind", "content", "said"), [
     ("outages", "worker,down_s,up_s\n0,1,25,\n", "line 2: .* 1,25 may be the number 1.25, or two cells"),
-    ("replay", "rank,seconds\n0,0,0.5\n1,1,0.5\n2,2,0.5\n", "line 2: has 3 cells, and the header has 2"),
+    ("replay", "rank,seconds\n0,0,0.5\n1,1,0.5\n2,2,0.5\n", "line 2: has 3 cells, but the header has 2"),
     ("empirical", "step;seconds\n0;0,5\n1;1.250\n2;0.5\n", "line 3: seconds = '1.250': may be 1.25 or 1250"),
     ("empirical", "seconds\n1\nseconds\n2\n", "line 3: is the header again"),
-    ("empirical", b"PK\x03\x04\x00\x00", "is no text; save a workbook as CSV"),
-    ("empirical", "step loss seconds memory\n0      0.5 900\n", "line 2: has 3 cells, and the header has 4"),
-    ("empirical", "step,seconds\n0,5 ms\n", "states another unit than seconds: ms"),
-    ("matrix", "src,dst,ms\n0,1,5\n0,2,6\n1,2,7\n", "lists pairs, and must have a row for each sender"),
+    ("empirical", b"PK\x03\x04\x00\x00", "is not a text file; save a workbook as CSV"),
+    ("empirical", "step loss seconds memory\n0      0.5 900\n", "line 2: has 3 cells, but the header has 4"),
+    ("empirical", "step,seconds\n0,5 ms\n", "states a unit other than seconds: ms"),
+    ("matrix", "src,dst,ms\n0,1,5\n0,2,6\n1,2,7\n", "lists pairs, but must have a row for each sender"),
     ("edges", "1 2\n2 3\n", "are they numbered from 1 here"),
     ("edges", "0 1 2\n1 2\n", "line 1: '0 1 2': may be a link and its weight, or a worker and its neighbours"),
-    ("matrix", ",1,2\n1,,3\n2,3,\n", "line 1: may number 2 workers, or be the first row of 3"),
+    ("matrix", ",1,2\n1,,3\n2,3,\n", "line 1: may be the labels of 2 workers, or the first of 3 rows"),
 ])  # fmt: skip
-def test_what_has_two_readings_is_refused(kind, content, said):
+def test_ambiguous_tables_are_rejected(kind, content, said):
     with pytest.raises(ScenarioError, match=said):
         described(kind, content)
 
 
 @pytest.mark.parametrize("name", ["t.csv", "~/t.csv"])
-def test_a_file_is_found_beside_its_scenario_and_at_home(name, tmp_path, monkeypatch):
+def test_a_file_is_found_next_to_its_scenario_and_in_the_home_directory(name, tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path))
     data = {**BASE, "workers": 2, "network": LINKS | {"latency_s": {"matrix": name, "unit": "ms"}}}
     written(tmp_path, {"s.yaml": write_yaml(data), "t.csv": "0,80\n90,0\n"})

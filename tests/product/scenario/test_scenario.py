@@ -38,11 +38,11 @@ MISTAKES = [
     ("workrs", 8, "workrs = 8: unknown key; did you mean 'workers'?"),
     ("sweeps", {}, "sweeps = {}: unknown key; did you mean 'sweep'?"),
     ("optimizer.momentun", 0.9, "optimizer.momentun = 0.9: unknown key; did you mean 'momentum'?"),
-    ("workers", 0, "workers = 0: must be a whole number >= 1"),
-    ("workers", 2.5, "workers = 2.5: must be a whole number"),
-    ("workers", True, "workers = true: must be a whole number"),
-    ("workers", "8", "workers = '8': must be a whole number"),
-    ("seed", -1, "seed = -1: must be a whole number from 0 to"),
+    ("workers", 0, "workers = 0: must be an integer >= 1"),
+    ("workers", 2.5, "workers = 2.5: must be an integer"),
+    ("workers", True, "workers = true: must be an integer"),
+    ("workers", "8", "workers = '8': must be an integer"),
+    ("seed", -1, "seed = -1: must be an integer from 0 to"),
     ("optimizer.learning_rate", float("nan"), "optimizer.learning_rate = .nan: must be finite"),
     ("optimizer.learning_rate", "fast", "optimizer.learning_rate = fast: must be a number"),
     ("optimizer.learning_rate", -0.1, "optimizer.learning_rate = -0.1: must be >= 0"),
@@ -116,7 +116,7 @@ MISTAKES = [
         {"name": "mpl", "hidden": [3]},
         "problem.model.name = mpl: unknown name; did you mean 'mlp'?",
     ),
-    ("problem.model", {"hidden": [3]}, "problem.model = {hidden: [3]}: must be a mapping that says by its `name`"),
+    ("problem.model", {"hidden": [3]}, "problem.model = {hidden: [3]}: must be a mapping with the key `name`"),
     ("problem.model", {"name": "mlp"}, "problem.model.hidden: is required"),
     ("problem.model", {"name": "logistic"}, "problem.data: is required by the model 'logistic'"),
     ("problem.data", {"name": "digits"}, "the model 'quadratic' has none; leave it out"),
@@ -130,9 +130,9 @@ MISTAKES = [
     ("arms.other", {}, "arms.other.algorithm: is required"),
     ("arms.other", 3, "arms.other = 3: must be a mapping with an `algorithm`"),
     ("arms", {}, "arms = {}: must be a mapping with at least one arm"),
-    ("title", "x\ud800y", 'title = "x\\uD800y": must be a text that UTF-8 can write, without lone surrogates'),
-    ("arms.a\ud800", {"algorithm": {"name": "sgd"}}, "must be a text without $, [, ], \\, line breaks and surrogates"),
-    ("arms.arm.workers", 1.5, "arms.arm.workers = 1.5: must be a whole number"),
+    ("title", "x\ud800y", 'title = "x\\uD800y": must be a string of at most 1,000 characters, without lone surrogates'),
+    ("arms.a\ud800", {"algorithm": {"name": "sgd"}}, "must be a string without $, [, ], \\, line breaks, surrogates"),
+    ("arms.arm.workers", 1.5, "arms.arm.workers = 1.5: must be an integer"),
     ("arms.arm.seed", 3, "arms.arm.seed = 3: unknown key"),
 ]
 
@@ -184,7 +184,7 @@ def test_a_scenario_is_a_mapping(data: Any) -> None:
         ("!!python/object:os.system {}", "not valid YAML: could not determine a constructor"),
     ],
 )
-def test_broken_yaml_is_refused_with_its_place(tmp_path: Path, text: str, message: str) -> None:
+def test_broken_yaml_is_rejected_with_its_place(tmp_path: Path, text: str, message: str) -> None:
     path = tmp_path / "broken.yaml"
     path.write_text(text)
     with pytest.raises(ScenarioError, match="broken.yaml: 1 problem") as caught:
@@ -192,13 +192,13 @@ def test_broken_yaml_is_refused_with_its_place(tmp_path: Path, text: str, messag
     assert message in str(caught.value)
 
 
-def test_unreadable_scenario_files_are_refused(tmp_path: Path) -> None:
+def test_unreadable_scenario_files_are_rejected(tmp_path: Path) -> None:
     with pytest.raises(ScenarioError, match="cannot be read: No such file"):
         load(tmp_path / "absent.yaml")
     with pytest.raises(ScenarioError, match="cannot be read: Is a directory"):
         load(tmp_path)
     (tmp_path / "latin.yaml").write_bytes(b"title: \xe9t\xe9")
-    with pytest.raises(ScenarioError, match="is not a text in UTF-8"):
+    with pytest.raises(ScenarioError, match="is not UTF-8 text"):
         load(tmp_path / "latin.yaml")
 
 
@@ -212,7 +212,7 @@ def test_unreadable_scenario_files_are_refused(tmp_path: Path) -> None:
         ("0x1F", 31), ("-", None),
     ],
 )  # fmt: skip
-def test_numbers_as_people_write_them(text: str, value: Any) -> None:
+def test_common_number_formats_are_parsed(text: str, value: Any) -> None:
     if text == "-":
         assert read_yaml(text) == [None]
     else:
@@ -222,7 +222,7 @@ def test_numbers_as_people_write_them(text: str, value: Any) -> None:
 
 
 @given(st.floats(allow_nan=False) | st.integers() | st.text("01.e-+:#_ xnoy~'\"\n\t\0\x85\u2028\ufeffé😀", max_size=8))
-def test_yaml_gives_back_what_was_written(value: Any) -> None:
+def test_yaml_round_trips(value: Any) -> None:
     assert read_yaml(write_yaml({"key": value})) == {"key": value}
 
 
@@ -344,7 +344,7 @@ def test_an_override_is_a_change_of_the_file(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("title", ["1e3", "yes", "010", "null", "a: b", "# no", "[x]", "1:30", "", "- 1", "\u00e9"])
-def test_titles_and_arm_names_that_look_like_other_values_stay_texts(title: str) -> None:
+def test_titles_and_arm_names_that_look_like_other_values_stay_strings(title: str) -> None:
     data = changed("title", title)
     if title and "[" not in title:
         data["arms"][title] = {"algorithm": {"name": "sgd"}}
@@ -355,16 +355,16 @@ def test_titles_and_arm_names_that_look_like_other_values_stay_texts(title: str)
     assert set(again.arms) == set(first.arms)
 
 
-def test_arm_names_that_cannot_be_shown_are_refused() -> None:
+def test_arm_names_that_cannot_be_shown_are_rejected() -> None:
     for name in ("a$b", "[bold]x", "", 3, True):
-        with pytest.raises(ScenarioError, match="must be a text without"):
+        with pytest.raises(ScenarioError, match="must be a string without"):
             Scenario.parse({**copy.deepcopy(BASE), "arms": {name: {"algorithm": {"name": "sgd"}}}})
 
 
-def test_a_target_that_the_model_does_not_measure_is_refused() -> None:
-    with pytest.raises(ScenarioError, match="target.test_accuracy = 0.9: the model 'quadratic' has none"):
+def test_a_target_that_the_model_does_not_measure_is_rejected() -> None:
+    with pytest.raises(ScenarioError, match="target.test_accuracy = 0.9: the model 'quadratic' has no such measure"):
         scenario(target={"test_accuracy": 0.9})
-    with pytest.raises(ScenarioError, match="target.test_loss = 0.9: the model 'noise' has none"):
+    with pytest.raises(ScenarioError, match="target.test_loss = 0.9: the model 'noise' has no such measure"):
         scenario(target={"test_loss": 0.9}, problem={"model": {"name": "noise", "dim": 3}})
 
 
@@ -405,7 +405,7 @@ def test_yaml_merge_keys_are_read() -> None:
         ),
     ],
 )
-def test_settings_that_an_algorithm_cannot_run_are_refused(sections: dict[str, Any], message: str) -> None:
+def test_settings_that_an_algorithm_cannot_run_are_rejected(sections: dict[str, Any], message: str) -> None:
     with pytest.raises(ScenarioError, match=message):
         scenario(**sections)
 
@@ -429,6 +429,6 @@ def test_another_schema_version_is_the_only_error_reported(version: int) -> None
 
 
 @pytest.mark.parametrize("version", ["1", 1.5, True, None, [1]])
-def test_a_schema_version_is_a_whole_number(version: Any) -> None:
-    with pytest.raises(ScenarioError, match="schema_version.*: must be a whole number"):
+def test_a_schema_version_is_an_integer(version: Any) -> None:
+    with pytest.raises(ScenarioError, match="schema_version.*: must be an integer"):
         scenario(schema_version=version)

@@ -79,16 +79,16 @@ def test_one_dictionary_at_two_places_of_a_scenario_from_python() -> None:
     assert push == {"name": "gosgd_push", "push_probability": 0.1}
 
 
-def test_aliases_that_stand_for_too_much_are_refused_before_they_are_copied(tmp_path: Path) -> None:
+def test_alias_bombs_are_rejected_before_they_are_expanded(tmp_path: Path) -> None:
     file, begun_s = tmp_path / "bomb.yaml", time.process_time()
     lines = [f"a{n}: &a{n} {{{', '.join(f'k{k}: *a{n - 1}' for k in range(10))}}}" for n in range(1, 30)]
     file.write_text("a0: &a0 {k: 1}\n" + "\n".join(lines))
-    with pytest.raises(InputError, match="more than 50,000 values, those that aliases repeat included"):
+    with pytest.raises(InputError, match="more than 50,000 values, including those repeated by aliases"):
         load(file)
     assert time.process_time() - begun_s < UNIT_S
 
 
-def test_a_list_that_contains_itself_is_refused() -> None:
+def test_a_list_that_contains_itself_is_rejected() -> None:
     itself: list[Any] = []
     itself.append(itself)
     for data in ({**BASE, "sweep": {"workers": itself}}, {**BASE, "compute": itself, "sweep": {"workers": [2]}}):

@@ -18,7 +18,7 @@ SGD = {"algorithm": {"name": "sgd"}}
 ALL_PINNED = {"one": {**SGD, "optimizer": {"learning_rate": 0.1}}, "two": {**SGD, "optimizer": {"learning_rate": 0.2}}}
 
 
-def test_a_whole_number_may_have_an_exponent() -> None:
+def test_an_integer_may_have_an_exponent() -> None:
     text = """
     {workers: 4e0, seed: 2.0, repeats: 1e1, until: {gradient_steps: 1e3},
      network: {latency_s: 0, bandwidth_bytes_per_s: null, message_bytes: 1.4e10},
@@ -35,31 +35,31 @@ def test_a_whole_number_may_have_an_exponent() -> None:
 
 @pytest.mark.parametrize("value", [1.5, 1e17, float("inf"), float("nan"), "3", True, "1_0"])
 @pytest.mark.parametrize("key", ["workers", "repeats", "seed", "until.gradient_steps"])
-def test_numbers_that_are_not_whole_are_refused(key: str, value: Any) -> None:
+def test_non_integers_are_rejected(key: str, value: Any) -> None:
     sections = {"until": {"gradient_steps": value}} if "." in key else {key: value}
-    with pytest.raises(ScenarioError, match=f"{key} = .*: must be a whole number"):
+    with pytest.raises(ScenarioError, match=f"{key} = .*: must be an integer"):
         scenario(**sections)
 
 
 CELLS = [
-    ("worker,seconds\n0,1,5\n", "line 2: has 3 cells, and the header has 2; 1,5 may be the number 1.5"),
-    ("seconds,worker\n1,2\n1,2,3\n", "line 3: has 3 cells, and the header has 2"),
+    ("worker,seconds\n0,1,5\n", "line 2: has 3 cells, but the header has 2; 1,5 may be the number 1.5"),
+    ("seconds,worker\n1,2\n1,2,3\n", "line 3: has 3 cells, but the header has 2"),
     ("seconds,seconds\n1,2\n", "has 2 columns 'seconds'; which one do you mean?"),
     ('worker,seconds\n0,"1,500"\n', "line 2: seconds = '1,500': may be 1.5 or 1500"),
-    ('seconds\n"1"5\n', "line 2: is no CSV"),
-    ('seconds\n"1\n2\n', "is no CSV"),
+    ('seconds\n"1"5\n', "line 2: is not valid CSV"),
+    ('seconds\n"1\n2\n', "is not valid CSV"),
     ("seconds\n1_000\n", "line 2: seconds = '1_000': must be a number > 0"),
     ("seconds\n1e400\n", "line 2: seconds = '1e400': must be a number > 0"),
     ("seconds\nnan\n", "line 2: seconds = 'nan': must be a number > 0"),
     ("seconds\n1 s\n2\n", "line 2: seconds = '1 s': must be a number > 0"),
     ("worker,seconds\n\n\n1,\n", "line 4: seconds = '': must be a number > 0"),
     ("time;worker\n1;2\n", "has no column 'seconds'"),
-    ("0.102\n0.11\n", "line 1: has only numbers (0.102), and must be a header that names the columns"),
+    ("0.102\n0.11\n", "line 1: has only numbers (0.102), but must be a header that names the columns"),
 ]
 
 
 @pytest.mark.parametrize(("content", "message"), CELLS)
-def test_bad_cells_of_a_file_are_refused_with_their_line(content: str, message: str, tmp_path: Path) -> None:
+def test_bad_cells_of_a_file_are_rejected_with_their_line(content: str, message: str, tmp_path: Path) -> None:
     path = tmp_path / "times.csv"
     path.write_text(content)
     with pytest.raises(ScenarioError) as caught:
@@ -73,7 +73,7 @@ def test_an_incomplete_row_is_not_read_as_a_permanent_outage(tmp_path: Path) -> 
     path.write_text("worker,down_s,up_s\n1,5,\n")
     assert scenario(faults=[fault]).faults
     path.write_text("worker,down_s,up_s\n1,5\n")
-    with pytest.raises(ScenarioError, match="line 2: has 2 cells, and the header has 3"):
+    with pytest.raises(ScenarioError, match="line 2: has 2 cells, but the header has 3"):
         scenario(faults=[fault])
 
 
@@ -84,10 +84,10 @@ def test_lines_are_counted_as_editors_do(tmp_path: Path) -> None:
         scenario(workers=2, network={"latency_s": {"matrix": str(path)}, "bandwidth_bytes_per_s": None})
 
 
-def test_a_change_that_every_arm_keeps_out_is_refused() -> None:
+def test_a_change_that_every_arm_overrides_is_rejected() -> None:
     base = scenario(arms=ALL_PINNED)
     for path, value in [("optimizer.learning_rate", 0.7), ("optimizer", {"learning_rate": 0.7})]:
-        with pytest.raises(ScenarioError, match=f"{path} = .*: has no effect: every arm has its own"):
+        with pytest.raises(ScenarioError, match=f"{path} = .*: has no effect: every arm overrides it"):
             base.override({path: value, "workers": 2})
     assert base.override({"optimizer.learning_rate": 0.05}) == base  # it is that already
     assert present(base.override({"arms.one.optimizer.learning_rate": 0.7}).arms["one"].optimizer).learning_rate == 0.7
@@ -97,25 +97,27 @@ def test_a_change_that_every_arm_keeps_out_is_refused() -> None:
     assert base.override({"title": "other", "seed": 7, "dtype": "float32"}).arms["one"].dtype == "float32"
 
 
-def test_a_part_of_a_value_without_parts_cannot_be_set() -> None:
+def test_a_key_inside_a_scalar_cannot_be_set() -> None:
     base = scenario(topology="ring")
     for path, rule in [("topology.degree", "'topology' is ring"), ("network.latency_s.scale", "'latency_s' is 0.01")]:
-        with pytest.raises(ScenarioError, match=f"{path} = 3: {rule}, which has no parts; set it as a whole"):
+        with pytest.raises(ScenarioError, match=f"{path} = 3: {rule}, not a mapping or a list; set it as a whole"):
             base.override({path: 3})
     assert base.override({"compute.time_s.scale": 3}).compute.model_dump()["time_s"]["scale"] == 3
     assert present(base.override({"target.test_loss": 2}).target).test_loss == 2
 
 
 @pytest.mark.parametrize("item", ["churn", 3, None, 0.5, True])
-def test_an_item_of_a_list_that_has_no_parts_is_set_as_a_whole(item: object) -> None:
-    with pytest.raises(ScenarioError, match=r"faults\.0\.at_s = 3: '0' is .*, which has no parts; set it as a whole"):
+def test_a_scalar_list_item_is_set_as_a_whole(item: object) -> None:
+    with pytest.raises(
+        ScenarioError, match=r"faults\.0\.at_s = 3: '0' is .*, not a mapping or a list; set it as a whole"
+    ):
         set_at({"faults": [item]}, "faults.0.at_s", 3, "a.yaml")
 
 
-def test_points_of_a_sweep_that_are_the_same_run_are_refused() -> None:
+def test_points_of_a_sweep_that_are_the_same_run_are_rejected() -> None:
     data = {**copy.deepcopy(BASE), "arms": ALL_PINNED}
     rule = (
-        "sweep: optimizer.learning_rate = 0.3 and optimizer.learning_rate = 0.4 are the same run: every arm has its own"
+        "sweep: optimizer.learning_rate = 0.3 and optimizer.learning_rate = 0.4 are the same run: every arm overrides"
     )
     with pytest.raises(ScenarioError, match=rule):
         sweep_of({**data, "sweep": {"optimizer.learning_rate": [0.3, 0.4]}})

@@ -35,7 +35,7 @@ def test_the_points_of_a_sweep_are_numbers():
     ("network.message_bytes=100 mb", "may be 100 Mbit (bits) or 100 MB (bytes)"),
     ("network.latency_s=5 m", "may be 5 ms (milliseconds) or 5 min (minutes)"),
     ("network.latency_s=1,500 ms", "may be 1.500 ms or 1500 ms"),
-    ("network.latency_s=5 MB", "'MB' is no unit of time"),
+    ("network.latency_s=5 MB", "'MB' is not a unit of time"),
     ("network.latency_ms=5", "write `latency_s: 5 ms`"),
     ("network.bandwidth_mbps=100", "write `bandwidth_bytes_per_s: 100 Mbit/s`"),
     ("network.bandwidth=100", "'bandwidth_bytes_per_s' takes bytes per second"),
@@ -48,12 +48,12 @@ def test_the_points_of_a_sweep_are_numbers():
     ("dtype=float16", "; valid: "),
     ("workers = 0", "workers = 0: must be"),
 ])  # fmt: skip
-def test_a_refusal_says_how_to_write_what_was_meant(change, said, folder):
+def test_an_error_shows_how_to_write_the_intended_value(change, said, folder):
     status, message = command("run", ROOT / "scenarios" / "straggler.yaml", "--set", change)
     assert (status, said in message) == (2, True), message
 
 
-def test_an_empty_limit_in_a_file_and_a_missing_ending_are_named(folder):
+def test_an_empty_limit_and_a_missing_file_suffix_are_reported(folder):
     (folder / "exp.yaml").write_text("network:\n  bandwidth_bytes_per_s:\n")
     assert "did you mean exp.yaml?" in command("validate", "exp")[1]
     assert "line 2: bandwidth_bytes_per_s is empty; for no limit, write null" in command("validate", "exp.yaml")[1]

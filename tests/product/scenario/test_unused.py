@@ -1,4 +1,4 @@
-"""Settings for workers that no arm has are refused, and so are fractions that choose no worker. If only some arms
+"""Settings for workers that no arm has are rejected, and so are fractions that choose no worker. If only some arms
 cannot use a setting, it causes a warning.
 """
 
@@ -59,8 +59,8 @@ def ruled(path: str, rule: dict[str, Any], **more: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize(("path", "rule"), RULES)
-def test_a_fraction_that_chooses_no_worker_of_any_arm_is_refused(path: str, rule: dict[str, Any]) -> None:
-    message = f"{path}.fraction = 0.05: chooses none of the workers of "
+def test_a_fraction_that_chooses_no_worker_of_any_arm_is_rejected(path: str, rule: dict[str, Any]) -> None:
+    message = f"{path}.fraction = 0.05: selects none of the workers of "
     for data in (ruled(path, rule, workers=8), ruled(path, rule, arms=arms(4, 8, 9))):
         with pytest.raises(ScenarioError) as caught:
             Scenario.parse(data)
@@ -72,9 +72,9 @@ def test_a_fraction_that_chooses_no_worker_of_any_arm_is_refused(path: str, rule
     assert not Scenario.parse(ruled(path, rule, workers=10)).warnings
 
 
-def test_a_fraction_of_a_single_arm_that_chooses_no_worker_is_refused() -> None:
+def test_a_fraction_of_a_single_arm_that_chooses_no_worker_is_rejected() -> None:
     own = {"few": {**PUSH, "compute": {"stragglers": [{"fraction": 0.05, "factor": 2}]}}, "all": PUSH}
-    with pytest.raises(ScenarioError, match="arms.few.compute.stragglers.0.fraction = 0.05: chooses none"):
+    with pytest.raises(ScenarioError, match="arms.few.compute.stragglers.0.fraction = 0.05: selects none"):
         scenario(arms=own)
 
 
@@ -83,14 +83,14 @@ def test_an_empty_list_chooses_nobody(path: str, rule: dict[str, Any]) -> None:
     nobody = {key: value for key, value in rule.items() if key != "fraction"} | {"workers": []}
     with pytest.raises(ScenarioError) as caught:
         Scenario.parse(ruled(path, nobody))
-    assert caught.value.problems == [f"{path}.workers = []: chooses none of the workers of any arm"]
+    assert caught.value.problems == [f"{path}.workers = []: selects none of the workers of any arm"]
     # Numbers that only a larger arm has are no mistake, and those that none has are.
     last = nobody | {"workers": [7]}
     assert not Scenario.parse(ruled(path, last, workers=8, arms=arms(4, 8))).warnings
-    with pytest.raises(ScenarioError, match=r"workers = \[7\]: chooses none of the workers of any arm"):
+    with pytest.raises(ScenarioError, match=r"workers = \[7\]: selects none of the workers of any arm"):
         Scenario.parse(ruled(path, last, workers=8, arms=arms(4, 5)))
     section = {"faults": [nobody]} if path.startswith("faults") else {"compute": {"stragglers": [nobody]}}
-    with pytest.raises(ScenarioError, match=rf"arms.none.{path}.workers = \[\]: chooses none"):
+    with pytest.raises(ScenarioError, match=rf"arms.none.{path}.workers = \[\]: selects none"):
         Scenario.parse({**copy.deepcopy(BASE), "arms": {"none": {**PUSH, **section}, "all": PUSH}})
 
 
@@ -111,7 +111,7 @@ def test_an_outage_file_without_the_chosen_workers_causes_a_warning(tmp_path: Pa
     assert scenario(until={"gradient_steps": 9}, faults=[fault | {"workers": [0]}]).warnings
 
 
-def test_an_empty_region_is_refused() -> None:
+def test_an_empty_region_is_rejected() -> None:
     regions = {"regions": [[0, 1, 2, 3], []], "within_s": 0.1, "between_s": 1}
     with pytest.raises(ScenarioError, match=r"network.latency_s = .*: a region has no worker"):
         scenario(network={"latency_s": regions, "bandwidth_bytes_per_s": None})
@@ -160,16 +160,16 @@ def test_a_shared_topology_may_concern_only_some_arms() -> None:
     assert not scenario(topology="ring", arms=arms).warnings
 
 
-def test_a_fraction_that_chooses_no_worker_in_a_whole_sweep_is_refused(tmp_path: Path) -> None:
+def test_a_fraction_that_chooses_no_worker_in_a_whole_sweep_is_rejected(tmp_path: Path) -> None:
     path, rule = RULES[0]
     rows = sweep_of(ruled(path, rule, sweep={"workers": [8, 9]}, unused="warn")).warnings
-    assert rows == [f"{path}.fraction = 0.05: chooses none of the workers of any arm"]
-    with pytest.raises(ScenarioError, match="chooses none of the workers of any arm"):
+    assert rows == [f"{path}.fraction = 0.05: selects none of the workers of any arm"]
+    with pytest.raises(ScenarioError, match="selects none of the workers of any arm"):
         sweep_of(ruled(path, rule, sweep={"workers": [8, 9]}))
-    with pytest.raises(ScenarioError, match="chooses none of the workers of any arm"):
+    with pytest.raises(ScenarioError, match="selects none of the workers of any arm"):
         sweep_of(ruled(path, rule, workers=8, sweep={f"{path}.fraction": [0.05, 0.5]}))
     some = sweep_of(ruled(path, rule, sweep={"workers": [8, 20]}))
-    assert some.warnings == [f"{path}.fraction = 0.05: chooses none of the workers of any arm (at workers = 8)"]
+    assert some.warnings == [f"{path}.fraction = 0.05: selects none of the workers of any arm (at workers = 8)"]
     for point in some.points:  # a point's file is run again as it is
         assert Scenario.parse(read_yaml(point.scenario.to_yaml())) == point.scenario
 
@@ -231,7 +231,7 @@ FILES: list[tuple[str, str, dict[str, Any], str]] = [
 
 
 @pytest.mark.parametrize(("name", "content", "sections", "message"), FILES)
-def test_settings_for_workers_that_no_arm_has_are_refused(
+def test_settings_for_workers_that_no_arm_has_are_rejected(
     name: str, content: str, sections: dict[str, Any], message: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -261,7 +261,7 @@ def test_a_server_is_a_node_after_the_last_worker(tmp_path: Path) -> None:
     assert scenario(network=network, algorithm={"name": "downpour"}).arms["arm"].nodes == 5
 
 
-def test_numbers_that_only_the_shared_section_has_are_warned_of() -> None:
+def test_workers_that_only_the_shared_section_has_cause_a_warning() -> None:
     data = {**copy.deepcopy(BASE), "compute": {"time_s": 1, "stragglers": [{"workers": [0, 3], "factor": 2}]}}
     parsed = Scenario.parse({**data, "arms": arms(2, 3)})
     assert parsed.warnings == ["compute.stragglers.0.workers.1 = 3: no arm has that worker"]
@@ -276,7 +276,7 @@ def test_warnings_are_shown(tmp_path: Path, caplog: pytest.LogCaptureFixture) ->
     data["network"]["message_bytes"] = 10
     file = tmp_path / "some.yaml"
     file.write_text(write_yaml(data))
-    told = f"warning: {path}.fraction = 0.05: chooses none of the workers of arm of4\n"
+    told = f"warning: {path}.fraction = 0.05: selects none of the workers of arm of4\n"
     for command in ("validate", "run"):
         done = gossim_command(command, file, cwd=tmp_path)
         assert (done.returncode, done.stderr.startswith(told)) == (0, True), done.stderr

@@ -55,7 +55,7 @@ def test_a_file_is_written_whole_or_not_at_all(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("kind", ["kineto", "nsys"])
-def test_a_profile_that_is_a_device_is_refused(kind, tmp_path):
+def test_a_profile_that_is_a_device_is_rejected(kind, tmp_path):
     status, told = command(
         "import", kind, os.devnull, "--out", tmp_path / "steps.csv", *["--range", "step"] * (kind == "nsys")
     )

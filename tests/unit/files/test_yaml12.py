@@ -1,4 +1,4 @@
-"""Both of PyYAML's parsers give the same values, and refuse the same texts; what only YAML 1.1 reads is refused."""
+"""Both of PyYAML's parsers give the same values, and reject the same texts; what only YAML 1.1 reads is rejected."""
 
 from __future__ import annotations
 
@@ -32,13 +32,13 @@ def test_the_parser_in_c_changes_no_value(pretend):
     [
         ("{<<: {a: 1}, <<: {a: 2}}", r"the key '<<' occurs twice; to merge several mappings, write <<: \[\*a, \*b\]"),
         ("<<: {a: 1, a: 2}", "the key 'a' occurs twice"),
-        ('!!float "1:10"', "'1:10' is no float in YAML 1.2"),  # 70 in YAML 1.1
-        ("!!int 1_0", "'1_0' is no int"),
-        ("!!bool yes", "'yes' is no bool"),
-        ("!!null x", "'x' is no null"),
+        ('!!float "1:10"', "'1:10' is not a valid float in YAML 1.2"),  # 70 in YAML 1.1
+        ("!!int 1_0", "'1_0' is not a valid int"),
+        ("!!bool yes", "'yes' is not a valid bool"),
+        ("!!null x", "'x' is not a valid null"),
     ],
 )
-def test_what_only_yaml_11_reads_and_equal_keys_are_refused(text: str, said: str) -> None:
+def test_yaml_11_forms_and_duplicate_keys_are_rejected(text: str, said: str) -> None:
     with pytest.raises(yaml.YAMLError, match=said):
         yaml12.read(text)
 
@@ -50,7 +50,7 @@ def test_merged_mappings_may_have_the_same_keys() -> None:
 
 
 @pytest.mark.skipif(not yaml.__with_libyaml__, reason="PyYAML was built without its parser in C")
-def test_ordinary_and_overlong_texts_do_not_wait_for_the_parser_in_python(monkeypatch):
+def test_ordinary_and_overlong_documents_avoid_the_python_parser(monkeypatch):
     monkeypatch.setattr(yaml.scanner.Scanner, "fetch_more_tokens", lambda _: pytest.fail("it is six times as slow"))
     assert yaml12.read("a: &x [1]\nb: *x") == {"a": [1], "b": [1]}
     with pytest.raises(yaml.YAMLError, match="has more than .* values"):

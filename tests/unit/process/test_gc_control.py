@@ -1,4 +1,4 @@
-"""The garbage collector rests while any run is under way."""
+"""The garbage collector is paused while any run is in progress."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from gossim.process.gc_control import collector_resting
 from support.speed import LONGEST_S
 
 
-def test_the_collector_rests_until_the_last_run_ends() -> None:
+def test_gc_stays_paused_until_the_last_run_finishes() -> None:
     inside, leave = threading.Event(), threading.Event()
 
     def other() -> None:

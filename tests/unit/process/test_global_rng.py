@@ -92,11 +92,11 @@ def test_random_numbers_at_import_are_the_same_in_every_process(module: str, by:
     assert found[0] == found[1]
 
 
-def test_a_process_that_has_seeded_nothing_draws_the_same() -> None:
+def test_an_unseeded_process_draws_the_same_numbers() -> None:
     assert torch.Generator().initial_seed() == UNSEEDED
 
 
-def test_a_network_of_a_module_that_draws_is_not_taken_for_one_that_differs(module: str) -> None:
+def test_random_draws_at_import_do_not_make_a_model_look_changed(module: str) -> None:
     problem = {"model": {"name": f"{module}:network"}, "data": {"name": "digits"}, "batch_size": 2}
     losses = []
     for seed in (1, 2):
@@ -120,7 +120,7 @@ def test_data_that_a_factory_draws_are_the_same_everywhere(module: str) -> None:
     assert np.array_equal(drawn[0].test_x, drawn[1].test_x)
 
 
-def test_layers_are_drawn_under_one_lock() -> None:
+def test_layers_are_initialised_under_one_lock() -> None:
     """Many short draws at the same time: without the lock nearly every run of this fails."""
 
     def drawn(key: int) -> list[torch.Tensor]:

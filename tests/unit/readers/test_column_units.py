@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from gossim import ScenarioError
-from gossim.readers.column_units import refusal
+from gossim.readers.column_units import unit_mismatch
 from gossim.schema.unit_names import UNITS, unit_key
 from support.present import present
 from support.scenarios import only_arm, scenario, world_of
@@ -52,12 +52,12 @@ WRONG = {
 
 
 @pytest.mark.parametrize(("wanted", "column"), [(unit, column) for unit in RIGHT for column in RIGHT[unit]])
-def test_a_column_that_says_the_right_unit_is_taken(wanted: str, column: str) -> None:
-    assert refusal(column, "f.csv", wanted, None, "unit: {}") is None
+def test_a_column_with_the_right_unit_is_accepted(wanted: str, column: str) -> None:
+    assert unit_mismatch(column, "f.csv", wanted, None, "unit: {}") is None
 
 
 @pytest.mark.parametrize(("wanted", "column"), [(unit, column) for unit in WRONG for column in WRONG[unit]])
-def test_a_column_without_a_clear_unit_is_refused_with_file_and_column(
+def test_a_column_without_a_clear_unit_is_rejected_with_file_and_column(
     wanted: str, column: str, tmp_path: Path
 ) -> None:
     names = (column, *COLUMNS[1:]) if wanted == "ms" else (COLUMNS[0], column, COLUMNS[2])
@@ -71,13 +71,15 @@ def test_a_column_without_a_clear_unit_is_refused_with_file_and_column(
     assert UNITS[wanted].words in problem
 
 
-def test_a_key_says_which_unit_it_is_and_numbers_are_converted(tmp_path: Path) -> None:
+def test_a_unit_key_converts_the_numbers(tmp_path: Path) -> None:
     """By hand: 4000 µs = 4 ms; 8 MB/s; 16 Mbit/s = 2 MB/s."""
     units = {"ms_per_sample": "µs", "upload_bits_per_s": "MB/s", "download_bits_per_s": "Mbps"}
     for names in (("usec", "up (MB/s)", "downMbps"), ("latency", "up", "down")):
         (first, *_) = present(only_arm(**traced(tmp_path, names, units=units)).trace).devices()
         assert first == pytest.approx((0.004, 8e6, 2e6))
-    with pytest.raises(ScenarioError, match="trace.ms_per_sample = ns: says ns, in .*devices.csv, and `units: .*us}`"):
+    with pytest.raises(
+        ScenarioError, match="trace.ms_per_sample = ns: says ns in .*devices.csv, which contradicts `units: .*us}`"
+    ):
         scenario(**traced(tmp_path, ("ns", "up", "down"), units=units))
     for wrong in ("parsec", "MB/s", "mb", ""):
         with pytest.raises(ScenarioError, match="trace.units.ms_per_sample = .*: is not a known unit; valid"):
@@ -94,7 +96,7 @@ def test_a_key_says_which_unit_it_is_and_numbers_are_converted(tmp_path: Path) -
         ("octets/s", "B/s", 1), ("minutes", "min", 60), ("MBps", "MB/s", 1e6), ("Gbps", "Gbit/s", 1.25e8),
     ],
 )  # fmt: skip
-def test_units_as_people_write_them(text: str, unit: str, factor: float) -> None:
+def test_common_unit_spellings_are_recognized(text: str, unit: str, factor: float) -> None:
     assert unit_key(text) == unit
     assert UNITS[unit].factor == factor
 
@@ -127,11 +129,11 @@ def test_measurements_are_converted_to_the_unit_of_the_key(tmp_path: Path) -> No
     assert sending("Mbps") == sending("Mbps", unit="Mbit/s") == 5 * 125_000
     assert factor("slowdown") == 5
     for call, column, more, message in [
-        (computing, "s/sample", {}, "compute.time_s.column = s/sample: states no known unit"),
-        (computing, "it/s", {}, "is a rate, in .*: write the reciprocals"),
-        (computing, "ticks", {}, "compute.time_s.column = ticks: states no unit, in .*; state it with `unit: s`"),
+        (computing, "s/sample", {}, "compute.time_s.column = s/sample: states an unknown unit"),
+        (computing, "it/s", {}, "is a rate in .*: write the reciprocals"),
+        (computing, "ticks", {}, "compute.time_s.column = ticks: states no unit in .*; state it with `unit: s`"),
         (computing, "t", {"unit": "MB/s"}, "compute.time_s.unit = MB/s: is no unit of time"),
-        (sending, "seconds", {}, "up.column = seconds: states another unit .*, and that is no rate"),
+        (sending, "seconds", {}, "up.column = seconds: states a unit other than .*, which is not a rate"),
         (factor, "ms", {}, "stragglers.0.factor.column = ms: says ms, in .*, and a factor has no unit"),
         (factor, "x", {"unit": "s"}, "stragglers.0.factor.unit = .*: .*a factor has no unit"),
     ]:
@@ -139,7 +141,7 @@ def test_measurements_are_converted_to_the_unit_of_the_key(tmp_path: Path) -> No
             call(column, **more)
 
 
-def test_a_column_in_another_unit_is_not_advised(tmp_path: Path) -> None:
+def test_a_column_in_another_unit_is_not_suggested(tmp_path: Path) -> None:
     with pytest.raises(ScenarioError, match="has no column 'step_s'; it has step_ms"):
         scenario(compute={"time_s": distribution(tmp_path, "step_ms") | {"column": "step_s"}})
 

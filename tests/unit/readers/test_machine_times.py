@@ -34,13 +34,13 @@ def test_every_layout_gives_the_same_times(texts, folder):
     ("step,loss,time_ms\n1,2,3\n", "a file for each machine"),
     ("gpu0_util,gpu1_util\n90,80\n", "node1_ms, node2_ms"),
     ("gpu0_MB,gpu1_MB\n90,80\n", "gpu0_MB"),
-    ("node1,node2\n90,80\n", "call it node1_s or node1_ms"),
-    ("rank_0_time,rank_1_time\n90,80\n", "call it rank_0_time_s"),
+    ("node1,node2\n90,80\n", "name it node1_s or node1_ms"),
+    ("rank_0_time,rank_1_time\n90,80\n", "name it rank_0_time_s"),
     ("host,time_s,gpu0_ms,gpu1_ms\na,1,2,3\n", "may be in time_s, or in gpu0_ms"),
     ("node1_compute_ms,node1_time_ms\n90,80\n", "several columns"),
     ("node1_s,node2_s\n1,2\n1,\n", "line 3: node2_s"),
 ])  # fmt: skip
-def test_what_could_be_misread_is_refused(text, rule, folder):
+def test_ambiguous_layouts_are_rejected(text, rule, folder):
     with pytest.raises(InputError, match=rule):
         read(text)
 
@@ -50,7 +50,7 @@ def test_what_could_be_misread_is_refused(text, rule, folder):
     "node,gpu,seconds\n{0},0,{1}\n{0},1,{2}\n",
     "host,gpu0_s,gpu1_s\n{},{},{}\n"
 ])  # fmt: skip
-def test_ranks_count_within_their_host(layout, folder):
+def test_equal_ranks_on_different_hosts_are_distinct(layout, folder):
     assert list(read(layout.format("a", 1, 2), layout.format("b", 3, 4)).values()) == [[1], [2], [3], [4]]
 
 

@@ -1,4 +1,4 @@
-"""The published JSON schema accepts what gossim accepts, and refuses single keys that gossim refuses."""
+"""The published JSON schema accepts what gossim accepts, and rejects single keys that gossim rejects."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ def test_every_arm_once_for_each_value() -> None:
     ]
 
 
-def test_several_keys_make_the_product_the_last_the_fastest() -> None:
+def test_several_keys_form_a_product_with_the_last_varying_fastest() -> None:
     both = vary_arms(scenario(), {"optimizer.learning_rate": [0.1, 0.2], "network.latency_s": [0.0, 1e-3]})
     assert list(both.arms) == [
         f"arm (learning_rate={rate}, latency_s={latency})" for rate in (0.1, 0.2) for latency in (0.0, 0.001)
@@ -60,7 +60,7 @@ def test_a_varied_arm_has_the_numbers_of_a_run_with_the_value_set() -> None:
             assert np.array_equal(own[column], alone[column])
 
 
-def test_an_arm_with_a_value_of_its_own_runs_once_under_its_name() -> None:
+def test_an_arm_that_overrides_the_key_runs_once_under_its_name() -> None:
     grid = {"workers": [2, 3]}
     data = {**BASE, "arms": {"arm": {"algorithm": GOSSIP}, "one": {"algorithm": {"name": "sgd"}, "workers": 1}}}
     assert list(vary_arms(Scenario.parse(data), grid).arms) == ["arm (workers=2)", "arm (workers=3)", "one"]
@@ -72,7 +72,7 @@ def test_a_key_in_an_arm_concerns_that_arm_alone() -> None:
     assert list(arms) == ["push (push_probability=0.1)", "push (push_probability=1)", "one"]
 
 
-def test_an_arms_own_key_replaces_the_shared_one_there() -> None:
+def test_an_arm_specific_key_takes_precedence_over_the_shared_one() -> None:
     """Otherwise the arm would run several times with the same values, under names that say something else."""
     rate = "optimizer.learning_rate"
     varying: dict[str, list[Any]] = {rate: [0.1, 0.2], f"arms.push.{rate}": [1, 3]}
@@ -85,11 +85,11 @@ def test_an_arms_own_key_replaces_the_shared_one_there() -> None:
     }
     whole = vary_arms(scenario(**TWO), {rate: [0.1, 0.2], "arms.push.optimizer": [{"learning_rate": 1}]})
     assert len(whole.arms) == 3
-    with pytest.raises(ScenarioError, match=f"{rate}: has no effect: each arm's own key varies too"):
+    with pytest.raises(ScenarioError, match=f"{rate}: has no effect: every arm varies this key separately"):
         vary_arms(scenario(**TWO), {**varying, f"arms.one.{rate}": [2]})
 
 
-def test_arms_with_keys_of_their_own_are_counted_apart() -> None:
+def test_arm_specific_keys_are_counted_separately() -> None:
     over = {f"arms.{arm}.optimizer.learning_rate": [*range(1, 16)] for arm in TWO["arms"]}
     assert len(vary_arms(scenario(**TWO), over).arms) == 30
 
@@ -115,29 +115,29 @@ def test_a_varied_scenario_can_be_written_and_read() -> None:
 
 WRONG: list[tuple[dict[str, Any], str]] = [
     ({"wrokers": [1, 2]}, "wrokers = 1: unknown key; did you mean 'workers'?"),
-    ({"workers": [2, 0]}, "workers = 0: must be a whole number >= 1"),
+    ({"workers": [2, 0]}, "workers = 0: must be an integer >= 1"),
     ({"workers": []}, "workers = []: must have at least one value"),
     ({"workers": 3}, "workers = 3: must have at least one value"),
-    ({"workers": [2, 2.0]}, "workers: 2 and 2.0 make the same runs"),
+    ({"workers": [2, 2.0]}, "workers: 2 and 2.0 produce the same runs"),
     ({"seed": [1, 2]}, "seed: cannot be varied: all arms of a run share it"),
     ({"target.train_loss": [1, 2]}, "target.train_loss: cannot be varied: all arms of a run share it"),
     ({"arms": [{}, {}]}, "arms: cannot be varied as a whole"),
     ({"arms.amr.workers": [1, 2]}, "arms.amr.workers: unknown arm 'amr'; did you mean 'arm'?"),
-    ({"compute": [1], "compute.time_s": [1, 2]}, "cannot be varied beside compute"),
+    ({"compute": [1], "compute.time_s": [1, 2]}, "cannot be varied together with compute"),
     ({"optimizer.learning_rate": list(range(1, 300))}, "gives 299 arms; at most 200 are allowed"),
 ]
 
 
 @pytest.mark.parametrize(("grid", "message"), WRONG, ids=[message for _, message in WRONG])
-def test_keys_that_cannot_be_varied_are_refused(grid: dict[str, Any], message: str) -> None:
+def test_keys_that_cannot_be_varied_are_rejected(grid: dict[str, Any], message: str) -> None:
     with pytest.raises(ScenarioError) as error:
         vary_arms(scenario(), grid)
     assert message in str(error.value)
 
 
-def test_a_key_that_every_arm_has_for_itself_is_refused() -> None:
+def test_a_key_that_every_arm_overrides_is_rejected() -> None:
     data = {**BASE, "arms": {"arm": {"algorithm": GOSSIP, "workers": 2}}}
-    with pytest.raises(ScenarioError, match="has no effect: every arm has its own"):
+    with pytest.raises(ScenarioError, match="has no effect: every arm overrides it"):
         vary_arms(Scenario.parse(data), {"workers": [3, 4]})
 
 
@@ -148,7 +148,7 @@ def small(tmp_path: Path) -> Path:
     return path
 
 
-def test_the_command_runs_resumes_and_takes_set_beside_it(small: Path) -> None:
+def test_the_command_runs_resumes_and_combines_with_set(small: Path) -> None:
     command = ["run", small, "--vary", "workers=2,3", "--set", "optimizer.learning_rate=0.1", "--jobs", "1"]
     done = gossim_command(*command, cwd=small.parent)
     assert done.returncode == 0, done.stderr
@@ -175,7 +175,7 @@ def test_the_command_runs_resumes_and_takes_set_beside_it(small: Path) -> None:
         (["--vary", "wrokers=2,3"], "wrokers = 2: unknown key; did you mean 'workers'?"),
     ],
 )
-def test_the_command_refuses_with_status_2(options: list[str], message: str, small: Path) -> None:
+def test_the_command_rejects_with_status_2(options: list[str], message: str, small: Path) -> None:
     done = gossim_command("run", small, *options, cwd=small.parent)
     assert (done.returncode, done.stdout) == (2, "")
     assert message in done.stderr

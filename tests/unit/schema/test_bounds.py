@@ -33,8 +33,8 @@ class Section(Frozen):
     ("key", "value", "expected"),
     [
         ("plain", 0.5, "plain = 0.5: must be > 0.5"),
-        ("count", 0, "count = 0: must be a whole number >= 1"),
-        ("count", 1.5, "count = 1.5: must be a whole number"),
+        ("count", 0, "count = 0: must be an integer >= 1"),
+        ("count", 1.5, "count = 1.5: must be an integer"),
         ("count", 2**63, "count = 9223372036854775808: must be at most 2**62"),
         ("even", 3, "even = 3: must be an even number >= 2"),
         ("even", 1e3 + 1, "even = 1001: must be an even number >= 2"),
@@ -42,8 +42,8 @@ class Section(Frozen):
         ("timeout_s", 1e-12, "timeout_s = 1.0e-12: must be >= 1e-9, a nanosecond"),
         ("timeout_s", 1e101, "timeout_s = 1.0e+101: must be at most 1e100"),
         ("timeout_s", float("inf"), "timeout_s = .inf: must be finite"),
-        ("each", [1, 0], "each.1 = 0: must be a whole number >= 1"),
-        ("nested", [[1], [1, 0]], "nested.1.1 = 0: must be a whole number >= 1"),
+        ("each", [1, 0], "each.1 = 0: must be an integer >= 1"),
+        ("nested", [[1], [1, 0]], "nested.1.1 = 0: must be an integer >= 1"),
         ("either", -1, "either = -1: must be >= 0"),
         ("either", {"share": 2}, "either.share = 2: must be in [0, 1]"),
     ],
@@ -58,14 +58,14 @@ def test_a_field_with_two_types_reports_the_rule_of_the_matching_one() -> None:
 
 
 @pytest.mark.parametrize("number", [-1, 0, 0.5, 1, 2, 3, 4, 5])
-def test_bounds_hold_where_pydantic_takes_the_number(number: float) -> None:
+def test_bounds_agree_with_pydantic(number: float) -> None:
     for limits in ({"gt": 1}, {"ge": 1}, {"lt": 2}, {"le": 2}, {"gt": 0, "le": 4}, {"multiple_of": 2}):
         bounds = Bounds("a number", **limits)
         model = type("Model", (Frozen,), {"__annotations__": {"x": Annotated[float, bounds]}})
         assert bounds.hold(number) == (not violations(model, {"x": number}))
 
 
-def test_what_is_shown_of_a_value_is_short_however_large_it_is() -> None:
+def test_large_values_are_truncated_in_messages() -> None:
     itself: list[Any] = []
     itself.append(itself)
     for value in (10**5000, "x" * 10**7, [1] * 10**6, {"a": [itself]}, {n: n for n in range(10**5)}):

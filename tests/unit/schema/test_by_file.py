@@ -31,7 +31,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return package
 
 
-def test_a_new_file_is_found_by_itself(folder: Path) -> None:
+def test_a_new_module_is_discovered_automatically(folder: Path) -> None:
     (folder / "mine.py").write_text(ONE.format(name="mine"))
     (folder / "_helper.py").write_text("raise RuntimeError('not imported')")
     found = classes_by_file("found_here", [str(folder)], MODELS["logistic"])
