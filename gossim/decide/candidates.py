@@ -10,7 +10,7 @@ import pandas as pd
 from ..algorithms import ALGORITHMS
 from ..algorithms._by_path import algorithm_class, is_path
 from ..analysis.summary import per_seed
-from ..errors import InputError, RunError
+from ..errors import InputError, RunError, ScenarioError
 from ..estimates.cost import mean_gradient_s
 from ..runner.progress import NoProgress
 from ..runner.run import run
@@ -67,6 +67,11 @@ def with_timeout(algorithm: Sections, timeout_s: float) -> Sections:
     return {"timeout_s": timeout_s, **algorithm} if kind and "timeout_s" in kind.model_fields else algorithm
 
 
+def error_summary(error: InputError | RunError) -> str:
+    """Return the message of an error, without the heading that a ScenarioError puts above its problems."""
+    return "; ".join(error.problems) if isinstance(error, ScenarioError) else str(error)
+
+
 def candidates(sections: Sections, reduction_s_per_byte: float = 0.0) -> tuple[dict[str, Candidate], list[str]]:
     """Return the arms that can run on a cluster, and a sentence for each that cannot. Raises InputError."""
     push = {"algorithm": {"name": "gosgd_push", "push_probability": 0}}
@@ -92,7 +97,7 @@ def candidates(sections: Sections, reduction_s_per_byte: float = 0.0) -> tuple[d
         except (InputError, RunError) as error:
             if name == BASELINE:
                 raise
-            without.append(f"{name} is left out: {str(error).splitlines()[-1].strip()}")
+            without.append(f"{name} is left out: {error_summary(error)}")
     return found, without
 
 

@@ -25,11 +25,14 @@ from ..files.lock import locked
 from ..runner.backends.processes import Pool, preload_packages, process_context
 from ..runner.run import run
 from ..runner.tune import tune
+from ..scenario.arm import Arm
 from ..scenario.input_hashes import inputs
-from ..scenario.overrides import get_path, plain_copy, set_path
+from ..scenario.overrides import get_path, merged_arm, plain_copy, set_path
 from ..scenario.scenario import Scenario
 from ..scenario.yaml_file import read_scenario
-from .candidates import RATE, Sections, two_digits, with_timeout
+from ..schema.violations import violations
+from ..settings import Settings
+from .candidates import RATE, Sections, error_summary, two_digits, with_timeout
 from .standings import spent_to_target
 
 FACTORS = [2.0**power for power in range(-4, 5)]
@@ -188,7 +191,7 @@ def _tuned(data: Sections, folder: Path, trial_seeds: int) -> Score:
     try:
         clock = run(data | {"repeats": 1, "seed": data.get("seed", 0) + data["repeats"]}, gradients=False, quiet=True)
     except (InputError, RunError) as error:
-        return Score(data, {}, [], [str(error).splitlines()[-1].rpartition("}: ")[2].rpartition("...: ")[2].strip()])
+        return Score(data, {}, [], [_incompatibility(data, arm) or error_summary(error)])
     data["probe"] = {"every_s": two_digits(clock.probes["time_s"].max() / PROBES)}
     grid = {RATE: [get_path(data, RATE) * factor for factor in FACTORS]}
     tuned = tune(data, grid, folder, seeds=trial_seeds, quiet=True, figures=False, strict=False)
@@ -201,6 +204,13 @@ def _tuned(data: Sections, folder: Path, trial_seeds: int) -> Score:
         [own[columns].to_numpy().T.tolist() for _, own in results.probes.groupby("seed")],
         [*tuned.warnings, *runs[0].get("warnings", []), *(each["error"] for each in runs if "error" in each)],
     )
+
+
+def _incompatibility(data: Sections, arm: Sections) -> str | None:
+    """Return the reason why the arm's algorithm rejects this benchmark, or None if it does not."""
+    shared = {key: value for key, value in data.items() if key in Settings.model_fields}
+    broken = violations(Arm, merged_arm(shared, arm))
+    return next((violation.rule for violation in broken if violation.path == ("algorithm",)), None)
 
 
 def _read(file: Path) -> dict[str, Any]:
