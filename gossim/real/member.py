@@ -18,9 +18,9 @@ import torch.distributed as dist
 from ..errors import error_line, located_error
 from ..execute.functions import apply
 from ..problems.problem import Problem
+from .allreduce import Sums
 from .plain import decoded, filling, packed, raw, unpacked
 from .stepper import Stepper
-from .sums import Sums
 from .vectors import Vectors
 from .wire import SWITCH_S, Heard, RendezvousInfo, Wire, start_thread
 

@@ -17,7 +17,7 @@ from typing import NamedTuple
 import torch
 
 from ..problems.problem import Problem
-from .sums import Sums
+from .allreduce import Sums
 from .vectors import Vectors
 
 
