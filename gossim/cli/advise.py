@@ -1,4 +1,4 @@
-"""`gossim advise`."""
+"""`gossim advise`: compare algorithms on a user's cluster."""
 
 from __future__ import annotations
 
@@ -18,50 +18,64 @@ if TYPE_CHECKING:
     from ..decide.question import Question
 
 
-MARK = "advice.txt"
+ADVICE_FILE = "advice.txt"
+"""The advice as text. Its presence also identifies a directory that this command may write to."""
 
 
-def _option(metavar: str, text: str, **more: Any) -> Any:
-    return typer.Option(metavar=metavar, help=text, **more)
+def _option(metavar: str, text: str, **kwargs: Any) -> Any:
+    return typer.Option(metavar=metavar, help=text, **kwargs)
 
 
 Files = Annotated[
     list[Path] | None,
-    typer.Argument(metavar="[FILE]…", help="Step times: a CSV file, or traces of torch's profiler. Also a scenario."),
+    typer.Argument(
+        metavar="[FILE]…", help="Step times (CSV files or PyTorch profiler traces) and, optionally, a scenario."
+    ),
 ]
 
 
 def advise_command(
     files: Files = None,
-    step_time: Annotated[str | None, _option("TIME", "Without a file: the time of a step, e.g. 120ms.")] = None,
-    workers: Annotated[int | None, _option("M", "Without a file: the number of machines.", min=2)] = None,
-    latency: Annotated[str | None, _option("TIME|CSV", "One way, e.g. 1ms, or a matrix.")] = None,
-    bandwidth: Annotated[str | None, _option("RATE|CSV", "E.g. 1Gbit/s, or a matrix.")] = None,
-    network: Annotated[Path | None, _option("CSV", "In place of both: the file of gossim.measure.")] = None,
-    places: Annotated[str | None, _option("P=N,…", "In place of both: e.g. us=4,europe=4.")] = None,
-    model: Annotated[str | None, _option("NAME", "E.g. logistic, module:Net, '{name: mlp, hidden: [64]}'.")] = None,
-    data: Annotated[str | None, _option("NAME|FILE", "E.g. digits, mine.npz, module:function.")] = None,
-    batch_size: Annotated[int | None, _option("N", "Samples in a step of one worker  [default: 32]")] = None,
-    model_size: Annotated[str | None, _option("SIZE", "Of your real model, e.g. 500MB.")] = None,
-    price: Annotated[str | None, _option("AMOUNT", "Of a worker for an hour, e.g. 2.5EUR.")] = None,
+    step_time: Annotated[str | None, _option("TIME", "Time per gradient step, e.g. 120ms, instead of a file.")] = None,
+    workers: Annotated[int | None, _option("M", "Number of workers, if no file gives the step times.", min=2)] = None,
+    latency: Annotated[str | None, _option("TIME|CSV", "One-way latency, e.g. 1ms, or a file with a matrix.")] = None,
+    bandwidth: Annotated[str | None, _option("RATE|CSV", "Bandwidth, e.g. 1Gbit/s, or a file with a matrix.")] = None,
+    network: Annotated[
+        Path | None, _option("CSV", "Fit latency and bandwidth to the output of gossim.measure.")
+    ] = None,
+    places: Annotated[
+        str | None, _option("P=N,…", "Workers per location, e.g. us=4,europe=4. Sets latency and bandwidth.")
+    ] = None,
+    model: Annotated[
+        str | None, _option("NAME", "Model to train, e.g. logistic, module:Net, '{name: mlp, hidden: [64]}'.")
+    ] = None,
+    data: Annotated[str | None, _option("NAME|FILE", "Training data, e.g. digits, mine.npz, module:function.")] = None,
+    batch_size: Annotated[int | None, _option("N", "Batch size per worker  [default: 32]")] = None,
+    model_size: Annotated[str | None, _option("SIZE", "Size of the real model's parameters, e.g. 500MB.")] = None,
+    price: Annotated[str | None, _option("AMOUNT", "Price per worker and hour, e.g. 2.5EUR.")] = None,
     changes: Changes = [],  # noqa: B006 (typer reads it and never changes it)
-    what_if: Annotated[list[str], _option("KEY=VALUE", "Answer again with this change; *= multiplies.")] = [],  # noqa: B006
-    seeds: Annotated[int, _option("N", "Seeds of the final runs.", min=3)] = 10,
-    minutes: Annotated[float, _option("N", "If learning would take longer, only the clock answers.", min=0)] = 10,
-    out: Annotated[Path, _option("DIR", "Where everything goes.")] = Path("runs/advice"),
+    what_if: Annotated[list[str], _option("KEY=VALUE", "Also evaluate this change; *= multiplies.")] = [],  # noqa: B006
+    seeds: Annotated[int, _option("N", "Number of seeds for the final runs.", min=3)] = 10,
+    minutes: Annotated[
+        float, _option("N", "Time budget. If training would take longer, report timing only.", min=0)
+    ] = 10,
+    out: Annotated[Path, _option("DIR", "Output directory.")] = Path("runs/advice"),
     jobs: Jobs = None,
-    force: Annotated[bool, typer.Option("--force", help="Replace the advice in that directory.")] = False,
+    force: Annotated[bool, typer.Option("--force", help="Overwrite the advice in the output directory.")] = False,
     quiet: Quiet = False,
 ) -> None:
-    """Say which algorithm trains soonest on your cluster, and at what cost."""
+    """Compare algorithms by training time and cost on your cluster."""
     from ..decide.advise import Advisor
-    from ..decide.question import parsed
+    from ..decide.question import parse_yaml
 
     permit_imports()
-    _refuse_unclear({"step-time": step_time, "latency": latency, "bandwidth": bandwidth}, model_size)
+    _require_units({"step-time": step_time, "latency": latency, "bandwidth": bandwidth}, model_size)
     question, logs = _question(files or [])
     if (logs and step_time) or (network and (latency or bandwidth or places)):
-        raise InputError("give step times in a file or by --step-time, and links by --network or by the other options")
+        raise InputError(
+            "conflicting options: give either a file of step times or --step-time, "
+            "and either --network or --latency, --bandwidth and --places"
+        )
     if network:
         question.calibrate(network)
     question.set_links("latency_s", latency)
@@ -69,9 +83,9 @@ def advise_command(
     question.set_problem(model, data)
     stated = {
         "workers": workers,
-        "compute.time_s": parsed(step_time),
-        "network.places": parsed(places and f"{{{places.replace('=', ': ')}}}"),
-        "network.message_bytes": parsed(model_size),
+        "compute.time_s": parse_yaml(step_time),
+        "network.places": parse_yaml(places and f"{{{places.replace('=', ': ')}}}"),
+        "network.message_bytes": parse_yaml(model_size),
         "problem.batch_size": batch_size,
     }
     for key, value in (stated | _prices(price)).items():
@@ -80,9 +94,9 @@ def advise_command(
     _answer(Advisor(question, out, seeds, minutes, jobs, force), set_values(what_if, "--what-if"), quiet)
 
 
-def _refuse_unclear(amounts: dict[str, str | None], model_size: str | None) -> None:
-    """Refuse numbers that are seldom meant in seconds and bytes."""
-    for option, text in amounts.items():
+def _require_units(quantities: dict[str, str | None], model_size: str | None) -> None:
+    """Reject values that would be read as seconds or bytes, but were probably meant in another unit."""
+    for option, text in quantities.items():
         if text and re.fullmatch(r"[1-9]\d{0,5}(\.\d*)?", text):
             raise InputError(
                 f"--{option} {text}: needs a unit, as in {text}{'Mbit/s' if option == 'bandwidth' else 'ms'}"
@@ -94,7 +108,7 @@ def _refuse_unclear(amounts: dict[str, str | None], model_size: str | None) -> N
 
 
 def _question(files: list[Path]) -> tuple[Question, list[Path]]:
-    """Return what a scenario among the files says, and the other files."""
+    """Return a question based on the scenario among `files`, if there is one, and the remaining files."""
     from ..decide.question import Question
     from ..files.shipped import shipped_scenarios
     from ..scenario.yaml_file import read_scenario
@@ -102,7 +116,7 @@ def _question(files: list[Path]) -> tuple[Question, list[Path]]:
     scenarios = [file for file in files if file.suffix in (".yaml", ".yml") or str(file) in shipped_scenarios()]
     sections = read_scenario(scenarios[0]) if scenarios else {}
     if len(scenarios) > 1 or not isinstance(sections, dict):
-        raise InputError(f"{scenarios[-1]}: must be the only scenario, and a mapping of keys to values")
+        raise InputError(f"{scenarios[-1]}: give at most one scenario, which must be a mapping of keys to values")
     assumed = [f"The arms of {scenarios[0]} are not used."] if sections.pop("arms", None) else []
     return Question({"title": "Which algorithm for this cluster?"} | sections, assumed), [
         f for f in files if f not in scenarios
@@ -110,51 +124,60 @@ def _question(files: list[Path]) -> tuple[Question, list[Path]]:
 
 
 def _prices(text: str | None) -> dict[str, Any]:
+    """Parse the value of `--price` into scenario keys."""
     if text is None:
         return {}
-    if not (found := re.fullmatch(r"([^\d\s.,-]*) ?(\d*\.?\d+) ?([^\d\s.,/]*)(/h)?", text)):
+    if not (match := re.fullmatch(r"([^\d\s.,-]*) ?(\d*\.?\d+) ?([^\d\s.,/]*)(/h)?", text)):
         raise InputError(f"--price {text}: must be an amount with a decimal point, as in 2.5 or 2.5EUR")
-    return {"prices.worker_per_hour": float(found[2]), "prices.currency": found[1] or found[3] or None}
+    return {"prices.worker_per_hour": float(match[2]), "prices.currency": match[1] or match[3] or None}
 
 
 def _complete(question: Question, changes: dict[str, Any], logs: list[Path], out: Path) -> None:
-    """Add `--set` and the step times. These are stored under their digest, so that an earlier answer keeps its own."""
+    """Apply `--set`, the step times and the defaults to the question, and create the output directory.
+
+    The step times are stored under their digest, so that they do not overwrite those of an earlier answer.
+    """
     from ..files.atomic import write_text
     from ..files.guards import path_errors
     from ..scenario.overrides import set_path
 
     with path_errors(out):
-        if out.exists() and any(out.iterdir()) and not (out / MARK).exists():
-            raise InputError(f"{out}: holds other files and no advice; choose another directory with --out")
-    late = {key: changes.pop(key) for key in list(changes) if key.startswith("compute.stragglers.")}
+        if out.exists() and any(out.iterdir()) and not (out / ADVICE_FILE).exists():
+            raise InputError(f"{out}: is not empty and contains no advice; choose another directory with --out")
+    straggler_changes = {key: changes.pop(key) for key in list(changes) if key.startswith("compute.stragglers.")}
     for key, value in changes.items():
         set_path(question.sections, key, value, "--set")
     steps = question.read_steps(logs) if logs else ""
     file = out / f"steps-{hashlib.sha256(steps.encode()).hexdigest()[:8]}.csv"
     question.set("compute.time_s", {"replay": str(file), "worker": "rank", "column": "seconds"} if steps else None)
     question.complete()
-    for key, value in late.items():
+    for key, value in straggler_changes.items():
         question.set(key, value)
     with path_errors(out):
         out.mkdir(parents=True, exist_ok=True)
-        (out / MARK).touch()
+        (out / ADVICE_FILE).touch()
         if steps:
             write_text(file, steps)
 
 
 def _answer(advisor: Advisor, what_if: dict[str, Any], quiet: bool) -> None:
+    """Run the advisor, write the advice as text and HTML, and print it."""
     from ..files.atomic import write_text
     from ..report.page import write_report
     from ..runner.progress_bars import StageProgress
     from .tables import show, terminal_table
 
-    console, notes = (new_console(stderr=each, quiet=quiet, highlight=False, markup=not each) for each in (False, True))
-    advisor.say, advisor.bars = notes.print, lambda scenario: StageProgress(scenario, notes)
+    console, notes = (
+        new_console(stderr=stderr, quiet=quiet, highlight=False, markup=not stderr) for stderr in (False, True)
+    )
+    advisor.on_stage, advisor.bars = notes.print, lambda scenario: StageProgress(scenario, notes)
     answer, out = advisor.answer(what_if), advisor.out
-    said = "\n".join(["Assumed:", *(f"- {each}" for each in answer.assumed), "", *answer.sentences(), ""])
-    write_text(out / MARK, f"{answer.table().frame().to_string()}\n{answer.table().caption}\n\n{said}")
+    text = "\n".join(["Assumptions:", *(f"- {note}" for note in answer.assumed), "", *answer.sentences(), ""])
+    write_text(out / ADVICE_FILE, f"{answer.table().frame().to_string()}\n{answer.table().caption}\n\n{text}")
     write_report(answer.now.results, out / "report.html", answer.html())
     show(console, terminal_table(answer.table()))
     console.print(
-        f"{said}\npage: {out / 'report.html'}; to edit and run: {out / 'scenario.yaml'}", markup=False, soft_wrap=True
+        f"{text}\nreport: {out / 'report.html'}; scenario to edit and run: {out / 'scenario.yaml'}",
+        markup=False,
+        soft_wrap=True,
     )

@@ -1,4 +1,4 @@
-"""The names that a scenario can use, as tables for the terminal."""
+"""Tables of the names that a scenario can use, for `gossim list`."""
 
 from __future__ import annotations
 
@@ -19,102 +19,109 @@ from ..schema.describe import parameters
 
 
 def catalogue(topic: str, workers: int = 16) -> Table:
-    """Return the names that a scenario can use for `topic`, each with its parameters, a short description and its
-    source.
+    """Return a table of the names in `topic`, with their parameters, descriptions and references.
 
-    For topologies, this includes the spectral gap for `workers` workers.
+    For topologies, the table includes the spectral gap for `workers` workers.
     """
-    shown = Table(title=topic, title_justify="left", box=box.HORIZONTALS, pad_edge=False, show_lines=True)
+    table = Table(title=topic, title_justify="left", box=box.HORIZONTALS, pad_edge=False, show_lines=True)
     if topic == "algorithms":
-        shown.caption = "or a class of your own, `package.module:Class`: see docs/write_your_own_algorithm.md"
-    shown.add_column("name", no_wrap=True)
+        table.caption = "or a custom class, `package.module:Class`: see docs/write_your_own_algorithm.md"
+    table.add_column("name", no_wrap=True)
     if topic == "scenarios":
-        shown.add_column("what it shows", overflow="fold")
-        shown.show_lines, shown.caption = False, "`gossim run NAME` runs one, and `gossim new NAME` copies it"
+        table.add_column("title", overflow="fold")
+        table.show_lines, table.caption = False, "`gossim run NAME` runs one, and `gossim new NAME` copies it"
         for name, path in shipped_scenarios().items():
-            shown.add_row(name, escape(yaml12.read(path.read_text(encoding="utf-8"))["title"]))
-        return shown
-    shown.add_column("parameters", overflow="fold")
-    shown.add_column("what it is", overflow="fold")
+            table.add_row(name, escape(yaml12.read(path.read_text(encoding="utf-8"))["title"]))
+        return table
+    table.add_column("parameters", overflow="fold")
+    table.add_column("description", overflow="fold")
     if topic == "topologies":
-        shown.add_column(f"spectral gap of W, {workers} workers", overflow="fold")
+        table.add_column(f"spectral gap of W, {workers} workers", overflow="fold")
     if topic == "data":
-        shown.add_column("task; outputs; shape of a sample; training samples", overflow="fold")
-    for name, thing in _things(topic).items():
-        more = {
+        table.add_column("task type; outputs; sample shape; training samples", overflow="fold")
+    for name, entry in _registry(topic).items():
+        extra_cells = {
             "topologies": lambda name=name: [_spectral_gap(name, workers)],
-            "data": lambda name=name: [_task(name)],
+            "data": lambda name=name: [_data_summary(name)],
         }
-        shown.add_row(name, escape("\n".join(_parameters(thing))), _first_line(thing), *more.get(topic, list)())
-    return shown
+        table.add_row(name, escape("\n".join(_parameters(entry))), _summary(entry), *extra_cells.get(topic, list)())
+    return table
 
 
 def overview(topics: list[str]) -> Table:
-    """Return all names by topic, on one page."""
+    """Return a compact table of all names, grouped by topic."""
     from ..cluster.durations import DISTRIBUTIONS
 
     caption = "`gossim list TOPIC` adds the parameters, and `gossim list NAME` explains one"
-    shown = Table(box=None, show_header=False, pad_edge=False, padding=(0, 1, 1, 0), caption=caption)
+    table = Table(box=None, show_header=False, pad_edge=False, padding=(0, 1, 1, 0), caption=caption)
     for topic in topics:
         names = (
-            [*DISTRIBUTIONS, "and the continuous ones of scipy.stats"] if topic == "distributions" else _things(topic)
+            [*DISTRIBUTIONS, "and the continuous ones of scipy.stats"] if topic == "distributions" else _registry(topic)
         )
-        shown.add_row(f"[bold]{topic}[/]", ", ".join(names))
-    return shown
+        table.add_row(f"[bold]{topic}[/]", ", ".join(names))
+    return table
 
 
 def explain_name(name: str, topics: list[str]) -> str:
-    """Return the description and parameters of everything that has this name. Raises InputError if nothing has."""
-    things = {topic: _things(topic) for topic in topics}
-    found = [f"{name} ({topic})\n\n{indent(_text(each[name]), '  ')}" for topic, each in things.items() if name in each]
-    if not found:
-        raise InputError(f"{name}: unknown topic or name{nearest(name, set(topics).union(*things.values()))}")
-    return "\n\n".join(found)
+    """Return the description and parameters of every entry with this name. Raises InputError if there is no entry."""
+    registries = {topic: _registry(topic) for topic in topics}
+    sections = [
+        f"{name} ({topic})\n\n{indent(_full_description(entries[name]), '  ')}"
+        for topic, entries in registries.items()
+        if name in entries
+    ]
+    if not sections:
+        raise InputError(f"{name}: unknown topic or name{nearest(name, set(topics).union(*registries.values()))}")
+    return "\n\n".join(sections)
 
 
-def _text(thing: Any) -> str:
-    if isinstance(thing, Path):
-        return thing.read_text(encoding="utf-8").rstrip()
-    meaning = inspect.getdoc(thing) if isinstance(thing, type) else f"{_first_line(thing)} See scipy.stats."
-    return "\n  ".join([f"{meaning}\n\nParameters:", *(_parameters(thing) or ["none"])])
+def _full_description(entry: Any) -> str:
+    if isinstance(entry, Path):
+        return entry.read_text(encoding="utf-8").rstrip()
+    meaning = inspect.getdoc(entry) if isinstance(entry, type) else f"{_summary(entry)} See scipy.stats."
+    return "\n  ".join([f"{meaning}\n\nParameters:", *(_parameters(entry) or ["none"])])
 
 
 def needs() -> Table:
-    """Return every algorithm by family, with the workers that it waits for and what it needs of a cluster."""
+    """Return a table of the algorithms by family, with their synchronization and their requirements."""
     from ..algorithms import ALGORITHMS
 
-    shown = Table(title="what algorithms need", title_justify="left", box=box.HORIZONTALS, pad_edge=False)
+    table = Table(title="requirements of the algorithms", title_justify="left", box=box.HORIZONTALS, pad_edge=False)
     for column in ("family", "name", "waits for", "needs"):
-        shown.add_column(column, overflow="fold")
-    before = None
-    for kind, name in sorted((kind.family, name) for name, kind in ALGORITHMS.items()):
-        if before not in (None, kind):
-            shown.add_section()
-        of = ALGORITHMS[name]
-        shown.add_row("" if kind == before else kind, name, of.waits_for, ", ".join(of.requirements()))
-        before = kind
-    return shown
+        table.add_column(column, overflow="fold")
+    previous_family = None
+    for family, name in sorted((kind.family, name) for name, kind in ALGORITHMS.items()):
+        if previous_family not in (None, family):
+            table.add_section()
+        algorithm = ALGORITHMS[name]
+        table.add_row(
+            "" if family == previous_family else family, name, algorithm.waits_for, ", ".join(algorithm.requirements())
+        )
+        previous_family = family
+    return table
 
 
-def _task(name: str) -> str:
-    """Return the task of a data set, as far as it is known without reading the data, in one line per task."""
+def _data_summary(name: str) -> str:
+    """Describe a data set without loading it: task type, outputs, sample shape and sample count, one per line."""
     from ..problems import DATA
     from ..problems.data import DataFactory, DataSpec
     from ..problems.data._bytes import BytesSpec
 
     kind: type[DataSpec] = DATA.get(name, DataFactory)
     task = kind.model_fields.get("task")
-    own = [" or ".join(get_args(task.annotation)) if task else getattr(kind, "task", "classification")]
+    lines = [" or ".join(get_args(task.annotation)) if task else getattr(kind, "task", "classification")]
     classes, samples = getattr(kind, "classes", None), getattr(kind, "train_samples", None)
     if task is not None:
-        return "\n".join([*own, "given by the data" if name == "package.module:factory" else "as the file has it"])
-    own.append(f"{classes} classes" if classes else "1 number")
-    own.append("(context,)" if issubclass(kind, BytesSpec) else f"{kind(name=name).shape}")
-    return "\n".join([*own, f"{samples:,} samples" if isinstance(samples, int) else "samples depending on its length"])
+        return "\n".join([*lines, "given by the data" if name == "package.module:factory" else "given by the file"])
+    lines.append(f"{classes} classes" if classes else "1 output")
+    lines.append("(context,)" if issubclass(kind, BytesSpec) else f"{kind(name=name).shape}")
+    return "\n".join(
+        [*lines, f"{samples:,} samples" if isinstance(samples, int) else "sample count depends on the length"]
+    )
 
 
-def _things(topic: str) -> Mapping[str, Any]:
-    """Return the classes, scipy's distributions or the files of a topic, by name."""
+def _registry(topic: str) -> Mapping[str, Any]:
+    """Return the entries of a topic by name: classes, SciPy distributions or scenario files."""
     from ..algorithms import ALGORITHMS
     from ..algorithms._compression import COMPRESSIONS
     from ..cluster.collectives import COLLECTIVES
@@ -129,7 +136,7 @@ def _things(topic: str) -> Mapping[str, Any]:
 
     if topic == "distributions":  # scipy is slow to import
         return {**DISTRIBUTIONS, **dict(sorted(continuous_distributions().items()))}
-    things: dict[str, Mapping[str, Any]] = {
+    registries: dict[str, Mapping[str, Any]] = {
         "scenarios": shipped_scenarios(),
         "algorithms": ALGORITHMS,
         "models": {**MODELS, "package.module:factory": Factory},
@@ -141,37 +148,37 @@ def _things(topic: str) -> Mapping[str, Any]:
         "collectives": COLLECTIVES,
         "topologies": TOPOLOGIES,
     }
-    return things[topic]
+    return registries[topic]
 
 
 def _spectral_gap(name: str, workers: int) -> str:
-    """Return the spectral gap with the kind's example parameters and seed 0, or the reason why it is missing."""
+    """Return the spectral gap for the topology's example parameters and seed 0, or why it cannot be computed."""
     from ..cluster.topology import TOPOLOGIES
 
     kind = TOPOLOGIES[name]
     if any(field.is_required() and key not in kind.example for key, field in kind.model_fields.items()):
         return "depends on the file"
     settings = kind.model_validate(kind.example)
-    unfit = settings.unfit(workers)
-    if unfit:
-        return unfit
+    reason = settings.unfit(workers)
+    if reason:
+        return reason
     try:
         topology = settings.build(workers, seed=0)
         gap = f"{topology.spectral_gap():.3g}"
     except RunError as error:
         return str(error)
     if topology.spectrum_of != "W":
-        gap += f", that of {topology.spectrum_of}"
+        gap += f", of {topology.spectrum_of}"
     return "\n".join([gap, *(f"{key}: {value}" for key, value in kind.example.items())])
 
 
-def _parameters(thing: Any) -> list[str]:
-    return parameters(thing) if isinstance(thing, type) else [", ".join(filter(None, [thing.shapes, "loc", "scale"]))]
+def _parameters(entry: Any) -> list[str]:
+    return parameters(entry) if isinstance(entry, type) else [", ".join(filter(None, [entry.shapes, "loc", "scale"]))]
 
 
-def _first_line(thing: Any) -> str:
-    """Return the first paragraph of the docstring, and its source."""
-    paragraph, *more = (inspect.getdoc(thing) or "").split("\n\n")
-    _, _, source = "\n\n".join(more).partition("\nSource: ")
-    told = [paragraph, f"Source: {source}"] if source else [paragraph]
-    return escape("\n".join(" ".join(text.split()) for text in told))
+def _summary(entry: Any) -> str:
+    """Return the first paragraph of the docstring, followed by its `Source:` line, if any."""
+    paragraph, *rest = (inspect.getdoc(entry) or "").split("\n\n")
+    _, _, source = "\n\n".join(rest).partition("\nSource: ")
+    parts = [paragraph, f"Source: {source}"] if source else [paragraph]
+    return escape("\n".join(" ".join(text.split()) for text in parts))

@@ -1,4 +1,4 @@
-"""The scenario of a command line: that of the file, with the changes by `--set` and `--vary`."""
+"""Load a scenario with the overrides of `--set` and `--vary`, and name its run directory."""
 
 from __future__ import annotations
 
@@ -14,40 +14,49 @@ if TYPE_CHECKING:
     from ..scenario.scenario import Scenario
 
 
-LONGEST_NAME = 100
-"""The most characters for the changes by `--set` and `--vary` in the name of a run directory."""
+MAX_NAME_LENGTH = 100
+"""The maximum number of characters that the overrides contribute to the name of a run directory."""
 
 
 def default_name(path: Path, changes: list[str]) -> str:
-    """Return the name of the run directory if none is given: that of the scenario, with the changes by `--set` and
-    `--vary`.
+    """Return the default name of a run directory: the scenario's name, followed by the overrides.
 
-    If the name would be too long, or has characters that file names cannot have, it gets a digest to keep it unique.
+    If the overrides must be shortened, or contain characters that are unsafe in file names, a digest is appended to
+    keep the name unique.
     """
     if not changes:
         return path.stem
-    said = ",".join(changes)
-    name = re.sub(r"[^\w.=,+-]+", "-", said)
-    if name != said or len(name) > LONGEST_NAME:
-        name = f"{name[:LONGEST_NAME]}-{hashlib.sha256(said.encode()).hexdigest()[:8]}"
+    joined = ",".join(changes)
+    name = re.sub(r"[^\w.=,+-]+", "-", joined)
+    if name != joined or len(name) > MAX_NAME_LENGTH:
+        name = f"{name[:MAX_NAME_LENGTH]}-{hashlib.sha256(joined.encode()).hexdigest()[:8]}"
     return f"{path.stem},{name}"
 
 
-def load_with_changes(path: Path, changes: list[str], more: dict[str, Any], grid: dict[str, list[Any]]) -> Scenario:
-    """Return the scenario in `path` with the values of `--set`, and its arms varied over `grid`."""
+def load_with_changes(
+    path: Path, changes: list[str], option_values: dict[str, Any], grid: dict[str, list[Any]]
+) -> Scenario:
+    """Load the scenario in `path`, apply overrides, and vary its arms.
+
+    Args:
+        path: The scenario file, or the name of a shipped scenario.
+        changes: The arguments of `--set`.
+        option_values: Values from dedicated options such as `--device`, by scenario key.
+        grid: The values of `--vary`, by scenario key.
+    """
     from ..scenario.overrides import overlapping_keys
     from ..scenario.scenario import load
 
-    wanted = set_values(changes)
-    if twice := [key for key in more if key in wanted]:
-        raise InputError(f"--{twice[0]} {more[twice[0]]}: --set {twice[0]} says it too")
-    wanted |= more
+    overrides = set_values(changes)
+    if duplicates := [key for key in option_values if key in overrides]:
+        raise InputError(f"--{duplicates[0]} {option_values[duplicates[0]]}: conflicts with --set {duplicates[0]}")
+    overrides |= option_values
     for key in grid:
-        if taken := overlapping_keys(key, wanted):
-            raise InputError(f"--vary {key}: {taken[0]} is set too, to one value")
+        if conflicts := overlapping_keys(key, overrides):
+            raise InputError(f"--vary {key}: {conflicts[0]} is also set to a single value")
     scenario = load(path)
-    if wanted:
-        scenario = scenario.override(wanted, source=f"{path} with {', '.join(wanted)}")
+    if overrides:
+        scenario = scenario.override(overrides, source=f"{path} with {', '.join(overrides)}")
     if grid:
         from ..scenario.vary import vary_arms
 

@@ -1,4 +1,4 @@
-"""`gossim list`."""
+"""`gossim list`: show the names that a scenario can use."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Topic(StrEnum):
 
 def list_command(
     topic: Annotated[
-        str | None, typer.Argument(metavar="[TOPIC|NAME]", help=f"{', '.join(Topic)}, or one name")
+        str | None, typer.Argument(metavar="[TOPIC|NAME]", help=f"{', '.join(Topic)}, or a single name")
     ] = None,
     workers: Annotated[
         int | None,
@@ -40,8 +40,10 @@ def list_command(
     from .catalogue import catalogue, explain_name, needs, overview
 
     if workers is not None and topic not in (None, Topic.TOPOLOGIES):
-        raise InputError(f"--workers {workers}: is for topologies, as in `gossim list topologies --workers {workers}`")
-    console, topics = new_console(highlight=False), [each.value for each in Topic]
+        raise InputError(
+            f"--workers {workers}: applies only to topologies, as in `gossim list topologies --workers {workers}`"
+        )
+    console, topics = new_console(highlight=False), [member.value for member in Topic]
     if topic in topics or workers:
         console.print(catalogue(topic or Topic.TOPOLOGIES, workers or 16))
     elif topic is None:

@@ -1,4 +1,4 @@
-"""The command line: calls the commands, and turns errors into messages and exit statuses."""
+"""The entry point: registers the commands, and converts errors to messages and exit statuses."""
 
 from __future__ import annotations
 
@@ -39,14 +39,14 @@ class _Commands(TyperGroup):
     def invoke(self, ctx: Any) -> Any:
         try:
             return super().invoke(ctx)
-        except KeyboardInterrupt:  # typer would end without a word
-            _tell("[bold]interrupted[/]")
+        except KeyboardInterrupt:  # typer would exit without a message
+            _print_error("[bold]interrupted[/]")
             raise typer.Exit(INTERRUPTED) from None
 
 
 app = typer.Typer(
     cls=_Commands,
-    help="Simulate distributed SGD by gossip or in synchronous rounds, when workers are slow and networks take time.",
+    help="Simulate distributed SGD, decentralized or synchronous, with stragglers, slow links and failures.",
     no_args_is_help=True,
     rich_markup_mode=None,
     pretty_exceptions_enable=False,
@@ -72,8 +72,8 @@ for command in (
     app.command(command.__name__.removesuffix("_command"))(command)
 
 
-def _show_version(asked: bool) -> None:
-    if asked:
+def _show_version(requested: bool) -> None:
+    if requested:
         print(f"gossim {__version__}")
         raise typer.Exit
 
@@ -84,19 +84,19 @@ def _options(
         bool, typer.Option("--version", callback=_show_version, help="Show the version and exit.")
     ] = False,
 ) -> None:
-    """Take the options that stand before a command."""
+    """Handle the options that precede the command."""
 
 
-def _tell(word: str, error: Exception | None = None) -> None:
-    """Print an error on the standard error stream."""
+def _print_error(label: str, error: Exception | None = None) -> None:
+    """Print a label and, optionally, an error to standard error."""
     from rich.markup import escape
 
-    text = f"{word} {escape(printable(str(error)))}" if error else word
+    text = f"{label} {escape(printable(str(error)))}" if error else label
     new_console(stderr=True, soft_wrap=True, highlight=False).print(text)
 
 
 def main() -> None:
-    """Run the `gossim` command. Exit status 0: done; 1: the run failed; 2: bad input; 130: interrupted."""
+    """Run the `gossim` command. Exit status: 0 on success, 1 on failure, 2 for invalid input, 130 if interrupted."""
     configure_streams()
     handle_signals()
     collect_seldom()
@@ -106,20 +106,20 @@ def main() -> None:
                 return
             app()
     except InputError as error:
-        _tell("[bold red]error:[/]", error)
+        _print_error("[bold red]error:[/]", error)
         sys.exit(2)
     except RunError as error:
-        _tell("[bold red]failed:[/]", error)
+        _print_error("[bold red]failed:[/]", error)
         sys.exit(1)
     except (KeyboardInterrupt, typer.Abort):
-        _tell("[bold]interrupted[/]")
+        _print_error("[bold]interrupted[/]")
         sys.exit(INTERRUPTED)
     except BrokenPipeError:
-        # The reader of our output, such as `head`, has ended. Nothing may be written when Python closes the stream.
+        # The reader of our output, such as `head`, has exited. Redirect stdout so that the final flush cannot fail.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         sys.exit(1)
     except OSError as error:
-        _tell("[bold red]failed:[/]", error)
+        _print_error("[bold red]failed:[/]", error)
         sys.exit(1)
 
 

@@ -1,4 +1,4 @@
-"""`gossim new`."""
+"""`gossim new`: copy a shipped scenario."""
 
 from __future__ import annotations
 
@@ -18,14 +18,15 @@ SCHEMA = "gossim.schema.json"
 
 
 def new_command(
-    name: Annotated[str, typer.Argument(metavar="NAME", help="One of `gossim list scenarios`.")],
+    name: Annotated[str, typer.Argument(metavar="NAME", help="A name from `gossim list scenarios`.")],
     out: Annotated[
-        str, typer.Option(metavar="PATH", help="The copy, or its folder  [default: NAME.yaml]", show_default=False)
+        str,
+        typer.Option(metavar="PATH", help="Destination file or directory  [default: NAME.yaml]", show_default=False),
     ] = ".",
 ) -> None:
-    """Copy one of gossim's scenarios, to edit it.
+    """Copy a shipped scenario as a starting point.
 
-    Its JSON schema is written beside it, so that an editor can complete and check the keys.
+    The JSON schema is written next to the copy, so that an editor can complete and validate its keys.
     """
     from ..files import yaml12
     from ..files.atomic import write_text

@@ -13,10 +13,11 @@ from ..errors import InputError
 from ..files.shipped import scenario_file, shipped_scenarios
 
 INTERRUPTED = 130
-"""The exit status that shells use for a process ended by Ctrl-C."""
+"""The exit status that shells use for a process terminated by Ctrl-C."""
 
 
-def _say_which(context: typer.Context, scenario: Path) -> Path:
+def _report_scenario_file(context: typer.Context, scenario: Path) -> Path:
+    """Print which file a shipped scenario's name resolves to, because a local file takes precedence."""
     if not context.resilient_parsing and str(scenario) in shipped_scenarios() and not context.params.get("quiet"):
         print(f"{scenario}: using {scenario_file(scenario)}", file=sys.stderr)
     return scenario
@@ -24,51 +25,54 @@ def _say_which(context: typer.Context, scenario: Path) -> Path:
 
 ScenarioFile = Annotated[
     Path,
-    typer.Argument(metavar="SCENARIO", callback=_say_which, help="A YAML file, or one of `gossim list scenarios`."),
+    typer.Argument(
+        metavar="SCENARIO", callback=_report_scenario_file, help="A YAML file, or a name from `gossim list scenarios`."
+    ),
 ]
 
 NoLimits = Annotated[
     bool,
-    typer.Option("--no-limits", help="Run even if the estimate says that memory is too small, or that it takes days."),
+    typer.Option("--no-limits", help="Run even if the estimated memory or run time exceeds the limits."),
 ]
 
 Quiet = Annotated[bool, typer.Option("--quiet", is_eager=True, help="Print errors only.")]
 
 Cluster = Annotated[
     str | None,
-    typer.Option(metavar="ADDRESS", help="Run on a Ray cluster, HOST:PORT or auto."),
+    typer.Option(metavar="ADDRESS", help="Run on a Ray cluster: HOST:PORT or auto."),
 ]
 
 Changes = Annotated[
     list[str],
-    typer.Option("--set", metavar="KEY=VALUE", help="Change a value of the scenario, e.g. optimizer.momentum=0.9"),
+    typer.Option("--set", metavar="KEY=VALUE", help="Override a scenario value, e.g. optimizer.momentum=0.9"),
 ]
 
 
 def set_values(changes: list[str], flag: str = "--set") -> dict[str, Any]:
-    """Return the values of `--set` by key."""
+    """Parse `KEY=VALUE` arguments, whose values are YAML. `flag` names the option in error messages."""
     import yaml
 
     from ..files import yaml12
 
-    wanted: dict[str, Any] = {}
+    overrides: dict[str, Any] = {}
     for change in changes:
         key, equals, value = map(str.strip, change.partition("="))
         if not equals or not all(key.split(".")):
-            raise InputError(f"{flag} {_cut(change)}: must be KEY=VALUE, as in {flag} workers=16")
-        for earlier in wanted:
+            raise InputError(f"{flag} {_truncate(change)}: must be KEY=VALUE, as in {flag} workers=16")
+        for earlier in overrides:
             if f"{earlier}.".startswith(f"{key}."):
-                raise InputError(f"{flag} {_cut(change)}: overwrites the earlier {flag} {earlier}=…")
+                raise InputError(f"{flag} {_truncate(change)}: overwrites the earlier {flag} {earlier}=…")
         try:
-            wanted[key] = yaml12.read(value)
+            overrides[key] = yaml12.read(value)
         except yaml.YAMLError:
-            raise InputError(f"{flag} {_cut(change)}: the value is not valid YAML") from None
-        _refuse_comment(f"{flag} {_cut(change)}", value)
+            raise InputError(f"{flag} {_truncate(change)}: the value is not valid YAML") from None
+        _reject_comment(f"{flag} {_truncate(change)}", value)
         if not value or any(yaml12.empty_values(value)):
             raise InputError(
-                f"{flag} {_cut(change)}: a value is empty, as when a variable is not set; for none, write null"
+                f"{flag} {_truncate(change)}: a value is empty, as when a shell variable is not set; "
+                "for no value, write null"
             )
-    return wanted
+    return overrides
 
 
 Varied = Annotated[
@@ -78,44 +82,48 @@ Varied = Annotated[
 
 
 def varied_values(options: list[str], flag: str = "--vary") -> dict[str, list[Any]]:
-    """Return the values of an option such as `--vary` by key. Each option has a YAML list without its brackets."""
+    """Parse `KEY=V1,V2` arguments into lists by key. The values are a YAML list without its brackets."""
     import yaml
 
     from ..files import yaml12
 
-    wanted: dict[str, list[Any]] = {}
+    grid: dict[str, list[Any]] = {}
     for option in options:
         key, equals, values = map(str.strip, option.partition("="))
         if not equals or not all(key.split(".")):
-            raise InputError(f"{flag} {_cut(option)}: must be KEY=V1,V2, as in {flag} workers=8,16")
-        if key in wanted:
-            raise InputError(f"{flag} {_cut(option)}: '{key}' is already varied; give all its values in one {flag}")
+            raise InputError(f"{flag} {_truncate(option)}: must be KEY=V1,V2, as in {flag} workers=8,16")
+        if key in grid:
+            raise InputError(
+                f"{flag} {_truncate(option)}: '{key}' is already varied; give all its values in one {flag}"
+            )
         try:
-            wanted[key] = yaml12.read(f"[{values}]")
+            grid[key] = yaml12.read(f"[{values}]")
         except yaml.YAMLError:
-            raise InputError(f"{flag} {_cut(option)}: the values must be valid YAML, separated by commas") from None
+            raise InputError(
+                f"{flag} {_truncate(option)}: the values must be valid YAML, separated by commas"
+            ) from None
         if any(yaml12.empty_values(f"[{values}]")):
-            raise InputError(f"{flag} {_cut(option)}: a value is empty; for none, write null")
+            raise InputError(f"{flag} {_truncate(option)}: a value is empty; for no value, write null")
         if values.rstrip().endswith(","):
-            raise InputError(f"{flag} {_cut(option)}: ends with a comma, and no value is after it")
-        if not isinstance(wanted[key], list) or not wanted[key] or not values.strip():
-            raise InputError(f"{flag} {_cut(option)}: must give at least one value, as in {flag} workers=8,16")
-    return wanted
+            raise InputError(f"{flag} {_truncate(option)}: ends with a comma; a value is missing")
+        if not isinstance(grid[key], list) or not grid[key] or not values.strip():
+            raise InputError(f"{flag} {_truncate(option)}: must give at least one value, as in {flag} workers=8,16")
+    return grid
 
 
-def _refuse_comment(place: str, text: str) -> None:
-    """Refuse a value with a comment, which YAML would drop silently: it reads `run #3` as `run`."""
+def _reject_comment(option: str, text: str) -> None:
+    """Reject a value that contains a comment, which YAML would drop silently: it reads `run #3` as `run`."""
     import yaml
 
     end = 0
     for token in yaml.scan(text):
         if "#" in text[end : token.start_mark.index]:
-            raise InputError(f"{place}: YAML reads # as the start of a comment; put the text in quotes")
+            raise InputError(f"{option}: YAML reads # as the start of a comment; put the value in quotes")
         end = token.end_mark.index
 
 
 def number_in(unit: str) -> Callable[[str], float]:
-    """Return the parser of an option that takes a number >= 0 in this unit, or with one of its own, such as `2min`."""
+    """Return a parser for a non-negative number in `unit`. It also accepts explicit units, as in `2min`."""
 
     def parse(text: str) -> float:
         from ..schema.quantities import in_unit
@@ -131,26 +139,26 @@ def number_in(unit: str) -> Callable[[str], float]:
     return parse
 
 
-def _cut(text: str) -> str:
+def _truncate(text: str) -> str:
     return text if len(text) <= 100 else text[:97] + "..."
 
 
 Imports = Annotated[
     bool,
-    typer.Option("--import", help="Import your modules that the scenario names, which runs their code."),
+    typer.Option("--import", help="Import the custom modules that the scenario names. This runs their code."),
 ]
 
 
 def permit_imports() -> None:
-    """Also search the working directory for your own modules, `package.module:name`."""
+    """Add the working directory to `sys.path`, so that `package.module:name` finds the user's modules."""
     if "" not in sys.path:
         sys.path.insert(0, "")
 
 
 def say_what_is_read(path: Path, quiet: bool) -> None:
-    """Show on a terminal that work has begun, because the first imports are slow."""
+    """Print a first status line on a terminal, because the imports that follow are slow."""
     if not quiet and sys.stderr.isatty():
         print(f"reading {path}", file=sys.stderr, flush=True)
 
 
-Jobs = Annotated[int | None, typer.Option(metavar="N", min=1, help="Runs at the same time  [default: one per core]")]
+Jobs = Annotated[int | None, typer.Option(metavar="N", min=1, help="Number of parallel runs  [default: one per core]")]

@@ -1,4 +1,4 @@
-"""`gossim plot`."""
+"""`gossim plot`: draw the figures of a stored run or sweep."""
 
 from __future__ import annotations
 
@@ -20,22 +20,22 @@ if TYPE_CHECKING:
     from ..tables.run_data import RunData
     from ..tables.run_directory import RunDirectory
 
-NARROWEST, WIDEST = 3.0, 40.0
-"""Allowed widths of a figure, in inches."""
+MIN_WIDTH, MAX_WIDTH = 3.0, 40.0
+"""The allowed range of figure widths, in inches."""
 
-PRINTED = 300
+PAPER_DPI = 300
 """Dots per inch for `--style paper`."""
 
 
 class Style(StrEnum):
-    """The audience of figures."""
+    """The medium for which figures are styled."""
 
     paper = "paper"
     talk = "talk"
 
 
 class Band(StrEnum):
-    """What is drawn around the mean over seeds."""
+    """The band that is drawn around the mean over seeds."""
 
     range = "range"
     sem = "sem"
@@ -43,17 +43,15 @@ class Band(StrEnum):
 
 
 Formats = Annotated[str, typer.Option("--format", metavar="pdf,svg,png", help="File formats, separated by commas.")]
-For = Annotated[
+StyleOption = Annotated[
     Style,
     typer.Option("--style", help="talk: for a projector; paper: 3.3 inches wide, without a title."),
 ]
-Width = Annotated[
-    float | None, typer.Option(metavar="INCHES", help="The width of each figure, with texts in proportion.")
-]
-Around = Annotated[
+Width = Annotated[float | None, typer.Option(metavar="INCHES", help="Width of each figure. Fonts scale with it.")]
+BandOption = Annotated[
     Band,
     typer.Option(
-        help="Band around the mean over seeds: lowest to highest, ± standard error, or 95% confidence interval."
+        help="Band around the mean over seeds: minimum to maximum, ± standard error, or 95% confidence interval."
     ),
 ]
 Arms = Annotated[list[str], typer.Option("--arms", metavar="A,B", help="Draw only these arms, separated by commas.")]
@@ -62,29 +60,29 @@ LatexFonts = Annotated[
 ]
 
 
-class Drawing(NamedTuple):
-    """How figures are drawn and written. If `width` is None, each figure has a suitable one."""
+class FigureOptions(NamedTuple):
+    """The appearance and file formats of figures. If `width` is None, each figure uses its default width."""
 
     formats: list[str]
     width: float | None
     look: Look
 
 
-def drawing_options(formats: str, style: Style, width: float | None, band: Band, latex: bool) -> Drawing:
-    """Read these options. Raises InputError."""
+def _figure_options(formats: str, style: Style, width: float | None, band: Band, latex: bool) -> FigureOptions:
+    """Validate and combine the options for figures. Raises InputError."""
     from ..plots.figure_files import EVERY_FORMAT
     from ..plots.style import COLUMN_INCHES, Look
 
-    wanted = list(dict.fromkeys(formats.split(",")))
-    for each in wanted:
-        if each not in EVERY_FORMAT:
-            raise InputError(f"--format {formats}: unknown format '{each}'{nearest(each, EVERY_FORMAT)}")
-    if width is not None and not NARROWEST <= width <= WIDEST:
-        raise InputError(f"--width {width:g}: must be a number of inches from {NARROWEST:g} to {WIDEST:g}")
+    suffixes = list(dict.fromkeys(formats.split(",")))
+    for suffix in suffixes:
+        if suffix not in EVERY_FORMAT:
+            raise InputError(f"--format {formats}: unknown format '{suffix}'{nearest(suffix, EVERY_FORMAT)}")
+    if width is not None and not MIN_WIDTH <= width <= MAX_WIDTH:
+        raise InputError(f"--width {width:g}: must be a number of inches from {MIN_WIDTH:g} to {MAX_WIDTH:g}")
     if style is Style.talk:
-        return Drawing(wanted, width, Look(band.value, latex=latex))
-    look = Look(band.value, titled=False, latex=latex, dots_per_inch=PRINTED)
-    return Drawing(wanted, COLUMN_INCHES if width is None else width, look)
+        return FigureOptions(suffixes, width, Look(band.value, latex=latex))
+    look = Look(band.value, titled=False, latex=latex, dots_per_inch=PAPER_DPI)
+    return FigureOptions(suffixes, COLUMN_INCHES if width is None else width, look)
 
 
 def plot_command(
@@ -93,16 +91,19 @@ def plot_command(
         bool, typer.Option("--theory", help="Also draw the theoretical consensus distance, if there is a formula.")
     ] = False,
     compare: Annotated[
-        Path | None, typer.Option(metavar="RUN_DIR", help="Draw the arms of both runs in the same figures.")
+        Path | None, typer.Option(metavar="RUN_DIR", help="Draw the arms of this second run in the same figures.")
     ] = None,
     out: Annotated[
         Path | None,
-        typer.Option(metavar="DIR", help="[default: RUN_DIR/figures; with --compare, compared_with_<other> in it]"),
+        typer.Option(
+            metavar="DIR",
+            help="Output directory  [default: RUN_DIR/figures, or its subdirectory compared_with_<other>]",
+        ),
     ] = None,
     formats: Formats = "png,svg",
-    style: For = Style.talk,
+    style: StyleOption = Style.talk,
     width: Width = None,
-    band: Around = Band.range,
+    band: BandOption = Band.range,
     arms: Arms = [],  # noqa: B006 (typer reads it and never changes it)
     latex_fonts: LatexFonts = False,
     imports: Imports = False,
@@ -115,44 +116,44 @@ def plot_command(
     from ..tables.run_directory import RunDirectory
 
     if theory and compare is not None:
-        raise InputError("--theory and --compare: draw the theory of one run at a time")
+        raise InputError("--theory and --compare: cannot be combined; draw the theory of one run at a time")
     if arms and compare is not None:
-        raise InputError("--arms and --compare: choose the arms of one run at a time")
-    how = drawing_options(formats, style, width, band, latex_fonts)
+        raise InputError("--arms and --compare: cannot be combined; choose the arms of one run at a time")
+    options = _figure_options(formats, style, width, band, latex_fonts)
     if imports:
         permit_imports()
     if (directory / "sweep.yaml").is_file():
         if theory or compare is not None:
-            raise InputError(f"{directory}: is a sweep; --theory and --compare are for a run, as of one of its points")
-        _plot_points(directory, arms, how, out)
+            raise InputError(f"{directory}: is a sweep; --theory and --compare need a run, such as one of its points")
+        _plot_sweep(directory, arms, options, out)
         return
     store = RunDirectory(directory)
-    store.manifest()  # reports a directory that is not a run's
+    store.manifest()  # raises InputError unless this is a run directory
     if out is not None:
         RunDirectory.reject_figure_folder(out)
     with store.reserved(create=False) if out is None else nullcontext():
         results = Results.of(store.read_recorded(imports))
         if compare is None:
-            _plot(store, _some(results, arms), theory, how, out)
+            _plot(store, _select_arms(results, arms), theory, options, out)
         else:
-            _plot_beside(store, results, RunDirectory(compare), how, out)
+            _plot_comparison(store, results, RunDirectory(compare), options, out)
 
 
-def _some(results: RunData, arms: list[str]) -> RunData:
+def _select_arms(results: RunData, arms: list[str]) -> RunData:
     """Return the requested arms, or all of them by default."""
     from ..analysis.some_arms import SomeArms, chosen_arms
 
     return SomeArms.of(results, chosen_arms(arms, results.scenario.arms)) if arms else results
 
 
-def _say_what_ended_early(results: RunData) -> None:
-    """Print the errors of the arms that are drawn, because their curves are short or missing."""
+def _report_failed_runs(results: RunData) -> None:
+    """Print the errors of the selected arms, which explain truncated or missing curves."""
     for entry in results.manifest["runs"]:
         if entry.get("error") and entry["arm"] in results.scenario.arms:
             print(entry["error"], file=sys.stderr)
 
 
-def _plot_points(directory: Path, arms: list[str], how: Drawing, out: Path | None) -> None:
+def _plot_sweep(directory: Path, arms: list[str], options: FigureOptions, out: Path | None) -> None:
     """Draw the curves of the points of a sweep."""
     from ..plots import FIGURES, draw
     from ..plots.comparable import COMPARED
@@ -160,39 +161,41 @@ def _plot_points(directory: Path, arms: list[str], how: Drawing, out: Path | Non
     from ..runner.sweep_directory import points_together
 
     home = directory / "figures"
-    whole, missing = points_together(directory)
+    combined, missing = points_together(directory)
     for reason in missing:
         print(reason, file=sys.stderr)
-    results = _some(whole, arms)
-    _say_what_ended_early(results)
-    figures = draw(results, False, how.width, how.look, names=[n for n in COMPARED if n in FIGURES])
+    results = _select_arms(combined, arms)
+    _report_failed_runs(results)
+    figures = draw(results, False, options.width, options.look, names=[n for n in COMPARED if n in FIGURES])
     if not figures:
         raise InputError(f"{directory}: has nothing that can be drawn")
-    for path in write_figures(figures, out or home / "curves", home, how.formats, how.look):
+    for path in write_figures(figures, out or home / "curves", home, options.formats, options.look):
         print(path)
 
 
-def _plot(store: RunDirectory, results: RunData, theory: bool, how: Drawing, out: Path | None) -> None:
+def _plot(store: RunDirectory, results: RunData, theory: bool, options: FigureOptions, out: Path | None) -> None:
     """Draw the figures of one run."""
     from ..plots import draw
     from ..plots.figure_files import write_figures
 
-    without = {}
+    unsupported = {}
     if theory:
         from ..plots.predicted import predictions
 
-        without = predictions(results)[1]
-    figures = draw(results, theory, how.width, how.look)
-    _say_what_ended_early(results)
-    for path in write_figures(figures, out or store.figures, store.figures, how.formats, how.look):
+        unsupported = predictions(results)[1]
+    figures = draw(results, theory, options.width, options.look)
+    _report_failed_runs(results)
+    for path in write_figures(figures, out or store.figures, store.figures, options.formats, options.look):
         print(path)
-    if without:
-        told = ", ".join(f"{arm} ({reason})" for arm, reason in without.items())
-        print(f"no theory for {told}", file=sys.stderr)
+    if unsupported:
+        reasons = ", ".join(f"{arm} ({reason})" for arm, reason in unsupported.items())
+        print(f"no theory for {reasons}", file=sys.stderr)
 
 
-def _plot_beside(store: RunDirectory, results: Results, other: RunDirectory, how: Drawing, out: Path | None) -> None:
-    """Show two runs in one table and one set of figures."""
+def _plot_comparison(
+    store: RunDirectory, results: Results, other: RunDirectory, options: FigureOptions, out: Path | None
+) -> None:
+    """Compare two runs in one table and one set of figures."""
     from ..analysis.fidelity import how_far_off
     from ..analysis.side_by_side import distinct_names
     from ..plots import draw_pair
@@ -206,8 +209,8 @@ def _plot_beside(store: RunDirectory, results: Results, other: RunDirectory, how
     for name, run in zip(pair.names, pair.runs, strict=True):
         if run.manifest["status"] != "complete":
             status = run.manifest["status"]
-            print(f"{name}: status '{status}'; what was recorded until then is shown", file=sys.stderr)
-    figures, reasons = draw_pair(pair, how.width, how.look), left_out(pair)
+            print(f"{name}: status '{status}'; showing the partial results", file=sys.stderr)
+    figures, reasons = draw_pair(pair, options.width, options.look), left_out(pair)
     for figure in COMPARED:
         if figure not in figures and (figure != "metrics" or requested_metrics(pair)):
             print(f"no figure {figure}: {reasons.get(figure, 'every seed diverged')}", file=sys.stderr)
@@ -216,5 +219,7 @@ def _plot_beside(store: RunDirectory, results: Results, other: RunDirectory, how
     show(new_console(), comparison(pair))
     for sentence in how_far_off(results, second):
         print(sentence)
-    for path in write_figures(figures, out or store.compared_with(pair.names[1]), store.figures, how.formats, how.look):
+    for path in write_figures(
+        figures, out or store.compared_with(pair.names[1]), store.figures, options.formats, options.look
+    ):
         print(path)

@@ -1,4 +1,4 @@
-"""`gossim report`."""
+"""`gossim report`: write the HTML report of a stored run."""
 
 from __future__ import annotations
 
@@ -12,11 +12,13 @@ from ..files.guards import require_suffix
 
 def report_command(
     directory: Annotated[Path, typer.Argument(metavar="RUN_DIR", help="A run directory.")],
-    out: Annotated[Path | None, typer.Option(metavar="FILE", help="[default: RUN_DIR/report.html]")] = None,
+    out: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="Output file  [default: RUN_DIR/report.html]")
+    ] = None,
 ) -> None:
-    """Write one HTML page with table, curves and an animation.
+    """Write an HTML report with the table, curves and an animation.
 
-    It can be opened without a network.
+    The report is a single self-contained file that works offline.
     """
     from ..results import Results
     from ..tables.run_directory import RunDirectory
@@ -24,7 +26,7 @@ def report_command(
     if out is not None:
         require_suffix(out, ".html")
     store = RunDirectory(directory)
-    store.manifest()  # reports a directory that is not a run's
+    store.manifest()  # raises InputError unless this is a run directory
     if out is not None:
         RunDirectory.reject_run_file(out)
         Results.of(store.read_recorded()).report(out)

@@ -1,4 +1,4 @@
-"""`gossim trace`."""
+"""`gossim trace`: export the timeline of a stored run."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from .options import Imports, permit_imports
 
 def trace_command(
     directory: Annotated[Path, typer.Argument(metavar="RUN_DIR", help="A run directory.")],
-    out: Annotated[Path | None, typer.Option(metavar="FILE", help="[default: RUN_DIR/trace.json]")] = None,
-    arm: Annotated[str | None, typer.Option("--arm", metavar="ARM", help="Only this arm.")] = None,
+    out: Annotated[Path | None, typer.Option(metavar="FILE", help="Output file  [default: RUN_DIR/trace.json]")] = None,
+    arm: Annotated[str | None, typer.Option("--arm", metavar="ARM", help="Export only this arm.")] = None,
     imports: Imports = False,
 ) -> None:
-    """Write what each worker did as a Chrome trace.
+    """Export the workers' timelines as a Chrome trace.
 
     Open the file with ui.perfetto.dev or chrome://tracing.
     """
@@ -31,7 +31,7 @@ def trace_command(
     if imports:
         permit_imports()
     store = RunDirectory(directory)
-    store.manifest()  # reports a directory that is not a run's
+    store.manifest()  # raises InputError unless this is a run directory
     if out is not None:
         RunDirectory.reject_run_file(out)
     with store.reserved(create=False) if out is None else nullcontext():
@@ -39,5 +39,7 @@ def trace_command(
         arrows = write_trace(results, out or store.trace, arm)
     messages = results.timeline[results.timeline["activity"] == "message"]
     if not arrows and len(messages) and messages[["receiver", "size_bytes"]].isna().all(axis=None):
-        print(f"{directory}: was recorded without the receivers of messages: no arrows", file=sys.stderr)
+        print(
+            f"{directory}: was recorded without the receivers of messages, so the trace has no arrows", file=sys.stderr
+        )
     print(out or store.trace)

@@ -1,4 +1,4 @@
-"""`gossim validate`."""
+"""`gossim validate`: check a scenario without running it."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ if TYPE_CHECKING:
 def validate_command(scenario: ScenarioFile, imports: Imports = False) -> None:
     """Check a scenario file.
 
-    Your own algorithms and models are checked only with --import, which runs their code. Whether data and models can be
-    loaded shows only when the scenario runs.
+    Custom algorithms and models are checked only with --import, which runs their code. Errors in loading data or
+    building models may appear only when the scenario runs.
     """
     from ..files.trust import Trust, trusting
     from ..scenario.yaml_file import read_scenario
@@ -25,36 +25,38 @@ def validate_command(scenario: ScenarioFile, imports: Imports = False) -> None:
         permit_imports()
     data = read_scenario(scenario)
     with trusting(Trust(imports=imports)):
-        settings, points, swept, warnings = _described(data, str(scenario))
-        scenarios = [point.scenario for point in points] or [settings]
+        base, points, sweep_note, warnings = _parse(data, str(scenario))
+        scenarios = [point.scenario for point in points] or [base]
         if imports:
             _import_models(scenarios)
-        if imports or not any(_reads_by_code(each) for each in scenarios):  # the cost of a run depends on its data
-            warnings = [*warnings, *_cost(settings, points)]
+        if imports or not any(
+            _has_custom_data(variant) for variant in scenarios
+        ):  # the cost of a run depends on its data
+            warnings = [*warnings, *_cost_warnings(base, points)]
         show_warnings(warnings)
-    arms = ", ".join(settings.arms)
-    print(f"{scenario}: valid{swept}; arms {arms}; {settings.repeats} seed(s) from {settings.seed}")
-    unchecked = sorted({name for each in scenarios for name in each.own_code()})
+    arms = ", ".join(base.arms)
+    print(f"{scenario}: valid{sweep_note}; arms {arms}; {base.repeats} seed(s) from {base.seed}")
+    unchecked = sorted({name for variant in scenarios for name in variant.own_code()})
     if unchecked and not imports:
         print(f"not checked: {', '.join(unchecked)} (--import also checks your code, by running it)")
 
 
-def _described(data: Any, source: str) -> tuple[Scenario, tuple[Point, ...], str, list[str]]:
-    """Return the scenario, the points of a sweep, a sentence about the sweep, and warnings."""
+def _parse(data: Any, source: str) -> tuple[Scenario, tuple[Point, ...], str, list[str]]:
+    """Return the base scenario, the points of its sweep, a short description of the sweep, and warnings."""
     if isinstance(data, dict) and "sweep" in data:
         from ..scenario.sweep import Sweep
 
-        described = Sweep.parse(data, source)
-        swept = f"; a sweep of {len(described.points)} points over {', '.join(described.keys)}"
-        return described.scenario, described.points, swept, described.warnings
+        sweep = Sweep.parse(data, source)
+        sweep_note = f"; a sweep of {len(sweep.points)} points over {', '.join(sweep.keys)}"
+        return sweep.scenario, sweep.points, sweep_note, sweep.warnings
     from ..scenario.scenario import Scenario
 
-    settings = Scenario.parse(data, source)
-    return settings, (), "", settings.warnings
+    scenario = Scenario.parse(data, source)
+    return scenario, (), "", scenario.warnings
 
 
 def _import_models(scenarios: list[Scenario]) -> None:
-    """Import your own models and data sets. Raises InputError."""
+    """Import the custom models and data sets. Raises InputError."""
     from ..problems.data import DataFactory
     from ..problems.models import Factory
 
@@ -66,18 +68,18 @@ def _import_models(scenarios: list[Scenario]) -> None:
                 arm.problem.data.imported()
 
 
-def _reads_by_code(scenario: Scenario) -> bool:
-    """Return whether the data of an arm come from your own function."""
+def _has_custom_data(scenario: Scenario) -> bool:
+    """Return whether any arm loads its data with a user-defined function."""
     return any(":" in arm.problem.data.name for arm in scenario.arms.values() if arm.problem and arm.problem.data)
 
 
-def _cost(settings: Scenario, points: tuple[Point, ...]) -> list[str]:
-    """Return a warning if a run takes long, or is impossible on this machine."""
+def _cost_warnings(scenario: Scenario, points: tuple[Point, ...]) -> list[str]:
+    """Return a warning if the run would take long, or exceeds the limits of this machine."""
     from ..errors import InputError
     from ..estimates.limits import require_feasible, require_feasible_points
 
     try:
-        long = require_feasible_points(points) if points else require_feasible(settings, stored=True)
+        estimate = require_feasible_points(points) if points else require_feasible(scenario, stored=True)
     except InputError as error:
         return [f"this machine cannot run it: {error}"]
-    return [f"estimated: {long}"] if long else []
+    return [f"estimated: {estimate}"] if estimate else []

@@ -1,4 +1,4 @@
-"""`gossim weights`."""
+"""`gossim weights`: compute the weight of each gradient in the final model of a stored run."""
 
 from __future__ import annotations
 
@@ -20,9 +20,10 @@ if TYPE_CHECKING:
 def weights_command(
     directory: Annotated[Path, typer.Argument(metavar="RUN_DIR", help="A run directory.")],
     arm: Annotated[
-        str | None, typer.Option("--arm", metavar="ARM", help="Only this arm  [default: every arm with such weights]")
+        str | None,
+        typer.Option("--arm", metavar="ARM", help="Only this arm  [default: every arm that has gradient weights]"),
     ] = None,
-    seed: Annotated[int | None, typer.Option(metavar="N", help="[default: the first]")] = None,
+    seed: Annotated[int | None, typer.Option(metavar="N", help="The seed to analyse  [default: the first]")] = None,
     out: Annotated[
         Path | None, typer.Option(metavar="FILE", help="Also write two tables, FILE and FILE_sums, as .csv or .parquet")
     ] = None,
@@ -30,7 +31,7 @@ def weights_command(
 ) -> None:
     """Compute the weight of each gradient in the final model.
 
-    This runs the clock again, without gradients, prints the sums of the weights, and draws them.
+    Repeats the run as a timing-only simulation, then prints and plots the sums of the weights.
     """
     from ..results import Results
     from ..tables.run_directory import RunDirectory
@@ -40,7 +41,7 @@ def weights_command(
     if imports:
         permit_imports()
     store = RunDirectory(directory)
-    store.manifest()  # reports a directory that is not a run's
+    store.manifest()  # raises InputError unless this is a run directory
     for path in () if out is None else (out, out.with_stem(f"{out.stem}_sums")):
         RunDirectory.reject_run_file(path)
     with store.reserved(create=False):
@@ -52,24 +53,24 @@ def _weights(store: RunDirectory, results: Results, arm: str | None, seed: int |
     from ..tables.frames import write_frames
 
     notes = new_console(stderr=True, soft_wrap=True, highlight=False)
-    found = {}
+    weights_by_arm = {}
     for name in [arm] if arm is not None else results.scenario.arms:
         try:
-            found[name] = results.weights(name, seed)
+            weights_by_arm[name] = results.weights(name, seed)
         except NoWeights as error:
             if arm is not None:
                 raise
             notes.print(f"left out: {error}", markup=False)
-    if not found:
-        raise InputError(f"{store.path}: no arm has such weights")
+    if not weights_by_arm:
+        raise InputError(f"{store.path}: no arm has gradient weights")
     from ..plots import draw_weights
     from ..plots.figure_files import write_figures
     from .tables import show, weights_table
 
-    show(new_console(), weights_table(found))
+    show(new_console(), weights_table(weights_by_arm))
     if out is not None:
-        for path, place in ((out, 0), (out.with_stem(f"{out.stem}_sums"), 1)):
-            write_frames([each[place] for each in found.values()], path)
+        for path, index in ((out, 0), (out.with_stem(f"{out.stem}_sums"), 1)):
+            write_frames([weights[index] for weights in weights_by_arm.values()], path)
             print(path)
-    for path in write_figures(draw_weights(results, found), store.figures, home=store.figures):
+    for path in write_figures(draw_weights(results, weights_by_arm), store.figures, home=store.figures):
         print(path)

@@ -1,4 +1,4 @@
-"""From a question to an answer: find a target, tune each candidate with the same budget, and run it on new seeds."""
+"""Compare algorithms on a cluster: find a target, tune each candidate, and evaluate it on held-out seeds."""
 
 from __future__ import annotations
 
@@ -33,49 +33,58 @@ from ..units import readable_bytes
 from .answer import Answer, Outcome
 from .candidates import (
     BASELINE,
-    RATE,
+    LEARNING_RATE,
     ROUNDS,
     Candidate,
     Sections,
     candidates,
-    clock_scenario,
+    round_2_digits,
     steps_per_s,
+    timing_scenario,
     timing_totals,
-    two_digits,
 )
 from .question import Question, matrix_machines
 from .run_length import StepLog, rounds_for_log
 from .standings import BySeed, spent_to_target
 
 PILOT_ROUNDS, PILOT_FACTORS = 400, (0.003, 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30)
-"""The run of all-reduce that finds the target and the range of rates, as factors of the scenario's rate."""
+"""Steps per worker in the pilot run, and its learning rates as multiples of the scenario's learning rate.
 
-PROGRESS = 0.95
-"""The target is this share of the way from the first loss to the best one of that run."""
+The pilot is an all-reduce run that determines the target and the range of learning rates for tuning.
+"""
+
+TARGET_PROGRESS = 0.95
+"""The default target lies this fraction of the way from the initial loss to the pilot's best loss."""
 
 FACTORS, TRIAL_SEEDS = (1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4), 2
-"""The budget of each candidate, as factors of the best rate of that run."""
+"""The tuning budget per candidate: learning rates as multiples of the pilot's best one, and seeds per value."""
 
-LONGER, MORE_STEPS, PROBES = 3, 12, 150
-"""A candidate gets this many times the time of all-reduce, but at most this many times its steps."""
+MAX_TIME_FACTOR, MAX_STEPS_FACTOR, PROBES = 3, 12, 150
+"""Limits on a candidate's time and steps, as multiples of what all-reduce needs, and the number of probes per run."""
 
 PILOT_RUNS = 100
-"""About how much work an answer is, in runs of PILOT_ROUNDS."""
+"""The approximate cost of one answer, in runs of PILOT_ROUNDS steps per worker."""
 
-UNREPRESENTATIVE = 0.05
-"""If the step times that training replays are off by this fraction, its times are taken from the whole log instead."""
+MAX_LOG_ERROR = 0.05
+"""If the step times replayed in training deviate from the log by more than this fraction, the whole log is used."""
 
-PERIODS = 100
-"""A run that may end between two averages has at least this many, so that the missing last one hardly matters."""
+MIN_PERIODS = 100
+"""The minimum number of averaging periods in a run that may stop mid-period, so that the last one hardly matters."""
 
 
 @dataclass
 class Advisor:
-    """Answers a question, in the directory `out`. The same question there continues what was interrupted.
+    """Answer a question by running simulations. Repeating a question in the same directory resumes interrupted runs.
 
     Attributes:
-        minutes: If learning would take longer, only the clock answers.
-        say: Called with the name of each stage.
+        question: The cluster and the training problem.
+        out: The output directory.
+        seeds: The number of seeds of the final runs.
+        minutes: The time budget. If training would take longer, the answer is based on a timing-only simulation.
+        jobs: The number of parallel runs; None for one per core.
+        force: Whether to overwrite stored runs.
+        bars: Creates the progress display for a scenario.
+        on_stage: Called with a description of each stage when it starts.
     """
 
     question: Question
@@ -85,62 +94,72 @@ class Advisor:
     jobs: int | None = None
     force: bool = False
     bars: Bars | None = None
-    say: Callable[[str], None] = lambda stage: None
+    on_stage: Callable[[str], None] = lambda stage: None
 
     def answer(self, what_if: Mapping[str, Any]) -> Answer:
-        """Return the answer, and the one for a cluster with these changes. A key that ends in * is multiplied."""
+        """Return the answer for the cluster and, if `what_if` has changes, for the changed cluster.
+
+        If a key of `what_if` ends in `*`, its value multiplies the current one.
+        """
         sections, assumed = self.question.sections, self.question.assumed
-        arms, without = candidates(sections, self.question.reduction_s_per_byte)
-        cluster = Scenario.parse(clock_scenario(sections, _arms(arms), PILOT_ROUNDS), "advise")
-        cases = {"run": sections} | ({"what_if": _changed(sections, cluster, what_if)} if what_if else {})
-        Scenario.parse(clock_scenario(cases.get("what_if", sections), _arms(arms), 1), "--what-if")
-        _refuse_renumbering(sections, cases.get("what_if", sections))
-        assumed += [*without, *cluster.warnings, *(self._change(*each) for each in what_if.items())]
+        arms, candidate_notes = candidates(sections, self.question.reduction_s_per_byte)
+        cluster = Scenario.parse(timing_scenario(sections, _arms(arms), PILOT_ROUNDS), "advise")
+        cases = {"run": sections} | ({"what_if": _apply_changes(sections, cluster, what_if)} if what_if else {})
+        Scenario.parse(timing_scenario(cases.get("what_if", sections), _arms(arms), 1), "--what-if")
+        _reject_renumbering(sections, cases.get("what_if", sections))
+        assumed += [
+            *candidate_notes,
+            *cluster.warnings,
+            *(self._describe_change(*change) for change in what_if.items()),
+        ]
         if not what_if and (self.out / "what_if").exists():
             assumed.append(f"what_if/ and what_if.yaml in {self.out} belong to an earlier question.")
-        if self._can_learn(cluster, len(cases)):
+        if self._can_train(cluster, len(cases)):
             pilot = self._pilot(sections, arms[BASELINE])
-            outcomes = [self._learned(name, own, arms, *pilot) for name, own in cases.items()]
+            outcomes = [self._training_outcome(name, case, arms, *pilot) for name, case in cases.items()]
         else:
-            outcomes = [self._timed(name, own, arms) for name, own in cases.items()]
+            outcomes = [self._timing_outcome(name, case, arms) for name, case in cases.items()]
         for outcome in outcomes:
-            noted = {
+            notes_by_arm = {
                 entry["arm"]: (entry.get("warnings") or [entry.get("error")])[0]
                 for entry in outcome.results.manifest["runs"]
                 if entry.get("warnings") or entry.get("error")
             }
-            assumed += [f"{arm}: {note}" for arm, note in noted.items()]
+            assumed += [f"{arm}: {note}" for arm, note in notes_by_arm.items()]
         assumed.append(
-            "How often each exchanges follows from the clock, untuned. All-reduce does not overlap with computing."
+            "Communication intervals were derived from step and link times; they were not tuned. "
+            "All-reduce does not overlap communication with computation."
         )
-        return Answer({name: each.words for name, each in arms.items()}, list(dict.fromkeys(assumed)), *outcomes)
+        return Answer(
+            {name: candidate.label for name, candidate in arms.items()}, list(dict.fromkeys(assumed)), *outcomes
+        )
 
-    def _change(self, key: str, value: Any) -> str:
-        said, machines = f"The change: {key}={short(value)}", self.question.machines
+    def _describe_change(self, key: str, value: Any) -> str:
+        note, machines = f"The change: {key}={short(value)}", self.question.machines
         if rule := re.match(r"compute\.stragglers\.\d+", key):
             workers = get_path(self.question.sections, f"{rule[0]}.workers") or []
-            said += "".join(f", for machine {machines[n]} of the log" for n in workers if n < len(machines))
-        return (
-            f"{said}{'; a step of every worker then has another number of samples' * (key.rstrip('*') == 'workers')}."
-        )
+            note += "".join(f", for machine {machines[n]} of the log" for n in workers if n < len(machines))
+        if key.rstrip("*") == "workers":
+            note += "; this also changes the global batch size"
+        return f"{note}."
 
-    def _can_learn(self, cluster: Scenario, cases: int) -> bool:
+    def _can_train(self, cluster: Scenario, cases: int) -> bool:
+        """Return whether there is a model whose training fits the time budget, and note the assumptions."""
         arm, assumed = cluster.arms[BASELINE], self.question.assumed
         if arm.problem is None or not arm.measures("train_loss"):
             return False
-        own_bytes, model = parameter_bytes(arm), short(arm.problem.model.model_dump(mode="json"))
-        work_s = cases * PILOT_RUNS * cost(arm, dim=own_bytes * 8 // arm.number_bits).work_s
+        model_bytes, model = parameter_bytes(arm), short(arm.problem.model.model_dump(mode="json"))
+        work_s = cases * PILOT_RUNS * cost(arm, dim=model_bytes * 8 // arm.number_bits).work_s
         if (minutes := work_s / 60 / (self.jobs or cores())) > self.minutes:
             assumed.append(
-                f"{model} was not trained, which would take about {minutes:,.0f} minutes here. Allow that "
-                f"with --minutes, "
-                f"or name a smaller stand-in with --model, and --model-size {message_bytes(arm)}."
+                f"{model} was not trained, which would take about {minutes:,.0f} minutes on this machine. Raise "
+                f"--minutes, or give a smaller stand-in with --model and --model-size {message_bytes(arm)}."
             )
             return False
-        if message_bytes(arm) != own_bytes:
-            sizes = readable_bytes(own_bytes), readable_bytes(message_bytes(arm))
+        if message_bytes(arm) != model_bytes:
+            sizes = readable_bytes(model_bytes), readable_bytes(message_bytes(arm))
             assumed.append(
-                f"{model}, of {sizes[0]}, stands in for your model of {sizes[1]}, which may learn otherwise."
+                f"{model} ({sizes[0]}) stands in for your model ({sizes[1]}), which may converge differently."
             )
         return True
 
@@ -158,20 +177,24 @@ class Advisor:
                 quiet=True,
             )
 
-    def _timed(self, name: str, sections: Sections, arms: dict[str, Candidate]) -> Outcome:
-        self.say(f"running the clock{' for --what-if' * (name != 'run')}")
+    def _timing_outcome(self, name: str, sections: Sections, arms: dict[str, Candidate]) -> Outcome:
+        """Measure each candidate's time, cost and energy per step in a timing-only simulation."""
+        self.on_stage(f"running a timing-only simulation{' for --what-if' * (name != 'run')}")
         self.question.assumed.append(
-            "Nothing was trained: workers that exchange seldom may need many more steps. Dropped "
-            "gradients do not count."
+            "Nothing was trained: algorithms that communicate less often may need many more steps. Dropped "
+            "gradients do not count as steps."
         )
-        several = {name: arm for name, arm in _arms(arms).items() if "workers" not in arm}
-        least = max(_enough_rounds(arms), int(get_path(sections, "until.gradient_steps") or 0) // sections["workers"])
-        rates = steps_per_s(sections, several, least)
-        rounds, several = self._cover_log(sections, several, least, self.seeds)
-        steps = {arm: get_path(several[arm], "until.gradient_steps") or rounds * sections["workers"] for arm in several}
+        distributed = {name: arm for name, arm in _arms(arms).items() if "workers" not in arm}
+        min_rounds = max(_min_rounds(arms), int(get_path(sections, "until.gradient_steps") or 0) // sections["workers"])
+        rates = steps_per_s(sections, distributed, min_rounds)
+        rounds, distributed = self._cover_log(sections, distributed, min_rounds, self.seeds)
+        steps = {
+            arm: get_path(distributed[arm], "until.gradient_steps") or rounds * sections["workers"]
+            for arm in distributed
+        }
         for arm, rate in rates.items():
-            several[arm]["probe"] = {"every_s": two_digits(steps[arm] / rate / 50)}
-        data = clock_scenario(sections, several, rounds, self.seeds)
+            distributed[arm]["probe"] = {"every_s": round_2_digits(steps[arm] / rate / 50)}
+        data = timing_scenario(sections, distributed, rounds, self.seeds)
         results = self._run(name, data, gradients=False)
         self._write(name, data)
         runs = per_seed(results)
@@ -179,14 +202,14 @@ class Advisor:
         per_worker = useful / sections["workers"]
         spent = {
             key: (runs[key] / per_worker).groupby(runs["arm"], sort=False).agg(list).to_dict()
-            for key in _spent(results)
+            for key in _cost_columns(results)
         }
         return Outcome(results, spent, {})
 
     def _cover_log(
         self, sections: Sections, arms: dict[str, Sections], at_least: int, seeds: int
     ) -> tuple[int, dict[str, Sections]]:
-        """Return the rounds that represent the whole log of step times, and arms that run for a multiple of them."""
+        """Return the steps per worker that represent the whole log, and the arms, set to run for a multiple of that."""
         rounds, notes = rounds_for_log(_cluster(sections, arms), at_least, seeds)
         self.question.assumed += notes
         if rounds == at_least:
@@ -194,85 +217,98 @@ class Advisor:
 
         def steps(arm: Sections) -> int:
             per_round = arm.get("workers", sections["workers"]) - arm["algorithm"].get("backup", 0)
-            return int(rounds * per_round * math.ceil(PERIODS * arm["algorithm"].get("period", 1) / rounds))
+            return int(rounds * per_round * math.ceil(MIN_PERIODS * arm["algorithm"].get("period", 1) / rounds))
 
         return rounds, {name: arm | {"until": {"gradient_steps": steps(arm)}} for name, arm in arms.items()}
 
-    def _whole_log(self, sections: Sections, arms: dict[str, Candidate], steps: float) -> pd.DataFrame | None:
-        """Return the totals of each arm over the whole log, if training for about `steps` would misrepresent it."""
+    def _totals_over_log(self, sections: Sections, arms: dict[str, Candidate], steps: float) -> pd.DataFrame | None:
+        """Return each arm's totals over the whole log, or None if training for about `steps` represents the log."""
         cluster = _cluster(sections, _arms(arms))
         if not isinstance(cluster.compute.time_s, Replay):
             return None
         log, trained = StepLog(cluster.compute.time_s, cluster.workers), math.ceil(steps / cluster.workers)
-        if max(map(log.error, (trained, LONGER * trained, _enough_rounds(arms)))) <= UNREPRESENTATIVE:
+        if max(map(log.error, (trained, MAX_TIME_FACTOR * trained, _min_rounds(arms)))) <= MAX_LOG_ERROR:
             return None
         self.question.assumed.append(
             f"Training takes only about {trained:,} steps per worker, which do not represent the log's stalls and slow "
             "steps. Times and costs are therefore the steps to the target, multiplied by each algorithm's mean per "
             "step over the whole log. The curves and the written scenario show the short runs."
         )
-        rounds, covering = self._cover_log(sections, _arms(arms), _enough_rounds(arms), seeds=1)
+        rounds, covering = self._cover_log(sections, _arms(arms), _min_rounds(arms), seeds=1)
         return timing_totals(sections, covering, rounds)
 
     def _pilot(self, sections: Sections, baseline: Candidate) -> tuple[Sections, float, float]:
-        """Return the target, and the learning rate and the steps with which all-reduce meets it soonest."""
-        self.say("finding a target, and the range of learning rates")
+        """Return the target, the learning rate with which all-reduce reaches it first, and the steps that it needs."""
+        self.on_stage("finding a target and the range of learning rates")
         rates = {
             f"rate {rate:g}": rate
-            for rate in (two_digits(np.mean(get_path(sections, RATE)) * f) for f in PILOT_FACTORS)
+            for rate in (round_2_digits(np.mean(get_path(sections, LEARNING_RATE)) * f) for f in PILOT_FACTORS)
         }
         arms = {name: baseline.arm | {"optimizer": {"learning_rate": rate}} for name, rate in rates.items()}
-        data = clock_scenario(sections, arms, PILOT_ROUNDS, TRIAL_SEEDS) | {
+        data = timing_scenario(sections, arms, PILOT_ROUNDS, TRIAL_SEEDS) | {
             "seed": sections.get("seed", 0) + self.seeds
         }
         data["until"] = sections.get("until") or data["until"]
-        clock = run(data | {"arms": {BASELINE: baseline.arm}, "repeats": 1}, gradients=False, quiet=True)
+        timing = run(data | {"arms": {BASELINE: baseline.arm}, "repeats": 1}, gradients=False, quiet=True)
         try:
-            results = self._run("pilot", data | {"probe": {"every_s": two_digits(clock.probes["time_s"].max() / 80)}})
-        except RunError as error:  # some rates are meant to be too large
+            results = self._run(
+                "pilot", data | {"probe": {"every_s": round_2_digits(timing.probes["time_s"].max() / 80)}}
+            )
+        except RunError as error:  # the largest learning rates are expected to diverge
             if error.results is None or not (error.results.summary()["finished"] == TRIAL_SEEDS).any():
                 raise
             results = error.results
         target = sections.get("target") or self._target(results)
-        judged = Results(**vars(results) | {"scenario": _with_target(results.scenario, target)})
-        steps = {arm: float(np.mean(own)) for arm, own in spent_to_target(judged, "gradient_steps").items()}
+        with_target = Results(**vars(results) | {"scenario": _with_target(results.scenario, target)})
+        steps = {
+            arm: float(np.mean(by_seed)) for arm, by_seed in spent_to_target(with_target, "gradient_steps").items()
+        }
         if not (reached := {arm: count for arm, count in steps.items() if count > 0}):
             raise InputError(
-                f"target = {short(target)}: all-reduce meets it at the start, or at no rate until "
-                f"{short(data['until'])}; "
-                "choose another with --set target…, or a longer run with --set until.gradient_steps=…"
+                f"target = {short(target)}: all-reduce either meets it before training, or misses it at every "
+                f"learning rate until {short(data['until'])}; choose another with --set target…, or a longer run with "
+                "--set until.gradient_steps=…"
             )
         best = min(reached, key=reached.__getitem__)
         return target, rates[best], reached[best]
 
     def _target(self, pilot: Results) -> Sections:
+        """Derive a target loss from the pilot run."""
         loss = "validation_loss" if "validation_loss" in pilot.probes else "train_loss"
         first = pilot.probes.groupby(["arm", "seed"])[loss].first().min()
         best = pilot.probes.groupby(["arm", "seed"])[loss].min().groupby("arm").max().min()
-        goal = float(f"{first - PROGRESS * (first - best):.3g}")
+        goal = float(f"{first - TARGET_PROGRESS * (first - best):.3g}")
         self.question.assumed.append(
-            f"The target is a {loss.replace('_', ' ')} of {goal:g}: {PROGRESS:.0%} of the way from {first:.3g} to "
-            f"{best:.3g}, the best of all-reduce in {pilot.probes['gradient_steps'].max():,} steps. "
-            f"Another may change the order."
+            f"The target is a {loss.replace('_', ' ')} of {goal:g}: {TARGET_PROGRESS:.0%} of the way from "
+            f"{first:.3g} to {best:.3g}, the best loss of all-reduce in "
+            f"{pilot.probes['gradient_steps'].max():,} steps. A different target may change the ranking."
         )
         return {loss: goal}
 
-    def _learned(
+    def _training_outcome(
         self, name: str, sections: Sections, arms: dict[str, Candidate], target: Sections, rate: float, steps: float
     ) -> Outcome:
-        self.say(f"tuning {len(arms)} algorithms{' for --what-if' * (name != 'run')}, then running them on new seeds")
-        own, whole_log = _arms(arms), self._whole_log(sections, arms, steps)
-        speeds = steps_per_s(sections, own, _enough_rounds(arms)) if whole_log is None else whole_log["steps_per_s"]
+        """Tune each candidate's learning rate, and measure its time, cost and energy to the target."""
+        self.on_stage(
+            f"tuning {len(arms)} algorithms{' for --what-if' * (name != 'run')}, then evaluating them on new seeds"
+        )
+        arm_sections, log_totals = _arms(arms), self._totals_over_log(sections, arms, steps)
+        speeds = (
+            steps_per_s(sections, arm_sections, _min_rounds(arms)) if log_totals is None else log_totals["steps_per_s"]
+        )
         for arm, speed in speeds.items():
-            end_s = two_digits(min(LONGER * steps / speeds[BASELINE], MORE_STEPS * steps / speed))
-            until = {"time_s": end_s} if whole_log is None else {"gradient_steps": math.ceil(end_s * speed)}
-            own[arm] |= {"until": until, "probe": {"every_s": two_digits(end_s / PROBES)}}
-        shared = {"until": own[BASELINE]["until"], "probe": (sections.get("probe") or {}) | own[BASELINE]["probe"]}
-        data = sections | shared | {"target": target, "repeats": self.seeds, "arms": own}
-        grid = [two_digits(rate * factor) for factor in FACTORS]
+            end_s = round_2_digits(min(MAX_TIME_FACTOR * steps / speeds[BASELINE], MAX_STEPS_FACTOR * steps / speed))
+            until = {"time_s": end_s} if log_totals is None else {"gradient_steps": math.ceil(end_s * speed)}
+            arm_sections[arm] |= {"until": until, "probe": {"every_s": round_2_digits(end_s / PROBES)}}
+        shared = {
+            "until": arm_sections[BASELINE]["until"],
+            "probe": (sections.get("probe") or {}) | arm_sections[BASELINE]["probe"],
+        }
+        data = sections | shared | {"target": target, "repeats": self.seeds, "arms": arm_sections}
+        grid = [round_2_digits(rate * factor) for factor in FACTORS]
         tuned = tune(
             data,
-            {RATE: grid},
+            {LEARNING_RATE: grid},
             self.out / name,
             seeds=TRIAL_SEEDS,
             force=self.force,
@@ -282,43 +318,47 @@ class Advisor:
             figures=False,
             strict=False,
         )
-        rates = {arm: values[RATE] for arm, values in tuned.chosen.items()}
-        self._write(
-            name, data | {"arms": {arm: own[arm] | {"optimizer": {"learning_rate": rates[arm]}} for arm in own}}
-        )
+        rates = {arm: values[LEARNING_RATE] for arm, values in tuned.chosen.items()}
+        tuned_arms = {arm: arm_sections[arm] | {"optimizer": {"learning_rate": rates[arm]}} for arm in arm_sections}
+        self._write(name, data | {"arms": tuned_arms})
         optimizer = tuned.results.scenario.to_data()["optimizer"]["name"]
-        said = self.question.assumed
-        said += [
-            f"Each algorithm tried {len(grid)} learning rates of {optimizer}, {grid[0]:g} to "
-            f"{grid[-1]:g}, on {TRIAL_SEEDS} "
-            "other seeds.",
-            "The model is the mean of the workers' parameters.",
-            *(each if name == "run" or each in said else f"With the change: {each}" for each in tuned.warnings),
+        assumed = self.question.assumed
+        assumed += [
+            f"Each algorithm was tuned over {len(grid)} learning rates for {optimizer}, from {grid[0]:g} to "
+            f"{grid[-1]:g}, on {TRIAL_SEEDS} separate seeds.",
+            "The evaluated model is the mean of the workers' parameters.",
+            *(
+                warning if name == "run" or warning in assumed else f"With the change: {warning}"
+                for warning in tuned.warnings
+            ),
         ]
-        spent = {key: _to_target(tuned.results, key, whole_log) for key in _spent(tuned.results)}
+        spent = {key: _to_target(tuned.results, key, log_totals) for key in _cost_columns(tuned.results)}
         return Outcome(tuned.results, spent, rates)
 
     def _write(self, name: str, data: Sections) -> None:
-        note = "# Run this where `gossim advise` ran: files and modules are found from there.\n"
+        note = "# Run this from the directory in which `gossim advise` ran: paths and modules are relative to it.\n"
         write_text(
             self.out / ("scenario.yaml" if name == "run" else f"{name}.yaml"), note + yaml12.write(plain_copy(data))
         )
 
 
 def _cluster(sections: Sections, arms: dict[str, Sections]) -> Settings:
-    return Scenario.parse(clock_scenario(sections, arms, 1), "advise").arms[BASELINE]
+    return Scenario.parse(timing_scenario(sections, arms, 1), "advise").arms[BASELINE]
 
 
-def _to_target(results: Results, column: str, whole_log: pd.DataFrame | None) -> BySeed:
-    """Return what each run spent to reach the target; with `whole_log`, at the mean per step of these totals."""
-    if whole_log is None:
+def _to_target(results: Results, column: str, log_totals: pd.DataFrame | None) -> BySeed:
+    """Return the value of `column` at the target, by arm and seed.
+
+    With `log_totals`, this is the number of steps to the target multiplied by the mean per step over the whole log.
+    """
+    if log_totals is None:
         return spent_to_target(results, column)
-    per_step, steps = whole_log[column] / whole_log["gradient_steps"], spent_to_target(results, "gradient_steps")
+    per_step, steps = log_totals[column] / log_totals["gradient_steps"], spent_to_target(results, "gradient_steps")
     return {arm: [count * per_step[arm] for count in by_seed] for arm, by_seed in steps.items()}
 
 
-def _refuse_renumbering(sections: Sections, changed: Sections) -> None:
-    """Raise InputError if a change of the matrices would give the step times of one machine to another."""
+def _reject_renumbering(sections: Sections, changed: Sections) -> None:
+    """Raise InputError if changing the matrices would assign one machine's step times to another."""
     before, after = matrix_machines(sections), matrix_machines(changed)
     if any(old != new and new in before for old, new in zip(before, after, strict=False)):
         raise InputError(
@@ -328,16 +368,17 @@ def _refuse_renumbering(sections: Sections, changed: Sections) -> None:
 
 
 def _with_target(scenario: Scenario, target: Sections) -> Scenario:
-    """Return the scenario with a target, on validation data if it names test data and there are some."""
+    """Return the scenario with a target. A target on test data is moved to the validation data, if there are any."""
     stated = scenario.override({"target": target}, "advise")
     if stated.target and part_of(stated.target.measure) == "test" and scenario.measures("validation_loss"):
         return scenario.override({"target": {on_part("validation", stated.target.measure): stated.target.goal}})
     return stated
 
 
-def _changed(sections: Sections, cluster: Scenario, changes: Mapping[str, Any]) -> Sections:
+def _apply_changes(sections: Sections, cluster: Scenario, changes: Mapping[str, Any]) -> Sections:
+    """Return a copy of `sections` with the changes of `--what-if`. Raises InputError."""
     changed, resolved, factors = plain_copy(sections), cluster.to_data(), []
-    _refuse_free_work(resolved["compute"]["time_s"], changes)
+    _require_matching_step_time(resolved["compute"]["time_s"], changes)
     for key, value in changes.items():
         if key == "compute.time_s*" and isinstance(resolved["compute"]["time_s"], dict):  # a log, or a distribution
             if type(value) not in (int, float) or not value > 0:
@@ -345,45 +386,45 @@ def _changed(sections: Sections, cluster: Scenario, changes: Mapping[str, Any]) 
             factors.append(value)
             continue
         if key.partition(".")[0] in ("arms", "target", "until", "seed", "repeats"):
-            raise InputError(f"--what-if {key}: is the same in both answers")
+            raise InputError(f"--what-if {key}: must be the same with and without the change")
         if key.endswith("*"):
             old = get_path(resolved, key := key[:-1].strip())
             if old is None:
                 raise InputError(f"--what-if {key}*={value}: the scenario has no value of that name")
-            if not all(type(each) in (int, float) for each in [value, *(old if isinstance(old, list) else [old])]):
-                raise InputError(f"--what-if {key}*={value}: only numbers can be multiplied, and it is {short(old)}")
+            if not all(type(number) in (int, float) for number in [value, *(old if isinstance(old, list) else [old])]):
+                raise InputError(f"--what-if {key}*={value}: only numbers can be multiplied; the value is {short(old)}")
             value = np.multiply(old, value)
         set_path(changed, key, value, "--what-if")
-    if type(changed["workers"]) is int:  # rules that only give a machine a key go with it
+    if type(changed["workers"]) is int:  # drop the placeholder straggler rules of removed workers
         rules = changed["compute"].get("stragglers", [])
         rules += [{"workers": list(range(changed["workers"])), "factor": factor} for factor in factors]
-        gone = [{"workers": [n], "factor": 1} for n in range(changed["workers"], sections["workers"])]
-        changed["compute"]["stragglers"] = [rule for rule in rules if rule not in gone]
-        changed |= {"unused": "warn"} if gone else {}
+        removed = [{"workers": [n], "factor": 1} for n in range(changed["workers"], sections["workers"])]
+        changed["compute"]["stragglers"] = [rule for rule in rules if rule not in removed]
+        changed |= {"unused": "warn"} if removed else {}
     return changed
 
 
-def _refuse_free_work(time_s: Any, changes: Mapping[str, Any]) -> None:
-    """Raise InputError if a change gives a step other work, and its time would not follow."""
+def _require_matching_step_time(time_s: Any, changes: Mapping[str, Any]) -> None:
+    """Raise InputError if a change alters the work per step but would leave the step time unchanged."""
     known = {*time_s} if isinstance(time_s, dict) else set()
     if "flops_per_s" in known or any(key.startswith("compute.time_s") for key in changes):
         return
     for key in changes:
         if key.startswith("problem.model") or (key.startswith("problem.batch_size") and "per_sample_s" not in known):
             raise InputError(
-                f"--what-if {key.rstrip('*')}: the step times would stay as they are; say how they change, "
+                f"--what-if {key.rstrip('*')}: the step times would stay the same; specify how they change, "
                 "as in --what-if 'compute.time_s*=2'"
             )
 
 
 def _arms(arms: dict[str, Candidate]) -> dict[str, Sections]:
-    return {name: dict(each.arm) for name, each in arms.items()}
+    return {name: dict(candidate.arm) for name, candidate in arms.items()}
 
 
-def _enough_rounds(arms: dict[str, Candidate]) -> int:
-    """Return the steps of a worker in which every arm exchanges at least twenty times, and ends after an exchange."""
-    return 1 + max(ROUNDS, 20 * max(each.arm["algorithm"].get("period", 1) for each in arms.values()))
+def _min_rounds(arms: dict[str, Candidate]) -> int:
+    """Return the steps per worker that let every arm communicate at least 20 times and stop after an exchange."""
+    return 1 + max(ROUNDS, 20 * max(candidate.arm["algorithm"].get("period", 1) for candidate in arms.values()))
 
 
-def _spent(results: Results) -> list[str]:
+def _cost_columns(results: Results) -> list[str]:
     return [column for column in ("time_s", "cost", "energy_kwh") if column in results.probes]

@@ -1,4 +1,4 @@
-"""Who takes part in a ranking: built-in algorithms, classes of your own, and files or folders of both."""
+"""Read the entrants of a ranking: built-in algorithms, custom classes, and files or folders that define them."""
 
 from __future__ import annotations
 
@@ -15,23 +15,23 @@ from ..scenario.overrides import set_path
 from ..scenario.yaml_file import read_scenario
 from .candidates import Sections
 
-FREE = ("algorithm", "topology", "optimizer")
-"""What an entrant may set. Everything else is the same for all."""
+ENTRANT_KEYS = ("algorithm", "topology", "optimizer")
+"""The sections that an entrant may set. All others are fixed by the benchmark."""
 
-ENDINGS = (".py", ".yaml", ".yml")
+SUFFIXES = (".py", ".yaml", ".yml")
 
 
-def read_entrants(named: Sequence[str]) -> dict[str, Sections]:
-    """Return an arm for each entrant, by name; all built-in algorithms if nothing is named. Raises InputError."""
+def read_entrants(arguments: Sequence[str]) -> dict[str, Sections]:
+    """Return the arm of each entrant by name, or all built-in ones if `arguments` is empty. Raises InputError."""
     entrants: dict[str, Sections] = {}
-    for text in named or _built_in():
-        if not (found := list(_entrants(text))):
-            raise InputError(f"{text}: has no subclass of gossim.Algorithm and no YAML file")
-        for name, arm in found:
+    for argument in arguments or _built_in():
+        if not (arms := list(_entrants(argument))):
+            raise InputError(f"{argument}: has no subclass of gossim.Algorithm and no YAML file")
+        for name, arm in arms:
             if not re.fullmatch(r"\w[\w.-]*", name):
-                raise InputError(f"{text}: the name '{name}' may only have letters, digits and _ . -")
+                raise InputError(f"{argument}: the name '{name}' may contain only letters, digits and _ . -")
             if entrants.setdefault(name, arm) != arm:
-                raise InputError(f"{text}: another entrant is called {name} too")
+                raise InputError(f"{argument}: another entrant already has the name {name}")
     return entrants
 
 
@@ -40,26 +40,30 @@ def _built_in() -> dict[str, Sections]:
     return {name: Sections() for name in ALGORITHMS} | dict(read_scenario(Path(__file__).with_suffix(".yaml")))
 
 
-def _entrants(text: str) -> Iterator[tuple[str, Sections]]:
-    path = Path(text)
-    if (arm := _built_in().get(text)) is not None:
-        yield text, arm | {"algorithm": {"name": text, **arm.get("algorithm", {})}}
+def _entrants(argument: str) -> Iterator[tuple[str, Sections]]:
+    """Yield the name and arm of each entrant that one command-line argument specifies."""
+    path = Path(argument)
+    if (arm := _built_in().get(argument)) is not None:
+        yield argument, arm | {"algorithm": {"name": argument, **arm.get("algorithm", {})}}
     elif path.is_dir():
-        files = sorted(file for file in path.iterdir() if file.suffix in ENDINGS and file.name[0] not in "._")
-        stated = [each for file in files if file.suffix != ".py" for each in _entrants(str(file))]
-        classes = [each for file in files if file.suffix == ".py" for each in _entrants(str(file))]
-        taken = [arm["algorithm"].get("name") for _, arm in stated]
-        yield from stated + [(name, arm) for name, arm in classes if arm["algorithm"]["name"] not in taken]
+        files = sorted(file for file in path.iterdir() if file.suffix in SUFFIXES and file.name[0] not in "._")
+        configured = [entrant for file in files if file.suffix != ".py" for entrant in _entrants(str(file))]
+        classes = [entrant for file in files if file.suffix == ".py" for entrant in _entrants(str(file))]
+        taken = [arm["algorithm"].get("name") for _, arm in configured]
+        yield from configured + [(name, arm) for name, arm in classes if arm["algorithm"]["name"] not in taken]
     elif path.is_file():
         sys.path.append(str(path.parent.resolve()))
         yield from _classes(path) if path.suffix == ".py" else [(path.stem, _arm(path))]
-    elif ":" in text:
-        yield text.partition(":")[2], {"algorithm": {"name": text}}
+    elif ":" in argument:
+        yield argument.partition(":")[2], {"algorithm": {"name": argument}}
     else:
-        raise InputError(f"{text}: is not a file, a folder, an algorithm or module:Class{nearest(text, ALGORITHMS)}")
+        raise InputError(
+            f"{argument}: is not a file, a folder, an algorithm or module:Class{nearest(argument, ALGORITHMS)}"
+        )
 
 
 def _classes(file: Path) -> Iterator[tuple[str, Sections]]:
+    """Yield the public subclasses of Algorithm that a Python file defines, excluding those that it imports."""
     try:
         module = module_named(file.stem)
     except (Exception, SystemExit) as error:  # a user's module may do anything
@@ -77,10 +81,11 @@ def _classes(file: Path) -> Iterator[tuple[str, Sections]]:
 
 
 def _arm(file: Path) -> Sections:
-    stated = read_scenario(file)
+    """Read the arm of a YAML entrant."""
+    data = read_scenario(file)
     arm: Sections = {}
-    for key, value in stated.items() if isinstance(stated, dict) else ():
+    for key, value in data.items() if isinstance(data, dict) else ():
         set_path(arm, str(key), value, str(file))
-    if "algorithm" not in arm or set(arm) - set(FREE):
+    if "algorithm" not in arm or set(arm) - set(ENTRANT_KEYS):
         raise InputError(f"{file}: must have `algorithm`, may have `topology` and `optimizer`, and nothing else")
     return {key: value if isinstance(value, dict) else {"name": value} for key, value in arm.items()}

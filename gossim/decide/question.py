@@ -1,4 +1,4 @@
-"""What people have measured of their cluster, as the sections of a scenario."""
+"""Convert a user's measurements of a cluster to the sections of a scenario."""
 
 from __future__ import annotations
 
@@ -26,15 +26,27 @@ from ..readers.profiler_steps import by_rank
 from ..scenario.overrides import get_path, set_path
 from ..schema.violations import violations
 
-BATCH_SIZE, VALIDATION, LISTED = 32, 0.2, 32
+BATCH_SIZE, VALIDATION, MAX_LISTED = 32, 0.2, 32
+"""The default batch size and validation fraction, and the maximum number of machines that are listed one by one."""
 
-WARM_UP, OUTLIER, FIRST, UNLIKE = 3, 10, 100, 0.1
-"""Of the first 3 steps, those of 10 times the median are warm-up. The first 100 may be a tenth off the log's mean."""
+WARM_UP_STEPS, WARM_UP_FACTOR, PREFIX_STEPS, PREFIX_TOLERANCE = 3, 10, 100, 0.1
+"""Thresholds for cleaning a log of step times.
+
+One of the first WARM_UP_STEPS steps counts as warm-up if it takes more than WARM_UP_FACTOR times the median. The mean
+of the first PREFIX_STEPS steps may differ from that of the whole log by the fraction PREFIX_TOLERANCE.
+"""
 
 
 @dataclass
 class Question:
-    """The `sections` of a scenario without arms, and what was `assumed` to get them."""
+    """A description of a cluster and a training problem, built up from command-line options.
+
+    Attributes:
+        sections: The sections of a scenario, without arms.
+        assumed: The assumptions made so far, as sentences for the user.
+        machines: The names of the machines in the log of step times, in worker order.
+        reduction_s_per_byte: The measured time that a collective spends on summing, or 0 if it is unknown.
+    """
 
     sections: dict[str, Any]
     assumed: list[str] = field(default_factory=list)
@@ -49,33 +61,37 @@ class Question:
     def set_links(self, key: str, text: str | None) -> None:
         """Set latency or bandwidth to a value, or to the matrix in a file."""
         is_file = text and (os.path.isfile(text) or text.lower().endswith((".csv", ".tsv", ".txt")))
-        self.set(f"network.{key}", {"matrix": text} if is_file else parsed(text))
+        self.set(f"network.{key}", {"matrix": text} if is_file else parse_yaml(text))
 
     def set_problem(self, model: str | None, data: str | None) -> None:
-        """Set model and data, each from a name or from its section in YAML; data also from a file."""
-        for key, value in (("model", parsed(model)), ("data", parsed(data))):
+        """Set the model and the data, each from a name or a YAML section. `data` may also be a file."""
+        for key, value in (("model", parse_yaml(model)), ("data", parse_yaml(data))):
             if isinstance(value, str):
                 kind = {".npz": "npz", ".csv": "csv", ".txt": "text"}.get(Path(value).suffix.lower())
                 value = {"name": kind, "file": value} if kind else {"name": value}
             self.set(f"problem.{key}", value)
 
     def calibrate(self, file: Path) -> None:
-        """Fit the network to the file of `gossim.measure`."""
+        """Fit the network section to a file written by `gossim.measure`."""
         times, notes = read_times(str(file))
         fitted = fit(times, file=str(file))
         for key, value in network_section(fitted).items():
             self.set(f"network.{key}", value)
         self.reduction_s_per_byte = fitted.reduction_s_per_byte or 0.0
-        off = abs(predicted_times(fitted, list(times), RingCollective()) / [*times.values()] - 1).max()
-        self.assumed += [*notes, f"All links are like those in {file}, which the fit misses by up to {off:.0%}."]
+        max_error = abs(predicted_times(fitted, list(times), RingCollective()) / [*times.values()] - 1).max()
+        self.assumed += [*notes, f"All links behave like those in {file}; the fit deviates by up to {max_error:.0%}."]
 
     def read_steps(self, files: list[Path]) -> str:
-        """Take the workers from a table of step times, or traces of torch's profiler. Returns a table to replay."""
+        """Read step times from tables or PyTorch profiler traces, and assign their machines to workers.
+
+        Returns:
+            The step times as CSV text with the columns `rank` and `seconds`, for `replay`.
+        """
         times, hosts, notes = (
-            (self._profiled(files), {}, []) if ".json" in files[0].suffixes else read_machine_times(files)
+            (self._read_profiles(files), {}, []) if ".json" in files[0].suffixes else read_machine_times(files)
         )
         self.assumed += notes
-        times = self._typical(times)
+        times = self._representative(times)
         names = self.machines = list(times)
         if len({re.sub(r"\d+", "", name) for name in names}) == 1:  # they differ only in numbers
             names.sort(key=lambda name: [*map(int, re.findall(r"\d+", name))])
@@ -84,70 +100,79 @@ class Question:
             self._sort_by_label(names, hosts, labels, files[0])
         listed = (
             f"{n}{f' ({name})' * (name != str(n))}: {np.mean(times[name]):.3g} s"
-            for n, name in enumerate(names[:LISTED])
+            for n, name in enumerate(names[:MAX_LISTED])
         )
         self.assumed.append(
-            f"The step times repeat, and hold no communication. Their means by worker: {', '.join(listed)}."
+            "The step times are replayed cyclically and contain no communication time. "
+            f"Their means by worker: {', '.join(listed)}."
         )
         self.sections.setdefault("workers", len(names))
         return "rank,seconds\n" + "".join(f"{n},{time!r}\n" for n, name in enumerate(names) for time in times[name])
 
-    def _typical(self, logs: dict[str, list[float]]) -> dict[str, list[float]]:
-        """Return logs whose beginning is like the whole, because a short run replays no more of them."""
+    def _representative(self, logs: dict[str, list[float]]) -> dict[str, list[float]]:
+        """Remove warm-up steps, and reorder logs whose beginning is atypical, because a short run replays only that."""
         slow = [
-            n for own in logs.values() for n, time in enumerate(own[:WARM_UP], 1) if time > OUTLIER * np.median(own)
+            n
+            for log in logs.values()
+            for n, time in enumerate(log[:WARM_UP_STEPS], 1)
+            if time > WARM_UP_FACTOR * np.median(log)
         ]
-        if slow and min(map(len, logs.values())) > WARM_UP:
+        if slow and min(map(len, logs.values())) > WARM_UP_STEPS:
             self.assumed.append(
-                f"Steps up to number {max(slow)} are left out as warm-up: one took over {OUTLIER} times the median."
+                f"Steps up to number {max(slow)} are dropped as warm-up: "
+                f"one took over {WARM_UP_FACTOR} times the median."
             )
-            logs = {name: own[max(slow) :] for name, own in logs.items()}
-        if all(abs(np.mean(own[:FIRST]) / np.mean(own) - 1) <= UNLIKE for own in logs.values()):
+            logs = {name: log[max(slow) :] for name, log in logs.items()}
+        if all(abs(np.mean(log[:PREFIX_STEPS]) / np.mean(log) - 1) <= PREFIX_TOLERANCE for log in logs.values()):
             return logs
         self.assumed.append(
-            "The log's beginning is unlike the rest, so its steps are mixed evenly: slow phases become "
-            "single slow steps."
+            "The beginning of the log differs from the rest, so its steps are shuffled evenly: slow phases become "
+            "isolated slow steps."
         )
         golden = (5**0.5 - 1) / 2
         return {
-            name: np.take(own, (np.arange(len(own)) * golden % 1).argsort().argsort()).tolist()
-            for name, own in logs.items()
+            name: np.take(log, (np.arange(len(log)) * golden % 1).argsort().argsort()).tolist()
+            for name, log in logs.items()
         }
 
     def _sort_by_place(self, names: list[str]) -> None:
-        """Give the machines to the places in their written order, and number them as `Places` does."""
+        """Assign the machines to the places in the order given, then sort them into the worker order of `Places`."""
         places, order = get_path(self.sections, "network.places"), list(Places.model_fields)
         if isinstance(places, dict) and not violations(Places, places) and sum(places.values()) == len(names):
             where = dict(zip(names, [place for place, count in places.items() for _ in range(int(count))], strict=True))
             names.sort(key=lambda name: order.index(where[name]))
             self.assumed.append(
-                f"Machines by place: {', '.join(f'{name} in {where[name]}' for name in names[:LISTED])}."
+                f"Machines by place: {', '.join(f'{name} in {where[name]}' for name in names[:MAX_LISTED])}."
             )
 
-    def _profiled(self, files: list[Path]) -> dict[str, list[float]]:
+    def _read_profiles(self, files: list[Path]) -> dict[str, list[float]]:
         profiles = by_rank([read_kineto(str(file)) for file in files])
         self.assumed += [warning for profile in profiles for warning in profile.warnings]
         if len(profiles) < (ranks := max(profile.world_size or 0 for profile in profiles)):
-            self.assumed.append(f"Only the {len(profiles)} of {ranks} ranks with a trace take part.")
+            self.assumed.append(f"Only the {len(profiles)} of {ranks} ranks with a trace are simulated.")
         return {str(profile.rank): [step.seconds for step in profile.steps] for profile in profiles}
 
     def _sort_by_label(self, names: list[str], hosts: dict[str, str], labels: list[str], file: Path) -> None:
-        """Put the machines into the order of the matrices: by their names, their hosts, or the numbers in both."""
-        known = [hosts.get(name) or name for name in names]
-        are_words = np.isnan([number_or_nan(known[0]), number_or_nan(labels[0])]).all()
-        for form in [fold_name] if are_words else [fold_name, _digits]:
-            order = [*map(form, labels)]
-            for own in (dict(zip(names, map(form, each), strict=True)) for each in (names, known)):
-                if sorted({*own.values()}) == sorted(order) and len(names) == len(order):
-                    return names.sort(key={name: order.index(own[name]) for name in names}.__getitem__)
+        """Sort the machines into the order of the matrix labels, matching by name, host, or the numbers in these."""
+        host_names = [hosts.get(name) or name for name in names]
+        are_words = np.isnan([number_or_nan(host_names[0]), number_or_nan(labels[0])]).all()
+        for normalize in [fold_name] if are_words else [fold_name, _digits]:
+            order = [*map(normalize, labels)]
+            for label_of in (dict(zip(names, map(normalize, keys), strict=True)) for keys in (names, host_names)):
+                if sorted({*label_of.values()}) == sorted(order) and len(names) == len(order):
+                    return names.sort(key={name: order.index(label_of[name]) for name in names}.__getitem__)
         if are_words:
-            shown = (name if host in name else f"{name} on {host}" for name, host in zip(names, known, strict=True))
-            raise InputError(f"{file}: has the machines {', '.join(shown)}, and the matrix {', '.join(labels)}")
-        pairs = (f"{name} is {label}" for name, label in zip(names[:LISTED], labels, strict=False))
-        self.assumed.append(f"Log and matrix have other names, and are matched by position: {', '.join(pairs)}.")
+            shown = (
+                name if host in name else f"{name} on {host}" for name, host in zip(names, host_names, strict=True)
+            )
+            raise InputError(f"{file}: has the machines {', '.join(shown)}, but the matrix has {', '.join(labels)}")
+        pairs = (f"{name} is {label}" for name, label in zip(names[:MAX_LISTED], labels, strict=False))
+        self.assumed.append(
+            f"The log and the matrix use different names, so machines are matched by position: {', '.join(pairs)}."
+        )
 
     def complete(self) -> None:
-        """Fill in what may be left out, and say so. Raises InputError, with everything else that is missing."""
+        """Fill in defaults and record them as assumptions. Raises InputError, which lists all missing inputs."""
         sections, places = self.sections, get_path(self.sections, "network.places")
         if isinstance(places, dict) and all(type(count) is int for count in places.values()):
             sections.setdefault("workers", sum(places.values()))
@@ -160,23 +185,24 @@ class Question:
             "the latency: --latency 1ms or a file with a matrix, --network FILE, or --places": places
             or "latency_s" in network,
             "the bandwidth: --bandwidth 1Gbit/s or a file with a matrix": places or "bandwidth_bytes_per_s" in network,
-            "what is trained: --model with --data, or only --model-size 500MB": get_path(sections, "problem.model")
+            "the model: --model with --data, or only --model-size 500MB": get_path(sections, "problem.model")
             or "message_bytes" in network,
         }
         if missing := [need for need, has in needs.items() if not has]:
             raise InputError("\n  ".join(["advise needs", *missing]))
         if isinstance(problem := sections.get("problem"), dict) and "model" not in problem:
-            raise InputError("--batch-size and --data are for training, and need --model; sizes alone need neither")
+            raise InputError("--batch-size and --data need --model; omit them for timing-only advice")
         network.setdefault("sharing", "fair")
         if sections.setdefault("problem", "none") not in ("none", None):
             sections["optimizer"] = {"learning_rate": 0.1, **sections.get("optimizer", {})}
         if get_path(sections, "problem.data"):
-            self._assume("problem.batch_size", BATCH_SIZE, f"A step has {BATCH_SIZE} samples on each worker.")
+            self._assume("problem.batch_size", BATCH_SIZE, f"The batch size is {BATCH_SIZE} per worker.")
             self._assume(
                 "problem.data.validation", VALIDATION, "A fifth of the training samples is held out for tuning."
             )
-            self._assume("problem.data.partition", "iid", "Every worker can read all data.")
-        if type(sections["workers"]) is int and sections["workers"] <= LISTED:  # so that one machine has a key
+            self._assume("problem.data.partition", "iid", "The data are IID: every worker samples from all of them.")
+        # Give each worker a placeholder straggler rule, so that --set and --what-if can change its speed.
+        if type(sections["workers"]) is int and sections["workers"] <= MAX_LISTED:
             sections["compute"].setdefault(
                 "stragglers", [{"workers": [n], "factor": 1} for n in range(sections["workers"])]
             )
@@ -201,8 +227,8 @@ def _digits(name: str) -> str:
     return " ".join(str(int(number)) for number in re.findall(r"\d+", name))
 
 
-def parsed(text: str | None) -> Any:
-    """Return the value of an option, which is YAML."""
+def parse_yaml(text: str | None) -> Any:
+    """Parse the value of an option as YAML. None stays None."""
     try:
         return None if text is None else yaml12.read(text)
     except yaml.YAMLError:

@@ -1,7 +1,8 @@
-"""A ranking: every entrant is tuned on every task with the same budget, and then runs on new seeds.
+"""Rank algorithms: tune every entrant on every benchmark with the same budget, then evaluate it on held-out seeds.
 
-The directory has `rules.json`, and a tuned run in `TASK/ENTRANT`. Beside that, `ENTRANT.json` holds what was asked and,
-once it has ended, its `Score`.
+The ranking's directory contains `rules.json`, which stores the benchmarks under the key `tasks`, and a tuned run in
+each `BENCHMARK/ENTRANT`. Next to that run, `ENTRANT.json` stores the entrant's configuration and input hashes (`asked`)
+and, once the run has finished, its `Score`.
 """
 
 from __future__ import annotations
@@ -32,58 +33,69 @@ from ..scenario.scenario import Scenario
 from ..scenario.yaml_file import read_scenario
 from ..schema.violations import violations
 from ..settings import Settings
-from .candidates import RATE, Sections, error_summary, two_digits, with_timeout
+from .candidates import LEARNING_RATE, Sections, error_summary, round_2_digits, with_timeout
 from .standings import spent_to_target
 
 FACTORS = [2.0**power for power in range(-4, 5)]
+"""The tuning grid, as multiples of the entrant's learning rate."""
 
 MEASURES = {"time_s": "time", "gradient_steps": "steps", "bytes_sent": "bytes"}
 
-PROBES, TIMEOUT_S, LONGEST_S_PER_STEP = 64, 1.0, 1.0
-"""The probes of a run, the wait for a worker that has failed, and the pace below which a run counts as stuck."""
+PROBES, TIMEOUT_S, MAX_S_PER_STEP = 64, 1.0, 1.0
+"""Probes per run, the timeout for failed workers, and the mean time per step above which a run is cut off as stuck."""
 PROCESS_BYTES = 1.5e9
+"""The memory to allow for each parallel process."""
 
-SLOWER = 1.8
-"""What a tuned run takes, with its probes and files, beside the estimate for its steps: measured on the small ranking.
-"""
+TUNING_OVERHEAD = 1.8
+"""The ratio of a tuned run's total time to the estimate for its steps alone, as measured on the small ranking."""
 
 
 class Rules(NamedTuple):
-    """The scenario of each of the `tasks`, without arms, and the number of seeds on which rates are tried."""
+    """The rules of a ranking.
+
+    Attributes:
+        tasks: The scenario of each benchmark, without arms.
+        trial_seeds: The number of seeds on which each learning rate is tried.
+    """
 
     tasks: dict[str, Sections]
     trial_seeds: int
 
     @classmethod
     def of(cls, size: str, changes: Mapping[str, Any]) -> Rules:
-        stated, tasks = read_scenario(Path(__file__).with_name("tasks.yaml")), {}
-        for task, own in stated["tasks"].items():
-            tasks[task] = plain_copy(stated["shared"])
-            for key, value in [*stated["sizes"][size]["set"].items(), *own.items(), *changes.items()]:
-                set_path(tasks[task], key, value, "--set")
-            plain = {"algorithm": {"name": "gosgd_push", "push_probability": 0}}
-            checked = Scenario.parse(tasks[task] | {"probe": {"every_s": 1}, "arms": {"any": plain}}, f"task {task}")
+        """Return the rules for a `size`, "small" or "full", with the overrides of `--set`. Raises InputError."""
+        config, tasks = read_scenario(Path(__file__).with_name("tasks.yaml")), {}
+        for benchmark, overrides in config["tasks"].items():
+            tasks[benchmark] = plain_copy(config["shared"])
+            for key, value in [*config["sizes"][size]["set"].items(), *overrides.items(), *changes.items()]:
+                set_path(tasks[benchmark], key, value, "--set")
+            placeholder = {"algorithm": {"name": "gosgd_push", "push_probability": 0}}
+            checked = Scenario.parse(
+                tasks[benchmark] | {"probe": {"every_s": 1}, "arms": {"any": placeholder}}, f"benchmark {benchmark}"
+            )
             if not (checked.target and checked.until.gradient_steps and checked.repeats > 1):
                 raise InputError("--set: a ranking needs a target, until.gradient_steps and at least 2 repeats")
-        return cls(tasks, stated["sizes"][size]["trial_seeds"])
+        return cls(tasks, config["sizes"][size]["trial_seeds"])
 
-    def scenario(self, task: str, name: str, arm: Sections) -> Sections:
-        data, arm = plain_copy(self.tasks[task]), plain_copy(arm)
+    def scenario(self, benchmark: str, name: str, arm: Sections) -> Sections:
+        """Return the scenario that runs one entrant on one benchmark."""
+        data, arm = plain_copy(self.tasks[benchmark]), plain_copy(arm)
         data["optimizer"] |= arm.pop("optimizer", {})
         if data.get("faults"):
             arm["algorithm"] = with_timeout(arm["algorithm"], TIMEOUT_S)
-        data["until"].setdefault("time_s", data["until"]["gradient_steps"] * LONGEST_S_PER_STEP)
+        data["until"].setdefault("time_s", data["until"]["gradient_steps"] * MAX_S_PER_STEP)
         return {**data, "probe": {"every_s": data["until"]["time_s"] / PROBES}, "arms": {name: arm}}
 
 
 class Score(NamedTuple):
-    """How one entrant did on one task.
+    """The result of one entrant on one benchmark.
 
     Attributes:
-        scenario: What ran on the new seeds.
-        spent: For each of `MEASURES`, what each seed took to the target, or NaN. Empty if it cannot run.
-        curves: For each seed, the times of the probes and the measure of the target.
-        notes: Why it cannot run, what broke down, and warnings.
+        scenario: The scenario that ran on the held-out seeds.
+        spent: For each of `MEASURES`, its value at the target by seed, or NaN where the target was missed. Empty if the
+            entrant cannot run.
+        curves: For each seed, the probe times and the values of the target's metric.
+        notes: The reason why the entrant cannot run, or the warnings and errors of its runs.
     """
 
     scenario: Sections
@@ -93,7 +105,16 @@ class Score(NamedTuple):
 
 
 class Ranking:
-    """The directory of a ranking, and what is `missing` there for these entrants. Raises InputError."""
+    """The directory of a ranking, and the runs that it still lacks for the given entrants.
+
+    Attributes:
+        missing: The configuration and input hashes of each run without a score, by benchmark and entrant.
+        outdated: The runs whose stored results must be deleted first.
+        work_s: The estimated CPU time of the missing runs.
+
+    Raises:
+        InputError: If an entrant is invalid, or the directory conflicts with the rules or an entrant.
+    """
 
     def __init__(self, out: Path, rules: Rules, entrants: Mapping[str, Sections], force: bool = False):
         self.out, self.rules = out, rules
@@ -102,107 +123,116 @@ class Ranking:
         self.work_s = 0.0
         with path_errors(out):
             if out.exists() and any(out.glob("[!.]*")) and _read(out / "rules.json") != rules._asdict():
-                raise InputError(f"{out}: holds other files, or a ranking by other rules; choose another with --out")
+                raise InputError(
+                    f"{out}: contains other files, or a ranking with different rules; "
+                    "choose another directory with --out"
+                )
         for name, arm in entrants.items():
             first = Scenario.parse(rules.scenario(next(iter(rules.tasks)), name, arm), name)
-            if type(get_path(arm, RATE) or 1) not in (int, float):
-                raise InputError(f"{name}: {RATE} must be one number, the middle of those that are tried")
-            asked = {"arm": plain_copy(arm), "inputs": inputs(first)}
-            for task in rules.tasks:
-                stored = {} if force else _read(out / task / f"{name}.json")
-                if (differs := stored.get("asked", asked) != asked) and get_path(stored, "score.spent"):
+            if type(get_path(arm, LEARNING_RATE) or 1) not in (int, float):
+                raise InputError(f"{name}: {LEARNING_RATE} must be one number, the centre of the tuning grid")
+            request = {"arm": plain_copy(arm), "inputs": inputs(first)}
+            for benchmark in rules.tasks:
+                stored = {} if force else _read(out / benchmark / f"{name}.json")
+                if (differs := stored.get("asked", request) != request) and get_path(stored, "score.spent"):
                     raise InputError(
-                        f"{name} is in {out} with other settings or code; rename it, or replace it with --force"
+                        f"{name} is in {out} with different settings or code; rename it, or replace it with --force"
                     )
-                self.outdated |= {(task, name)} if force or differs else set()
+                self.outdated |= {(benchmark, name)} if force or differs else set()
                 if differs or "score" not in stored:
-                    self.missing[task, name] = asked
+                    self.missing[benchmark, name] = request
                     self.work_s += (
-                        SLOWER * cost(first.arms[name]).work_s * (len(FACTORS) * rules.trial_seeds + first.repeats)
+                        TUNING_OVERHEAD
+                        * cost(first.arms[name]).work_s
+                        * (len(FACTORS) * rules.trial_seeds + first.repeats)
                     )
 
-    def complete(self, jobs: int | None, ended: Callable[[str, str, Score], None]) -> None:
-        """Run what is missing. `ended` is called with each task, entrant and score."""
+    def complete(self, jobs: int | None, on_score: Callable[[str, str, Score], None]) -> None:
+        """Execute the missing runs, and call `on_score` with the benchmark, entrant and score of each."""
         with path_errors(self.out):
             self.out.mkdir(parents=True, exist_ok=True)
         with locked(self.out):
             write_text(self.out / "rules.json", json.dumps(self.rules._asdict()))
-            for (task, name), asked in self.missing.items():
-                (self.out / task).mkdir(exist_ok=True)
-                if (task, name) in self.outdated and (self.out / task / name).exists():
-                    shutil.rmtree(self.out / task / name)
-                write_text(self.out / task / f"{name}.json", json.dumps({"asked": asked}))
+            for (benchmark, name), request in self.missing.items():
+                (self.out / benchmark).mkdir(exist_ok=True)
+                if (benchmark, name) in self.outdated and (self.out / benchmark / name).exists():
+                    shutil.rmtree(self.out / benchmark / name)
+                write_text(self.out / benchmark / f"{name}.json", json.dumps({"asked": request}))
             with closing(
-                self._scored(min(jobs or int(min(cores(), machine_bytes() / PROCESS_BYTES)), len(self.missing)))
+                self._compute_scores(min(jobs or int(min(cores(), machine_bytes() / PROCESS_BYTES)), len(self.missing)))
             ) as scored:
-                for (task, name), score in scored:
-                    stored = {"asked": self.missing[task, name], "score": score._asdict()}
-                    write_text(self.out / task / f"{name}.json", json.dumps(stored))
-                    ended(task, name, score)
+                for (benchmark, name), score in scored:
+                    stored = {"asked": self.missing[benchmark, name], "score": score._asdict()}
+                    write_text(self.out / benchmark / f"{name}.json", json.dumps(stored))
+                    on_score(benchmark, name, score)
 
-    def _scored(self, jobs: int) -> Generator[tuple[tuple[str, str], Score], None, None]:
-        """Yield the missing scores in order. Each takes one process, because its trials are computed together."""
-        todo = {
-            (task, name): partial(
-                _score, self.rules.scenario(task, name, asked["arm"]), self.out / task / name, self.rules.trial_seeds
+    def _compute_scores(self, jobs: int) -> Generator[tuple[tuple[str, str], Score], None, None]:
+        """Yield the missing scores in order. Each uses one process, because its trials are computed as a batch."""
+        pending = {
+            (benchmark, name): partial(
+                _score,
+                self.rules.scenario(benchmark, name, request["arm"]),
+                self.out / benchmark / name,
+                self.rules.trial_seeds,
             )
-            for (task, name), asked in self.missing.items()
+            for (benchmark, name), request in self.missing.items()
         }
         if jobs < 2:
-            yield from ((key, score()) for key, score in todo.items())
+            yield from ((key, score()) for key, score in pending.items())
             return
         preload_packages(with_gradients=True)
         pool = Pool(jobs, process_context())
         try:
-            futures = {key: pool.submit(score) for key, score in todo.items()}
+            futures = {key: pool.submit(score) for key, score in pending.items()}
             yield from ((key, future.result()) for key, future in futures.items())
         except BrokenExecutor:
-            raise ProcessLost("a process died, and all with it: memory may be short; try fewer --jobs") from None
+            raise ProcessLost("a process died, possibly for lack of memory; try fewer --jobs") from None
         finally:
             pool.cancel()
 
     def scores(self) -> dict[str, dict[str, Score]]:
-        """Return all that have ended, by task and entrant."""
+        """Return the scores of all finished runs, by benchmark and entrant."""
         return {
-            task: {
+            benchmark: {
                 file.stem: Score(**stored["score"])
-                for file in sorted((self.out / task).glob("*.json"))
+                for file in sorted((self.out / benchmark).glob("*.json"))
                 if "score" in (stored := _read(file))
             }
-            for task in self.rules.tasks
+            for benchmark in self.rules.tasks
         }
 
 
 def _score(data: Sections, folder: Path, trial_seeds: int) -> Score:
+    """Tune and evaluate one entrant. A failure of its code becomes a score with an explanatory note."""
     try:
-        return _tuned(data, folder, trial_seeds)
+        return _tune_and_score(data, folder, trial_seeds)
     except NoValueWorks as error:
         return Score(data, {}, [], [str(error)])
-    except (InputError, RunError, OSError, MemoryError):  # of the directory or the machine
+    except (InputError, RunError, OSError, MemoryError):  # problems with the directory or the machine, not the entrant
         raise
     except Exception as error:  # an entrant's code may raise anything
         return Score(data, {}, [], [located_error(error)])
 
 
-def _tuned(data: Sections, folder: Path, trial_seeds: int) -> Score:
+def _tune_and_score(data: Sections, folder: Path, trial_seeds: int) -> Score:
     name, arm = folder.name, data["arms"][folder.name]
     if arm.get("workers") == 1 and get_path(data, "problem.data.partition"):
-        return Score(data, {}, [], ["One worker would have the data of all."])
+        return Score(data, {}, [], ["A single worker would have access to all workers' data."])
     try:
-        clock = run(data | {"repeats": 1, "seed": data.get("seed", 0) + data["repeats"]}, gradients=False, quiet=True)
+        timing = run(data | {"repeats": 1, "seed": data.get("seed", 0) + data["repeats"]}, gradients=False, quiet=True)
     except (InputError, RunError) as error:
         return Score(data, {}, [], [_incompatibility(data, arm) or error_summary(error)])
-    data["probe"] = {"every_s": two_digits(clock.probes["time_s"].max() / PROBES)}
-    grid = {RATE: [get_path(data, RATE) * factor for factor in FACTORS]}
+    data["probe"] = {"every_s": round_2_digits(timing.probes["time_s"].max() / PROBES)}
+    grid = {LEARNING_RATE: [get_path(data, LEARNING_RATE) * factor for factor in FACTORS]}
     tuned = tune(data, grid, folder, seeds=trial_seeds, quiet=True, figures=False, strict=False)
-    results, data["optimizer"]["learning_rate"] = tuned.results, tuned.chosen[name][RATE]
+    results, data["optimizer"]["learning_rate"] = tuned.results, tuned.chosen[name][LEARNING_RATE]
     assert results.scenario.target is not None
     columns, runs = ["time_s", results.scenario.target.measure], results.manifest["runs"]
     return Score(
         data,
         {column: spent_to_target(results, column)[name] for column in MEASURES},
-        [own[columns].to_numpy().T.tolist() for _, own in results.probes.groupby("seed")],
-        [*tuned.warnings, *runs[0].get("warnings", []), *(each["error"] for each in runs if "error" in each)],
+        [probes[columns].to_numpy().T.tolist() for _, probes in results.probes.groupby("seed")],
+        [*tuned.warnings, *runs[0].get("warnings", []), *(entry["error"] for entry in runs if "error" in entry)],
     )
 
 
@@ -219,4 +249,4 @@ def _read(file: Path) -> dict[str, Any]:
     except FileNotFoundError:
         return {}
     except (ValueError, TypeError):
-        raise InputError(f"{file}: is damaged; delete it") from None
+        raise InputError(f"{file}: is corrupt; delete it") from None

@@ -1,4 +1,4 @@
-"""A ranking as one page without scripts: who wins where, a table for each measure, and the details of each cell."""
+"""Render a ranking as one HTML page without scripts: the winners, a table per measure, and details per cell."""
 
 from __future__ import annotations
 
@@ -12,27 +12,29 @@ import numpy as np
 from ..files import yaml12
 from ..report.page import asset
 from ..scenario.overrides import get_path
-from .candidates import RATE
+from .candidates import LEARNING_RATE
 from .ranking import FACTORS, MEASURES, PROBES, TIMEOUT_S, Rules, Score
-from .standings import estimate, ranks, three_digits
+from .standings import estimate, format_3_digits, ranks
 
 Scores = dict[str, dict[str, Score]]
-"""By task and entrant."""
+"""Scores by benchmark and entrant."""
 
 UNITS = {"time_s": ("s", 1), "gradient_steps": ("steps", 1), "bytes_sent": ("MB", 1e6)}
 
 
-def places(scores: dict[str, Score], column: str) -> dict[str, int]:
-    """Return the ranks on one task. By bytes, an entrant that sends nothing has none."""
-    return ranks({name: own.spent[column] for name, own in scores.items() if own.spent and any(own.spent[column])})
+def benchmark_ranks(scores: dict[str, Score], column: str) -> dict[str, int]:
+    """Return the ranks on one benchmark. An entrant that sends nothing is not ranked by bytes."""
+    return ranks(
+        {name: score.spent[column] for name, score in scores.items() if score.spent and any(score.spent[column])}
+    )
 
 
 def winners(scores: dict[str, Score], column: str) -> list[str]:
-    return [name for name, place in places(scores, column).items() if place == 1]
+    return [name for name, rank in benchmark_ranks(scores, column).items() if rank == 1]
 
 
-def in_words(score: Score, column: str = "time_s") -> str:
-    """Return what an entrant took to the target, or why there is no such number."""
+def format_score(score: Score, column: str = "time_s") -> str:
+    """Format an entrant's cost to reach the target, or the reason why it has none."""
     if not score.spent:
         return "cannot run"
     values, (unit, size) = np.array(score.spent[column]), UNITS[column]
@@ -44,13 +46,16 @@ def in_words(score: Score, column: str = "time_s") -> str:
 def ranking_page(rules: Rules, scores: Scores) -> str:
     first = next(iter(rules.tasks.values()))
     best = (
-        [html.escape(rules.tasks[task]["title"])]
-        + [", ".join(_link(task, name, name) for name in winners(own, column)) or "nobody" for column in MEASURES]
-        for task, own in scores.items()
+        [html.escape(rules.tasks[benchmark]["title"])]
+        + [
+            ", ".join(_link(benchmark, name, name) for name in winners(by_entrant, column)) or "none"
+            for column in MEASURES
+        ]
+        for benchmark, by_entrant in scores.items()
     )
     return Template(Path(__file__).with_suffix(".html").read_text(encoding="utf-8")).substitute(
         style=asset("page.css"),
-        entrants=len({name for own in scores.values() for name in own}),
+        entrants=len({name for by_entrant in scores.values() for name in by_entrant}),
         data=html.escape(str(get_path(first, "problem.data.name"))),
         target=html.escape(
             ", ".join(f"{key.replace('_', ' ')} of {goal}" for key, goal in first["target"].items() if goal)
@@ -61,14 +66,16 @@ def ranking_page(rules: Rules, scores: Scores) -> str:
         trial_seeds=rules.trial_seeds,
         seeds=first["repeats"],
         timeout=f"{TIMEOUT_S:g}",
-        winners=_table(["task", *(f'<a href="#{word}">by {word}</a>' for word in MEASURES.values())], best),
+        winners=_table(["benchmark", *(f'<a href="#{word}">by {word}</a>' for word in MEASURES.values())], best),
         tables="".join(f'<h2 id="{word}">By {word}</h2>{_ranked(scores, column)}' for column, word in MEASURES.items()),
-        details="\n".join(_details(task, *each) for task, own in scores.items() for each in own.items()),
+        details="\n".join(
+            _details(benchmark, *entry) for benchmark, by_entrant in scores.items() for entry in by_entrant.items()
+        ),
     )
 
 
-def _link(task: str, name: str, text: str, more: str = "") -> str:
-    return f'<a href="#{task}-{html.escape(name)}"{more}>{html.escape(text)}</a>'
+def _link(benchmark: str, name: str, text: str, attributes: str = "") -> str:
+    return f'<a href="#{benchmark}-{html.escape(name)}"{attributes}>{html.escape(text)}</a>'
 
 
 def _table(heads: Iterable[str], rows: Iterable[list[str]]) -> str:
@@ -77,38 +84,40 @@ def _table(heads: Iterable[str], rows: Iterable[list[str]]) -> str:
 
 
 def _ranked(scores: Scores, column: str) -> str:
-    names = sorted({name for own in scores.values() for name in own})
-    placed = {task: places(own, column) for task, own in scores.items()}
+    names = sorted({name for by_entrant in scores.values() for name in by_entrant})
+    ranked = {benchmark: benchmark_ranks(by_entrant, column) for benchmark, by_entrant in scores.items()}
 
-    def cell(task: str, name: str) -> str:
-        if name not in scores[task]:
+    def cell(benchmark: str, name: str) -> str:
+        if name not in scores[benchmark]:
             return "not run yet"
-        words, place = in_words(scores[task][name], column), placed[task].get(name)
-        if place is None:
-            return _link(task, name, words, ' class="note"')
-        tie = "=" * (list(placed[task].values()).count(place) > 1)
-        return f'{_link(task, name, words)} <b style="--share:{60 // place**0.7:.0f}%">{tie}{place}</b>'
+        text, rank = format_score(scores[benchmark][name], column), ranked[benchmark].get(name)
+        if rank is None:
+            return _link(benchmark, name, text, ' class="note"')
+        tie = "=" * (list(ranked[benchmark].values()).count(rank) > 1)
+        return f'{_link(benchmark, name, text)} <b style="--share:{60 // rank**0.7:.0f}%">{tie}{rank}</b>'
 
-    order = sorted(names, key=lambda name: sum(own.get(name, len(names)) for own in placed.values()))
-    rows = ([html.escape(name), *(cell(task, name) for task in scores)] for name in order)
-    return _table(["algorithm", *(task.replace("_", " ") for task in scores)], rows)
+    order = sorted(names, key=lambda name: sum(by_entrant.get(name, len(names)) for by_entrant in ranked.values()))
+    rows = ([html.escape(name), *(cell(benchmark, name) for benchmark in scores)] for name in order)
+    return _table(["algorithm", *(benchmark.replace("_", " ") for benchmark in scores)], rows)
 
 
-def _details(task: str, name: str, score: Score) -> str:
-    stats = []
+def _details(benchmark: str, name: str, score: Score) -> str:
+    lines = []
     if score.spent:
-        stats.append(f"To the target: {', '.join(dict.fromkeys(in_words(score, column) for column in MEASURES))}.")
-        stats.append(f"Chosen learning rate: {get_path(score.scenario, RATE):g}.")
+        lines.append(
+            f"To reach the target: {', '.join(dict.fromkeys(format_score(score, column) for column in MEASURES))}."
+        )
+        lines.append(f"Chosen learning rate: {get_path(score.scenario, LEARNING_RATE):g}.")
     return (
-        f'<aside id="{task}-{html.escape(name)}" tabindex="-1"><a href="#closed">Close</a>'
-        f"<h2>{html.escape(name)}: {task.replace('_', ' ')}</h2>"
-        f"<ul>{''.join(f'<li>{html.escape(fact)}' for fact in stats + score.notes)}</ul>{_curves(score)}"
+        f'<aside id="{benchmark}-{html.escape(name)}" tabindex="-1"><a href="#closed">Close</a>'
+        f"<h2>{html.escape(name)}: {benchmark.replace('_', ' ')}</h2>"
+        f"<ul>{''.join(f'<li>{html.escape(line)}' for line in lines + score.notes)}</ul>{_curves(score)}"
         f"<p>The scenario, for <code>gossim run</code>:<pre>{html.escape(yaml12.write(score.scenario))}</pre></aside>"
     )
 
 
 def _curves(score: Score) -> str:
-    """Return the measure of the target over time as SVG, with a line for each seed. Large values leave the frame."""
+    """Return an SVG plot of the target's metric over time, with one line per seed. Large values are clipped."""
     if not score.curves:
         return ""
     measure, goal = next((key, goal) for key, goal in score.scenario["target"].items() if goal is not None)
@@ -118,11 +127,11 @@ def _curves(score: Score) -> str:
         "M" + " ".join(f"{400 * t / end_s:.0f} {200 - 200 * min(2, y / top):.0f}" for t, y in zip(*curve, strict=True))
         for curve in score.curves
     )
-    level, words = round(200 - 200 * goal / top), html.escape(measure.replace("_", " "))
+    level, label = round(200 - 200 * goal / top), html.escape(measure.replace("_", " "))
     return (
-        f'<svg viewBox="-45 -25 455 255" role="img" aria-label="{words} over time"><path d="M0 0V200H400"/>'
+        f'<svg viewBox="-45 -25 455 255" role="img" aria-label="{label} over time"><path d="M0 0V200H400"/>'
         f'<svg width="400" height="200"><path class="seeds" d="{lines}"/></svg><path d="M0 {level}H400" class="goal"/>'
-        f'<text y="-10">{words} of each seed; dashed: the target</text><g text-anchor="end">'
-        f'<text x="-5" y="8">{three_digits(top)}</text><text x="-5" y="{level + 4}">{goal:g}</text>'
-        f'<text x="-5" y="214">0</text><text x="400" y="218">{three_digits(end_s)} s</text></g></svg>'
+        f'<text y="-10">{label} of each seed; dashed: the target</text><g text-anchor="end">'
+        f'<text x="-5" y="8">{format_3_digits(top)}</text><text x="-5" y="{level + 4}">{goal:g}</text>'
+        f'<text x="-5" y="214">0</text><text x="400" y="218">{format_3_digits(end_s)} s</text></g></svg>'
     )

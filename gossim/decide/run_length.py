@@ -20,7 +20,7 @@ STANDARD_ERROR = 0.01
 """The relative standard error to aim for if step times are drawn from a log at random."""
 
 MAX_STEPS = 100_000
-"""The most gradient steps of a run, unless a single pass through the log has more."""
+"""The maximum number of gradient steps in a run, unless a single pass through the log has more."""
 
 
 class StepLog:

@@ -1,4 +1,4 @@
-"""Who needs least of something, with intervals and ties, from runs with the same seeds."""
+"""Rank algorithms by their cost to reach the target, with confidence intervals and ties, from paired seeds."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ..analysis.summary import is_higher_better, time_to_target
 from ..tables.run_data import RunData
 
 BySeed = Mapping[str, Sequence[float]]
-"""For each arm a value for each seed; NaN where it has none."""
+"""One value per seed for each arm; NaN where it is missing."""
 
 
 class Estimate(NamedTuple):
@@ -23,15 +23,16 @@ class Estimate(NamedTuple):
     high: float
 
     def __str__(self) -> str:
-        mean, low, high = map(three_digits, self)
+        mean, low, high = map(format_3_digits, self)
         return mean if low == high else f"{mean} ({low}–{high})"
 
 
-def three_digits(number: float) -> str:
+def format_3_digits(number: float) -> str:
+    """Format a number with three significant digits."""
     return f"{float(f'{number:.3g}'):,.12g}"
 
 
-def _of_logarithms(values: np.ndarray) -> Estimate:
+def _from_logarithms(values: np.ndarray) -> Estimate:
     mean, low, high = np.exp(interval(values)).tolist()
     return Estimate(mean, low, high) if low == low else Estimate(mean, mean, mean)
 
@@ -41,31 +42,36 @@ def _logarithms(values: Sequence[float]) -> np.ndarray:
 
 
 def estimate(values: Sequence[float]) -> Estimate:
-    return _of_logarithms(_logarithms(values)) if any(values) else Estimate(0, 0, 0)
+    """Return the geometric mean of the values, with its confidence interval."""
+    return _from_logarithms(_logarithms(values)) if any(values) else Estimate(0, 0, 0)
 
 
 def ratio(values: Sequence[float], others: Sequence[float]) -> Estimate:
-    """Return how many times as large the values are as the others of the same seeds."""
-    return _of_logarithms(_logarithms(values) - _logarithms(others))
+    """Return the geometric mean of `values / others`, paired by seed, with its confidence interval."""
+    return _from_logarithms(_logarithms(values) - _logarithms(others))
 
 
 def ranks(by_seed: BySeed) -> dict[str, int]:
-    """Return the rank of each arm that has all values: 1 more than the number of arms that need significantly less.
+    """Return each arm's rank: 1 plus the number of arms whose values are significantly lower.
 
-    The arms come in the order of their ranks, and then of their means.
+    Arms with a missing value are omitted. The result is sorted by rank, and then by mean.
     """
-    whole = {arm: values for arm, values in by_seed.items() if len(values) and np.isfinite(values).all()}
-    found = {
-        arm: 1 + sum(ratio(values, other).low > 1 + 1e-9 for other in whole.values()) for arm, values in whole.items()
+    complete = {arm: values for arm, values in by_seed.items() if len(values) and np.isfinite(values).all()}
+    rank_of = {
+        arm: 1 + sum(ratio(values, other).low > 1 + 1e-9 for other in complete.values())
+        for arm, values in complete.items()
     }
-    return dict(sorted(found.items(), key=lambda pair: (pair[1], estimate(whole[pair[0]]).mean)))
+    return dict(sorted(rank_of.items(), key=lambda pair: (pair[1], estimate(complete[pair[0]]).mean)))
 
 
 def spent_to_target(results: RunData, column: str) -> dict[str, list[float]]:
-    """Return a column of the probes where the target was first met, by arm and seed. A run that broke down has none."""
+    """Return the value of `column` at the first probe that meets the target, by arm and seed.
+
+    The value is NaN if the run missed the target or did not complete.
+    """
     scenario, target = results.scenario, results.scenario.target
     assert target is not None
-    ended = {(entry["arm"], entry["seed"]) for entry in results.manifest["runs"] if entry["status"] == "complete"}
+    finished = {(entry["arm"], entry["seed"]) for entry in results.manifest["runs"] if entry["status"] == "complete"}
     higher = is_higher_better(scenario, target.measure)
-    found = {key: time_to_target(results.of_run("probes", *key), target, higher, column) for key in ended}
-    return {arm: [found.get((arm, seed), np.nan) for seed in scenario.seeds] for arm in scenario.arms}
+    values = {key: time_to_target(results.of_run("probes", *key), target, higher, column) for key in finished}
+    return {arm: [values.get((arm, seed), np.nan) for seed in scenario.seeds] for arm in scenario.arms}

@@ -1,4 +1,5 @@
-# The rules of `gossim rank`. A scenario is made of `shared`, one of `sizes`, one of `tasks`, and an entrant.
+# The benchmarks of `gossim rank`. Each scenario combines `shared`, one of `sizes`, one of `tasks`, and an entrant.
+# All values, including names and titles, are stored with a ranking: changing one invalidates existing rankings.
 shared:
   workers: 8
   device: cpu
@@ -7,7 +8,7 @@ shared:
     model: {name: mlp, hidden: [32]}
     data: {validation: 0.2}
     batch_size: 4
-  optimizer: {learning_rate: 0.2}  # the middle of those that are tried
+  optimizer: {learning_rate: 0.2}  # the centre of the tuning grid
   compute: {time_s: {distribution: lognorm, s: 0.25, scale: 0.1}}
   network: {latency_s: 0.001, sharing: fair}
 
@@ -21,7 +22,7 @@ sizes:
       network.bandwidth_bytes_per_s: 500000
       until.gradient_steps: 3200
       target.test_loss: 0.4
-  whole:
+  full:
     trial_seeds: 5
     set:
       repeats: 20
@@ -38,7 +39,7 @@ tasks:
     compute.stragglers: [{workers: [7], factor: 5}]
   two_regions:
     title: Two regions, one step apart
-    network.latency_s: {regions: [[0, 1, 2, 3, 8], [4, 5, 6, 7]], within_s: 0.001, between_s: 0.1}  # 8 is a server
+    network.latency_s: {regions: [[0, 1, 2, 3, 8], [4, 5, 6, 7]], within_s: 0.001, between_s: 0.1}  # node 8 is the server
   unlike_data:
     title: Each worker has few of the classes
     problem.data.partition: {name: dirichlet, alpha: 0.1, balance: true, least: 10}

@@ -20,7 +20,7 @@ from support.scenarios import BASE, DIGITS
 ARMS = {"together": {"algorithm": {"name": "allreduce"}}, "ring": {"algorithm": {"name": "dpsgd"}}}
 
 
-def test_a_scenario_is_found_by_its_name_and_a_copy_comes_first(folder):
+def test_a_scenario_is_found_by_its_name_and_a_local_copy_takes_precedence(folder):
     before = gossim.load("straggler")
     assert "next: gossim run straggler.yaml" in gossim_command("new", "straggler", cwd=folder).stdout
     copy = folder / "straggler.yaml"
@@ -44,7 +44,7 @@ def test_a_scenario_is_found_by_its_name_and_a_copy_comes_first(folder):
     ("run scenarios/straggler.yaml", 2, "did you mean straggler"),
     ("run straggler --quiet --set arms.allredcue.algorithm.backup=1", 2, "^error: .* did you mean 'allreduce'"),
 ])  # fmt: skip
-def test_a_first_command_is_answered(line, status, said, folder):
+def test_common_first_commands_print_helpful_output(line, status, said, folder):
     done = gossim_command(*line.split(), cwd=folder)
     assert done.returncode == status
     assert re.search(said, done.stdout + done.stderr, re.DOTALL)
@@ -56,7 +56,7 @@ def test_ctrl_c_before_the_run_begins_is_acknowledged(folder):
     assert (done.returncode, done.stderr) == (130, "interrupted\n")
 
 
-def test_a_run_says_if_its_algorithms_share_a_rate(folder):
+def test_a_run_notes_a_shared_learning_rate(folder):
     (folder / "s.yaml").write_text(yaml.safe_dump({**BASE, "arms": ARMS}))
     for rate in (0.05, 0.1):
         done = gossim_command(
@@ -65,7 +65,7 @@ def test_a_run_says_if_its_algorithms_share_a_rate(folder):
         assert (done.returncode, "All arms have the learning rate 0.05" in done.stdout) == (0, rate == 0.05)
 
 
-def test_tuning_a_dictionary_shows_progress_and_names_what_it_leaves_alone(capsys):
+def test_tuning_a_dictionary_shows_progress_and_names_the_untuned_arms(capsys):
     arms = ARMS | {"ring": ARMS["ring"] | {"optimizer": {"learning_rate": 0.1}}}
     found = gossim.tune({**BASE, "arms": arms}, {"optimizer.learning_rate": [0.0, 0.1]}, seeds=1)
     assert found.chosen == {"together": {"optimizer.learning_rate": 0.1}}
@@ -82,7 +82,7 @@ def learning(model):
     return {**BASE, "problem": {"model": model, "data": DIGITS, "batch_size": 4}, "arms": ARMS}
 
 
-def test_a_class_stands_for_its_name():
+def test_a_class_can_be_passed_instead_of_its_name():
     by_name = gossim.load(learning({"name": f"{__name__}:Net"}))
     assert gossim.load(learning(Net)) == gossim.load(learning({"name": Net})) == by_name
     for wrong, said in [

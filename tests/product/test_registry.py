@@ -21,7 +21,7 @@ def test_the_names_promised_to_users_are_registered() -> None:
 
 
 @pytest.mark.parametrize("topic", TOPICS)
-def test_everything_listed_says_what_it_is(topic: str) -> None:
+def test_every_listed_name_has_a_description(topic: str) -> None:
     names, _, meanings, *_ = listed_columns(topic)
     registries = {
         "algorithms": ALGORITHMS,

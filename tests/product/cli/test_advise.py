@@ -24,10 +24,10 @@ def advise(folder, monkeypatch):
     return lambda *arguments: gossim_command("advise", *arguments, cwd=folder)
 
 
-def test_sizes_alone_give_seconds_per_step_and_a_change_its_difference(advise):
+def test_timing_only_advice_reports_step_times_and_the_effect_of_a_change(advise):
     done = advise(*TWO, "--model-size", "2MB", "--price", "$3600", "--what-if", "compute.time_s*=2")
     assert (
-        "A step takes 3 s under all-reduce and 1 s under gossip by push, which pays if it needs fewer than 3 times"
+        "A step takes 3 s under all-reduce and 1 s under push gossip, which pays off if it needs fewer than 3 times"
         in done.stdout
     )
     assert re.search(r"allreduce +\d +3 +6 +1 +\+33% +\+33%", done.stdout)
@@ -44,15 +44,15 @@ def test_machines_are_matched_by_name_and_a_large_model_is_not_replaced(advise):
     assert "was not trained" in done.stdout
 
 
-@pytest.mark.parametrize(("log", "labels", "said"), [
+@pytest.mark.parametrize(("log", "labels", "expected_text"), [
     ("rank,host,seconds\n0,a,1\n1,b,2\n", "ba", "0 (1): 2 s, 1 (0): 1 s"),
     ("node,seconds\n2,1\n10,2\n", ["node10", "node2"], "0 (10): 2 s, 1 (2): 1 s"),
     ("rank,seconds\n0,1\n1,2\n", "ba", "matched by position: 0 is b, 1 is a"),
 ])  # fmt: skip
-def test_a_matrix_is_matched_by_host_or_number_before_position(advise, log, labels, said):
+def test_a_matrix_is_matched_by_host_or_number_before_position(advise, log, labels, expected_text):
     Path("steps.csv").write_text(log)
     Path("ping.csv").write_text("ms,{0},{1}\n{0},0,1\n{1},1,0\n".format(*labels))
-    assert said in advise("steps.csv", *LINKS, "--latency", "ping.csv", "--model-size", "1kB").stdout
+    assert expected_text in advise("steps.csv", *LINKS, "--latency", "ping.csv", "--model-size", "1kB").stdout
 
 
 def test_the_times_of_a_log_can_be_multiplied(advise):
@@ -63,7 +63,7 @@ def test_the_times_of_a_log_can_be_multiplied(advise):
 
 
 @pytest.mark.system
-def test_the_answer_is_that_of_the_scenario_that_it_writes(advise, monkeypatch):
+def test_the_written_scenario_reproduces_the_answer(advise, monkeypatch):
     for name, value in {"PILOT_ROUNDS": 15, "PROBES": 30, "FACTORS": (0.5, 1), "PILOT_FACTORS": (1, 10, 1e40)}.items():
         monkeypatch.setattr(f"gossim.decide.advise.{name}", value)
     done = advise(*TWO, "--model", "logistic", "--data", "digits", "--model-size", "3MB")
@@ -89,7 +89,7 @@ def test_the_answer_is_that_of_the_scenario_that_it_writes(advise, monkeypatch):
         ((*TWO, "--model-size", "1MB", "--what-if", "network.latensy_s=2"), "latency_s"),
     ],
 )
-def test_refusals(advise, arguments, words):
+def test_invalid_options_are_rejected(advise, arguments, words):
     done = advise(*arguments)
     assert (done.returncode, words in done.stderr) == (2, True)
 
@@ -119,7 +119,7 @@ def write_log(length, position, stalled):
         pytest.param(2000, 1999, [True, True], marks=pytest.mark.slow),
     ],
 )
-def test_the_whole_log_counts(advise, length, position, stalled):
+def test_step_times_represent_the_whole_log(advise, length, position, stalled):
     write_log(length, position, stalled)
     times = times_by_arm(advise("steps.csv", *LINKS, "--bandwidth", "1GB/s", "--model-size", "1kB"))
     assert times["allreduce"] == 0.25

@@ -1,4 +1,4 @@
-"""`gossim rank`: equal rules, a directory that grows, and a page with the numbers of the runs."""
+"""`gossim rank`: equal tuning budgets, reuse of stored runs, and a page that matches the runs."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ TINY = [
     "--set=target.test_loss=2.27",
 ]
 
-OWN = """
+CUSTOM_MODULE = """
 import gossim
 
 class Idle(gossim.Algorithm):
@@ -38,15 +38,15 @@ class Idle(gossim.Algorithm):
 
 
 @pytest.mark.system
-def test_a_ranking_is_extended_by_your_own(tmp_path, monkeypatch):
+def test_a_custom_algorithm_extends_a_stored_ranking(tmp_path, monkeypatch):
     monkeypatch.setattr("gossim.decide.ranking.PROBES", 6)
     first = gossim_command("rank", "allreduce", *TINY, cwd=tmp_path)
-    assert re.match(r"5 tuned runs: about \S+ processor hours", first.stdout), first.stderr
+    assert re.match(r"5 tuned runs: about \S+ CPU hours", first.stdout), first.stderr
     stored = tmp_path / "r/slow_worker/allreduce.json"
     written = stored.stat().st_mtime_ns
     (tmp_path / "mine").mkdir()
-    (tmp_path / "mine/idle.py").write_text(OWN)
-    said = gossim_command("rank", "allreduce", "mine", *TINY, cwd=tmp_path).stdout
+    (tmp_path / "mine/idle.py").write_text(CUSTOM_MODULE)
+    output = gossim_command("rank", "allreduce", "mine", *TINY, cwd=tmp_path).stdout
     assert stored.stat().st_mtime_ns == written
     for line in (
         "1/5 Idle, even: missed in 2 of 2",
@@ -54,7 +54,7 @@ def test_a_ranking_is_extended_by_your_own(tmp_path, monkeypatch):
         "idle.py, line 9: AssertionError",
         "  even: allreduce\n",
     ):
-        assert line in said
+        assert line in output
     for name in ("allreduce", "Idle"):
         trials = pd.read_parquet(tmp_path / "r/even" / name / "trials.parquet")
         assert trials.groupby("seed").size().to_dict() == {2: 9, 3: 9}
@@ -69,9 +69,9 @@ def test_a_ranking_is_extended_by_your_own(tmp_path, monkeypatch):
     assert json.loads(stored.read_text())["score"]["spent"] == reached[
         ["time_s", "gradient_steps", "bytes_sent"]
     ].to_dict("list")
-    assert "by other rules" in gossim_command("rank", "--out=r", cwd=tmp_path).stderr
-    (tmp_path / "mine/idle.py").write_text(OWN + "\nCHANGED = 1\n")
-    assert "with other settings or code" in gossim_command("rank", "mine", *TINY, cwd=tmp_path).stderr
+    assert "with different rules" in gossim_command("rank", "--out=r", cwd=tmp_path).stderr
+    (tmp_path / "mine/idle.py").write_text(CUSTOM_MODULE + "\nCHANGED = 1\n")
+    assert "with different settings or code" in gossim_command("rank", "mine", *TINY, cwd=tmp_path).stderr
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,7 @@ def test_a_ranking_is_extended_by_your_own(tmp_path, monkeypatch):
         ("json.py", "", "another module is called json"),
     ],
 )
-def test_a_wrong_entrant_is_refused_before_anything_runs(name, text, rule, tmp_path):
+def test_an_invalid_entrant_is_rejected_before_anything_runs(name, text, rule, tmp_path):
     if text is not None:
         (tmp_path / name).write_text(text)
     done = gossim_command("rank", "dpsgd", name, *TINY, cwd=tmp_path)

@@ -16,16 +16,16 @@ from support.scenarios import BASE
 HEAVY = {"torch", "pandas", "scipy", "matplotlib", "networkx", "seaborn", "sklearn", "pyarrow"}
 
 
-def test_the_first_help_imports_neither_what_a_run_needs_nor_pydantic() -> None:
+def test_top_level_help_imports_no_heavy_package() -> None:
     assert not imported_by("--help") & {*HEAVY, "numpy", "plotly", "yaml", "simpy", "rich", "pydantic"}
 
 
-def test_help_with_a_command_imports_nothing_that_a_run_needs() -> None:
+def test_command_help_imports_no_heavy_package() -> None:
     """It does import pydantic, with which typer reads the types of the options."""
     assert not imported_by("run --help", "validate --help") & {*HEAVY, "numpy", "plotly", "yaml", "simpy", "rich"}
 
 
-def test_validating_imports_nothing_that_only_computing_needs(tmp_path):
+def test_validate_imports_no_heavy_package(tmp_path):
     names = ("straggler", "heterogeneous_cluster", "straggler_sweep", "two_regions")
     (tmp_path / "ring.yaml").write_text(yaml.safe_dump({**BASE, "topology": "ring"}))
     files = [tmp_path / "ring.yaml", *(f"scenarios/{name}.yaml" for name in names)]
@@ -39,7 +39,7 @@ def test_every_public_name_of_the_package_exists() -> None:
         _ = gossim.lode
 
 
-def test_a_wrong_parameter_of_a_distribution_is_refused(tmp_path: Path) -> None:
+def test_an_invalid_distribution_parameter_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "wrong.yaml"
     text = (ROOT / "scenarios" / "straggler.yaml").read_text(encoding="utf-8")
     path.write_text(text.replace("{distribution: lognorm, s: 0.25", "{distribution: lognorm, s: -0.25"))

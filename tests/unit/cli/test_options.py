@@ -13,7 +13,7 @@ from gossim.cli.options import set_values, varied_values
 from support.files import sha256
 
 
-def test_one_value_for_each_key_on_the_command_line() -> None:
+def test_set_rejects_overwriting_an_earlier_key() -> None:
     assert set_values(["optimizer={learning_rate: 1}", "optimizer.momentum=0.5"]) == {
         "optimizer": {"learning_rate": 1},
         "optimizer.momentum": 0.5,
@@ -24,13 +24,13 @@ def test_one_value_for_each_key_on_the_command_line() -> None:
 
 
 @pytest.mark.parametrize("text", ["run #3", "# 3", "0.5 # half", "{a: 1} #"])
-def test_a_value_with_a_yaml_comment_is_refused(text: str) -> None:
+def test_a_value_with_a_yaml_comment_is_rejected(text: str) -> None:
     with pytest.raises(InputError, match=f"--set title={re.escape(text)}: YAML reads # as the start of a comment"):
         set_values([f"title={text}"])
     assert set_values([f"title='{text}'", "name=a#b"]) == {"title": text, "name": "a#b"}
 
 
-def test_an_empty_value_in_vary_is_refused() -> None:
+def test_an_empty_value_in_vary_is_rejected() -> None:
     assert varied_values(["workers=2,3"]) == {"workers": [2, 3]}
     for values in ("2,", "2, ", "2,,3", ",2"):
         with pytest.raises(InputError, match="--vary workers="):

@@ -23,6 +23,6 @@ def test_ranks():
     assert ranks({"silent": [0, 0], "a": [1, 2], "same": [1, 2]}) == {"silent": 1, "a": 2, "same": 2}
 
 
-def test_the_interval_is_students_of_the_logarithms():
+def test_the_interval_is_a_t_interval_of_the_logarithms():
     found = estimate([1, 2, 4])
     assert found == pytest.approx([2, *np.exp(scipy.stats.ttest_1samp(np.log([1, 2, 4]), 0).confidence_interval())])
