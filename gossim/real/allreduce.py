@@ -1,4 +1,4 @@
-"""One process's part of all-reduces."""
+"""One process's part in an all-reduce."""
 
 from __future__ import annotations
 
@@ -13,80 +13,89 @@ from .vectors import Vectors
 from .wire import FOREVER, start_thread
 
 
-class Sums:
-    """Adds up a vector of each member, in one of three ways.
+class AllReducer:
+    """Sum one vector from each member, by one of three methods.
 
-    - `backend`: by the all-reduce of gloo or nccl, in the `group` of all workers.
-    - `ahead`: the same, but the worker has begun it without a command, by `add_ahead`.
-    - `direct`: among any members. Each adds up every p-th number and sends the result to all: the bytes of a ring.
+    - `backend`: the all-reduce of gloo or nccl, among all workers.
+    - `ahead`: the same, but the worker has already started it with `add_speculatively`.
+    - `direct`: reduce-scatter and all-gather among any p members. Each sums every p-th element and sends the result to
+      all, which transfers as many bytes as a ring.
 
-    `post(peer, key, vector, size_bytes)` puts a vector into another process. `spans` has the start and the end of each
-    sum of the backend.
+    Attributes:
+        group: The process group of all workers.
+        post: `post(peer, key, vector, size_bytes)` sends a vector to another process.
+        spans: The start and end time of each backend all-reduce, by the key of its result.
     """
 
     def __init__(self, node: int, vectors: Vectors, group: Any, post: Callable[[int, str, torch.Tensor, int], None]):
         self.node, self.vectors, self.group, self.post = node, vectors, group, post
         self.spans: dict[int, tuple[float, float]] = {}
-        self._filled = torch.empty(0)  # for a vector that is smaller than `message_bytes`
-        self._asked, self._done = SimpleQueue[Any](), SimpleQueue[Any]()
-        start_thread(self._in_order)
+        self._padded = torch.empty(0)  # for a vector that is smaller than `message_bytes`
+        self._requests, self._done = SimpleQueue[Any](), SimpleQueue[Any]()
+        start_thread(self._process_queue)
 
     def add(self, how: str, out: int, terms: Sequence[Any], members: Sequence[int], size_bytes: int) -> None:
-        shares, read, own = [share for share, _ in terms], [key for _, key in terms], SimpleQueue[torch.Tensor]()
+        """Contribute Σ share · vector over `terms`, which are (share, key) pairs, and store the total as `out`."""
+        shares, input_keys = [share for share, _ in terms], [key for _, key in terms]
+        local = SimpleQueue[torch.Tensor]()
         if how == "ahead":
-            self._asked.put((out, self._done.get))
+            self._requests.put((out, self._done.get))
         elif how == "backend":
-            self.vectors.when(read, lambda *each: own.put(self.vectors.combined(shares, *each)))
-            self._asked.put((out, lambda: self._by_backend(own.get(), size_bytes)))
+            self.vectors.when_ready(input_keys, lambda *vectors: local.put(self.vectors.combined(shares, *vectors)))
+            self._requests.put((out, lambda: self._by_backend(local.get(), size_bytes)))
         else:
-            self.vectors.when(
-                read, lambda *each: self._direct(out, self.vectors.combined(shares, *each), members, size_bytes)
+            self.vectors.when_ready(
+                input_keys,
+                lambda *vectors: self._direct(out, self.vectors.combined(shares, *vectors), members, size_bytes),
             )
 
-    def add_ahead(self, own: torch.Tensor, size_bytes: int) -> torch.Tensor:
-        self._done.put(done := self._by_backend(own, size_bytes))
+    def add_speculatively(self, local: torch.Tensor, size_bytes: int) -> torch.Tensor:
+        """Run a backend all-reduce before its command arrives, and return the total."""
+        self._done.put(done := self._by_backend(local, size_bytes))
         return done[0]
 
-    def _in_order(self) -> None:
+    def _process_queue(self) -> None:
         while True:
-            out, result = self._asked.get()
+            out, result = self._requests.get()
             total, self.spans[out] = result()
             self.vectors.put(out, total)
 
-    def _by_backend(self, own: torch.Tensor, size_bytes: int) -> tuple[torch.Tensor, tuple[float, float]]:
-        more = size_bytes // own.itemsize - len(own)
-        if more > 0:
-            self._filled = self._filled if len(self._filled) == len(own) + more else own.new_zeros(len(own) + more)
-            self._filled[: len(own)] = own
-        whole = self._filled if more > 0 else own
-        options, begun_s = torch.distributed.AllreduceOptions(), time.monotonic()
+    def _by_backend(self, local: torch.Tensor, size_bytes: int) -> tuple[torch.Tensor, tuple[float, float]]:
+        padding = size_bytes // local.itemsize - len(local)
+        if padding > 0:
+            self._padded = (
+                self._padded if len(self._padded) == len(local) + padding else local.new_zeros(len(local) + padding)
+            )
+            self._padded[: len(local)] = local
+        buffer = self._padded if padding > 0 else local
+        options, start_s = torch.distributed.AllreduceOptions(), time.monotonic()
         options.timeout = FOREVER
         try:
-            self.group.allreduce([whole], options).wait()
+            self.group.allreduce([buffer], options).wait()
         except RuntimeError:
-            time.sleep(2)  # if another process has ended, the controller names that one
+            time.sleep(2)  # if a peer has died, let the controller report that cause first
             raise
-        if whole.is_cuda:
-            torch.cuda.synchronize(whole.device)
-        return whole[: len(own)].clone() if more > 0 else whole, (begun_s, time.monotonic())
+        if buffer.is_cuda:
+            torch.cuda.synchronize(buffer.device)
+        return buffer[: len(local)].clone() if padding > 0 else buffer, (start_s, time.monotonic())
 
-    def _direct(self, out: int, own: torch.Tensor, members: Sequence[int], size_bytes: int) -> None:
-        count, mine = len(members), members.index(self.node)
-        parts, totals = ([f"{out} {stage} {place}" for place in range(count)] for stage in ("part", "total"))
+    def _direct(self, out: int, local: torch.Tensor, members: Sequence[int], size_bytes: int) -> None:
+        count, position = len(members), members.index(self.node)
+        parts, totals = ([f"{out} {stage} {index}" for index in range(count)] for stage in ("part", "total"))
 
-        def add_up(*each: torch.Tensor) -> None:
-            total = torch.stack(each).sum(dim=0)
+        def add_up(*vectors: torch.Tensor) -> None:
+            total = torch.stack(vectors).sum(dim=0)
             for member in members:
-                self.post(member, totals[mine], total, -(-size_bytes // count))
+                self.post(member, totals[position], total, -(-size_bytes // count))
 
-        def join(*each: torch.Tensor) -> None:
-            whole = torch.empty_like(own)
-            for place, total in enumerate(each):
-                whole[place::count] = total
-            self.vectors.put(out, whole)
+        def join(*vectors: torch.Tensor) -> None:
+            buffer = torch.empty_like(local)
+            for index, total in enumerate(vectors):
+                buffer[index::count] = total
+            self.vectors.put(out, buffer)
 
-        for place, member in enumerate(members):
-            self.post(member, parts[mine], own[place::count], -(-size_bytes // count))
-        self.vectors.when(parts, add_up)
-        self.vectors.when(totals, join)
+        for index, member in enumerate(members):
+            self.post(member, parts[position], local[index::count], -(-size_bytes // count))
+        self.vectors.when_ready(parts, add_up)
+        self.vectors.when_ready(totals, join)
         self.vectors.free(parts + totals)

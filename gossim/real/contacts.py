@@ -1,4 +1,4 @@
-"""The controller's connection with the members: their reports, their clocks, and who has fallen silent."""
+"""The controller's connections to the members: reports, clock offsets and liveness."""
 
 from __future__ import annotations
 
@@ -13,21 +13,29 @@ import torch.distributed as dist
 from .wire import RendezvousInfo, Wire
 
 PINGS = 32
-"""Of this many last pings, the quickest gives the offset of a member's clock."""
+"""A member's clock offset is estimated from the fastest of this many recent pings."""
 
 
 class Contacts:
-    """`keep` is called with the slot and the bytes of each snapshot. Those that are `owed` have not come yet."""
+    """Send commands to the members, and receive their reports and snapshots.
 
-    def __init__(self, meeting: RendezvousInfo, store: dist.Store, keep: Callable[[int, memoryview], None]):
-        nodes, self.patience_s, self.keep = range(meeting.nodes), meeting.patience_s, keep
-        control, data = (meeting.group(store, name, len(nodes), len(nodes) + 1) for name in ("control", "data"))
+    Attributes:
+        keep: Called with the slot and the bytes of each snapshot that arrives.
+        owed: For each node, the slots of the snapshots that were requested but have not arrived.
+        live: The nodes that have not been lost.
+        offsets_s: For each node, the offset that converts its clock to the controller's.
+        surplus_bytes: For each node, the bytes that it has sent beyond the sizes that the tables count.
+    """
+
+    def __init__(self, rendezvous: RendezvousInfo, store: dist.Store, keep: Callable[[int, memoryview], None]):
+        nodes, self.patience_s, self.keep = range(rendezvous.nodes), rendezvous.patience_s, keep
+        control, data = (rendezvous.group(store, name, len(nodes), len(nodes) + 1) for name in ("control", "data"))
         self.inbox = SimpleQueue[tuple[int, Any]]()
-        self.heard_s, self.offsets_s = [time.monotonic()] * len(nodes), [0.0] * len(nodes)
+        self.last_seen_s, self.offsets_s = [time.monotonic()] * len(nodes), [0.0] * len(nodes)
         self.pings = [deque[tuple[float, float]](maxlen=PINGS) for _ in nodes]
         self.surplus_bytes, self.owed = [0] * len(nodes), [set[int]() for _ in nodes]
-        self.live, self.pinged_s = set(nodes), time.monotonic()
-        self.control, self.data = Wire(control, nodes, self._heard), Wire(data, nodes, self._kept)
+        self.live, self.last_ping_s = set(nodes), time.monotonic()
+        self.control, self.data = Wire(control, nodes, self._on_report), Wire(data, nodes, self._on_snapshot)
 
     def close(self) -> None:
         self.control.close()
@@ -38,17 +46,17 @@ class Contacts:
             self.control.send(node, commands)
 
     def ping(self) -> None:
-        """Ask each member for the time, and report those that have not answered for too long."""
-        before_s, self.pinged_s = self.pinged_s, time.monotonic()
-        if self.pinged_s - before_s > self.patience_s / 2:  # this process stood still, and asked nobody
-            self.heard_s = [self.pinged_s] * len(self.heard_s)
+        """Ping every member, and report those that have not answered within the patience as lost."""
+        before_s, self.last_ping_s = self.last_ping_s, time.monotonic()
+        if self.last_ping_s - before_s > self.patience_s / 2:  # this process was stalled and sent no pings
+            self.last_seen_s = [self.last_ping_s] * len(self.last_seen_s)
         for node in self.live:
             self.send(node, [["ping", now_s := time.monotonic()]])
-            if now_s - self.heard_s[node] > self.patience_s:
+            if now_s - self.last_seen_s[node] > self.patience_s:
                 self.inbox.put((node, ["lost", f"has not answered for {self.patience_s:g} s"]))
 
     def reports(self, timeout_s: float) -> Iterator[tuple[int, Any]]:
-        """Wait for a report, and yield it with all others that are there."""
+        """Wait up to `timeout_s` for a report, then yield all queued reports as (node, report)."""
         while timeout_s > 0 or not self.inbox.empty():
             try:
                 (node, report), timeout_s = self.inbox.get(timeout=max(0, timeout_s)), 0
@@ -57,16 +65,16 @@ class Contacts:
             if node in self.live:
                 yield node, report
 
-    def _heard(self, node: int, report: Any, _: list[memoryview]) -> None:
-        self.heard_s[node] = now_s = time.monotonic()
+    def _on_report(self, node: int, report: Any, _: list[memoryview]) -> None:
+        self.last_seen_s[node] = now_s = time.monotonic()
         if report is None or report[0] != "pong":
             return self.inbox.put((node, report or ["lost", "has ended"]))
-        _, sent_s, theirs_s, self.surplus_bytes[node] = report
-        is_same_clock = sent_s <= theirs_s <= now_s
-        self.pings[node].append((now_s - sent_s, 0.0 if is_same_clock else (sent_s + now_s) / 2 - theirs_s))
+        _, sent_s, remote_s, self.surplus_bytes[node] = report
+        is_same_clock = sent_s <= remote_s <= now_s
+        self.pings[node].append((now_s - sent_s, 0.0 if is_same_clock else (sent_s + now_s) / 2 - remote_s))
         self.offsets_s[node] = min(self.pings[node])[1]
 
-    def _kept(self, node: int, slot: int | None, payload: list[memoryview]) -> None:
+    def _on_snapshot(self, node: int, slot: int | None, payload: list[memoryview]) -> None:
         if slot is not None:
             self.keep(slot, payload[0])
             self.owed[node].discard(slot)

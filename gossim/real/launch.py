@@ -1,6 +1,7 @@
-"""Starts and ends the processes of the members: on this machine, or through the ranks of torchrun, srun or a shell.
+"""Start and stop the member processes, either locally or through ranks started by torchrun, srun or a shell.
 
-Each task has new processes. A rank is the parent of its member, so a launcher does not notice if the member is lost.
+Each task gets new processes. A member is a child process of its rank, so the launcher does not abort the job when a
+member dies.
 """
 
 from __future__ import annotations
@@ -24,14 +25,14 @@ from .rendezvous import Rendezvous
 from .wire import RendezvousInfo, start_thread
 
 Start = Callable[[Any, RendezvousInfo, int], BaseProcess]
-"""Starts the process of a node, for an order in plain data."""
+"""Starts a node's process, given the task's description as JSON-compatible data."""
 
-PAUSE_S, SETTING_UP = 0.05, 30
-"""The time between two looks at the store, and how many times the patience a member may take to load its problem."""
+POLL_S, STARTUP_PATIENCES = 0.05, 30
+"""The polling interval for the store, and the time limit for a member's start-up as a multiple of the patience."""
 
 
 @contextmanager
-def _ended(process: BaseProcess) -> Iterator[BaseProcess]:
+def _killed_on_exit(process: BaseProcess) -> Iterator[BaseProcess]:
     try:
         yield process
     finally:
@@ -42,39 +43,46 @@ def _ended(process: BaseProcess) -> Iterator[BaseProcess]:
 
 @contextmanager
 def on_this_machine(start: Start, order: Any, nodes: int, patience_s: float) -> Iterator[tuple[RendezvousInfo, float]]:
-    """Run the members during a `with` block. It gets where they are, and the longest of their first gradients."""
-    with tempfile.TemporaryDirectory() as folder, ExitStack() as ends:
-        meeting = RendezvousInfo(os.path.join(folder, "store"), "", nodes, patience_s)
-        processes = [ends.enter_context(_ended(start(order, meeting, node))) for node in range(nodes)]
-        yield meeting, _wait_until_ready(meeting, meeting.open_store(), lambda node: processes[node].is_alive())
+    """Run the members as local processes for the duration of a `with` block.
+
+    Yields:
+        The rendezvous information, and the longest time that a member took for its first gradient.
+    """
+    with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
+        rendezvous = RendezvousInfo(os.path.join(folder, "store"), "", nodes, patience_s)
+        processes = [stack.enter_context(_killed_on_exit(start(order, rendezvous, node))) for node in range(nodes)]
+        yield (
+            rendezvous,
+            _wait_until_ready(rendezvous, rendezvous.open_store(), lambda node: processes[node].is_alive()),
+        )
 
 
 def say_ready(store: dist.Store, node: int, gradient_s: float | str) -> None:
-    """Give the time of a first gradient, or a sentence on what went wrong, and wait for the other members."""
+    """Publish the time of this node's first gradient, or an error message, and wait for the other members."""
     store.set(f"ready/{node}", json.dumps(gradient_s))
     while not store.check(["go"]):
-        time.sleep(PAUSE_S)
+        time.sleep(POLL_S)
 
 
-def _wait_until_ready(meeting: RendezvousInfo, store: dist.Store, is_there: Callable[[int], bool]) -> float:
-    is_local = os.path.isabs(meeting.store)
+def _wait_until_ready(rendezvous: RendezvousInfo, store: dist.Store, is_alive: Callable[[int], bool]) -> float:
+    is_local = os.path.isabs(rendezvous.store)
     hint = "a script needs `if __name__ == '__main__':`" if is_local else "start all ranks again"
-    longest_s, end_s = 0.0, time.monotonic() + SETTING_UP * meeting.patience_s
-    for node in range(meeting.nodes):
+    longest_s, end_s = 0.0, time.monotonic() + STARTUP_PATIENCES * rendezvous.patience_s
+    for node in range(rendezvous.nodes):
         process = f"the process of node {node}" + ("" if is_local else f" (rank {node + 1})")
         while not store.check([f"ready/{node}"]):
-            if not is_there(node) or time.monotonic() > end_s:
-                raise ProcessLost(f"{process} did not start: its machine may be gone or short of memory; {hint}")
-            time.sleep(PAUSE_S)
-        if isinstance(said := json.loads(store.get(f"ready/{node}")), str):
-            raise InputError(f"{process}: {said}")
-        longest_s = max(longest_s, said)
+            if not is_alive(node) or time.monotonic() > end_s:
+                raise ProcessLost(f"{process} did not start: its machine may be down or out of memory; {hint}")
+            time.sleep(POLL_S)
+        if isinstance(report := json.loads(store.get(f"ready/{node}")), str):
+            raise InputError(f"{process}: {report}")
+        longest_s = max(longest_s, report)
     store.set("go", "")
     return longest_s
 
 
 class Launched(AbstractContextManager["Launched"]):
-    """The `size` ranks of a launcher. Rank 0 is the controller, and rank r starts the process of node r − 1."""
+    """One of the `size` ranks of a launcher. Rank 0 is the controller, and rank r starts the process of node r − 1."""
 
     def __init__(self, rank: int, size: int, patience_s: float):
         self.rank, self.size, self.tasks = rank, size, count()
@@ -82,66 +90,67 @@ class Launched(AbstractContextManager["Launched"]):
         self.store, self.address = Rendezvous(rank, size, patience_s).join(self.prefix)
 
     def __exit__(self, *_: object) -> None:
-        """Let the other ranks end. The store may end with this process, so they get a moment to read it."""
+        """Signal the other ranks to exit, and wait briefly for them, because the store may close with this process."""
         with suppress(RuntimeError):
             self.store.set("task", '"end"')
             end_s = time.monotonic() + 2
             while self.store.add("left", 0) < self.size - 1 and time.monotonic() < end_s:
-                time.sleep(PAUSE_S)
+                time.sleep(POLL_S)
 
     @contextmanager
     def members(self, order: Any, nodes: int, patience_s: float) -> Iterator[tuple[RendezvousInfo, float]]:
-        """Do what `on_this_machine` does, through the other ranks."""
-        meeting, begun_s = (
+        """Like `on_this_machine`, but the other ranks start the members."""
+        rendezvous, start_s = (
             RendezvousInfo(self.address, f"{self.prefix}/{next(self.tasks)}", nodes, patience_s),
             time.monotonic(),
         )
-        self.store.set(f"order/{meeting.prefix}", json.dumps(order))
-        self.store.set("task", json.dumps(meeting))
+        self.store.set(f"order/{rendezvous.prefix}", json.dumps(order))
+        self.store.set("task", json.dumps(rendezvous))
 
-        def is_there(node: int) -> bool:
-            return self.store.check([f"{meeting.prefix}/{node}"]) or time.monotonic() < begun_s + max(30, patience_s)
+        def is_alive(node: int) -> bool:
+            return self.store.check([f"{rendezvous.prefix}/{node}"]) or time.monotonic() < start_s + max(30, patience_s)
 
         try:
-            yield meeting, _wait_until_ready(meeting, meeting.open_store(), is_there)
+            yield rendezvous, _wait_until_ready(rendezvous, rendezvous.open_store(), is_alive)
         finally:
             with suppress(RuntimeError):
                 self.store.set("task", "null")
 
     def follow(self, start: Start, patience_s: float) -> None:
-        """Run a member for each task until rank 0 ends. Raises ProcessLost if it is gone.
+        """Run a member for each task until rank 0 finishes. Raises ProcessLost if rank 0 becomes unreachable.
 
-        A thread talks to the store, because it may wait forever if the network is cut.
+        A separate thread polls the store, because a request can block forever if the network is down.
         """
         self._task: Any = None
         self._process: BaseProcess | None = None
-        self._heard_s, task = time.monotonic(), None
-        asking = start_thread(self._ask)
-        with ExitStack() as ends:
+        self._last_seen_s, task = time.monotonic(), None
+        poller = start_thread(self._poll_store)
+        with ExitStack() as stack:
             while self._task != "end":
-                if (not asking.is_alive() and self._task != "end") or time.monotonic() > self._heard_s + 2 * patience_s:
+                has_failed = not poller.is_alive() and self._task != "end"
+                if has_failed or time.monotonic() > self._last_seen_s + 2 * patience_s:
                     raise ProcessLost(f"rank {self.rank} has lost rank 0, at {self.address}")
                 if task is not (task := self._task):
                     self._process = None
-                    ends.close()
+                    stack.close()
                     if isinstance(task, tuple) and self.rank <= task[1].nodes:
-                        self._process = ends.enter_context(_ended(start(task[0], task[1], self.rank - 1)))
-                time.sleep(PAUSE_S)
+                        self._process = stack.enter_context(_killed_on_exit(start(task[0], task[1], self.rank - 1)))
+                time.sleep(POLL_S)
 
-    def _ask(self) -> None:
-        before, mark = None, ""
+    def _poll_store(self) -> None:
+        previous, alive_key = None, ""
         with suppress(RuntimeError):
-            while (now := json.loads(self.store.get("task")) if self.store.check(["task"]) else None) != "end":
-                if before != (before := now):
+            while (current := json.loads(self.store.get("task")) if self.store.check(["task"]) else None) != "end":
+                if previous != (previous := current):
                     self._process = self._task = None
-                    if now:
-                        meeting = RendezvousInfo(*now)._replace(store=self.address)
-                        self._task = json.loads(self.store.get(f"order/{meeting.prefix}")), meeting
-                        self.store.set(mark := f"{meeting.prefix}/{self.rank - 1}", "")
+                    if current:
+                        rendezvous = RendezvousInfo(*current)._replace(store=self.address)
+                        self._task = json.loads(self.store.get(f"order/{rendezvous.prefix}")), rendezvous
+                        self.store.set(alive_key := f"{rendezvous.prefix}/{self.rank - 1}", "")
                 elif (process := self._process) and wait([process.sentinel], 0):
-                    self.store.delete_key(mark)
-                self._heard_s = time.monotonic()
-                time.sleep(4 * PAUSE_S)
+                    self.store.delete_key(alive_key)
+                self._last_seen_s = time.monotonic()
+                time.sleep(4 * POLL_S)
             with suppress(RuntimeError):
                 self.store.add("left", 1)
             self._task = "end"

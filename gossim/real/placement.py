@@ -1,7 +1,8 @@
-"""Which process carries out each operation of a program, and the commands that say so.
+"""Assign each operation of a program to a process, and generate the commands for the processes.
 
-Whatever is written to a row is a new `Value`, and a copy is the same value. An operation goes to the process that has
-all that it reads. If several have, or none, it waits until a process needs its result.
+Every write to a row creates a new immutable `Value`; a copy refers to the same one. An operation runs on the process
+that holds all of its inputs. If there are several such processes, or none, it is deferred until a process needs its
+result.
 """
 
 from __future__ import annotations
@@ -13,27 +14,41 @@ from typing import Any
 from ..program import INITIAL_ROW, Apply, Combine, Grad
 from .plain import encoded
 
-DEEPEST = 64
-"""The longest chain of operations that waits."""
+MAX_DEPTH = 64
+"""The maximum length of a chain of deferred operations."""
 
 
 class Value:
-    """A vector in the processes `homes`. While it has a `recipe`, they have only its `inputs`."""
+    """An immutable vector in member processes, which free it once this object has been garbage-collected.
 
-    recipe: tuple[str, Any] | None = None
+    Attributes:
+        number: The vector's key in these processes.
+        holders: The processes that hold the vector or, while it is deferred, all of its inputs.
+        pending_op: The deferred command that computes the vector, or None if it has been issued.
+        inputs: The inputs of `pending_op`.
+        depth: The length of the chain of deferred operations that ends here.
+    """
+
+    pending_op: tuple[str, Any] | None = None
     inputs: Sequence[Value] = ()
     depth = 0
 
-    def __init__(self, number: int, homes: Iterable[int], unused: list[list[int]]):
-        self.number, self.homes, self.unused = number, set(homes), unused
+    def __init__(self, number: int, holders: Iterable[int], unused: list[list[int]]):
+        self.number, self.holders, self.unused = number, set(holders), unused
 
     def __del__(self) -> None:
-        for home in () if self.recipe else self.homes:
-            self.unused[home].append(self.number)
+        for holder in () if self.pending_op else self.holders:
+            self.unused[holder].append(self.number)
 
 
 class Placement:
-    """The value of each of the `rows`, and for each process the `commands` that are not sent yet; see `Member`."""
+    """Track where each row is stored, and queue the commands that `Member` executes.
+
+    Attributes:
+        rows: The current value of each row.
+        commands: For each process, the commands that have not been sent yet.
+        unused: For each process, the keys of the vectors that it can free.
+    """
 
     def __init__(self, nodes: int):
         self.commands: list[list[Any]] = [[] for _ in range(nodes)]
@@ -41,11 +56,11 @@ class Placement:
         self.numbers = count()
         self.rows = {INITIAL_ROW: self.new(range(nodes))}
 
-    def new(self, homes: Iterable[int]) -> Value:
-        return Value(next(self.numbers), homes, self.unused)
+    def new(self, holders: Iterable[int]) -> Value:
+        return Value(next(self.numbers), holders, self.unused)
 
     def take(self, node: int) -> list[Any]:
-        """Return the commands for a process. Values that it no longer needs go with them."""
+        """Remove and return a process's queued commands, followed by one that frees its unused vectors."""
         commands, self.commands[node] = self.commands[node], []
         if commands and self.unused[node]:
             commands.append(["free", self.unused[node]])
@@ -53,6 +68,7 @@ class Placement:
         return commands
 
     def place(self, op: Grad | Combine | Apply) -> None:
+        """Assign an operation to a process, or defer it."""
         match op:
             case Grad(_, at, worker, step):
                 value, read = self.new([worker]), self.need(self.rows[at], {worker})
@@ -65,28 +81,31 @@ class Placement:
                 value = self._result(("apply", encoded(function)), rows)
         self.rows[op.out] = value
 
-    def _result(self, recipe: tuple[str, Any], rows: Sequence[int]) -> Value:
+    def _result(self, pending_op: tuple[str, Any], rows: Sequence[int]) -> Value:
         inputs = [self.rows[row] for row in rows]
-        value = self.new(set.intersection(*[each.homes for each in inputs]) if inputs else range(len(self.commands)))
-        value.recipe, value.inputs, value.depth = recipe, inputs, 1 + max([0, *[each.depth for each in inputs]])
-        if len(value.homes) == 1 or value.depth > DEEPEST:
-            self.need(value, value.homes or {0})
+        value = self.new(
+            set.intersection(*[operand.holders for operand in inputs]) if inputs else range(len(self.commands))
+        )
+        value.pending_op, value.inputs = pending_op, inputs
+        value.depth = 1 + max([0, *[operand.depth for operand in inputs]])
+        if len(value.holders) == 1 or value.depth > MAX_DEPTH:
+            self.need(value, value.holders or {0})
         return value
 
     def need(self, value: Value, nodes: set[int], size_bytes: int = 0) -> int:
-        """Make sure that these processes get a value, and return its number. What they lack is sent in that size."""
-        if value.recipe:
-            read = [self.need(each, nodes, size_bytes) for each in value.inputs]
+        """Make a value available on `nodes`, and return its key. Any necessary message has the size `size_bytes`."""
+        if value.pending_op:
+            read = [self.need(operand, nodes, size_bytes) for operand in value.inputs]
             for node in nodes:
-                self.commands[node].append([*value.recipe, value.number, read])
-            value.recipe, value.inputs, value.depth, value.homes = None, (), 0, set(nodes)
-        for node in nodes - value.homes:
-            self.commands[min(value.homes)].append(["send", node, [value.number], [value.number], size_bytes, None])
-        value.homes |= nodes
+                self.commands[node].append([*value.pending_op, value.number, read])
+            value.pending_op, value.inputs, value.depth, value.holders = None, (), 0, set(nodes)
+        for node in nodes - value.holders:
+            self.commands[min(value.holders)].append(["send", node, [value.number], [value.number], size_bytes, None])
+        value.holders |= nodes
         return value.number
 
     def send(self, sender: int, receiver: int, rows: Sequence[int], size_bytes: int, ticket: int) -> None:
-        """Move rows to another process, which reports the `ticket` when they are there."""
+        """Move rows to another process, which reports `ticket` when they have arrived."""
         read = [self.need(self.rows[row], {sender}) for row in rows]
         self.rows |= {row: self.new([receiver]) for row in rows}
         self.commands[sender].append(
@@ -94,19 +113,24 @@ class Placement:
         )
 
     def gather(self, row: int, members: Sequence[int], size_bytes: int, ticket: int) -> None:
-        """Let each member get the parts of a mean, and compute it. Compressed vectors cannot be added on the way."""
+        """Send all terms of a mean to every member, which computes it locally.
+
+        This is for compressed vectors, which cannot be summed in transit.
+        """
         number = self.need(self.rows[row], set(members), size_bytes)
         for member in members:
             self.commands[member].append(["expect", number, ticket])
 
     def reduce(self, row: int, members: Sequence[int], how: str, size_bytes: int, ticket: int) -> None:
-        """Let the members add up their terms of a mean, in one of the ways of `Sums`."""
+        """Compute a mean by all-reduce among `members`. `how` is one of the methods of `AllReducer`."""
         mean, total = self.rows[row], self.new(members)
-        is_sum = mean.recipe and mean.recipe[0] == "combine"
+        is_sum = mean.pending_op and mean.pending_op[0] == "combine"
         terms: dict[int, list[tuple[float, int]]] = {member: [] for member in members}
-        for share, value in zip(mean.recipe[1], mean.inputs, strict=True) if mean.recipe and is_sum else [(1.0, mean)]:
-            home = min(value.homes.intersection(members) or members, key=lambda member: len(terms[member]))
-            terms[home].append((share, self.need(value, {home})))
+        for share, value in (
+            zip(mean.pending_op[1], mean.inputs, strict=True) if mean.pending_op and is_sum else [(1.0, mean)]
+        ):
+            holder = min(value.holders.intersection(members) or members, key=lambda member: len(terms[member]))
+            terms[holder].append((share, self.need(value, {holder})))
         for member in members:
             self.commands[member] += [
                 ["sum", how, total.number, terms[member], members, size_bytes],

@@ -1,4 +1,4 @@
-"""What is sent and stored as plain data: JSON for named tuples of a few known types, and bytes for vectors."""
+"""Serialization without pickle: JSON for a fixed set of named tuples, and raw bytes for vectors."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ to_json = json.JSONEncoder(separators=(",", ":"), default=lambda number: number.
 
 
 def encoded(value: Any) -> Any:
-    """Return what JSON can hold of a value, such that `decoded` gives it back."""
+    """Return a JSON-compatible form of a value, which `decoded` converts back."""
     if isinstance(value, tuple):
         return {"()": [type(value).__name__, *map(encoded, value)]}
     return value
@@ -32,35 +32,38 @@ def decoded(data: Any) -> Any:
     return tuple(fields) if name == "tuple" else TYPES[name](*fields)
 
 
-def raw(vector: torch.Tensor) -> memoryview:
+def raw_bytes(vector: torch.Tensor) -> memoryview:
     return vector.cpu().numpy().ravel().view("uint8").data
 
 
 @lru_cache(maxsize=8)
-def filling(size_bytes: int) -> memoryview:
+def padding(size_bytes: int) -> memoryview:
+    """Return a shared buffer of zero bytes."""
     return memoryview(bytearray(size_bytes))
 
 
-def packed(vector: torch.Tensor, size_bytes: int) -> tuple[list[int], memoryview]:
-    """Return a layout and bytes for a vector. If it is larger than `size_bytes`, zeros are left out.
+def pack(vector: torch.Tensor, size_bytes: int) -> tuple[list[int], memoryview]:
+    """Return the layout and the bytes of a vector. If it is larger than `size_bytes`, zeros are omitted.
 
-    The layout is its length, the number of values, and the place of the first, or -1 if their places follow them.
+    The layout is [length, number of stored values, index of the first stored value]. The index is -1 in the sparse
+    format, in which the values are followed by their indices.
     """
     if vector.nbytes <= size_bytes:
-        return [len(vector), len(vector), 0], raw(vector)
-    places = vector.nonzero().flatten()
-    first, end = (int(places[0]), int(places[-1]) + 1) if len(places) else (0, 0)
-    if end - first <= 2 * len(places) or end >= 2**31:
-        return [len(vector), end - first, first], raw(vector[first:end])
-    return [len(vector), len(places), -1], memoryview(bytearray().join([raw(vector[places]), raw(places.int())]))
+        return [len(vector), len(vector), 0], raw_bytes(vector)
+    indices = vector.nonzero().flatten()
+    first, end = (int(indices[0]), int(indices[-1]) + 1) if len(indices) else (0, 0)
+    if end - first <= 2 * len(indices) or end >= 2**31:
+        return [len(vector), end - first, first], raw_bytes(vector[first:end])
+    data = bytearray().join([raw_bytes(vector[indices]), raw_bytes(indices.int())])
+    return [len(vector), len(indices), -1], memoryview(data)
 
 
-def unpacked(layout: list[int], data: memoryview, like: torch.Tensor) -> torch.Tensor:
-    """Return the vector of `packed`, with the type and device of another."""
+def unpack(layout: list[int], data: memoryview, like: torch.Tensor) -> torch.Tensor:
+    """Reconstruct a vector from the result of `pack`, with the dtype and device of `like`."""
     length, count, first = layout
     if 0 < count == length:
-        whole = torch.frombuffer(data, dtype=like.dtype)
-        return whole.to(like.device, copy=whole.data_ptr() % 64 > 0)  # rounding may depend on the alignment
+        dense = torch.frombuffer(data, dtype=like.dtype)
+        return dense.to(like.device, copy=dense.data_ptr() % 64 > 0)  # rounding may depend on the alignment
     vector, size = torch.zeros(length, dtype=like.dtype), count * like.itemsize
     if count:
         values = torch.frombuffer(data[:size], dtype=like.dtype)

@@ -56,7 +56,7 @@ class Rendezvous:
             store = dist.PrefixStore(prefix, server or self._open_store(is_server=False))
             store.set(f"joined/{self.rank}", reached)
             self._wait_for_ranks(store)
-            if ip_address(reached).is_loopback:  # Debian resolves a machine's own name to 127.0.1.1
+            if ip_address(reached).is_loopback:  # Debian resolves the local host name to 127.0.1.1
                 others = (store.get(f"joined/{rank}").decode() for rank in range(self.size))
                 reached = next((address for address in others if not ip_address(address).is_loopback), reached)
         except dist.DistError as error:

@@ -1,4 +1,4 @@
-"""Messages within one of torch's process groups: a head in JSON, and bytes. Sending never waits."""
+"""Non-blocking messages within a torch process group. A message is a JSON header and a payload of raw bytes."""
 
 from __future__ import annotations
 
@@ -23,21 +23,23 @@ import torch.distributed as dist
 from ..errors import InputError
 from .plain import to_json
 
-ROOM_BYTES, ROOMS = 2**20, 4
-"""gloo sends only what the receiver has room for. Messages up to this size find it at once. Of a larger one, the sizes
-go first, and the parts then travel without a copy.
+BUFFER_BYTES, BUFFERS = 2**20, 4
+"""The size and number of the receive buffers that are posted for each peer.
+
+gloo sends only after the receiver has posted a buffer, so a message that fits one leaves immediately. For a larger
+message, the sizes of its parts are sent first, and the parts follow without being copied.
 """
 
-SHORT, LONG, NOTHING = range(3)
-"""The tags of messages."""
+SHORT, LONG, WAKE_UP = range(3)
+"""The gloo tags: for the posted buffers, for the parts of large messages, and for the timeout in `Wire.close`."""
 
-Heard = Callable[[int, Any, list[memoryview]], None]
+MessageHandler = Callable[[int, Any, list[memoryview]], None]
 
 FOREVER = timedelta(days=20)
-"""When gloo gives up on one peer, it closes all connections. So only the controller decides who is lost."""
+"""The timeout for gloo. One timeout closes all its connections, so only the controller may declare a peer lost."""
 
 SWITCH_S = 2e-4
-"""How long a thread may keep Python from one that has received a message."""
+"""The thread switch interval: how long a thread may hold the GIL while another has received a message."""
 
 
 def require_tcp_transport() -> None:
@@ -51,12 +53,13 @@ def require_tcp_transport() -> None:
 
 
 class RendezvousInfo(NamedTuple):
-    """Where the processes of one task find each other. The controller's number follows those of the `nodes`.
+    """The information with which the processes of one task connect.
 
     Attributes:
-        store: The path of a file if all are on this machine, or else HOST:PORT of torch's store.
-        prefix: That of the task's keys.
-        patience_s: How long a process may be silent.
+        store: The path of a file store if all processes are local, otherwise HOST:PORT of a TCP store.
+        prefix: The prefix of this task's keys in the store.
+        nodes: The number of members. It is also the controller's rank in the process groups.
+        patience_s: How long a process may be silent before it counts as lost.
     """
 
     store: str
@@ -71,7 +74,7 @@ class RendezvousInfo(NamedTuple):
         return dist.PrefixStore(self.prefix, dist.TCPStore(host, int(port), timeout=timedelta(seconds=self.patience_s)))
 
     def group(self, store: dist.Store, name: str, rank: int, size: int) -> Any:
-        """Join a group. On one machine it listens on the loopback address, or else where the store is reached."""
+        """Join a gloo group, listening on loopback if all processes are local, or else on the route to the store."""
         gloo: Any = dist.ProcessGroupGloo
         if os.path.isabs(self.store):
             device = gloo.create_device(hostname="127.0.0.1")
@@ -86,67 +89,73 @@ class RendezvousInfo(NamedTuple):
         return gloo(dist.PrefixStore(name, store), rank, size, options)
 
 
-def start_thread(act: Callable[..., Any], *arguments: Any) -> threading.Thread:
-    thread = threading.Thread(target=act, args=arguments, daemon=True)
+def start_thread(callback: Callable[..., Any], *arguments: Any) -> threading.Thread:
+    thread = threading.Thread(target=callback, args=arguments, daemon=True)
     thread.start()
     return thread
 
 
 class Wire:
-    """Calls `heard(peer, head, parts)` with each message, in a thread for each peer. The last head is None."""
+    """Exchange messages with `peers`.
 
-    def __init__(self, group: Any, peers: Iterable[int], heard: Heard):
-        self.group, self.heard, self.lock = group, heard, threading.Lock()
-        self.under_way = {peer: SimpleQueue[Any]() for peer in peers}
-        self.threads = [start_thread(act, peer) for peer in self.under_way for act in (self._receive, self._release)]
+    One thread per peer calls `on_message(peer, header, payload)` for each message, and a final time with the header
+    None when the connection closes.
+    """
 
-    def send(self, peer: int, head: Any, *payload: memoryview) -> None:
-        """Send a message, which must not change afterwards. If the connection is broken, `heard` says so."""
-        parts = [memoryview(bytearray(to_json(head), "ascii")), *payload]
+    def __init__(self, group: Any, peers: Iterable[int], on_message: MessageHandler):
+        self.group, self.on_message, self.lock = group, on_message, threading.Lock()
+        self.in_flight = {peer: SimpleQueue[Any]() for peer in peers}
+        self.threads = [
+            start_thread(callback, peer) for peer in self.in_flight for callback in (self._receive, self._release)
+        ]
+
+    def send(self, peer: int, header: Any, *payload: memoryview) -> None:
+        """Send a message, whose payload must not be modified afterwards. `on_message` reports a broken connection."""
+        parts = [memoryview(bytearray(to_json(header), "ascii")), *payload]
         sizes = struct.pack(f"<{1 + len(parts)}Q", len(parts), *map(len, parts))
-        fits = len(sizes) + sum(map(len, parts)) <= ROOM_BYTES
+        fits = len(sizes) + sum(map(len, parts)) <= BUFFER_BYTES
         first = memoryview(bytearray().join([sizes, *parts * fits]))
         with self.lock, suppress(RuntimeError):
             for tag, data in [(SHORT, first), *[(LONG, part) for part in parts if part and not fits]]:
-                self.under_way[peer].put(self.group.send([torch.frombuffer(data, dtype=torch.uint8)], peer, tag))
+                self.in_flight[peer].put(self.group.send([torch.frombuffer(data, dtype=torch.uint8)], peer, tag))
 
     def close(self) -> None:
-        """End all threads. The only way to wake one that waits in gloo is a timeout."""
-        for peer, sent in self.under_way.items():
+        """Stop all threads. A timeout is the only way to wake a thread that is blocked in gloo."""
+        for peer, sent in self.in_flight.items():
             sent.put(None)
             with suppress(RuntimeError):
-                self.group.recv([torch.empty(1)], peer, NOTHING).wait(timedelta(milliseconds=1))
+                self.group.recv([torch.empty(1)], peer, WAKE_UP).wait(timedelta(milliseconds=1))
         for thread in self.threads:
             thread.join(1)
         if not any(thread.is_alive() for thread in self.threads):
-            self.under_way, self.group = {}, None  # which closes its sockets
+            self.in_flight, self.group = {}, None  # dropping the group closes its sockets
 
     def _release(self, peer: int) -> None:
-        """Hold what is sent until it has left."""
-        while (work := self.under_way[peer].get()) is not None:
+        """Keep the buffers of outgoing messages alive until they have been sent."""
+        while (work := self.in_flight[peer].get()) is not None:
             with suppress(RuntimeError):
                 work.wait(FOREVER)
-            if self.under_way[peer].empty():
-                time.sleep(0.1)  # waking for each message would take time from the others
+            if self.in_flight[peer].empty():
+                time.sleep(0.1)  # waking for every message would slow down the other threads
 
     def _receive(self, peer: int) -> None:
-        rooms = [torch.empty(ROOM_BYTES, dtype=torch.uint8) for _ in range(ROOMS)]
+        buffers = [torch.empty(BUFFER_BYTES, dtype=torch.uint8) for _ in range(BUFFERS)]
         with suppress(RuntimeError):
-            posted = deque((self.group.recv([room], peer, SHORT), room, room.numpy().data) for room in rooms)
+            posted = deque((self.group.recv([buffer], peer, SHORT), buffer, buffer.numpy().data) for buffer in buffers)
             while True:
-                work, room, first = posted.popleft()
+                work, buffer, first = posted.popleft()
                 work.wait(FOREVER)
                 text, *payload = self._parts(peer, first)
-                self.heard(peer, json.loads(bytes(text)), payload)
-                posted.append((self.group.recv([room], peer, SHORT), room, first))
-        self.heard(peer, None, [])
+                self.on_message(peer, json.loads(bytes(text)), payload)
+                posted.append((self.group.recv([buffer], peer, SHORT), buffer, first))
+        self.on_message(peer, None, [])
 
     def _parts(self, peer: int, first: memoryview) -> list[memoryview]:
         (count,) = struct.unpack_from("<Q", first)
         sizes = struct.unpack_from(f"<{count}Q", first, 8)
-        if (ends := list(accumulate(sizes, initial=8 + 8 * count)))[-1] <= ROOM_BYTES:
+        if (ends := list(accumulate(sizes, initial=8 + 8 * count)))[-1] <= BUFFER_BYTES:
             return [memoryview(bytearray(first[start:end])) for start, end in pairwise(ends)]
-        rooms = [torch.empty(size, dtype=torch.uint8) for size in sizes]
-        for work in [self.group.recv([room], peer, LONG) for room in rooms if len(room)]:
+        buffers = [torch.empty(size, dtype=torch.uint8) for size in sizes]
+        for work in [self.group.recv([buffer], peer, LONG) for buffer in buffers if len(buffer)]:
             work.wait(FOREVER)
-        return [room.numpy().data for room in rooms]
+        return [buffer.numpy().data for buffer in buffers]

@@ -1,4 +1,4 @@
-"""Runs on real processes: their parameters against a replay, their clock against what was slept, and their ends."""
+"""Runs on real processes: parameters match a replay, times match the sleeps, and failures stop them cleanly."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ WITH_PLACES = ("sparta", "shatter")
 @pytest.mark.system
 @pytest.mark.sample("allreduce", "adpsgd", "downpour", "fragments", "backup", "rejoin", "resent", "large")
 @pytest.mark.parametrize("case", CASES)
-def test_real_parameters_are_those_of_the_replay(case):
+def test_real_parameters_match_the_replay(case):
     settings = scenario(**QUICK | CASES[case], until={"gradient_steps": 48})
     threads = threading.active_count()
     results = gossim.run(settings, real=True, verify=True)
@@ -71,7 +71,7 @@ def test_real_parameters_are_those_of_the_replay(case):
 
 
 @pytest.mark.system
-def test_a_simulation_takes_the_times_of_a_real_run(tmp_path):
+def test_a_simulation_replays_the_times_of_a_real_run(tmp_path):
     arms = {name: {"algorithm": ALGORITHMS[name]} for name in ("gosgd_push", "allreduce")}
     compute = {"time_s": 0.02, "stragglers": [{"workers": [1], "factor": 3}]}
     settings = scenario(**QUICK | {"compute": compute}, workers=2, arms=arms, until={"gradient_steps": 20})
@@ -112,7 +112,7 @@ def signalling(number, whom=lambda: multiprocessing.active_children()[0].pid):
     ("number", "why"),
     [(signal.SIGKILL, "has ended"), pytest.param(signal.SIGSTOP, "has not answered", marks=pytest.mark.slow)],
 )
-def test_gossip_goes_on_without_a_lost_worker(number, why):
+def test_gossip_continues_without_a_lost_worker(number, why):
     settings = scenario(**QUICK, workers=3, until={"time_s": 1.5 if number == signal.SIGKILL else 23})
     results = gossim.run(settings, real=True, verify=True, progress=signalling(number))
     assert why in results.manifest["runs"][0]["warnings"][0]
@@ -126,7 +126,7 @@ def test_gossip_goes_on_without_a_lost_worker(number, why):
 @pytest.mark.parametrize(
     ("name", "rule"), [("allreduce", "cannot go on without it"), ("adpsgd", "must have a timeout_s")]
 )
-def test_others_end_with_a_sentence_and_their_tables(name, rule, tmp_path):
+def test_other_algorithms_fail_with_partial_results_if_a_worker_is_lost(name, rule, tmp_path):
     settings = scenario(**QUICK, workers=2, until={"time_s": 60}, algorithm=ALGORITHMS[name])
     with pytest.raises(RunError, match=f"the process of worker . has ended, and {name} {rule}"):
         gossim.run(settings, tmp_path, real=True, progress=signalling(signal.SIGKILL))
@@ -189,7 +189,7 @@ def test_ranks_by_hand_and_under_torchrun(tmp_path):
         ({"compute": {"time_s": "measured", "stragglers": [{"workers": [0], "factor": 2}]}}, {}, "only the machines"),
     ],
 )
-def test_what_cannot_be_real_is_refused(sections, options, rule):
+def test_unsupported_real_runs_are_rejected(sections, options, rule):
     with pytest.raises(InputError, match=rule):
         gossim.run(scenario(**sections), **options)
 
