@@ -1,6 +1,6 @@
-# One worker takes the same number of steps with 16, 128 or 1024 samples in each. Look at the loss at the end: larger
-# batches have less noise, and are no worse per step. But a step on 1024 samples needs 64 times the arithmetic of one on
-# 16. The clock here counts steps, so it does not charge for that.
+# One worker takes the same number of steps with batch sizes of 16, 128 and 1024. Look at the final loss: larger batches
+# have less gradient noise and are no worse per step. However, a step on 1024 samples needs 64 times the computation of
+# a step on 16. Here every step takes the same simulated time, so this cost does not appear.
 title: SGD with batches of 16, 128 and 1024 samples, at the same number of iterations
 repeats: 3
 until: {gradient_steps: 1500}

@@ -1,6 +1,6 @@
-# Every worker is fast most of the time, and now and then six times slower for half a second. Look at the timeline of
-# `allreduce`: more than half of the time some worker is slow, and all wait for it. Under gossip, a slowdown delays
-# only that worker. The loss shows how little `backup: 1` gives up to avoid most of the waiting.
+# Every worker is usually fast, but occasionally six times slower for half a second. Look at the timeline of
+# `allreduce`: more than half of the time, some worker is slow and all others wait for it. Under gossip, a slowdown
+# delays only the affected worker. The loss curves show that `backup: 1` avoids most of the waiting at little cost.
 title: Workers that are slow now and then
 repeats: 3
 until: {time_s: 40}

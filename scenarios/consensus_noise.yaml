@@ -1,7 +1,7 @@
-# No data and no loss: every step adds noise, x <- x - 0.1 z, and averaging holds the workers together. Look at the
-# consensus distance: it levels off where averaging removes as much as a step adds. The more is sent, the lower it is.
-# `every_10` and `every_100` send as many bytes as gossip with p = 0.175 and 0.0175, because a ring sends 1.75 vectors
-# per worker each time. Their workers drift apart between synchronisations, and are equal after each.
+# There are no data and no loss: every step adds noise, x <- x - 0.1 z, and averaging keeps the workers together.
+# Look at the consensus distance: it levels off where averaging removes as much as the steps add, so more communication
+# lowers it. `every_10` and `every_100` send as many bytes as gossip with p = 0.175 and 0.0175, because a ring
+# all-reduce sends 1.75 vectors per worker. Their workers drift apart between averages, and are equal after each.
 title: Consensus under pure noise, gossip against periodic synchronisation at equal bytes
 repeats: 5
 until: {time_s: 60}

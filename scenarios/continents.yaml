@@ -1,6 +1,7 @@
-# A published case (arXiv:2306.03163), on the clock alone: 560.1 million parameters of 2 bytes each, one GPU per worker,
-# averaged by hivemind after every 32,768 samples. Each arm is one round. Look at its time. The rate of a worker and the
-# overhead are fitted to the two arms in the US, which also give the time of a sample; the other arms are predictions.
+# A timing-only reproduction of a published experiment (arXiv:2306.03163): 560.1 million parameters of 2 bytes each, one
+# GPU per worker, averaged by hivemind after every 32,768 samples. Each arm runs one round. Look at its duration. The
+# bandwidth per worker, the message overhead and the time per sample are fitted to the two arms in the US; the other
+# arms are predictions.
 title: One round of training across continents
 until: {gradient_steps: 1}
 workers: 8

@@ -1,6 +1,6 @@
 # Worker 2 crashes at 5 s and recovers at 20 s; worker 6 crashes at 10 s and stays down. Look at the timeline and the
-# weights. Gossip continues, but loses the weight of worker 6, and some more with every push to a worker that is down.
-# `allreduce` waits one second for each crashed worker, once, and takes worker 2 in again at the end of a round.
+# mixing weights. Gossip continues, but loses the weight of worker 6, and more with every push to a worker that is down.
+# `allreduce` waits once for each crashed worker, for one second, and readmits worker 2 at the end of a round.
 title: One worker crashes and comes back, another does not
 repeats: 3
 until: {time_s: 30}

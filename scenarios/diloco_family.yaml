@@ -1,5 +1,5 @@
-# DiLoCo and its descendants train the language model of language_model.yaml, on links that carry two parameter vectors
-# per second. In that time a worker takes ten steps. Look at the loss against time.
+# DiLoCo and its variants train the language model of language_model.yaml over links that carry two parameter vectors
+# per second, while a worker takes ten steps per second. Look at the loss against time.
 title: DiLoCo and its descendants on slow links
 repeats: 5
 until: {time_s: 30}

@@ -1,7 +1,7 @@
-# Ten gossip algorithms and synchronous SGD, on a cluster of eight workers with one straggler, all with the same
-# learning rate. Look at the table. Algorithms that wait for neighbours are held up by the straggler, because it is a
-# neighbour of some worker; `hop` is held up a little later. Algorithms that wait for nobody are as fast as their
-# cluster. Then look at what that costs: bytes, and the consensus distance. For local steps and servers, see
+# Ten decentralized algorithms and synchronous SGD on eight workers with one straggler, all with the same learning rate.
+# Look at the table. The straggler delays all algorithms that wait for neighbours, because it is the neighbour of some
+# worker; `hop` only postpones the delay. Algorithms that never wait use the full speed of the cluster. Then compare
+# what this costs in bytes sent and consensus distance. For local steps and parameter servers, see
 # families_local_steps.yaml.
 title: Ten ways to gossip, with one straggler
 repeats: 3

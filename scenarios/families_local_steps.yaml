@@ -1,8 +1,8 @@
-# Eleven algorithms that average every few steps or through a server, on the cluster of families.yaml: eight workers,
-# one of them a straggler, all with the same learning rate. Look at the table. Algorithms that wait for all workers take
-# a fifth of the steps, however rarely they wait. `prague` and `noloco` wait in small groups. Algorithms with a server
-# wait for no other worker, except `ssp`, which the slowest worker holds up. The losses of `easgd`, `downpour`, `ssp`,
-# `fedbuff` and `decoupled_diloco` are those of the server's parameters; all others are those of the workers' mean.
+# Eleven algorithms that average periodically or through a server, on the cluster of families.yaml: eight workers with
+# one straggler, all with the same learning rate. Look at the table. Algorithms that wait for all workers take a fifth
+# of the steps, however rarely they synchronize. `prague` and `noloco` wait within small groups. Algorithms with a
+# server wait for no other worker, except `ssp`, which the slowest worker delays. `easgd`, `downpour`, `ssp`, `fedbuff`
+# and `decoupled_diloco` are evaluated on the server's parameters, and all others on the mean over workers.
 title: Local steps and servers, with one straggler
 repeats: 3
 until: {time_s: 30}

@@ -1,8 +1,8 @@
-# Federated averaging when workers see different digits. In `iid`, for comparison, all see the same. In `shards`, the
-# samples are sorted by label, and each worker gets two pieces of equal size, as in the paper of FedAvg
-# (arXiv:1602.05629). Shares drawn from Dirichlet(0.3) also differ in size. Then it matters whether all workers count
-# the same (`equal`) or by their number of samples (`by_samples`, as in FedAvg). Only `by_samples` minimises the mean
-# over all samples. Look at the figures `metrics` and `time_shares`.
+# Federated averaging on non-IID data, with `iid` as the baseline. In `shards`, the samples are sorted by label and each
+# worker gets two shards of equal size, as in the FedAvg paper (arXiv:1602.05629). Partitions drawn from Dirichlet(0.3)
+# also differ in size, so it matters whether workers are weighted equally (`dirichlet_equal`) or by their number of
+# samples (`dirichlet_by_samples`, as in FedAvg). Only the latter minimises the mean loss over all samples. Look at the
+# figures `metrics` and `time_shares`.
 title: Federated averaging on unevenly split digits
 repeats: 3
 until: {time_s: 60}

@@ -1,7 +1,7 @@
-# The experiment of GoSGD's authors on images that need no download: a network of 286,154 parameters, eight workers,
-# batches of 20, learning rate 0.01, and MNIST's grey digits in three channels instead of CIFAR-10. Look at the loss
-# against the steps of each worker, and then against time. Per step, most arms are alike; synchronous SGD loses time
-# by waiting. The gradients are real, so this takes about a quarter of an hour on two cores.
+# The experiment of GoSGD's authors, on images that need no download: a model with 286,154 parameters, eight workers,
+# batch size 20, learning rate 0.01, and MNIST in three channels instead of CIFAR-10. Look at the loss against steps per
+# worker, and then against time. Per step, most arms are similar; synchronous SGD loses time by waiting. The gradients
+# are really computed, so this takes about 15 minutes on two cores.
 title: Gossip, EASGD, synchronous and a single worker, with the network of GoSGD's experiment
 repeats: 3
 until: {time_s: 40}
@@ -23,7 +23,7 @@ arms:
   gossip_p_1: {algorithm: {name: gosgd_push, push_probability: 1.0}}
   gossip_p_0.1: {algorithm: {name: gosgd_push, push_probability: 0.1}}
   gossip_p_0.01: {algorithm: {name: gosgd_push, push_probability: 0.01}}
-  # ρ = 0.9/M, the rate that the authors of EASGD suggest, and a period of 10 steps.
+  # ρ = 0.9/M, the moving rate that the authors of EASGD suggest, and a period of 10 steps.
   easgd: {algorithm: {name: easgd, period: 10, moving_rate: 0.1125}}
   synchronous: {algorithm: {name: allreduce, collective: ring}}
   single: {algorithm: {name: sgd}, workers: 1}

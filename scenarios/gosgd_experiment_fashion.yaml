@@ -1,7 +1,7 @@
-# The experiment of GoSGD's authors on 60,000 images of clothes in three channels. This is the data set nearest to
-# CIFAR-10 that needs no download: Debian's package dataset-fashion-mnist has it. Without the package, the data are
-# downloaded once, or read from a folder: --set problem.data.directory=DIR. Look at the loss against the steps of each
-# worker, and then against time. Takes about a quarter of an hour on one core.
+# The experiment of GoSGD's authors on Fashion-MNIST: 60,000 images of clothes, in three channels. This is the closest
+# data set to CIFAR-10 that is available as a Debian package (dataset-fashion-mnist). Without the package, the data are
+# downloaded once, or read from a folder with --set problem.data.directory=DIR. Look at the loss against steps per
+# worker, and then against time. This takes about 15 minutes on one core.
 title: GoSGD's experiment on Fashion-MNIST
 repeats: 2
 until: {time_s: 60}

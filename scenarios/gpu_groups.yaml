@@ -1,6 +1,7 @@
-# Two days of a large job, on the clock alone. Each worker is 64 machines of 8 GPUs that hold one copy of a model of 70
-# billion parameters, so speed, bandwidth, price and watts are those of 512 GPUs. These are round examples; the failures
-# are those of Llama 3 (arXiv:2407.21783). Look at the goodput: the share of the time that failures have not taken.
+# A timing-only simulation of two days of a large training job. Each worker is a group of 64 machines with 8 GPUs each
+# that holds one replica of a model with 70 billion parameters, so its speed, bandwidth, price and power are those of
+# 512 GPUs. These values are illustrative; the failure rate is that of Llama 3 (arXiv:2407.21783). Look at the goodput:
+# the fraction of time that is not lost to failures.
 title: Groups of GPUs that fail, with and without restarts
 repeats: 3
 until: {time_s: 48 h}

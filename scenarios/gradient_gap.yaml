@@ -1,7 +1,7 @@
-# The difficulty of gossip: a worker takes its gradient at its own x, not at the mean of all. Look at the gradient gap
-# and at the loss. In the first seconds, the gap is smaller the more the workers send; later the bands of the three
-# seeds overlap. With similar data and the same start, even the mean of eight workers that never communicate (p = 0)
-# does well.
+# Under gossip, a worker computes its gradient at its local parameters, not at the mean over workers. Look at the
+# gradient gap, which measures this difference, and at the loss. In the first seconds, more communication gives a
+# smaller gap; later, the ranges over the three seeds overlap. With IID data and a common initialization, even the mean
+# of eight workers that never communicate (p = 0) does well.
 title: The gradient gap against p
 repeats: 3
 until: {time_s: 30}

@@ -1,6 +1,6 @@
-# No worker is a straggler, but each has its own speed, drawn once. Look at the timeline: `allreduce` runs at the pace
-# of the slowest of eight workers, and with two backup workers at the pace of the third slowest. The loss shows what the
-# two dropped gradients of each round cost.
+# There is no single straggler, but each worker has a different speed, drawn once. Look at the timeline: `allreduce`
+# runs at the pace of the slowest of eight workers, and with two backup workers at the pace of the third slowest. The
+# loss curves show the cost of dropping two gradients per round.
 title: Eight workers of different speeds
 repeats: 3
 until: {time_s: 40}

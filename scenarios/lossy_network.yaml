@@ -1,6 +1,6 @@
-# A network that loses every fourth message, often several in a row. Each lost push takes half of its sender's weight
-# with it. Look at the weights: with `resend` they sum to 1; without it they shrink, but evenly enough that the rest
-# still averages. The consensus distance is larger where messages are lost.
+# The network loses a quarter of the messages, often in bursts. Each lost push removes half of its sender's mixing
+# weight. Look at the weights: with `resend` they sum to 1; without it they shrink, but evenly enough that averaging
+# still works. The consensus distance is larger when messages are lost.
 title: Gossip while every fourth message is lost
 repeats: 3
 until: {time_s: 30}

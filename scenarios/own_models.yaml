@@ -1,7 +1,7 @@
-# Each of ten workers has two of the ten digits, as the figure `class_counts` shows. Which algorithm is better depends on
-# which model you will use. Look at the figure `own_models`: `dpsgd`, with ten steps between exchanges, takes more steps
-# and has the better mean model. But each worker's own model has drifted to its two digits, and is worse than that of
-# `allreduce`. Both have the same learning rate, which is not tuned.
+# Each of ten workers has two of the ten digits, as the figure `class_counts` shows. Which algorithm is better depends
+# on which model you will use. Look at the figure `own_models`: `dpsgd`, with ten steps between exchanges, takes more
+# steps and has the better mean model. However, each worker's local model has drifted towards its two digits, and is
+# worse than that of `allreduce`. Both arms have the same learning rate, which is not tuned.
 title: The mean model and the workers' own rank algorithms differently
 repeats: 3
 until: {time_s: 60}

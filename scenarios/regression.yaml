@@ -1,7 +1,7 @@
-# A small network learns to predict how many miles a car drives per gallon, by the mean squared error, on eight workers.
-# Look at the figure `metrics`: the error of the mean model in miles per gallon, against simulated time. `allreduce`
-# waits for its straggler at each step, `local_sgd` at every tenth; `gosgd_push` waits for nobody. The target is a root
-# mean square error of 3 miles per gallon. Predicting the mean of the training cars gives 7.9 on the test cars.
+# Eight workers train a small model to predict the fuel efficiency of cars, with a mean squared error loss. Look at the
+# figure `metrics`: the error of the mean model in miles per gallon, against simulated time. `allreduce` waits for the
+# straggler at every step, `local_sgd` at every tenth, and `gosgd_push` never. The target is a root mean square error of
+# 3 miles per gallon. Always predicting the training mean gives 7.9 on the test set.
 title: Miles per gallon, learned by eight workers of which one is slow
 repeats: 3
 until: {time_s: 60}

@@ -1,6 +1,6 @@
-# Eight equally fast workers, one of which has a slow link for sending. Its 38 kB of parameters take 0.1 s, as long as a
-# gradient, and its other messages wait in line. Look at the timeline: the ring of `allreduce` passes everything through
-# this link, and all workers wait for it. Under gossip, only the messages of worker 3 are late.
+# Eight equally fast workers, one of which has a slow uplink. Sending its 38 kB of parameters takes 0.1 s, as long as a
+# gradient, and its other messages queue meanwhile. Look at the timeline: the ring of `allreduce` passes all data
+# through this link, so all workers wait for it. Under gossip, only the messages of worker 3 are delayed.
 title: One worker with a slow uplink
 repeats: 3
 until: {time_s: 30}

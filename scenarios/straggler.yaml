@@ -1,7 +1,7 @@
-# Eight workers learn to read handwritten digits; worker 7 is five times slower than the others. Look at the timeline:
-# it shows how much of each round the seven fast workers spend waiting under `allreduce`. The loss shows what that costs
-# compared with gossip, where nobody waits. Batches of 2 make a step noisy, so that averaging pays. Each arm has the
-# learning rate that `gossim tune` chose on ten other seeds.
+# Eight workers train a classifier of handwritten digits; worker 7 is five times slower than the others. Look at the
+# timeline: it shows how much of each round the seven fast workers spend waiting under `allreduce`. The loss curves show
+# what this costs compared with gossip, which has no barrier. A batch size of 2 makes the gradients noisy, so that
+# averaging helps. Each arm has the learning rate that `gossim tune` chose on ten separate seeds.
 title: Gossip against synchronous SGD when one of eight workers is slow
 seed: 0
 repeats: 5

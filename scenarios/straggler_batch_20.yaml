@@ -1,6 +1,6 @@
-# The cluster of straggler.yaml with batches of 20, whose gradients have little noise. Look at the loss: a single worker
-# (`sgd`) reaches the target about as soon as eight that gossip. Each arm has the best learning rate of 0.15, 0.3, 0.6,
-# 0.9, 1.2, 1.6 and 2, as chosen by `gossim tune`.
+# The cluster of straggler.yaml with a batch size of 20, at which the gradients have little noise. Look at the loss: a
+# single worker (`sgd`) reaches the target about as fast as eight workers with gossip. Each arm has the best learning
+# rate among 0.15, 0.3, 0.6, 0.9, 1.2, 1.6 and 2, as chosen by `gossim tune`.
 title: With batches of 20, one worker is as fast as eight
 seed: 0
 repeats: 3

@@ -1,8 +1,8 @@
-# For `gossim sweep`: 4 to 64 workers, one of which is 1, 2, 5 or 10 times slower. Look at figures/speedup.png, which
-# shows how many times sooner gossip reaches the target; where a line crosses 1, synchronous SGD is as fast. With the
-# same learning rate gossip is ahead almost everywhere, because a round takes the longest of M times even if all workers
-# are alike. `synchronous_2x` adds what that comparison leaves out: the mean of M gradients tolerates a larger rate, and
-# gossip does not. Takes about five minutes on two cores.
+# For `gossim sweep`: 4 to 64 workers, one of which is 1, 2, 5 or 10 times slower. Look at figures/speedup.png, the
+# speedup of gossip in time to the target; where a line crosses 1, synchronous SGD is equally fast. With the same
+# learning rate, gossip is ahead almost everywhere, because a round lasts as long as the slowest of M steps even if the
+# workers are identical. `synchronous_2x` adds what that comparison omits: the mean of M gradients tolerates a larger
+# learning rate, and gossip does not. This takes about five minutes on two cores.
 title: How much sooner gossip is, by slow factor and number of workers
 repeats: 3
 until: {time_s: 120}

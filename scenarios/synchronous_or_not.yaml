@@ -1,7 +1,7 @@
-# Do we need asynchronous SGD? Sixteen workers, a convex problem with known noise, messages that take no time, and one
-# worker five times slower than the others. Look at the seconds to the target. `allreduce` waits for the slow worker in
-# every round. With one `backup` it does not, and is as fast as gossip and as the servers that wait for no worker. Each
-# arm has the learning rate that analysis/synchronous_or_not.py found for it. That script also tries other compute
+# Do we need asynchronous SGD? Sixteen workers solve a convex problem with known noise. Messages take no time, and one
+# worker is five times slower than the others. Look at the time to the target. `allreduce` waits for the slow worker in
+# every round. With one `backup` worker it does not, and is as fast as gossip and the asynchronous parameter servers.
+# Each arm has the learning rate that analysis/synchronous_or_not.py found for it. That script also tries other compute
 # times.
 title: Do we need asynchronous SGD?
 repeats: 3

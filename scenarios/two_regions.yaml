@@ -1,6 +1,6 @@
-# Two regions with four workers each. A message takes 5 ms within a region and 200 ms between them, which is longer than
-# a gradient. Look at the timeline and at the loss: the ring of `allreduce` crosses the distance four times in every
-# step. Gossip by push does not wait at all; gossip by pull waits for every answer.
+# Two regions with four workers each. The latency is 5 ms within a region and 200 ms between them, which is longer than
+# a gradient takes. Look at the timeline and the loss: the ring of `allreduce` pays the long latency four times in every
+# step. Push gossip never waits; pull gossip waits for every reply.
 title: Two regions far apart
 repeats: 3
 until: {time_s: 40}

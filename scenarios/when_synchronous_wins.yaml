@@ -1,6 +1,7 @@
-# Gossip is not always better. Here all workers are alike and the network is fast, so a barrier costs next to nothing,
-# and each worker sees only a few of the ten digits. Look at the loss: workers that rarely communicate drift towards
-# their own data, and their mean is poor. Pushing ten times as often helps, but `allreduce` reaches the target first.
+# Gossip is not always better. Here all workers are equally fast and the network is fast, so a barrier costs almost
+# nothing, and the data are non-IID: each worker sees only a few of the ten digits. Look at the loss: workers that
+# rarely communicate drift towards their local data, and their mean model is poor. Pushing ten times as often helps, but
+# `allreduce` still reaches the target first.
 title: "Similar workers, different data: synchronous SGD wins"
 repeats: 3
 until: {time_s: 40}
