@@ -37,9 +37,9 @@ def rank_command(
     ] = False,
     quiet: Quiet = False,
 ) -> None:
-    """Rank algorithms on five fixed benchmarks, or add entrants to a ranking.
+    """Rank algorithms on five fixed benchmarks.
 
-    Every entrant gets the same budget for tuning its learning rate.
+    Every entrant gets the same budget for tuning its learning rate. Entrants can be added to a stored ranking.
     """
     from ..decide.entrants import read_entrants
     from ..decide.ranking import Ranking, Rules, Score
