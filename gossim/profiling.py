@@ -24,7 +24,7 @@ SHARES = {
 """The shares of the wall time, in the order in which they are shown."""
 
 
-def _at_once() -> None:
+def _no_wait() -> None:
     """Wait for nothing."""
 
 
@@ -37,7 +37,7 @@ class Stopwatch:
 
     def __init__(self, clock: Callable[[], float] = time.perf_counter):
         self.seconds: dict[str, float] = {}
-        self.settle = _at_once
+        self.settle = _no_wait
         self._clock = clock
         self._running = "rest"
         self._began = self._since = clock()

@@ -19,7 +19,7 @@ RecordedRun = dict[str, Any]
 NUMERIC = {"consensus_distance", "consensus_max", "distance", "train_loss", "test_loss", "test_accuracy"}
 """Columns of these tables that need parameters."""
 
-UNENDED = {"diverged": "diverged", "failed": "failed", "interrupted": "was interrupted"}
+UNFINISHED = {"diverged": "diverged", "failed": "failed", "interrupted": "was interrupted"}
 
 
 def clock_tables(world: World, last: ProbeStats) -> RecordedRun:
@@ -44,35 +44,35 @@ def why_unended(results: RunData, name: str, seed: int) -> str | None:
     for entry in results.manifest["runs"]:
         if (entry["arm"], entry["seed"]) == (name, seed):
             status = entry["status"]
-            return None if status == "complete" else f"its run {UNENDED.get(status, 'has not ended')}"
+            return None if status == "complete" else f"its run {UNFINISHED.get(status, 'has not ended')}"
     return "it has not been run"
 
 
-def require_repeated(results: RunData, name: str, seed: int, again: RecordedRun) -> None:
+def require_repeated(results: RunData, name: str, seed: int, tables: RecordedRun) -> None:
     """Check that a clock repeats what a run recorded. Columns that an earlier version did not write are ignored.
 
     Raises:
         InputError: If it does not. The message names the columns.
     """
-    for which, mine in again.items():
-        own = results.of_run(which, name, seed)
-        if which in (
+    for table_name, replayed in tables.items():
+        stored = results.of_run(table_name, name, seed)
+        if table_name in (
             "probes",
             "workers",
         ):  # these tables have rows for each probe; take the last
-            own = own.iloc[-len(mine) :]
-        elif own.empty:
+            stored = stored.iloc[-len(replayed) :]
+        elif stored.empty:
             continue
-        unrecorded = {column for column in LATER.get(which, ()) if own[column].isna().all()}
-        if different := _different(mine.drop(columns=list(unrecorded)), own):
+        unrecorded = {column for column in LATER.get(table_name, ()) if stored[column].isna().all()}
+        if different := _differing_columns(replayed.drop(columns=list(unrecorded)), stored):
             columns = ", ".join(f"'{column}'" for column in different)
             raise InputError(
                 f"arm '{name}', seed {seed}: its clock does not repeat the run; has a file changed, or a version? "
-                f"It differs in {columns} of {which}. The changelog names corrected times, and `run --force` has them"
+                f"It differs in {columns} of {table_name}. The changelog names corrected times, and `run --force` has them"
             )
 
 
-def _different(mine: pd.DataFrame, own: pd.DataFrame) -> list[str]:
-    theirs = own.reset_index(drop=True)
-    known = [column for column in mine.columns if column not in {"arm", "seed", *NUMERIC}]
-    return [column for column in known if not mine[column].equals(theirs[column])]
+def _differing_columns(replayed: pd.DataFrame, stored: pd.DataFrame) -> list[str]:
+    expected = stored.reset_index(drop=True)
+    known = [column for column in replayed.columns if column not in {"arm", "seed", *NUMERIC}]
+    return [column for column in known if not replayed[column].equals(expected[column])]

@@ -24,8 +24,8 @@ class ByLane:
     def __truediv__(self, divisor: float) -> ByLane:
         return ByLane(tuple([value / divisor for value in self.values]))
 
-    def __rsub__(self, whole: float) -> ByLane:
-        return ByLane(tuple([whole - value for value in self.values]))
+    def __rsub__(self, minuend: float) -> ByLane:
+        return ByLane(tuple([minuend - value for value in self.values]))
 
     def __neg__(self) -> ByLane:
         return self * -1
@@ -38,7 +38,7 @@ def fields_in_lane(fields: Any, lane: int) -> Any:
 
 def ops_in_lane(ops: Iterable[Op], lane: int) -> list[Op]:
     """Return the program that one lane would have alone."""
-    found = []
+    selected = []
     for op in ops:
         if type(op) is LocalSteps:
             op = fields_in_lane(op, lane)
@@ -47,5 +47,5 @@ def ops_in_lane(ops: Iterable[Op], lane: int) -> list[Op]:
         elif type(op) is Combine and len(op.terms) > 1:  # a rate never stands alone
             terms: Any = op.terms
             op = Combine(op.out, tuple([(c.values[lane] if type(c) is ByLane else c, row) for c, row in terms]))
-        found.append(op)
-    return found
+        selected.append(op)
+    return selected

@@ -7,7 +7,7 @@ from typing import Any
 
 from .operations import Apply, Combine, Grad, LocalSteps, Op, Probe
 
-PROBED_ROWS, MANY_PROBES = 2**17, 16
+PROBED_ROWS, MIN_PROBES = 2**17, 16
 """A window ends when its probes have measured more rows than the first number, in at least as many probes as the
 second.
 """
@@ -111,7 +111,7 @@ class Program:
         self.ops: list[Op] = []
         self.gradients = 0
         self.behind: dict[int, Callable[[], None]] = {}  # by row with planned steps: applies them up to now
-        self.probed = self._of_a_probe = 0  # rows freed in this window by all probes, and by the last one
+        self.probed = self._rows_per_probe = 0  # rows freed in this window by all probes, and by the last one
         self.rows.wrote(self.rows.allocate())  # the initial row
 
     def grad(self, out: int, at: int, worker: int, step: int) -> None:
@@ -164,7 +164,7 @@ class Program:
         self.probe(copies, stats)
         for copy in copies:
             self.rows.release(copy)
-        self._of_a_probe = len(copies)
+        self._rows_per_probe = len(copies)
         self.probed += len(copies)
 
     def is_full(self, gradients: int, freed_rows: int) -> bool:
@@ -173,7 +173,7 @@ class Program:
         Copies for probes are counted separately, with the same limit. Very many probes also fill a window, because the
         facts of each are in memory.
         """
-        if self.probed >= PROBED_ROWS and self.probed > MANY_PROBES * self._of_a_probe:
+        if self.probed >= PROBED_ROWS and self.probed > MIN_PROBES * self._rows_per_probe:
             return True
         freed = len(self.rows.freed)
         return self.gradients >= gradients or freed - self.probed >= freed_rows or freed >= 2 * freed_rows

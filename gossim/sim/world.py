@@ -87,8 +87,10 @@ class World:
         context, settings, algorithm = self.context, self.context.settings, self.context.algorithm
         peers = Peers(self.workers, self.servers)
         alpha = one / settings.workers if algorithm.weighted else None
-        kind = worker_class(algorithm)
-        self.workers += [kind(context, index, alpha, peers, self.allreduces) for index in range(settings.workers)]
+        worker_type = worker_class(algorithm)
+        self.workers += [
+            worker_type(context, index, alpha, peers, self.allreduces) for index in range(settings.workers)
+        ]
         self.steps.workers = self.workers
         # A single worker needs no server.
         servers = algorithm.servers if settings.workers > 1 else 0
@@ -160,7 +162,7 @@ class World:
         end_s = math.inf if self.context.settings.until.time_s is None else self.context.settings.until.time_s
         self._probe_number += 1
         if ticks(time_s) < (math.inf if end_s == math.inf else ticks(end_s)):
-            self.clock.after_all(time_s, lambda: self._probe_and_go_on(time_s))
+            self.clock.after_all(time_s, lambda: self._probe_and_reschedule(time_s))
         else:
             self.clock.after_all(end_s, lambda: self._finish(end_s))
         self._watch_budget()
@@ -180,7 +182,7 @@ class World:
         repeated_s = self.context.restarts.lost / PER_SECOND if self.context.restarts else 0
         return accounts(self.context.settings, self.network, time_s, down_s + stalled_s + repeated_s)
 
-    def _probe_and_go_on(self, time_s: float) -> None:
+    def _probe_and_reschedule(self, time_s: float) -> None:
         self._probe(time_s)
         if self.clock.peek() == math.inf:
             raise RunError(

@@ -246,8 +246,10 @@ def columns_of(name: str, present: Iterable[str]) -> tuple[Column, ...]:
     if name not in SCORED:
         return columns
     known = {column.name for column in columns}
-    own = dict.fromkeys(each for each in present if each not in known and (COLUMN.fullmatch(each) or each in ACCOUNTS))
-    return (*columns, *(Column(each, "float64", "", "a further loss or metric") for each in own))
+    metrics = dict.fromkeys(
+        label for label in present if label not in known and (COLUMN.fullmatch(label) or label in ACCOUNTS)
+    )
+    return (*columns, *(Column(label, "float64", "", "a further loss or metric") for label in metrics))
 
 
 LATER = {

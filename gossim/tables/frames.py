@@ -26,14 +26,14 @@ def table(name: str, rows: Iterable[Mapping[str, Any]]) -> pd.DataFrame:
         return _empty(name).copy()
     present = dict.fromkeys(key for row in listed for key in row) if name in SCORED else ()
     columns = columns_of(name, present)
-    return _framed(columns, {column.name: [row.get(column.name) for row in listed] for column in columns})
+    return _typed_frame(columns, {column.name: [row.get(column.name) for row in listed] for column in columns})
 
 
-def from_columns(name: str, columns: Mapping[str, list[Any]], same: Mapping[str, Any]) -> pd.DataFrame:
+def from_columns(name: str, columns: Mapping[str, list[Any]], constants: Mapping[str, Any]) -> pd.DataFrame:
     """Return the table `name` with these columns, and those that have the `same` value in every row."""
     count = len(next(iter(columns.values())))
     return (
-        _framed(TABLES[name], {**columns, **{key: [value] * count for key, value in same.items()}})
+        _typed_frame(TABLES[name], {**columns, **{key: [value] * count for key, value in constants.items()}})
         if count
         else table(name, [])
     )
@@ -41,7 +41,7 @@ def from_columns(name: str, columns: Mapping[str, list[Any]], same: Mapping[str,
 
 @cache
 def _empty(name: str) -> pd.DataFrame:
-    return _framed(TABLES[name], {column.name: [] for column in TABLES[name]})
+    return _typed_frame(TABLES[name], {column.name: [] for column in TABLES[name]})
 
 
 def with_metrics(probes: pd.DataFrame, metrics: Sequence[str], name: str = "probes") -> pd.DataFrame:
@@ -65,15 +65,15 @@ def stack_columns(name: str, parts: Sequence[Columns]) -> pd.DataFrame:
     sizes = [max(np.size(column) for column in part.values()) for part in parts]
 
     def together(column: Column) -> np.ndarray:
-        kind = (
+        dtype = (
             object if column.dtype == "str" else None
         )  # numpy's texts would take four bytes per character in every row
-        each = [part[column.name] for part in parts]
-        if np.ndim(each[0]) == 0:  # one value for all rows of a part
-            return np.repeat(np.array(each, dtype=kind), sizes)
-        return np.concatenate(each)
+        values = [part[column.name] for part in parts]
+        if np.ndim(values[0]) == 0:  # one value for all rows of a part
+            return np.repeat(np.array(values, dtype=dtype), sizes)
+        return np.concatenate(values)
 
-    return _framed(TABLES[name], {column.name: together(column) for column in TABLES[name]})
+    return _typed_frame(TABLES[name], {column.name: stacked(column) for column in TABLES[name]})
 
 
 def concat_tables(name: str, parts: Sequence[pd.DataFrame]) -> pd.DataFrame:
@@ -87,30 +87,30 @@ def concat_tables(name: str, parts: Sequence[pd.DataFrame]) -> pd.DataFrame:
 def with_types(name: str, frame: pd.DataFrame) -> pd.DataFrame:
     """Return `frame` with its columns in the order and with the types of `columns_of` or `DERIVED`."""
     columns = DERIVED[name] if name in DERIVED else columns_of(name, frame.columns)
-    return _framed(columns, frame)
+    return _typed_frame(columns, frame)
 
 
-def _framed(columns: Sequence[Column], values: Mapping[str, Any] | pd.DataFrame) -> pd.DataFrame:
+def _typed_frame(columns: Sequence[Column], values: Mapping[str, Any] | pd.DataFrame) -> pd.DataFrame:
     """Return the frame with these columns, each of its type.
 
     On small tables `DataFrame.astype` takes ten times as long.
     """
 
     def of_type(column: Column) -> Any:
-        held = values[column.name]
+        data = values[column.name]
         if column.dtype == "float64":
-            return np.asarray(held, dtype=np.float64)  # of None it makes NaN
-        if column.dtype == "Int64" and isinstance(held, list):  # five times as fast as pandas
-            missing = np.array([each is None for each in held], dtype=bool)
-            return pd.arrays.IntegerArray(np.array([each or 0 for each in held], dtype=np.int64), missing)
+            return np.asarray(data, dtype=np.float64)  # of None it makes NaN
+        if column.dtype == "Int64" and isinstance(data, list):  # five times as fast as pandas
+            missing = np.array([value is None for value in data], dtype=bool)
+            return pd.arrays.IntegerArray(np.array([value or 0 for value in data], dtype=np.int64), missing)
         if column.dtype == "str":
-            return pd.array(held, dtype=STRING_DTYPE)
+            return pd.array(data, dtype=STRING_DTYPE)
         if column.dtype != "int64":
-            return pd.array(held, dtype=column.dtype)
-        numbers = np.asarray(held)
-        return numbers if numbers.dtype == np.int64 else pd.Series(held, dtype="int64").array
+            return pd.array(data, dtype=column.dtype)
+        numbers = np.asarray(data)
+        return numbers if numbers.dtype == np.int64 else pd.Series(data, dtype="int64").array
 
-    return pd.DataFrame({column.name: of_type(column) for column in columns})
+    return pd.DataFrame({column.name: typed(column) for column in columns})
 
 
 def write_frames(frames: Iterable[pd.DataFrame], path: Path) -> None:
@@ -118,23 +118,25 @@ def write_frames(frames: Iterable[pd.DataFrame], path: Path) -> None:
 
     In a .csv file, a text that a spreadsheet would take for a formula, which may run a program, gets a leading '.
     """
-    together = pd.concat(list(frames), ignore_index=True)
+    combined = pd.concat(list(frames), ignore_index=True)
     try:
-        with atomic_path(path) as draft:
+        with atomic_path(path) as temporary:
             if path.suffix == ".csv":
-                _harmless(together).to_csv(draft, index=False, lineterminator="\n")
+                _escape_formulas(combined).to_csv(temporary, index=False, lineterminator="\n")
             else:
-                together.to_parquet(draft, engine="pyarrow", index=False)
+                combined.to_parquet(temporary, engine="pyarrow", index=False)
     except OSError as error:
         raise InputError(f"{path}: cannot be written: {error.strerror}") from None
 
 
-FORMULAS = ("=", "+", "-", "@", "\t", "\r")
+FORMULA_PREFIXES = ("=", "+", "-", "@", "\t", "\r")
 """Characters with which a formula of a spreadsheet begins."""
 
 
-def _harmless(frame: pd.DataFrame) -> pd.DataFrame:
+def _escape_formulas(frame: pd.DataFrame) -> pd.DataFrame:
     """Return `frame` with a leading ' in texts that begin like a formula. Numbers are unchanged."""
-    texts = frame.select_dtypes(exclude=["number", "bool"])
-    quoted = texts.map(lambda cell: f"'{cell}" if isinstance(cell, str) and cell.startswith(FORMULAS) else cell)
-    return frame.assign(**{str(name): quoted[name] for name in texts})
+    strings = frame.select_dtypes(exclude=["number", "bool"])
+    quoted = strings.map(
+        lambda cell: f"'{cell}" if isinstance(cell, str) and cell.startswith(FORMULA_PREFIXES) else cell
+    )
+    return frame.assign(**{str(name): quoted[name] for name in strings})

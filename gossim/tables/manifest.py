@@ -76,16 +76,16 @@ def read_manifest(path: Path) -> dict[str, Any]:
     data = _json(path)
     if not isinstance(data, dict):
         raise InputError(f"{path}: must be a mapping of keys to values")
-    wrong = [str(problem) for problem in violations(Manifest, data)]
-    if not wrong:
+    problems = [str(problem) for problem in violations(Manifest, data)]
+    if not problems:
         counts = Counter((entry["arm"], entry["seed"]) for entry in data["runs"])
-        wrong = [f"runs: has arm '{arm}' with seed {seed} twice" for (arm, seed), n in counts.items() if n > 1]
-    if wrong:
-        raise InputError("\n  ".join([f"{path}: is damaged", *wrong]))
+        problems = [f"runs: has arm '{arm}' with seed {seed} twice" for (arm, seed), n in counts.items() if n > 1]
+    if problems:
+        raise InputError("\n  ".join([f"{path}: is damaged", *problems]))
     return data
 
 
-def may_lack(data: Mapping[str, Any], table: str) -> bool:
+def may_be_missing(data: Mapping[str, Any], table: str) -> bool:
     """Return whether the run of a manifest may have no file of a table.
 
     The versions that wrote only some of the usual tables had no `recorded` in their manifests.
@@ -96,10 +96,10 @@ def may_lack(data: Mapping[str, Any], table: str) -> bool:
 def status(path: Path) -> str | None:
     """Return the status of the run in a manifest, or None if the file is not a manifest."""
     try:
-        found = _json(path)["status"]
+        value = _json(path)["status"]
     except (InputError, KeyError, TypeError):
         return None
-    return found if found in Status.__args__ else None  # type: ignore[attr-defined]
+    return value if value in Status.__args__ else None  # type: ignore[attr-defined]
 
 
 def require_supported_version(path: Path) -> None:
@@ -116,11 +116,11 @@ def require_supported_version(path: Path) -> None:
         raise InputError(f"{path}: schema_version = {version}: {RULE}")
 
 
-def strangers(data: dict[str, Any], arms: Iterable[str], seeds: range) -> list[str]:
+def unknown_tasks(data: dict[str, Any], arms: Iterable[str], seeds: range) -> list[str]:
     """Return the arms and seeds in a manifest that do not belong to a scenario with these arms and seeds."""
     known = set(arms)
-    odd = [(entry["arm"], entry["seed"]) for entry in data["runs"]]
-    return [f"arm {arm!r} with seed {seed}" for arm, seed in odd if arm not in known or seed not in seeds]
+    tasks = [(entry["arm"], entry["seed"]) for entry in data["runs"]]
+    return [f"arm {arm!r} with seed {seed}" for arm, seed in tasks if arm not in known or seed not in seeds]
 
 
 def _json(path: Path) -> Any:

@@ -34,13 +34,13 @@ def write_table(frames: Iterable[pd.DataFrame], path: Path | BinaryIO, recorded:
     write_pieces(frames, path, {MARK: recorded})
 
 
-def read_table(name: str, path: Path, may_lack: bool = False) -> tuple[pd.DataFrame | StoredTable, int]:
+def read_table(name: str, path: Path, may_be_missing: bool = False) -> tuple[pd.DataFrame | StoredTable, int]:
     """Read the table of that name, with columns that earlier versions did not write left empty.
 
     Args:
         name: The name of the table.
         path: Its file.
-        may_lack: Whether the run need not have written it. It is then empty if it has no file.
+        may_be_missing: Whether the run need not have written it. It is then empty if it has no file.
 
     Returns:
         The table, which stays on the disk if it is long, and the number of runs whose rows it has.
@@ -49,7 +49,7 @@ def read_table(name: str, path: Path, may_lack: bool = False) -> tuple[pd.DataFr
         InputError: If the file is missing, or is not this table.
     """
     if not path.exists():
-        if may_lack and LATER.get(name) == {column.name for column in TABLES[name]}:
+        if may_be_missing and LATER.get(name) == {column.name for column in TABLES[name]}:
             return table(name, []), UNKNOWN
         raise InputError(f"the run's tables cannot be read: {name}.parquet is missing")
     frame, mark = _read(name, path, PIECE_ROWS)
@@ -63,14 +63,14 @@ def read_frame(name: str, content: bytes) -> pd.DataFrame:
     return with_all_columns(name, frame)
 
 
-def _read(name: str, source: Path | BytesIO, most: int) -> tuple[pd.DataFrame | None, int]:
+def _read(name: str, source: Path | BytesIO, max_rows: int) -> tuple[pd.DataFrame | None, int]:
     """Return the rows of a file, or None if there are more than `most`, and its mark."""
     import pyarrow.parquet as pq
 
     try:
         with pq.ParquetFile(source) as file:  # pandas' own reader takes three times as long on a short table
             attributes = json.loads((file.metadata.metadata or {}).get(b"PANDAS_ATTRS", b"{}"))
-            is_short = file.metadata.num_rows <= most
+            is_short = file.metadata.num_rows <= max_rows
             frame = file.read(use_threads=False).to_pandas(use_threads=False) if is_short else None
     except Exception as error:  # pyarrow has many ways to say that a file is damaged
         raise unreadable_error(name, error) from None
@@ -88,24 +88,26 @@ def check(data: RunData) -> None:
     """
     counts: dict[str, pd.Series] = {}
     for name in TABLES:
-        each = []
+        piece_counts = []
         for piece in data.pieces(name):
-            for problem in _unfit(name, piece, data.scenario):
+            for problem in _scenario_mismatches(name, piece, data.scenario):
                 raise InputError(f"{name}.parquet does not fit scenario.yaml: {problem}")
             if name in ("probes", "workers"):
-                each.append(piece.groupby(RUN)["time_s"].count())
-        if each:
-            counts[name] = each[0] if len(each) == 1 else pd.concat(each).groupby(level=RUN).sum()
-    measured, rows = counts["probes"], counts["workers"]
-    for arm, seed in measured.index.union(rows.index):
-        probes, workers = int(measured.get((arm, seed), 0)), data.scenario.arms[arm].workers
-        if rows.get((arm, seed), 0) != probes * workers:
-            told = f"arm {arm!r} with seed {seed}, and probes.parquet has {probes} probes of {workers} workers"
-            raise InputError(f"workers.parquet does not have a row of each worker at each probe of {told}")
+                piece_counts.append(piece.groupby(RUN)["time_s"].count())
+        if piece_counts:
+            counts[name] = (
+                piece_counts[0] if len(piece_counts) == 1 else pd.concat(piece_counts).groupby(level=RUN).sum()
+            )
+    probe_counts, row_counts = counts["probes"], counts["workers"]
+    for arm, seed in probe_counts.index.union(row_counts.index):
+        probes, workers = int(probe_counts.get((arm, seed), 0)), data.scenario.arms[arm].workers
+        if row_counts.get((arm, seed), 0) != probes * workers:
+            details = f"arm {arm!r} with seed {seed}, and probes.parquet has {probes} probes of {workers} workers"
+            raise InputError(f"workers.parquet does not have a row of each worker at each probe of {details}")
     if not _in_order(data, "probes", ["time_s"]) and data.probes.duplicated([*RUN, "time_s"]).any():
         raise InputError("probes.parquet has two rows of the same time")
-    each = ["time_s", "worker"]
-    if not _in_order(data, "workers", each) and data.workers.duplicated([*RUN, *each]).any():
+    keys = ["time_s", "worker"]
+    if not _in_order(data, "workers", keys) and data.workers.duplicated([*RUN, *keys]).any():
         raise InputError("workers.parquet has two rows of the same worker at the same time")
 
 
@@ -115,35 +117,39 @@ def _in_order(data: RunData, table: str, by: Sequence[str]) -> bool:
 
     A file from another program may have another order.
     """
-    begun: set[tuple[str, int]] = set()
+    seen_tasks: set[tuple[str, int]] = set()
     last: pd.DataFrame | None = None
     for piece in data.pieces(table, [*RUN, *by]):
         rows = piece if last is None else pd.concat([last, piece], ignore_index=True)
         if rows.empty:
             continue
         arms, seeds = (rows[name].to_numpy() for name in RUN)
-        other = (arms[1:] != arms[:-1]) | (seeds[1:] != seeds[:-1])
-        later = np.zeros(len(rows) - 1, dtype=bool)
+        task_changes = (arms[1:] != arms[:-1]) | (seeds[1:] != seeds[:-1])
+        increases = np.zeros(len(rows) - 1, dtype=bool)
         for name in reversed(by):
             values = rows[name].to_numpy()
-            later = (values[1:] > values[:-1]) | ((values[1:] == values[:-1]) & later)
-        if not (other | later).all():
+            increases = (values[1:] > values[:-1]) | ((values[1:] == values[:-1]) & increases)
+        if not (task_changes | increases).all():
             return False
-        new = [(arms[place], seeds[place]) for place in (*([0] if last is None else []), *np.flatnonzero(other) + 1)]
-        if len({*new, *begun}) < len(new) + len(begun):
+        new = [
+            (arms[index], seeds[index]) for index in (*([0] if last is None else []), *np.flatnonzero(task_changes) + 1)
+        ]
+        if len({*new, *seen_tasks}) < len(new) + len(seen_tasks):
             return False
-        begun |= {*new}
+        seen_tasks |= {*new}
         last = rows.iloc[-1:]
     return True
 
 
-def _unfit(name: str, frame: pd.DataFrame, scenario: Scenario) -> Iterator[str]:
+def _scenario_mismatches(name: str, frame: pd.DataFrame, scenario: Scenario) -> Iterator[str]:
     yield from (f"there is no arm {arm!r}" for arm in frame["arm"].unique() if arm not in scenario.arms)
     seeds = frame["seed"].unique()
     yield from (f"there is no seed {seed}" for seed in seeds if int(seed) not in scenario.seeds)
     if "worker" in frame:
-        own = frame[frame["activity"] != "message"] if "activity" in frame else frame  # servers also send messages
-        for arm, numbers in own.groupby("arm")["worker"]:
+        of_workers = (
+            frame[frame["activity"] != "message"] if "activity" in frame else frame
+        )  # servers also send messages
+        for arm, indices in of_workers.groupby("arm")["worker"]:
             workers = scenario.arms[str(arm)].workers
-            if numbers.min() < 0 or numbers.max() >= workers:
-                yield f"arm {arm!r} has {workers} workers, and there is one numbered {numbers.max()}"
+            if indices.min() < 0 or indices.max() >= workers:
+                yield f"arm {arm!r} has {workers} workers, and there is one numbered {indices.max()}"

@@ -46,10 +46,10 @@ class TablePiece(NamedTuple):
 
     def frame(self, name: str) -> pd.DataFrame:
         """Read the rows of a table. Raises RunError if the file is gone."""
-        found = self.parts.read(self.path, f"{name}.parquet")
-        if found is None or not (found or name in OPTIONAL):
+        members = self.parts.read(self.path, f"{name}.parquet")
+        if members is None or not (members or name in OPTIONAL):
             raise RunError(f"{self.path}: what was recorded is gone, or damaged")
-        return frames_in(found, [name])[name]
+        return frames_in(members, [name])[name]
 
 
 class RecordedTables(NamedTuple):
@@ -115,7 +115,7 @@ class Parts:
         except (InputError, ValidationError, KeyError, TypeError, ValueError):
             return None
         entry = about["entry"]
-        if pieces is None or (entry["arm"], entry["seed"]) != (arm, seed) or not _are_of(frames, arm, seed):
+        if pieces is None or (entry["arm"], entry["seed"]) != (arm, seed) or not _belong_to(frames, arm, seed):
             return None
         return Part(entry, RecordedTables(pieces, frames))
 
@@ -135,12 +135,12 @@ class Parts:
         """Return the first `count` pieces of an arm with a seed, or None if one of them cannot be used. Each is read
         once.
         """
-        found = tuple(self._piece(place, seed, number) for number in range(count))
+        pieces = tuple(self._piece(place, seed, number) for number in range(count))
         try:
-            usable = all(_are_of({name: piece.frame(name) for name in PROBED}, arm, seed) for piece in found)
+            usable = all(_belong_to({name: piece.frame(name) for name in PROBED}, arm, seed) for piece in pieces)
         except (InputError, RunError):
             return None
-        return found if usable else None
+        return pieces if usable else None
 
     def _piece(self, place: int, seed: int, number: int) -> TablePiece:
         return TablePiece(self, self.path(place, seed).with_stem(f"{place}-{seed}-rows-{number}"), PROBED)
@@ -149,7 +149,7 @@ class Parts:
     def written(self, path: Path) -> Iterator[zipfile.ZipFile]:
         """Yield an archive to write to. It gets this path when it is complete."""
         self.folder.mkdir(exist_ok=True)
-        with atomic_path(path, self.lasting) as draft, zipfile.ZipFile(draft, "w") as archive:
+        with atomic_path(path, self.lasting) as temporary, zipfile.ZipFile(temporary, "w") as archive:
             yield archive
 
     def read(self, path: Path, member: str | None = None) -> dict[str, bytes] | None:
@@ -182,7 +182,7 @@ class Parts:
             self.folder.rmdir()
 
 
-def _are_of(frames: Frames, arm: str, seed: int) -> bool:
+def _belong_to(frames: Frames, arm: str, seed: int) -> bool:
     """Return whether all rows belong to this arm and seed."""
     return all((frame["arm"] == arm).all() and (frame["seed"] == seed).all() for frame in frames.values())
 

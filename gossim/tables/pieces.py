@@ -23,22 +23,22 @@ def cut(frames: Iterable[pd.DataFrame], rows: int | None = None) -> Iterator[pd.
 
     If there are no rows, there is one empty piece.
     """
-    most = rows or PIECE_ROWS
-    held: list[pd.DataFrame] = []
+    max_rows = rows or PIECE_ROWS
+    pending: list[pd.DataFrame] = []
     count, pieces = 0, 0
     empty: list[pd.DataFrame] = []
     for frame in frames:
         empty = empty or [frame.iloc[:0]]
         while len(frame):
-            taken = frame.iloc[: most - count]
-            held.append(taken)
+            taken = frame.iloc[: max_rows - count]
+            pending.append(taken)
             count += len(taken)
             frame = frame.iloc[len(taken) :]
-            if count == most:
-                yield concat_tables("", held)
-                held, count, pieces = [], 0, pieces + 1
-    if held or not pieces:
-        yield concat_tables("", held or empty)
+            if count == max_rows:
+                yield concat_tables("", pending)
+                pending, count, pieces = [], 0, pieces + 1
+    if pending or not pieces:
+        yield concat_tables("", pending or empty)
 
 
 def write_pieces(frames: Iterable[pd.DataFrame], path: Path | BinaryIO, attributes: dict[str, Any]) -> None:

@@ -67,9 +67,9 @@ class Observations:
         label = {**self.label, "time_s": stats.time_s}
         gaps = zip(stats.participants, measured.gaps, strict=True) if measured and measured.gaps else ()
         layers = measured.layers.items() if measured else ()
-        own = measured.own_models if measured else ()
+        worker_scores = measured.own_models if measured else ()
         self.rows_seen += (
-            1 + len(stats.by_worker.steps) + len(own) + (len(measured.gaps) + len(layers) if measured else 0)
+            1 + len(stats.by_worker.steps) + len(worker_scores) + (len(measured.gaps) + len(layers) if measured else 0)
         )
         self.seen.append(
             ProbeRows(
@@ -77,7 +77,7 @@ class Observations:
                 workers=label | _workers(stats, measured),
                 gaps=[label | _gap(worker, *gap) for worker, gap in gaps],
                 layers=[label | {"layer": layer, "consensus_distance": distance} for layer, distance in layers],
-                own_models=[label | {"worker": worker, **scores} for worker, scores in own],
+                own_models=[label | {"worker": worker, **scores} for worker, scores in worker_scores],
             )
         )
 
@@ -125,14 +125,14 @@ def activities(summary: Summary) -> Iterator[Row]:
 
 
 def _probe(stats: ProbeStats, measured: Measurements | None) -> Row:
-    away = [measured.distances[worker] for worker in dict.fromkeys(stats.participants)] if measured else None
+    distances = [measured.distances[worker] for worker in dict.fromkeys(stats.participants)] if measured else None
     return {
         "gradient_steps": stats.gradient_steps,
         "bytes_sent": stats.bytes_sent,
         "bytes_carried": round(stats.bytes_carried),
         "messages_sent": stats.messages_sent,
-        "consensus_distance": math.fsum(away) / len(away) if away else None,
-        "consensus_max": max(away) if away else None,
+        "consensus_distance": math.fsum(distances) / len(distances) if distances else None,
+        "consensus_max": max(distances) if distances else None,
         **_weights(stats),
         **(stats.accounts or {}),
         **(measured.losses if measured else {}),

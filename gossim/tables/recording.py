@@ -38,7 +38,7 @@ class Recording:
         self.parts, self.place, self.arm, self.seed = parts, place, arm, seed
         self.ended: Frames = {}
         self._probed = ProbedRows((), {}, self.observed.seen)
-        self._most = PIECE_ROWS
+        self._spill_rows = PIECE_ROWS
 
     def take_up(self, pieces: tuple[TablePiece, ...], earlier: Frames) -> None:
         """Continue with the rows that were recorded before an interruption."""
@@ -47,13 +47,13 @@ class Recording:
 
     def spill(self) -> None:
         """Write the recorded rows to the disk if there are many. If it is full, they stay in memory."""
-        if self.parts is None or self.observed.rows_seen < self._most:
+        if self.parts is None or self.observed.rows_seen < self._spill_rows:
             return
         pieces = self._probed.pieces
         try:
             piece = self.parts.save_piece(self.place, self.seed, len(pieces), self._in_memory(self._probed))
         except OSError:
-            self._most *= 2
+            self._spill_rows *= 2
             return
         self.observed.forget()
         self._probed = ProbedRows((*pieces, piece), {}, self.observed.seen)  # in one step, whenever Ctrl-C comes
@@ -74,8 +74,8 @@ class Recording:
     def recorded(self) -> RecordedTables:
         """Return all tables, as they are now."""
         pieces, probed = self.probed()
-        found = probed | self.ended
-        return RecordedTables(pieces, {name: found[name] if name in found else table(name, []) for name in TABLES})
+        frames = probed | self.ended
+        return RecordedTables(pieces, {name: frames[name] if name in frames else table(name, []) for name in TABLES})
 
     @staticmethod
     def _in_memory(probed: ProbedRows) -> Frames:

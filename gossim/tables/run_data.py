@@ -55,11 +55,11 @@ class RunData:
             table: The name of the table.
             columns: The names of the columns; by default all.
         """
-        held: pd.DataFrame | StoredTable = vars(self)[table]
-        if isinstance(held, StoredTable):
-            yield from held.pieces(columns)
+        stored: pd.DataFrame | StoredTable = vars(self)[table]
+        if isinstance(stored, StoredTable):
+            yield from stored.pieces(columns)
         else:
-            yield held if columns is None else held[list(columns)]
+            yield stored if columns is None else stored[list(columns)]
 
     def pieces_of_run(
         self, table: str, arm: str, seed: int, columns: Sequence[str] | None = None
@@ -73,15 +73,15 @@ class RunData:
             columns: The names of the columns; all if None.
         """
         wanted = None if columns is None else list(dict.fromkeys(["arm", "seed", *columns]))
-        held = vars(self)[table]
-        for piece in held.pieces(wanted, arm) if isinstance(held, StoredTable) else self.pieces(table, wanted):
-            own = piece[(piece["arm"] == arm) & (piece["seed"] == seed)]
-            yield own if columns is None else own[list(columns)]
+        stored = vars(self)[table]
+        for piece in stored.pieces(wanted, arm) if isinstance(stored, StoredTable) else self.pieces(table, wanted):
+            rows = piece[(piece["arm"] == arm) & (piece["seed"] == seed)]
+            yield rows if columns is None else rows[list(columns)]
 
     def of_run(self, table: str, arm: str, seed: int, columns: Sequence[str] | None = None) -> pd.DataFrame:
         """Return the rows of a table for one arm with one seed."""
-        own = list(self.pieces_of_run(table, arm, seed, columns))
-        return own[0] if len(own) == 1 else pd.concat(own, ignore_index=True)
+        pieces = list(self.pieces_of_run(table, arm, seed, columns))
+        return pieces[0] if len(pieces) == 1 else pd.concat(pieces, ignore_index=True)
 
     @property
     def is_empty(self) -> bool:
@@ -118,10 +118,10 @@ class Table:
     def __get__(self, run: RunData | None, owner: type | None = None) -> Any:
         if run is None:
             return self
-        held: pd.DataFrame | StoredTable = vars(run)[self.name]
-        if isinstance(held, StoredTable):
-            held = vars(run)[self.name] = held.frame()
-        return held
+        stored: pd.DataFrame | StoredTable = vars(run)[self.name]
+        if isinstance(stored, StoredTable):
+            stored = vars(run)[self.name] = stored.frame()
+        return stored
 
     def __set__(self, run: RunData, value: pd.DataFrame | StoredTable) -> None:
         vars(run)[self.name] = value

@@ -39,13 +39,13 @@ Tables = Mapping[str, Iterable[pd.DataFrame]]
 TRIALS = "trials"
 """The folder with the trial runs of `gossim tune`, which exists before the final run."""
 
-LOOKS, PAUSE_S = 20, 0.05
+LOOKS, RETRY_PAUSE_S = 20, 0.05
 """How often, and with which pause, reading is repeated if tables and manifest do not belong together because they are
 being replaced.
 """
 
 
-Read = Mapping[str, tuple[pd.DataFrame | StoredTable, int]]
+MarkedTables = Mapping[str, tuple[pd.DataFrame | StoredTable, int]]
 """The tables of a run by name, each with its mark, as `read_table` returns them."""
 
 SCENARIO = "scenario.yaml"
@@ -88,8 +88,8 @@ class RunDirectory:
     def reject_run_file(cls, path: Path) -> None:
         """Raise InputError if writing to `path` would replace a file of a run, or a device."""
         reject_special_file(path)
-        own = {"manifest.json", "scenario.yaml", *(f"{name}.parquet" for name in TABLES)}
-        if path.name in own and cls(path.resolve().parent)._status():
+        run_files = {"manifest.json", "scenario.yaml", *(f"{name}.parquet" for name in TABLES)}
+        if path.name in run_files and cls(path.resolve().parent)._status():
             raise InputError(f"--out {path}: is a file of a run's own; choose another")
 
     def compared_with(self, name: str) -> Path:
@@ -112,20 +112,20 @@ class RunDirectory:
     def own(self, name: str) -> Path:
         """Return the path of a file. Raises InputError if it leads out of the directory, or is not a file."""
         path = self.path / name
-        if not self._is_own(path):
+        if not self._is_inside(path):
             raise InputError(f"{path}: is not a file of this directory, and is not followed out of it")
         return path
 
-    def _is_own(self, path: Path) -> bool:
+    def _is_inside(self, path: Path) -> bool:
         """Return whether `path` is a file in this directory, or does not exist."""
         with path_errors(self.path):
             try:
-                found = path.resolve(strict=True)
+                resolved = path.resolve(strict=True)
             except FileNotFoundError:
                 return not path.is_symlink()
             except RuntimeError:  # a circle of links
                 return False
-            return found.is_relative_to(self.path.resolve()) and stat.S_ISREG(found.stat().st_mode)
+            return resolved.is_relative_to(self.path.resolve()) and stat.S_ISREG(resolved.stat().st_mode)
 
     def _status(self) -> str | None:
         """Return the status in the manifest, or None without a manifest."""
@@ -136,7 +136,7 @@ class RunDirectory:
         """Return the path of manifest.json, or None if it leads out of the directory or cannot be read."""
         path = self.path / "manifest.json"
         try:
-            return path if self._is_own(path) else None
+            return path if self._is_inside(path) else None
         except InputError:
             return None
 
@@ -173,18 +173,18 @@ class RunDirectory:
             return
         if not self.path.is_dir():
             raise InputError(f"{self.path}: is not a directory; choose another with --out")
-        if self._status() is None and self._others():
+        if self._status() is None and self._has_other_files():
             raise InputError(f"{self.path}: holds other files and no run; choose another directory with --out")
         if (self.path / LOCK).exists():
             with self.reserved():
                 pass
         reject_symlinks(self.figures)
 
-    def _others(self) -> bool:
+    def _has_other_files(self) -> bool:
         """Return whether there is anything but the remains of a killed gossim."""
         with path_errors(self.path):
-            left = {self.path / LOCK, self.path / TRIALS, *drafts(self.path)}
-            return any(path not in left for path in self.path.iterdir())
+            leftovers = {self.path / LOCK, self.path / TRIALS, *drafts(self.path)}
+            return any(path not in leftovers for path in self.path.iterdir())
 
     def begin(self, scenario: Scenario, manifest: Mapping[str, Any]) -> None:
         """Prepare the directory for a new run, and delete what an earlier one left. Raises InputError.
@@ -251,15 +251,17 @@ class RunDirectory:
         Returns:
             The digests of the scenario and the tables, which the manifest has as `files`.
         """
-        ended = manifest["status"] != "running"  # until then, the tables can be rebuilt from the parts
-        with ExitStack() as places:  # the files are replaced in reverse order
-            last = places.enter_context(atomic_path(self.path / "manifest.json", self.lasting))
+        finished = manifest["status"] != "running"  # until then, the tables can be rebuilt from the parts
+        with ExitStack() as replacements:  # the files are replaced in reverse order
+            temporary_manifest = replacements.enter_context(atomic_path(self.path / "manifest.json", self.lasting))
             files = {SCENARIO: digest(self.path / SCENARIO)}
             for name in tables:
-                draft = places.enter_context(atomic_path(self.path / f"{name}.parquet", self.lasting and ended))
-                parquet.write_table(tables[name], draft, manifest["recorded"])
-                files[f"{name}.parquet"] = digest(draft)
-            last.write_text(_json({**manifest, "files": files}), encoding="utf-8", newline="\n")
+                temporary = replacements.enter_context(
+                    atomic_path(self.path / f"{name}.parquet", self.lasting and finished)
+                )
+                parquet.write_table(tables[name], temporary, manifest["recorded"])
+                files[f"{name}.parquet"] = digest(temporary)
+            temporary_manifest.write_text(_json({**manifest, "files": files}), encoding="utf-8", newline="\n")
         return files
 
     def table(self, name: str) -> pd.DataFrame | StoredTable:
@@ -284,33 +286,35 @@ class RunDirectory:
         With `imports`, your own algorithms that its scenario names are imported. The files that it names are not
         opened. A file that another run wrote, or a person, causes a warning.
         """
-        for look in range(LOOKS):
-            if look:
-                time.sleep(PAUSE_S)
+        for attempt in range(LOOKS):
+            if attempt:
+                time.sleep(RETRY_PAUSE_S)
             manifest = self.manifest()
-            begun = manifest.get("recorded", parquet.UNKNOWN)
-            if begun is None:
+            recorded = manifest.get("recorded", parquet.UNKNOWN)
+            if recorded is None:
                 continue
-            if begun == 0 and not manifest["runs"]:
+            if recorded == 0 and not manifest["runs"]:
                 return self._checked(manifest, {name: table(name, []) for name in TABLES}, imports)
             try:
                 tables = {
-                    name: parquet.read_table(name, self.own(f"{name}.parquet"), manifests.may_lack(manifest, name))
+                    name: parquet.read_table(
+                        name, self.own(f"{name}.parquet"), manifests.may_be_missing(manifest, name)
+                    )
                     for name in TABLES
                 }
             except InputError as error:
                 raise InputError(f"{self.path}: {error}") from None
-            if (found := of_one_moment(manifest, tables)) is None:
+            if (consistent := consistent_tables(manifest, tables)) is None:
                 continue
-            strange = foreign_files(self.path, manifest, tables)
-            if strange and look < LOOKS - 1 and self._may_change(manifest):
+            changed = modified_files(self.path, manifest, tables)
+            if changed and attempt < LOOKS - 1 and self._may_change(manifest):
                 continue
-            data = self._checked(manifest, found, imports)
-            if strange:
+            data = self._checked(manifest, consistent, imports)
+            if changed:
                 rule = "is not as this run wrote it; if another run wrote it, these results are not of one run"
-                log_warnings([f"{self.path}: {', '.join(strange)} {rule}"])
+                log_warnings([f"{self.path}: {', '.join(changed)} {rule}"])
             return data
-        if begun is None:
+        if recorded is None:
             raise InputError(f"{self.path}: the run was stopped before it recorded anything; run it again")
         raise InputError(f"{self.path}: cannot be read: its tables are older than manifest.json; run it again")
 
@@ -323,8 +327,8 @@ class RunDirectory:
         path = self.own(SCENARIO)
         with trust.trusting(trust.Trust(imports=imports, files=False)):
             scenario = load(path)
-        if strangers := manifests.strangers(manifest, scenario.arms, scenario.seeds):
-            raise InputError(f"{self.path}: manifest.json does not fit scenario.yaml: there is no {strangers[0]}")
+        if unknown := manifests.unknown_tasks(manifest, scenario.arms, scenario.seeds):
+            raise InputError(f"{self.path}: manifest.json does not fit scenario.yaml: there is no {unknown[0]}")
         try:
             tables["probes"] = _with_metrics(tables["probes"], scenario.metric_columns)
             data = RunData(scenario=scenario, manifest=manifest, **tables)
@@ -360,7 +364,7 @@ def digest(path: Path) -> str:
         return hashlib.sha256(file.read()).hexdigest()
 
 
-def foreign_files(folder: Path, manifest: Mapping[str, Any], tables: Read) -> list[str]:
+def modified_files(folder: Path, manifest: Mapping[str, Any], tables: MarkedTables) -> list[str]:
     """Return the files in `folder` that are not those of the manifest, because another run wrote them, or a person.
 
     After a kill, tables may be newer than the manifest, and are then not compared. Neither are the files of earlier
@@ -373,7 +377,7 @@ def foreign_files(folder: Path, manifest: Mapping[str, Any], tables: Read) -> li
     return [name for name in compared if (folder / name).is_file() and digest(folder / name) != written[name]]
 
 
-def of_one_moment(manifest: Mapping[str, Any], tables: Read) -> dict[str, Any] | None:
+def consistent_tables(manifest: Mapping[str, Any], tables: MarkedTables) -> dict[str, Any] | None:
     """Return the tables with only the rows that the manifest describes, or None if a table lacks some.
 
     The manifest is written last. So tables may be longer, if they are read before that, or after a kill in between.
@@ -381,10 +385,10 @@ def of_one_moment(manifest: Mapping[str, Any], tables: Read) -> dict[str, Any] |
     recorded = manifest.get("recorded", parquet.UNKNOWN)
     if any(mark not in (parquet.UNKNOWN, recorded) and mark < recorded for _, mark in tables.values()):
         return None
-    of = {(entry["arm"], entry["seed"]) for entry in manifest["runs"][:recorded]}
+    tasks = {(entry["arm"], entry["seed"]) for entry in manifest["runs"][:recorded]}
     newer = {name for name, (_, mark) in tables.items() if recorded != parquet.UNKNOWN and mark > recorded}
-    return {name: _only(held, of) if name in newer else held for name, (held, _) in tables.items()}
+    return {name: _only(rows, tasks) if name in newer else rows for name, (rows, _) in tables.items()}
 
 
-def _only(held: pd.DataFrame | StoredTable, runs: set[tuple[str, int]]) -> pd.DataFrame | StoredTable:
-    return held.only(runs) if isinstance(held, StoredTable) else rows_of_runs(held, runs)
+def _only(rows: pd.DataFrame | StoredTable, runs: set[tuple[str, int]]) -> pd.DataFrame | StoredTable:
+    return rows.only(runs) if isinstance(rows, StoredTable) else rows_of_runs(rows, runs)

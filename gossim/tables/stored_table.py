@@ -22,7 +22,7 @@ MEASURED = ("time_s", "start_s", "end_s", "busy_s", "waiting_s", "computing_s", 
 WEIGHTS = ("alpha", "alpha_sum", "alpha_in_flight", "alpha_lost")
 """Columns that may be empty, and are never infinite."""
 
-LARGEST_MEASURED = 1e200
+MAX_MEASURED = 1e200
 """The largest number in these columns. Numbers in a scenario are at most 1e100, and figures and traces multiply them.
 """
 
@@ -48,9 +48,9 @@ class StoredTable:
 
     def only(self, runs: Collection[tuple[str, int]]) -> StoredTable:
         """Return the same table with only the rows of these arms and seeds."""
-        same = copy(self)  # shares the open file
-        same.runs = runs
-        return same
+        filtered = copy(self)  # shares the open file
+        filtered.runs = runs
+        return filtered
 
     def pieces(self, columns: Sequence[str] | None = None, arm: str | None = None) -> Iterator[pd.DataFrame]:
         """Yield some thousand rows at a time, with all columns or with these. Pieces without `arm` may be left out.
@@ -65,7 +65,11 @@ class StoredTable:
         try:
             file = pq.ParquetFile(self._file)
             arms = (file.metadata.row_group(group).column(0).statistics for group in range(file.num_row_groups))
-            groups = [n for n, of in enumerate(arms) if not (arm and of and of.has_min_max) or of.min <= arm <= of.max]
+            groups = [
+                n
+                for n, stats in enumerate(arms)
+                if not (arm and stats and stats.has_min_max) or stats.min <= arm <= stats.max
+            ]
             for batch in file.iter_batches(PIECE_ROWS, groups or [0], wanted, use_threads=False):
                 frame = pa.Table.from_batches([batch]).to_pandas(use_threads=False)
                 frame.attrs = {}
@@ -106,7 +110,7 @@ def with_all_columns(name: str, frame: pd.DataFrame) -> pd.DataFrame:
         frame = frame.assign(**dict.fromkeys(missing)).astype(missing)[[column.name for column in columns]]
     if list(frame.columns) != [column.name for column in columns]:
         raise InputError(f"{name}.parquet does not have the columns that this gossim writes")
-    for problem in _ill_typed(name, frame):
+    for problem in _invalid_values(name, frame):
         raise InputError(f"{name}.parquet is damaged: {problem}")
     return frame
 
@@ -118,16 +122,16 @@ def _dtype_name(values: pd.Series) -> str:
     return str(values.dtype)
 
 
-def _ill_typed(name: str, frame: pd.DataFrame) -> Iterator[str]:
+def _invalid_values(name: str, frame: pd.DataFrame) -> Iterator[str]:
     for column in columns_of(name, frame.columns):
         values = frame[column.name]
         if _dtype_name(values) != column.dtype:
             yield f"{column.name} is of type {_dtype_name(values)}, and must be {column.dtype}"
         elif column.dtype == "str" and values.isna().any():
             yield f"{column.name} is empty in some rows"
-        elif column.name in MEASURED and not (np.abs(values.to_numpy()) <= LARGEST_MEASURED).all():
+        elif column.name in MEASURED and not (np.abs(values.to_numpy()) <= MAX_MEASURED).all():
             yield f"{column.name} is not a finite number in some rows, or one that no clock shows"
-        elif column.name in WEIGHTS and (np.abs(values.to_numpy()) > LARGEST_MEASURED).any():
+        elif column.name in WEIGHTS and (np.abs(values.to_numpy()) > MAX_MEASURED).any():
             yield f"{column.name} is infinite in some rows"
         elif column.name in MEASURED and (values < 0).any():
             yield f"{column.name} is negative in some rows"

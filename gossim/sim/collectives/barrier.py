@@ -13,7 +13,7 @@ from ...errors import RunError, format_workers
 from ..core.clock import Clock
 from ..state.context import Context
 from ..state.protocols import Member
-from .base import Averaging, Brought, mean_row, share_weights
+from .base import Averaging, Contribution, mean_row, share_weights
 from .timing import CollectiveRun
 
 
@@ -47,7 +47,7 @@ class AllReduceRound:
         self.joining: dict[Member, simpy.Event] = {}
         self.weighted = False
         self.closed, self.done = clock.event(), clock.event()
-        self.timed = self.closing = False
+        self.timer_started = self.closing = False
         self._last: list[Member] = []  # members that arrived at the last tick
         self._latest = -1
 
@@ -59,7 +59,7 @@ class AllReduceRound:
         self._last.append(worker)
         self.weighted = weighted
 
-    def came_now(self) -> list[Member]:
+    def arrived_now(self) -> list[Member]:
         """Return the workers that have arrived at this very tick, in the order of their numbers."""
         last = self._last if self._latest == self.clock.now else []
         return sorted((worker for worker in last if worker in self.arrived), key=lambda worker: worker.index)
@@ -97,7 +97,7 @@ class Membership(Averaging):
         self.awaited[worker] = None
         self.joining[worker] = event = self.context.clock.event()
         self._joined[worker] = self.context.clock.now
-        self._found()
+        self._elect_if_orphaned()
         self._close_if_complete()
         return event
 
@@ -114,29 +114,29 @@ class Membership(Averaging):
         row = self.round.arrived.pop(worker, None)
         if row is not None and not self.round.closed.triggered:  # otherwise it was given back
             self.context.program.rows.release(row)
-        self._found()
+        self._elect_if_orphaned()
         self._close_if_complete()
 
     def _is_orphaned(self) -> bool:
         return bool(self.joining) and not self.settled and not self.round.closed.triggered
 
-    def _found(self) -> None:
+    def _elect_if_orphaned(self) -> None:
         """Let the first joining worker continue with what it has, if all workers that it could ask are gone.
 
         If several were first, one is drawn at the end of this instant.
         """
         if self._is_orphaned():
-            self.context.clock.at_deadline(0, self._found_by_lot)
+            self.context.clock.at_deadline(0, self._elect_leader)
 
-    def _found_by_lot(self) -> None:
+    def _elect_leader(self) -> None:
         if self._is_orphaned():
             earliest = min(self._joined[worker] for worker in self.joining)
             tied = [worker for worker in self.joining if self._joined[worker] == earliest]
             first, *_ = self.context.ties.shuffled(sorted(tied, key=lambda worker: worker.index))
             first.begin_alone()
-            self._settle(first, self.joining.pop(first))
+            self._admit(first, self.joining.pop(first))
 
-    def _settle(self, worker: Member, joined: simpy.Event) -> None:
+    def _admit(self, worker: Member, joined: simpy.Event) -> None:
         self.settled[worker] = None
         worker.takes_part = True
         joined.succeed()
@@ -181,117 +181,119 @@ class AllReduceMean(Membership):
         self.round.entered[worker] = None
         return self.round
 
-    def bring(self, now: AllReduceRound, worker: Member, brought: Brought) -> simpy.Event:
+    def bring(self, round_: AllReduceRound, worker: Member, contribution: Contribution) -> simpy.Event:
         """Note what `worker` brings. A row that comes after the round has closed is not used."""
-        row, weighted, size_bytes, meanwhile = brought
-        if now.closed.triggered:
-            self._too_late(now, worker, row, meanwhile)
-            if now.weighted and now.done.triggered:
-                self._take(worker, cast(int, now.done.value))
-            return now.done
+        row, weighted, size_bytes, meanwhile = contribution
+        if round_.closed.triggered:
+            self._too_late(round_, worker, row, meanwhile)
+            if round_.weighted and round_.done.triggered:
+                self._adopt_mean(worker, cast(int, round_.done.value))
+            return round_.done
         if meanwhile:
-            now.meanwhile[worker] = None
+            round_.meanwhile[worker] = None
         else:
             worker.activity.enter("waiting")
-        now.size_bytes = size_bytes
+        round_.size_bytes = size_bytes
         worker.drafts.pop(row, None)
-        now.bring(worker, row, weighted)
-        if self.timeout_s is not None and not now.timed:
-            now.timed = True
-            self.context.clock.at_deadline(self.timeout_s, lambda: self._time_is_up(now))
+        round_.bring(worker, row, weighted)
+        if self.timeout_s is not None and not round_.timer_started:
+            round_.timer_started = True
+            self.context.clock.at_deadline(self.timeout_s, lambda: self._on_timeout(round_))
         self._close_if_complete()
-        return now.done
+        return round_.done
 
-    def wait_for(self, now: AllReduceRound, worker: Member) -> simpy.Event:
-        self._overlapped_until_now(now, worker)
-        now.meanwhile.pop(worker, None)
-        if not now.done.triggered:
-            worker.activity.enter("sending" if now.closed.triggered else "waiting")
-        return now.done
+    def wait_for(self, round_: AllReduceRound, worker: Member) -> simpy.Event:
+        self._record_overlap(round_, worker)
+        round_.meanwhile.pop(worker, None)
+        if not round_.done.triggered:
+            worker.activity.enter("sending" if round_.closed.triggered else "waiting")
+        return round_.done
 
-    def _overlapped_until_now(self, now: AllReduceRound, worker: Member) -> None:
+    def _record_overlap(self, round_: AllReduceRound, worker: Member) -> None:
         """Record that the collective was running while `worker` computed."""
-        if worker in now.meanwhile and now.closed.triggered:
-            size_bytes = self.context.message_bytes if now.size_bytes is None else now.size_bytes
+        if worker in round_.meanwhile and round_.closed.triggered:
+            size_bytes = self.context.message_bytes if round_.size_bytes is None else round_.size_bytes
             self.context.timeline.add(
-                worker.index, "message", now.closed_at, self.context.clock.now, size_bytes=size_bytes
+                worker.index, "message", round_.closed_at, self.context.clock.now, size_bytes=size_bytes
             )
 
-    def _too_late(self, now: AllReduceRound, worker: Member, row: int, meanwhile: bool = False) -> None:
-        now.late[worker] = None
+    def _too_late(self, round_: AllReduceRound, worker: Member, row: int, meanwhile: bool = False) -> None:
+        round_.late[worker] = None
         worker.give_back(row)
         if not meanwhile:
             worker.activity.enter("sending")
 
-    def _surplus(self, now: AllReduceRound) -> int:
+    def _surplus(self, round_: AllReduceRound) -> int:
         """Return how many workers more than needed have arrived; negative if some are missing."""
-        return len(now.arrived) + len(self.joining) - (len(self.awaited) - self.backup)
+        return len(round_.arrived) + len(self.joining) - (len(self.awaited) - self.backup)
 
     def _close_if_complete(self) -> None:
-        now = self.round
-        if now.closed.triggered:
+        round_ = self.round
+        if round_.closed.triggered:
             return
-        if now.arrived and self._surplus(now) >= 0:
+        if round_.arrived and self._surplus(round_) >= 0:
             if not self.backup:
-                self._close(now)
-            elif not now.closing:  # others that arrive at this tick have the same right to be in time
-                now.closing = True
-                self.context.clock.at_deadline(0, lambda: self._close_by_lot(now))
-        elif self.timeout_s is None and now.arrived and self._only_the_gone_are_missing(now):
-            waiting, missing = (format_workers(worker.index for worker in some) for some in (now.arrived, self.gone))
+                self._close(round_)
+            elif not round_.closing:  # others that arrive at this tick have the same right to be in time
+                round_.closing = True
+                self.context.clock.at_deadline(0, lambda: self._close_with_tie_break(round_))
+        elif self.timeout_s is None and round_.arrived and self._only_permanent_failures_missing(round_):
+            waiting, missing = (
+                format_workers(worker.index for worker in workers) for workers in (round_.arrived, self.gone)
+            )
             raise RunError(
-                f"at {self.context.clock.now_s:g} s {waiting} wait{'s' * (len(now.arrived) == 1)} for {missing}, "
+                f"at {self.context.clock.now_s:g} s {waiting} wait{'s' * (len(round_.arrived) == 1)} for {missing}, "
                 "down for good: give the algorithm a timeout_s after which a round goes on without"
             )
 
-    def _close_by_lot(self, now: AllReduceRound) -> None:
+    def _close_with_tie_break(self, round_: AllReduceRound) -> None:
         """Close the round, for which enough workers have arrived at this tick. If there are too many, some of the last
         are dropped at random.
         """
-        now.closing = False
-        if now.closed.triggered or not now.arrived or self._surplus(now) < 0:
+        round_.closing = False
+        if round_.closed.triggered or not round_.arrived or self._surplus(round_) < 0:
             return  # the round timed out, or a worker that had arrived has failed
-        self._drop_by_lot(now, self._surplus(now))
-        self._close(now)
+        self._drop_random_arrivals(round_, self._surplus(round_))
+        self._close(round_)
 
-    def _drop_by_lot(self, now: AllReduceRound, surplus: int) -> None:
+    def _drop_random_arrivals(self, round_: AllReduceRound, surplus: int) -> None:
         """Drop `surplus` random workers of those that arrived at this tick. At least one of all arrived workers is
         left.
         """
-        tied = now.came_now()
+        tied = round_.arrived_now()
         if surplus <= 0 or not tied:
             return
-        surplus = min(surplus, len(tied), len(now.arrived) - 1)
+        surplus = min(surplus, len(tied), len(round_.arrived) - 1)
         for worker in self.context.ties.shuffled(tied)[:surplus]:
-            self._too_late(now, worker, now.arrived.pop(worker))
+            self._too_late(round_, worker, round_.arrived.pop(worker))
 
-    def _only_the_gone_are_missing(self, now: AllReduceRound) -> bool:
-        return bool(self.gone) and len(now.arrived) + len(self.joining) + len(self.gone) == len(self.awaited)
+    def _only_permanent_failures_missing(self, round_: AllReduceRound) -> bool:
+        return bool(self.gone) and len(round_.arrived) + len(self.joining) + len(self.gone) == len(self.awaited)
 
-    def _time_is_up(self, now: AllReduceRound) -> None:
-        if now.closed.triggered:
+    def _on_timeout(self, round_: AllReduceRound) -> None:
+        if round_.closed.triggered:
             return
-        if not now.arrived:  # all that had arrived have failed; the next arrival starts the timeout again
-            now.timed = False
+        if not round_.arrived:  # all that had arrived have failed; the next arrival starts the timeout again
+            round_.timer_started = False
             return
-        self._drop_by_lot(now, self._surplus(now))
+        self._drop_random_arrivals(round_, self._surplus(round_))
         for worker in [worker for worker in self.awaited if not worker.up]:
             del self.awaited[worker]
-        self._close(now)
+        self._close(round_)
 
-    def _close(self, now: AllReduceRound) -> None:
-        arrived = sorted(now.arrived, key=lambda worker: worker.index)
-        now.closed_at = self.context.clock.now
+    def _close(self, round_: AllReduceRound) -> None:
+        arrived = sorted(round_.arrived, key=lambda worker: worker.index)
+        round_.closed_at = self.context.clock.now
         for worker in arrived:
-            if worker not in now.meanwhile:
+            if worker not in round_.meanwhile:
                 worker.activity.enter("sending")
-        mean = mean_row(self.context, now.arrived, now.weighted, self.decode)
-        now.closed.succeed()
-        now.joining, self.joining = self.joining, {}
-        for worker in now.joining:
+        mean = mean_row(self.context, round_.arrived, round_.weighted, self.decode)
+        round_.closed.succeed()
+        round_.joining, self.joining = self.joining, {}
+        for worker in round_.joining:
             worker.take_over(arrived[0])
-        members = sorted(worker.index for worker in (*now.entered, *now.joining))
-        then_s = self.collective.bring_in([worker.index for worker in now.joining], arrived[0].index)
+        members = sorted(worker.index for worker in (*round_.entered, *round_.joining))
+        then_s = self.collective.transfer_state([worker.index for worker in round_.joining], arrived[0].index)
         self._run(members, then_s, mean)
 
     def _run(self, members: list[int], then_s: Callable[[], float], mean: int) -> None:
@@ -299,32 +301,32 @@ class AllReduceMean(Membership):
         self.collective.begin(members, lambda: self._finish(mean), self.round.size_bytes, then_s=then_s, mean=mean)
 
     def _finish(self, mean: int) -> None:
-        now, self.round = self.round, AllReduceRound(self.context.clock, self.round.number + 1)
-        for worker in now.meanwhile:
-            self._overlapped_until_now(now, worker)
-        now.meanwhile = {}
+        round_, self.round = self.round, AllReduceRound(self.context.clock, self.round.number + 1)
+        for worker in round_.meanwhile:
+            self._record_overlap(round_, worker)
+        round_.meanwhile = {}
         rows = self.context.program.rows
-        rows.hold(mean, len(now.entered) + len(now.joining))
-        for worker in now.entered:
+        rows.hold(mean, len(round_.entered) + len(round_.joining))
+        for worker in round_.entered:
             worker.drafts[mean] = None
-        if now.weighted:
-            self._give(now, mean)
-        for worker, joined in now.joining.items():
+        if round_.weighted:
+            self._distribute(round_, mean)
+        for worker, joined in round_.joining.items():
             worker.drafts[mean] = None
             worker.step(mean, own=False)
-            self._settle(worker, joined)
+            self._admit(worker, joined)
         rows.release(mean)
-        now.done.succeed(mean)
-        now.forget()
-        self._found()
+        round_.done.succeed(mean)
+        round_.forget()
+        self._elect_if_orphaned()
 
-    def _give(self, now: AllReduceRound, mean: int) -> None:
+    def _distribute(self, round_: AllReduceRound, mean: int) -> None:
         """Give the mean of a weighted round to the waiting members, and the mean α to those that were in time."""
-        for worker in now.entered:
-            if worker in now.arrived or worker in now.late:
-                self._take(worker, mean)
-        share_weights(worker for worker in now.arrived if worker in now.entered)
+        for worker in round_.entered:
+            if worker in round_.arrived or worker in round_.late:
+                self._adopt_mean(worker, mean)
+        share_weights(worker for worker in round_.arrived if worker in round_.entered)
 
-    def _take(self, worker: Member, mean: int) -> None:
+    def _adopt_mean(self, worker: Member, mean: int) -> None:
         worker.combine(worker.row, (1.0, mean))
         worker.drop(mean)

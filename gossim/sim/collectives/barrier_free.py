@@ -12,7 +12,7 @@ from ...cluster.collectives import Collective
 from ..core.clock import Clock
 from ..state.context import Context
 from ..state.protocols import Member
-from .base import Averaging, Brought, mean_row, share_weights
+from .base import Averaging, Contribution, mean_row, share_weights
 from .timing import CollectiveRun, MessageExchange
 
 
@@ -75,57 +75,57 @@ class BarrierFreeMean(Averaging):
 
     def computes(self, worker: Member) -> None:
         """Record that `worker` has begun the last gradient before it arrives."""
-        now = self._rounds[self._entered[worker] - 1]
-        self.context.clock.process(self._take_part(now, worker, worker.spell))
+        round_ = self._rounds[self._entered[worker] - 1]
+        self.context.clock.process(self._take_part(round_, worker, worker.spell))
 
-    def bring(self, now: BarrierFreeRound, worker: Member, brought: Brought) -> simpy.Event:
+    def bring(self, round_: BarrierFreeRound, worker: Member, contribution: Contribution) -> simpy.Event:
         """Record what `worker` brings.
 
         Weights α change when the last member has arrived, and the x of each member when its own part is over.
         """
-        row, weighted, size_bytes, meanwhile = brought
+        row, weighted, size_bytes, meanwhile = contribution
         clock = self.context.clock
         if not meanwhile:
             worker.activity.enter("sending")
-        now.size_bytes = size_bytes
+        round_.size_bytes = size_bytes
         worker.drafts.pop(row, None)
-        now.arrived[worker] = row
+        round_.arrived[worker] = row
         if not self.overlaps:
-            clock.process(self._take_part(now, worker, (clock.now, clock.now)))
-        if len(now.arrived) == len(self.members):
-            now.mean = mean_row(self.context, now.arrived, weighted, self.decode)
-            now.weighted = weighted
+            clock.process(self._take_part(round_, worker, (clock.now, clock.now)))
+        if len(round_.arrived) == len(self.members):
+            round_.mean = mean_row(self.context, round_.arrived, weighted, self.decode)
+            round_.weighted = weighted
             if weighted:
-                share_weights(now.arrived)
-            now.arrived = {}
-            self.context.program.rows.hold(now.mean, len(self.members))
-            self.context.program.rows.release(now.mean)
-            now.complete.succeed()
-        return now.ended[worker]
+                share_weights(round_.arrived)
+            round_.arrived = {}
+            self.context.program.rows.hold(round_.mean, len(self.members))
+            self.context.program.rows.release(round_.mean)
+            round_.complete.succeed()
+        return round_.ended[worker]
 
-    def wait_for(self, now: BarrierFreeRound, worker: Member) -> simpy.Event:
-        if not now.ended[worker].triggered:
+    def wait_for(self, round_: BarrierFreeRound, worker: Member) -> simpy.Event:
+        if not round_.ended[worker].triggered:
             worker.activity.enter("sending")
-        return now.ended[worker]
+        return round_.ended[worker]
 
     def _take_part(
-        self, now: BarrierFreeRound, worker: Member, span: tuple[int, int]
+        self, round_: BarrierFreeRound, worker: Member, span: tuple[int, int]
     ) -> Generator[simpy.Event, Any, None]:
-        clock, (begin, end), place = self.context.clock, span, self.members.index(worker)
-        parts = self.parts if now.size_bytes is None else [Bucket(now.size_bytes, 1.0)]
+        clock, (begin, end), rank = self.context.clock, span, self.members.index(worker)
+        parts = self.parts if round_.size_bytes is None else [Bucket(round_.size_bytes, 1.0)]
         for number, part in enumerate(parts):
             ready = begin + round((end - begin) * part.ready_at)
             if ready > clock.now:
                 yield clock.until(ready)
-            if number not in now.exchanges:
-                now.exchanges[number] = self.collective.exchange(self.numbers, part.size_bytes)
+            if number not in round_.exchanges:
+                round_.exchanges[number] = self.collective.exchange(self.numbers, part.size_bytes)
             since = clock.now
-            yield clock.process(now.exchanges[number].part(place))
+            yield clock.process(round_.exchanges[number].part(rank))
             over = min(clock.now, end)
             self.context.timeline.add(worker.index, "message", since, over, size_bytes=part.size_bytes)
-        yield now.complete
-        worker.drafts[now.mean] = None
-        if now.weighted:
-            worker.combine(worker.row, (1.0, now.mean))
-            worker.drop(now.mean)
-        now.ended[worker].succeed(now.mean)
+        yield round_.complete
+        worker.drafts[round_.mean] = None
+        if round_.weighted:
+            worker.combine(worker.row, (1.0, round_.mean))
+            worker.drop(round_.mean)
+        round_.ended[worker].succeed(round_.mean)

@@ -25,7 +25,7 @@ def share_weights(workers: Iterable[Member]) -> None:
         worker.alpha = total / len(sharing)
 
 
-def mean_row(context: Context, brought: Mapping[Member, int], weighted: bool, decode: Decode | None = None) -> int:
+def mean_row(context: Context, rows: Mapping[Member, int], weighted: bool, decode: Decode | None = None) -> int:
     """Return a new row with the mean of these rows, which are given back.
 
     Args:
@@ -35,23 +35,23 @@ def mean_row(context: Context, brought: Mapping[Member, int], weighted: bool, de
         decode: Changes the mean.
     """
     # In the order of the workers, not of arrival, so that rounding does not depend on who was late.
-    arrived = sorted(brought, key=lambda worker: worker.index)
+    arrived = sorted(rows, key=lambda worker: worker.index)
     program = context.program
     mean = program.rows.allocate()
     weights = [worker.alpha if weighted else worker.counts_for for worker in arrived]
     total = sum(weights)
     # If all weights are 0 in comparison with others, they count the same.
     shares = [float(weight / total) if total else 1 / len(arrived) for weight in weights]
-    terms = [(share, brought[w]) for share, w in zip(shares, arrived, strict=True)]
+    terms = [(share, rows[w]) for share, w in zip(shares, arrived, strict=True)]
     program.combine(mean, terms)
     if decode is not None:
         decode(program, mean, terms)
     for worker in arrived:
-        worker.give_back(brought[worker])
+        worker.give_back(rows[worker])
     return mean
 
 
-class Brought(NamedTuple):
+class Contribution(NamedTuple):
     """What a worker brings to a round; see `Averaging.arrive`."""
 
     row: int
@@ -82,7 +82,7 @@ class Averaging(ABC):
 
     def arrive(
         self,
-        now: Any,
+        round_: Any,
         worker: Member,
         row: int,
         weighted: bool = False,
@@ -106,14 +106,14 @@ class Averaging(ABC):
         Returns:
             An event whose value is the row of the mean. Each worker has to drop it.
         """
-        return self.bring(now, worker, Brought(row, weighted, size_bytes, meanwhile))
+        return self.bring(round_, worker, Contribution(row, weighted, size_bytes, meanwhile))
 
     @abstractmethod
-    def bring(self, now: Any, worker: Member, brought: Brought) -> simpy.Event:
+    def bring(self, round_: Any, worker: Member, contribution: Contribution) -> simpy.Event:
         """Do the work of `arrive`."""
 
     @abstractmethod
-    def wait_for(self, now: Any, worker: Member) -> simpy.Event:
+    def wait_for(self, round_: Any, worker: Member) -> simpy.Event:
         """Wait for the end of a round at which the worker arrived with `meanwhile`. Returns the event of `arrive`."""
 
     def includes(self, worker: Member) -> bool:

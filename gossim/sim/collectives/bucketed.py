@@ -11,7 +11,7 @@ import simpy
 from ...cluster.buckets import Overlap
 from ..state.protocols import Member
 from .barrier import AllReduceMean, AllReduceRound
-from .base import Brought
+from .base import Contribution
 
 
 class OverlappedMean(AllReduceMean):
@@ -23,11 +23,11 @@ class OverlappedMean(AllReduceMean):
     Source: Li et al. 2020, PyTorch Distributed, arXiv:2006.15704, 3.2.3.
     """
 
-    def __init__(self, *args: Any, overlap: Overlap, **more: Any):
-        super().__init__(*args, **more)
+    def __init__(self, *args: Any, overlap: Overlap, **kwargs: Any):
+        super().__init__(*args, **kwargs)
         self.parts = overlap.parts(self.context.message_bytes, self.context.settings.tensor_bytes)
         self._spans: dict[Member, tuple[int, int]] = {}
-        self._under_way: dict[int, int] = {}  # the start of each running bucket, by its number
+        self._running: dict[int, int] = {}  # the start of each running bucket, by its number
         self._done: simpy.Event = self.context.clock.event()  # occurs when the next bucket is done
         self._mean_row = -1
 
@@ -36,51 +36,51 @@ class OverlappedMean(AllReduceMean):
         self._spans[worker] = worker.spell
         if len(self._spans) == len(self.awaited):
             spans, self._spans = self._spans, {}
-            self.context.clock.process(self._go_on(self.round, list(spans.values())))
+            self.context.clock.process(self._run_buckets(self.round, list(spans.values())))
 
-    def bring(self, now: AllReduceRound, worker: Member, brought: Brought) -> simpy.Event:
-        for number in self._under_way:
-            self._overlapped(worker, number)
-        done = super().bring(now, worker, brought)
-        if self._under_way:
+    def bring(self, round_: AllReduceRound, worker: Member, contribution: Contribution) -> simpy.Event:
+        for number in self._running:
+            self._record_bucket_overlap(worker, number)
+        done = super().bring(round_, worker, contribution)
+        if self._running:
             worker.activity.enter("sending")
         return done
 
-    def _go_on(self, now: AllReduceRound, spans: list[tuple[int, int]]) -> Generator[simpy.Event, Any, None]:
+    def _run_buckets(self, round_: AllReduceRound, spans: list[tuple[int, int]]) -> Generator[simpy.Event, Any, None]:
         clock, last = self.context.clock, len(self.parts) - 1
         members = sorted(worker.index for worker in self.awaited)
         for number, part in enumerate(self.parts):
             ready = max(begin + round((end - begin) * part.ready_at) for begin, end in spans)
             if number == last:
-                yield now.closed
+                yield round_.closed
             elif ready > clock.now:
                 yield clock.until(ready)
-            while len(self._under_way) == self.collective.collective.at_once:
+            while len(self._running) == self.collective.collective.at_once:
                 yield self._done
-            self._under_way[number] = clock.now
-            for worker in now.arrived:
+            self._running[number] = clock.now
+            for worker in round_.arrived:
                 worker.activity.enter("sending")
-            over = partial(self._end, now, number)
-            self.collective.begin(members, over, part.size_bytes, len(self._under_way))
-        while self._under_way:
+            over = partial(self._end, round_, number)
+            self.collective.begin(members, over, part.size_bytes, len(self._running))
+        while self._running:
             yield self._done
         self._finish(self._mean_row)
 
-    def _end(self, now: AllReduceRound, number: int) -> None:
+    def _end(self, round_: AllReduceRound, number: int) -> None:
         """Finish a bucket."""
-        if not now.closed.triggered:
+        if not round_.closed.triggered:
             for worker in self.awaited:
-                if worker not in now.arrived:
-                    self._overlapped(worker, number)
-                elif len(self._under_way) == 1:
+                if worker not in round_.arrived:
+                    self._record_bucket_overlap(worker, number)
+                elif len(self._running) == 1:
                     worker.activity.enter("waiting")
-        del self._under_way[number]
+        del self._running[number]
         done, self._done = self._done, self.context.clock.event()
         done.succeed()
 
-    def _overlapped(self, worker: Member, number: int) -> None:
+    def _record_bucket_overlap(self, worker: Member, number: int) -> None:
         """Record the interval in which the bucket was averaged while `worker` computed."""
-        since, size_bytes = self._under_way[number], self.parts[number].size_bytes
+        since, size_bytes = self._running[number], self.parts[number].size_bytes
         self.context.timeline.add(worker.index, "message", since, self.context.clock.now, size_bytes=size_bytes)
 
     def _run(self, members: list[int], then_s: Callable[[], float], mean: int) -> None:

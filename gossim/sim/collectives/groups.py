@@ -60,9 +60,9 @@ class Groups:
         asking, self._asking = self._asking, {}
         if not asking:
             return  # the worker that asked has failed at this very tick
-        least = max(self.workers[number].round for number in asking) - lead if lead is not None else 0
+        min_round = max(self.workers[number].round for number in asking) - lead if lead is not None else 0
         idle = [w.index for w in self.workers if w.takes_part and w.index not in self.of]
-        free = [number for number in idle if number in asking or self.workers[number].round >= least]
+        free = [number for number in idle if number in asking or self.workers[number].round >= min_round]
         drawn = stream(self.context.seed, Purpose.DIVISION, self._divisions).permutation(free).tolist()
         self._divisions += 1
         for start in range(0, len(drawn), size):

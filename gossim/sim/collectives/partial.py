@@ -36,10 +36,10 @@ class PartialMean:
         self.collective = CollectiveRun(context, collective, 0.0)
         self.majority = majority
         self.size_bytes = size_bytes
-        self._brought: dict[Member, list[int]] = {}
+        self._gradients: dict[Member, list[int]] = {}
         self._waiting: dict[Member, simpy.Event] = {}
         self._missed: set[Member] = set()  # members that were computing when a round ended
-        self._under_way = self._due = False
+        self._running = self._due = False
         self._number = 0
 
     def bring(self, worker: Member, row: int) -> simpy.Event:
@@ -48,31 +48,31 @@ class PartialMean:
         Returns an event that occurs when a round has ended since the worker's last visit.
         """
         worker.drafts.pop(row, None)
-        self._brought.setdefault(worker, []).append(row)
+        self._gradients.setdefault(worker, []).append(row)
         ended = self.context.clock.event()
         if worker in self._missed:
             self._missed.remove(worker)
             return ended.succeed()
-        worker.activity.enter("sending" if self._under_way else "waiting")
+        worker.activity.enter("sending" if self._running else "waiting")
         self._waiting[worker] = ended
-        self._look()
+        self._schedule_round()
         return ended
 
-    def _look(self) -> None:
-        if not self._under_way and not self._due:
+    def _schedule_round(self) -> None:
+        if not self._running and not self._due:
             self._due = True
             self.context.clock.at_deadline(0, self._begin)
 
     def _begin(self) -> None:
         self._due = False
-        first = self._first()
-        if first is not None and first not in self._waiting:
+        initiator = self._initiator()
+        if initiator is not None and initiator not in self._waiting:
             return
-        self._under_way = True
+        self._running = True
         for worker in self._waiting:
             worker.activity.enter("sending")
         # In the order of the workers, not of arrival, so that rounding does not depend on who was late.
-        brought = [(worker, row) for worker in self.members for row in self._brought.pop(worker, [])]
+        brought = [(worker, row) for worker in self.members for row in self._gradients.pop(worker, [])]
         program = self.context.program
         mean = program.rows.allocate()
         program.combine(mean, [(1 / len(self.members), row) for _, row in brought])
@@ -82,7 +82,7 @@ class PartialMean:
         members = [worker.index for worker in self.members]
         self.collective.begin(members, lambda: self._end(mean, contributors), self.size_bytes, mean=mean)
 
-    def _first(self) -> Member | None:
+    def _initiator(self) -> Member | None:
         """Return the worker that starts this round, or None if any may."""
         if not self.majority:
             return None
@@ -90,7 +90,7 @@ class PartialMean:
         return self.members[int(drawn)]
 
     def _end(self, mean: int, contributors: Sequence[Member]) -> None:
-        self._under_way = False
+        self._running = False
         self._number += 1
         rows = self.context.program.rows
         rows.hold(mean, len(self.members))

@@ -27,13 +27,13 @@ class AllReduces:
         self.groups = Groups(context, workers, self.new)
         self._partial: PartialMean | None = None
 
-    def among(self, members: tuple[int, ...], collective: Collective, **how: Any) -> Averaging:
+    def among(self, members: tuple[int, ...], collective: Collective, **options: Any) -> Averaging:
         """Return the all-reduce of these workers, the same object for each of them; `how` is what `new` takes."""
-        found = self.by_members.get(members)
-        if found is None:
-            found = self.new(members, collective, **how)
-            self.by_members[members] = found
-        return found
+        allreduce = self.by_members.get(members)
+        if allreduce is None:
+            allreduce = self.new(members, collective, **options)
+            self.by_members[members] = allreduce
+        return allreduce
 
     def new(
         self,
@@ -45,12 +45,12 @@ class AllReduces:
         overlap: Overlap | None = None,
     ) -> Averaging:
         """Return a new all-reduce among these workers."""
-        own = (self.context, [self.workers[number] for number in members], collective)
+        common = (self.context, [self.workers[number] for number in members], collective)
         if not collective.in_front and not self.context.machines:
-            return BarrierFreeMean(*own, reduction_s_per_byte, overlap)
+            return BarrierFreeMean(*common, reduction_s_per_byte, overlap)
         if overlap is not None and not self.context.machines:
-            return OverlappedMean(*own, backup, reduction_s_per_byte, timeout_s, overlap=overlap)
-        return AllReduceMean(*own, backup, reduction_s_per_byte, timeout_s)
+            return OverlappedMean(*common, backup, reduction_s_per_byte, timeout_s, overlap=overlap)
+        return AllReduceMean(*common, backup, reduction_s_per_byte, timeout_s)
 
     def partial(self, collective: Collective, majority: bool, size_bytes: int | None) -> PartialMean:
         """Return the partial all-reduce of all workers."""

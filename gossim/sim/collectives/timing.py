@@ -16,7 +16,7 @@ from ..network.link_sharing import NEVER, Transfer
 from ..network.transport import Average
 from ..state.context import Context
 
-MOST_MEMBERS = 10_000
+MAX_TIMED_MEMBERS = 10_000
 """The most members whose single messages are timed if links differ. For a ring of 10,000, this takes about a second."""
 
 
@@ -25,7 +25,7 @@ class CollectiveRun:
 
     A collective that `sends` has its messages on the simulated network. Any other takes the time of its formula. If
     links differ, this is the time of its messages over the links that they use. Where these are unknown, and among more
-    than MOST_MEMBERS, the formula uses one latency and one bandwidth: those of a ring, the mean latency and the
+    than MAX_TIMED_MEMBERS, the formula uses one latency and one bandwidth: those of a ring, the mean latency and the
     smallest bandwidth. If latency or bandwidth changes meanwhile, the formula does a share of its work in each
     interval: the length of the interval, divided by the time of the whole under its conditions.
 
@@ -41,7 +41,7 @@ class CollectiveRun:
         self.reduction_s_per_byte = reduction_s_per_byte
         self._conditions: tuple[tuple[int, ...], int] = ((), 0)
         self._costs: dict[tuple[int, int], CollectiveCost] = {}  # under these conditions, by the arguments of `cost`
-        self._bringing = 0  # bytes in flight to recovering workers
+        self._state_bytes = 0  # bytes in flight to recovering workers
         self._idle_since: int | None = None
 
     def begin(
@@ -60,20 +60,20 @@ class CollectiveRun:
             finish: Called at the end.
             size_bytes: The size of the vector; by default that of a message.
             at_once: How many are running, this one included. A formula shares the bandwidth among them.
-            then_s: Called when the collective is over, for how many seconds are still to pass. See `bring_in`.
+            then_s: Called when the collective is over, for how many seconds are still to pass. See `transfer_state`.
             mean: The row of the result.
         """
         clock, size = self.context.clock, self.context.message_bytes if size_bytes is None else size_bytes
         cost = self.cost(members, size, at_once)
         self.context.network.count(cost.messages, cost.size_bytes, self._links(members, size))
-        brought, self._bringing = self._bringing, 0
+        extra_bytes, self._state_bytes = self._state_bytes, 0
 
         def ended() -> None:
-            self.context.network.bytes_carried += brought
+            self.context.network.bytes_carried += extra_bytes
             finish()
 
         if len(members) > 1 and (machines := self.context.machines):
-            brought += cost.size_bytes
+            extra_bytes += cost.size_bytes
             machines.average(Average(members, mean, size, isinstance(self.collective, RingGather)), ended)
         elif len(members) > 1 and isinstance(self.collective, RingEvents):
             clock.process(self._ring_of_messages(members, then_s, ended, size))
@@ -90,21 +90,21 @@ class CollectiveRun:
 
             idle_s = self._after_idle_s(len(members))
             if self.context.network.changes:
-                self._go_on(members, size, at_once, 1.0, lambda: clock.after(idle_s + then_s(), over))
+                self._advance_formula(members, size, at_once, 1.0, lambda: clock.after(idle_s + then_s(), over))
             else:
                 clock.after(cost.seconds + idle_s + then_s(), over)
 
-    def _go_on(
+    def _advance_formula(
         self, members: Sequence[int], size_bytes: int, at_once: int, left: float, finish: Callable[[], Any]
     ) -> None:
         """Do the share of a formula's work that is `left`, until the network changes; then continue with the rest."""
-        clock, whole_s = self.context.clock, self.cost(members, size_bytes, at_once).seconds
+        clock, total_s = self.context.clock, self.cost(members, size_bytes, at_once).seconds
         change = self.context.network.next_change(self._nodes(members))
-        if change is None or clock.now + ticks(left * whole_s) <= change:
-            clock.after(left * whole_s, finish)
+        if change is None or clock.now + ticks(left * total_s) <= change:
+            clock.after(left * total_s, finish)
             return
-        left -= (change - clock.now) / PER_SECOND / whole_s
-        clock.at(change, lambda: self._go_on(members, size_bytes, at_once, left, finish))
+        left -= (change - clock.now) / PER_SECOND / total_s
+        clock.at(change, lambda: self._advance_formula(members, size_bytes, at_once, left, finish))
 
     def exchange(self, members: Sequence[int], size_bytes: int) -> MessageExchange:
         """Return an exchange whose messages are sent when each member arrives. All of them are counted now."""
@@ -119,10 +119,10 @@ class CollectiveRun:
         if conditions != self._conditions:
             self._conditions, self._costs = conditions, {}
         if (size_bytes, at_once) not in self._costs:
-            self._costs[size_bytes, at_once] = self._reckoned(members, size_bytes, at_once)
+            self._costs[size_bytes, at_once] = self._compute_cost(members, size_bytes, at_once)
         return self._costs[size_bytes, at_once]
 
-    def bring_in(self, joining: Sequence[int], donor: int) -> Callable[[], float]:
+    def transfer_state(self, joining: Sequence[int], donor: int) -> Callable[[], float]:
         """Count the parameters and the optimizer state that `donor` will send to the recovering workers, one after the
         other.
 
@@ -134,7 +134,7 @@ class CollectiveRun:
         vectors = 1 + (settings.state_vectors if settings else 0)
         size_bytes = vectors * self.context.message_bytes
         network.count(len(joining), size_bytes * len(joining), [(donor, worker, size_bytes) for worker in joining])
-        self._bringing = size_bytes * len(joining)
+        self._state_bytes = size_bytes * len(joining)
         overhead_s = network.settings.message_overhead_s
 
         def takes_s() -> float:
@@ -158,12 +158,12 @@ class CollectiveRun:
         idle = self._idle_since is None or now - self._idle_since > ticks(settings.resend_timeout_s)
         return settings.after_idle_s * self.collective.connections(count) if idle and count > 1 else 0.0
 
-    def _reckoned(self, members: tuple[int, ...], size_bytes: int, at_once: int) -> CollectiveCost:
+    def _compute_cost(self, members: tuple[int, ...], size_bytes: int, at_once: int) -> CollectiveCost:
         count = len(members)
         if count == 1:
             return NOTHING
         cost = self.collective.cost(count, size_bytes, self._link(members, at_once))
-        differs = self.context.network.settings.differs and count <= MOST_MEMBERS
+        differs = self.context.network.settings.differs and count <= MAX_TIMED_MEMBERS
         rounds = self.collective.rounds(count, size_bytes) if differs else None
         return cost if rounds is None else cost._replace(seconds=self._over_links_s(members, rounds))
 
@@ -193,15 +193,15 @@ class CollectiveRun:
     def _exchange(self, members: Sequence[int], size_bytes: int) -> MessageExchange:
         rounds = (self.collective.rounds(len(members), size_bytes) or []) if len(members) > 1 else []
         exchange = MessageExchange(self.context, self._nodes(members), rounds, self.reduction_s_per_byte)
-        for place in range(len(members), len(exchange.nodes)):  # servers are always there
-            self.context.clock.process(exchange.part(place))
+        for rank in range(len(members), len(exchange.nodes)):  # servers are always there
+            self.context.clock.process(exchange.part(rank))
         return exchange
 
     def _messages(
         self, members: Sequence[int], then_s: Callable[[], float], finish: Callable[[], None], size_bytes: int
     ) -> Generator[simpy.Event, Any, None]:
         clock, exchange = self.context.clock, self._exchange(members, size_bytes)
-        yield clock.all_of([clock.process(exchange.part(place)) for place in range(len(members))])
+        yield clock.all_of([clock.process(exchange.part(rank)) for rank in range(len(members))])
         yield clock.wait(then_s())
         finish()
 
@@ -209,24 +209,24 @@ class CollectiveRun:
         self, members: list[int], then_s: Callable[[], float], finish: Callable[[], None], size_bytes: int
     ) -> Generator[simpy.Event, Any, None]:
         clock, count = self.context.clock, len(members)
-        came = [[clock.event() for _ in range(2 * (count - 1))] for _ in members]
+        arrivals = [[clock.event() for _ in range(2 * (count - 1))] for _ in members]
         yield clock.all_of(
-            [clock.process(self._passing_on(members, place, came, size_bytes / count)) for place in range(count)]
+            [clock.process(self._ring_member(members, rank, arrivals, size_bytes / count)) for rank in range(count)]
         )
         reduction_s = (count - 1) / count * size_bytes * self.reduction_s_per_byte
         yield clock.wait(reduction_s + then_s())
         finish()
 
-    def _passing_on(
-        self, members: list[int], place: int, came: list[list[simpy.Event]], chunk_bytes: float
+    def _ring_member(
+        self, members: list[int], rank: int, arrivals: list[list[simpy.Event]], chunk_bytes: float
     ) -> Generator[simpy.Event, Any, None]:
         """In each round, send a chunk on, and wait until the chunk from behind has arrived and the own one has left."""
         clock, network, count = self.context.clock, self.context.network, len(members)
-        following = (place + 1) % count
-        for number, event in enumerate(came[place]):
-            arrives = came[following][number]
+        following = (rank + 1) % count
+        for number, event in enumerate(arrivals[rank]):
+            arrives = arrivals[following][number]
             sent = network.transfer(
-                members[place],
+                members[rank],
                 members[following],
                 chunk_bytes,
                 arrives.succeed,
@@ -256,31 +256,31 @@ class MessageExchange:
         self.nodes = nodes
         self.reduction_s_per_byte = reduction_s_per_byte
         self._sends: list[dict[int, list[Sending]]] = [{} for _ in nodes]
-        self._takes: list[dict[int, list[Sending]]] = [{} for _ in nodes]
-        self._came: dict[tuple[int, int, int], simpy.Event] = {}
+        self._receives: list[dict[int, list[Sending]]] = [{} for _ in nodes]
+        self._arrivals: dict[tuple[int, int, int], simpy.Event] = {}
         self._reached: dict[tuple[int, int], simpy.Event] = {}
-        for number, each in enumerate(rounds):
-            for sending in each:
+        for number, messages in enumerate(rounds):
+            for sending in messages:
                 self._sends[sending.sender].setdefault(number, []).append(sending)
-                self._takes[sending.receiver].setdefault(number, []).append(sending)
+                self._receives[sending.receiver].setdefault(number, []).append(sending)
 
-    def part(self, place: int) -> Generator[simpy.Event, Any, None]:
+    def part(self, rank: int) -> Generator[simpy.Event, Any, None]:
         """Go through the rounds of one place. Use `yield from`, or run it as a process."""
         clock = self.context.clock
-        for number in sorted(self._sends[place].keys() | self._takes[place].keys()):
-            self._at(place, number).succeed()
+        for number in sorted(self._sends[rank].keys() | self._receives[rank].keys()):
+            self._reached_round(rank, number).succeed()
             sent: list[Transfer] = []
-            own = self._sends[place].get(number, [])
-            for sending in own:
+            outgoing = self._sends[rank].get(number, [])
+            for sending in outgoing:
                 if not sending.early:
-                    yield self._at(sending.receiver, number)
+                    yield self._reached_round(sending.receiver, number)
                 sent.append(self._send(sending, number))
             added = 0.0
-            for sending in self._takes[place].get(number, []):
+            for sending in self._receives[rank].get(number, []):
                 yield self._arrival(sending, number)
                 added += sending.adds * sending.size_bytes
             for transfer in sent:
-                yield from self._out(transfer)
+                yield from self._until_sent(transfer)
             if added and self.reduction_s_per_byte:
                 yield clock.wait(added * self.reduction_s_per_byte)
 
@@ -294,7 +294,7 @@ class MessageExchange:
             outlives=True,
         )
 
-    def _out(self, transfer: Transfer) -> Generator[simpy.Event, Any, None]:
+    def _until_sent(self, transfer: Transfer) -> Generator[simpy.Event, Any, None]:
         """Wait until the last byte has left."""
         clock = self.context.clock
         if transfer.leaves == NEVER and not transfer.over:
@@ -304,9 +304,9 @@ class MessageExchange:
         if clock.now < transfer.leaves < NEVER:
             yield clock.until(transfer.leaves)
 
-    def _at(self, place: int, number: int) -> simpy.Event:
+    def _reached_round(self, rank: int, number: int) -> simpy.Event:
         """Return the event that a place has reached a round."""
-        return self._reached.setdefault((place, number), self.context.clock.event())
+        return self._reached.setdefault((rank, number), self.context.clock.event())
 
     def _arrival(self, sending: Sending, number: int) -> simpy.Event:
-        return self._came.setdefault((sending.sender, sending.receiver, number), self.context.clock.event())
+        return self._arrivals.setdefault((sending.sender, sending.receiver, number), self.context.clock.event())

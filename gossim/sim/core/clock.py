@@ -31,7 +31,7 @@ class Clock(simpy.Environment):
         self.ended_tick = -1
         self.ended_node: float = -1
         """At `ended_tick`, the work of all nodes up to this one has ended."""
-        self.to_end: list[Callable[[Any], None]] = [self.end]
+        self.completion_callbacks: list[Callable[[Any], None]] = [self.end]
         """The first callbacks of every `Completion`, created once."""
 
     now: int = property(operator.attrgetter("_now"))  # type: ignore[assignment]  # a method takes three times as long
@@ -66,14 +66,14 @@ class Clock(simpy.Environment):
         """Return an event at a tick, which must not be in the past."""
         return simpy.Timeout(self, tick - self.now)
 
-    def after(self, seconds: float, act: Callable[[], Any]) -> None:
+    def after(self, seconds: float, callback: Callable[[], Any]) -> None:
         """Call `act` after `seconds`."""
-        self.at(self.now + ticks(seconds), act)
+        self.at(self.now + ticks(seconds), callback)
 
-    def at(self, tick: int, act: Callable[..., Any], *arguments: Any) -> None:
+    def at(self, tick: int, callback: Callable[..., Any], *arguments: Any) -> None:
         """Call `act` at a tick, which must not be in the past."""
         assert tick >= self._now
-        event: Any = _Call(act, *arguments)
+        event: Any = _Call(callback, *arguments)
         heappush(self._queue, (tick, simpy.events.NORMAL, next(self._eid), event))
 
     def deadline(self, seconds: float = 0.0) -> simpy.Event:
@@ -83,28 +83,28 @@ class Clock(simpy.Environment):
         """
         return _Last(self, ticks(seconds), _Last.DEADLINE)
 
-    def at_deadline(self, seconds: float, act: Callable[[], Any]) -> None:
+    def at_deadline(self, seconds: float, callback: Callable[[], Any]) -> None:
         """Call `act` at such a deadline."""
-        self.at_last(self.now + ticks(seconds), act)
+        self.at_last(self.now + ticks(seconds), callback)
 
-    def at_last(self, tick: int, act: Callable[[], Any]) -> None:
+    def at_last(self, tick: int, callback: Callable[[], Any]) -> None:
         """Call `act` at a tick, which must not be in the past, in the order of a deadline."""
-        _Last(self, tick - self.now, _Last.DEADLINE, act)
+        _Last(self, tick - self.now, _Last.DEADLINE, callback)
 
     def more_messages(self) -> bool:
         """Return whether more messages may arrive at this tick, before the work that ends at it."""
         return bool(self._queue) and self._queue[0][:2] <= (self._now, simpy.events.NORMAL)
 
-    def after_messages(self, act: Callable[[], Any]) -> None:
+    def after_messages(self, callback: Callable[[], Any]) -> None:
         """Call `act` at this tick, after all messages and before the work that ends at it."""
         event = simpy.Event(self)
         event._ok, event._value = True, None
-        event.callbacks = [lambda _: act()]
+        event.callbacks = [lambda _: callback()]
         self.schedule(event, AFTER_MESSAGES)  # type: ignore[arg-type]
 
-    def after_all(self, time_s: float, act: Callable[[], Any]) -> None:
+    def after_all(self, time_s: float, callback: Callable[[], Any]) -> None:
         """Call `act` at `time_s`, after everything else at that instant, or now if `time_s` is in the past."""
-        _Last(self, max(0, ticks(time_s) - self.now), _Last.AFTER_ALL, act)
+        _Last(self, max(0, ticks(time_s) - self.now), _Last.AFTER_ALL, callback)
 
 
 class _Call(partial[Any]):
@@ -126,7 +126,7 @@ class Completion(simpy.Event):
     def __init__(self, clock: Clock, tick: int, node: int):
         # Like simpy.Timeout, but without SimPy's constructor, because there is one for every few steps of every worker.
         self.env, self.node = clock, node
-        self.callbacks = clock.to_end.copy()
+        self.callbacks = clock.completion_callbacks.copy()
         clock.schedule(self, self.PRIORITY + node, tick - clock.now)  # type: ignore[arg-type]
 
     def come(self) -> None:
@@ -138,10 +138,10 @@ class _Last(simpy.Event):
 
     DEADLINE, AFTER_ALL = 2**61, 2**62
 
-    def __init__(self, clock: Clock, delay: int, priority: int, act: Callable[[], Any] | None = None):
+    def __init__(self, clock: Clock, delay: int, priority: int, callback: Callable[[], Any] | None = None):
         super().__init__(clock)
         self._ok, self._value = True, None
         self.callbacks = [lambda _: clock.ended(math.inf)]
-        if act is not None:
-            self.callbacks.append(lambda _: act())
+        if callback is not None:
+            self.callbacks.append(lambda _: callback())
         clock.schedule(self, priority, delay)  # type: ignore[arg-type]

@@ -20,7 +20,7 @@ class TimeoutWatch:
     def __init__(self, clock: Clock, timeout_s: float):
         self.clock, self.begun, self.every = clock, clock.now, max(1, ticks(timeout_s))
         self.due = -1
-        self._plan(1)
+        self._schedule_check(1)
 
     def next(self) -> simpy.Event:
         """Return the event of the next check."""
@@ -29,15 +29,15 @@ class TimeoutWatch:
 
     def changed(self) -> None:
         """Plan a check at the first multiple that is not in the past."""
-        self._plan(max(1, -(-(self.clock.now - self.begun) // self.every)))
+        self._schedule_check(max(1, -(-(self.clock.now - self.begun) // self.every)))
 
-    def _plan(self, multiple: int) -> None:
+    def _schedule_check(self, multiple: int) -> None:
         tick = self.begun + multiple * self.every
         if tick != self.due:
             self.due = tick
-            self.clock.at_last(tick, self._look)
+            self.clock.at_last(tick, self._check)
 
-    def _look(self) -> None:
+    def _check(self) -> None:
         self.due = -1  # if a worker changes at this tick after the check, there is another check
         if not self.event.triggered:
             self.event.succeed()

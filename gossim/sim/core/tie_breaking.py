@@ -30,7 +30,7 @@ class Ties:
         if len(tied) < 2:
             return list(tied)
         numbers = self._random.random(len(tied))
-        return [tied[place] for place in numbers.argsort(kind="stable")]
+        return [tied[index] for index in numbers.argsort(kind="stable")]
 
 
 class Lottery:
@@ -42,11 +42,11 @@ class Lottery:
         self._entered: list[object] = []
         self._drawn = clock.event()
 
-    def enter(self, player: object) -> simpy.Event:
+    def enter(self, participant: object) -> simpy.Event:
         """Take part in the draw at the end of this instant. The event's value is the one that is drawn."""
         if not self._entered:
             self.clock.at_deadline(0, self._draw)
-        self._entered.append(player)
+        self._entered.append(participant)
         return self._drawn
 
     def _draw(self) -> None:
@@ -96,22 +96,22 @@ class Turns:
             int | None, list[Callable[[], None]]
         ] = {}  # by node; None for requests that were sent at this tick
 
-    def serve(self, node: int, sent: int, act: Callable[[], None]) -> None:
+    def serve(self, node: int, sent: int, callback: Callable[[], None]) -> None:
         """Call `act` when it is its turn, at this tick. It serves a request that was sent at the tick `sent` and has
         reached `node`.
         """
         queue = None if sent == self.clock.now else node
         if queue in self._waiting:
-            self._waiting[queue].append(act)
+            self._waiting[queue].append(callback)
         elif queue is None:
-            self._waiting[queue] = [act]
+            self._waiting[queue] = [callback]
             self.clock.at_deadline(0, lambda: self._serve_all(queue))
         elif self.clock.more_messages():
-            self._waiting[queue] = [act]
+            self._waiting[queue] = [callback]
             self.clock.after_messages(lambda: self._serve_all(queue))
         else:
-            act()
+            callback()
 
     def _serve_all(self, queue: int | None) -> None:
-        for act in self.ties.shuffled(self._waiting.pop(queue)):
-            act()
+        for callback in self.ties.shuffled(self._waiting.pop(queue)):
+            callback()

@@ -48,8 +48,8 @@ class Timeline:
     def columns(self) -> dict[str, Any]:
         """Return the intervals by the fields of `Interval`."""
         rows = sorted(self._rows, key=itemgetter(0, 1))[: self.limit]
-        found = {name: [row[place] for row in rows] for place, name in enumerate(Interval._fields, 2)}
-        return found | {name: [tick / PER_SECOND for tick in found[name]] for name in ("start_s", "end_s")}
+        columns = {name: [row[index] for row in rows] for index, name in enumerate(Interval._fields, 2)}
+        return columns | {name: [tick / PER_SECOND for tick in columns[name]] for name in ("start_s", "end_s")}
 
     @property
     def intervals(self) -> list[Interval]:

@@ -13,7 +13,7 @@ from ...cluster.link_rates import End, LinkRates
 from ...units import PER_SECOND, ticks
 from ..core.clock import Clock
 from .link_sharing import NEVER, Transfer, Unshared
-from .max_min import Others, Share, passages, settle
+from .max_min import OtherShares, Share, passages, settle
 from .traffic import PAIRS
 
 FOREVER = float(NEVER)
@@ -47,7 +47,7 @@ class _Route(NamedTuple):
 
     ends: tuple[End, ...]
     shares: tuple[Share[_Flow], ...]
-    passages: list[tuple[Share[_Flow], Share[_Flow] | Others[_Flow]]]
+    passages: list[tuple[Share[_Flow], Share[_Flow] | OtherShares[_Flow]]]
 
 
 class Fair(Unshared):
@@ -60,7 +60,7 @@ class Fair(Unshared):
     Source: Bertsekas and Gallager 1992, Data Networks, 6.5.2.
     """
 
-    spares_receiver = True
+    loss_frees_downlink = True
 
     def __init__(self, clock: Clock, links: LinkRates, jitters: bool = False, seed: int = 0):
         super().__init__(clock, links, jitters, seed)
@@ -91,7 +91,7 @@ class Fair(Unshared):
             return
         ends, self._begun, passed = route
         for end in ends if self.links.measured else ():
-            self._follow(end)
+            self._track_capacity(end)
         flow = _Flow(transfer, latency_s, arrive, transfer.size_bytes, self._begun)
         for share, others in passed:
             share.flows[flow] = others
@@ -101,7 +101,7 @@ class Fair(Unshared):
         for head in list(sending.flows if sending else ()):
             link = head.transfer.sender, head.transfer.receiver
             first, *waiting = self._connections[link]
-            self._connections[link] = deque([first, *(place for place in waiting if not place[0].over)])
+            self._connections[link] = deque([first, *(entry for entry in waiting if not entry[0].over)])
             if head.transfer.over:
                 self._next(head)
 
@@ -134,14 +134,14 @@ class Fair(Unshared):
         del self._connections[link]
         return ()
 
-    def _follow(self, end: End) -> None:
+    def _track_capacity(self, end: End) -> None:
         """Follow the changing capacity of an end that is about to be used."""
         share = self._at[end]
         if not share.flows:
             share.capacity = self.links.capacity(end)
-        self._plan_change(end, share)
+        self._schedule_capacity_change(end, share)
 
-    def _plan_change(self, end: End, share: Share[_Flow]) -> None:
+    def _schedule_capacity_change(self, end: End, share: Share[_Flow]) -> None:
         """Compute new rates when the capacity of an end in use changes."""
         tick = self.links.over_time(*end).until(self.clock.now)
         if tick is None or end in self._changing:
@@ -151,7 +151,7 @@ class Fair(Unshared):
             self._changing.discard(end)
             if share.flows:
                 share.capacity = self.links.capacity(end)
-                self._plan_change(end, share)
+                self._schedule_capacity_change(end, share)
                 self._share((share,))
 
         self._changing.add(end)
@@ -187,24 +187,24 @@ class Fair(Unshared):
                 return self._crowded.update(dict.fromkeys(shares))
         for flow in self._set_rates(shares):
             flow.due = flow.ends_at
-            self.clock.at(flow.due, self._look, flow, flow.due)
+            self.clock.at(flow.due, self._check, flow, flow.due)
 
     def _share_crowded(self) -> None:
         shares, self._crowded = self._crowded, {}
-        self._plan_together(self._set_rates(shares))
+        self._schedule_together(self._set_rates(shares))
 
-    def _plan_together(self, flows: list[_Flow]) -> None:
+    def _schedule_together(self, flows: list[_Flow]) -> None:
         if (due := min([flow.ends_at for flow in flows], default=NEVER)) < NEVER:
-            self.clock.at(due, self._look_together, flows, due)
+            self.clock.at(due, self._check_together, flows, due)
         for flow in flows:
             flow.due = due
 
-    def _look_together(self, flows: list[_Flow], due: int) -> None:
+    def _check_together(self, flows: list[_Flow], due: int) -> None:
         flows = [flow for flow in flows if flow.due == due and not flow.over]
         ending = [flow for flow in flows if flow.ends_at <= due]
-        self._plan_together([flow for flow in flows if flow.ends_at > due])
+        self._schedule_together([flow for flow in flows if flow.ends_at > due])
         for flow in ending:
-            self._look(flow, due)
+            self._check(flow, due)
 
     def _set_rates(self, shares: Iterable[Share[_Flow]]) -> list[_Flow]:
         """Set new rates for all flows that a change at these ends affects. Returns those to check sooner."""
@@ -212,18 +212,18 @@ class Fair(Unshared):
         for flow, rate in settle(shares):
             left = flow.left - flow.rate * ((now - flow.since) / PER_SECOND)
             flow.left, flow.rate, flow.since = left if left > 0 else 0.0, rate, now
-            lasts = flow.left / rate * PER_SECOND
-            flow.ends_at = ends_at = now + round(lasts) if lasts < FOREVER else NEVER
+            duration = flow.left / rate * PER_SECOND
+            flow.ends_at = ends_at = now + round(duration) if duration < FOREVER else NEVER
             if ends_at < flow.due:
                 sooner.append(flow)
         return sooner
 
-    def _look(self, flow: _Flow, due: int) -> None:
+    def _check(self, flow: _Flow, due: int) -> None:
         """Check a flow when it should end, because it may have slowed down."""
         if flow.over or flow.due != due:
             return
         if flow.ends_at > due:
             flow.due = flow.ends_at
-            self.clock.at(flow.due, self._look, flow, flow.due)
+            self.clock.at(flow.due, self._check, flow, flow.due)
         else:
             self._finish(flow)

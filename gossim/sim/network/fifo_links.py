@@ -16,7 +16,7 @@ from ..core.clock import Clock
 from ..core.tie_breaking import Departures
 from .link_sharing import Transfer, Unshared
 
-TOO_LITTLE = 1e-9
+MIN_FREE_FRACTION = 1e-9
 """A free rate below this share of the capacity is a rounding error, and nothing is sent at it."""
 
 
@@ -36,7 +36,7 @@ class Fifo(Unshared):
     If messages of one size come at random times, each end is an M/D/1 queue.
     """
 
-    spares_receiver = True
+    loss_frees_downlink = True
 
     def __init__(self, clock: Clock, links: LinkRates, jitters: bool = False, seed: int = 0):
         super().__init__(clock, links, jitters, seed)
@@ -68,7 +68,7 @@ class Fifo(Unshared):
             )
             for piece in leaving:
                 clock.at(piece.begins + latency, partial(end.grow, transfer, piece.rate))
-            clock.at(transfer.leaves + latency, lambda: end.all_in(transfer, arrive))
+            clock.at(transfer.leaves + latency, lambda: end.receive_last_byte(transfer, arrive))
         if size:
             queue = self._sending.setdefault(transfer.sender, deque())
             while queue and queue[0][0] <= clock.now:
@@ -82,36 +82,36 @@ class Fifo(Unshared):
         begins, size, links = self.begins(transfer), transfer.size_bytes, self.links
         sender, receiver = transfer.sender, transfer.receiver
         if links.measured and size:
-            found = transfer_pieces([links.over_time("up", sender)], begins, size)
-            transfer.leaves = found[-1].ends
-            return [piece for piece in found if piece.ends > piece.begins]
+            pieces = transfer_pieces([links.over_time("up", sender)], begins, size)
+            transfer.leaves = pieces[-1].ends
+            return [piece for piece in pieces if piece.ends > piece.begins]
         fastest = min(self.rates(sender).up, links.pair(sender, receiver))
         uplinks = links.uplinks(sender, receiver) if size else ()
         if uplinks:
-            some = [(self._reserved(end), latency * (end[0] == "in")) for end in uplinks]
+            shared = [(self._reserved(end), latency * (end[0] == "in")) for end in uplinks]
             if transfer.gone:
-                some = some[:1]
-            found = reserve(begins, size, fastest / PER_SECOND, some)
-            transfer.leaves = found[-1].ends
-            return found
+                shared = shared[:1]
+            pieces = reserve(begins, size, fastest / PER_SECOND, shared)
+            transfer.leaves = pieces[-1].ends
+            return pieces
         transfer.leaves = begins + ticks(size / fastest)
         if transfer.leaves > begins:
             return [Piece(begins, transfer.leaves, size / (transfer.leaves - begins))]
         return []
 
     def _reserved(self, end: End) -> Reservations:
-        found = self._uplinks.get(end)
-        if found is None:
-            found = self._uplinks[end] = Reservations(self.links.capacity(end) / PER_SECOND)
-        found.forget(self.clock.now)
-        return found
+        reservations = self._uplinks.get(end)
+        if reservations is None:
+            reservations = self._uplinks[end] = Reservations(self.links.capacity(end) / PER_SECOND)
+        reservations.forget(self.clock.now)
+        return reservations
 
     def drop(self, sender: int) -> None:
         queue = self._sending.pop(sender, deque())
         for _, transfer in queue:
             if transfer.over and transfer.receiver in self._ends:
                 self._ends[transfer.receiver].stop(transfer)
-        self._sending[sender] = deque(place for place in queue if not place[1].over)
+        self._sending[sender] = deque(entry for entry in queue if not entry[1].over)
 
 
 class _Backlog:
@@ -123,7 +123,7 @@ class _Backlog:
     def __init__(self, clock: Clock, bytes_per_s: StepFunction):
         self.clock = clock
         self.bytes_per_s = bytes_per_s
-        self.coming: dict[Transfer, float] = {}
+        self.incoming_rates: dict[Transfer, float] = {}
         self.bytes = 0.0
         self.since = clock.now
 
@@ -131,17 +131,17 @@ class _Backlog:
         """Receive the first byte; the others follow at this rate."""
         if not transfer.over:
             self._until_now()
-            self.coming[transfer] = rate
+            self.incoming_rates[transfer] = rate
 
     def stop(self, transfer: Transfer) -> None:
         self._until_now()
-        self.coming.pop(transfer, None)
+        self.incoming_rates.pop(transfer, None)
 
-    def all_in(self, transfer: Transfer, arrive: Callable[[], Any]) -> None:
+    def receive_last_byte(self, transfer: Transfer, arrive: Callable[[], Any]) -> None:
         """Receive the last byte, and then call `arrive`."""
         if not transfer.over:
             self._until_now()
-            if not self.coming.pop(transfer, None):
+            if not self.incoming_rates.pop(transfer, None):
                 self.bytes += transfer.size_bytes
             self.clock.at(transfer_pieces([self.bytes_per_s], self.clock.now, self.bytes)[-1].ends, arrive)
 
@@ -149,7 +149,7 @@ class _Backlog:
         now = self.clock.now
         while self.since < now:
             until = min(now, self.bytes_per_s.until(self.since) or now)
-            grows = sum(self.coming.values()) - self.bytes_per_s.at(self.since) / PER_SECOND
+            grows = sum(self.incoming_rates.values()) - self.bytes_per_s.at(self.since) / PER_SECOND
             self.bytes = max(0.0, self.bytes + (until - self.since) * grows)
             self.since = until
 
@@ -168,30 +168,30 @@ class Reservations:
 
     def free(self, tick: int) -> tuple[float, int | None]:
         """Return the free rate at a tick, and until when it holds (None: forever)."""
-        place = bisect.bisect_right(self._from, tick) - 1
-        left = self.capacity - self._reserved[place]
-        until = self._from[place + 1] if place + 1 < len(self._from) else None
-        return (left if left > self.capacity * TOO_LITTLE else 0.0), until
+        index = bisect.bisect_right(self._from, tick) - 1
+        left = self.capacity - self._reserved[index]
+        until = self._from[index + 1] if index + 1 < len(self._from) else None
+        return (left if left > self.capacity * MIN_FREE_FRACTION else 0.0), until
 
-    def take(self, piece: Piece, later: int = 0) -> None:
+    def take(self, piece: Piece, delay: int = 0) -> None:
         """Reserve the rate of a piece, `later` ticks after its own time."""
-        begin, end = (self._split(tick + later) for tick in (piece.begins, piece.ends))
-        for place in range(begin, end):
-            self._reserved[place] += piece.rate
+        begin, end = (self._split(tick + delay) for tick in (piece.begins, piece.ends))
+        for index in range(begin, end):
+            self._reserved[index] += piece.rate
 
     def forget(self, tick: int) -> None:
         """Drop the reservations before this tick."""
-        place = bisect.bisect_right(self._from, tick) - 1
-        del self._from[:place], self._reserved[:place]
+        index = bisect.bisect_right(self._from, tick) - 1
+        del self._from[:index], self._reserved[:index]
 
     def _split(self, tick: int) -> int:
         """Return the index of the step that begins at this tick, and create it if necessary."""
-        place = bisect.bisect_right(self._from, tick) - 1
-        if self._from[place] == tick:
-            return place
-        self._from.insert(place + 1, tick)
-        self._reserved.insert(place + 1, self._reserved[place])
-        return place + 1
+        index = bisect.bisect_right(self._from, tick) - 1
+        if self._from[index] == tick:
+            return index
+        self._from.insert(index + 1, tick)
+        self._reserved.insert(index + 1, self._reserved[index])
+        return index + 1
 
 
 def reserve(begins: int, size_bytes: float, fastest: float, links: Sequence[tuple[Reservations, int]]) -> list[Piece]:
@@ -209,16 +209,16 @@ def reserve(begins: int, size_bytes: float, fastest: float, links: Sequence[tupl
     pieces: list[Piece] = []
     now, left = begins, size_bytes
     while True:
-        found = [(link.free(now + later), later) for link, later in links]
-        rate = min(fastest, *(free for (free, _), _ in found))
-        until = min((end - later for (_, end), later in found if end is not None), default=None)
+        free_rates = [(link.free(now + delay), delay) for link, delay in links]
+        rate = min(fastest, *(free for (free, _), _ in free_rates))
+        until = min((end - delay for (_, end), delay in free_rates if end is not None), default=None)
         if rate > 0:
             done = now + max(1, round(left / rate))
             last = until is None or done <= until
             piece = Piece(now, done if last else until, rate)  # type: ignore[arg-type]
             pieces.append(piece)
-            for link, later in links:
-                link.take(piece, later)
+            for link, delay in links:
+                link.take(piece, delay)
             if last:
                 return pieces
             left -= rate * (piece.ends - now)

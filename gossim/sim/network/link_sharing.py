@@ -50,7 +50,7 @@ class Unshared:
     simultaneous transfers, if they have one.
     """
 
-    spares_receiver = False  # whether a lost transfer takes no time on the receiver's link
+    loss_frees_downlink = False  # whether a lost transfer takes no time on the receiver's link
 
     def __init__(self, clock: Clock, links: LinkRates, jitters: bool = False, seed: int = 0):
         self.clock = clock
@@ -81,7 +81,7 @@ class Unshared:
 
     def expected_in_s(self, transfer: Transfer) -> float:
         """Return in how many seconds a lost transfer would have arrived, now that it has left the sender's link."""
-        if not (self.spares_receiver and transfer.gone):
+        if not (self.loss_frees_downlink and transfer.gone):
             return 0.0
         ends = transfer.sender, transfer.receiver
         return transfer.size_bytes / self.links.one(*ends) - transfer.size_bytes / self.links.one(*ends, received=False)

@@ -7,15 +7,15 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Generic, Protocol, TypeVar
 
 
-class Rated(Protocol):
+class HasRate(Protocol):
     """Something that has a rate."""
 
     rate: float
 
 
-Flow = TypeVar("Flow", bound=Rated)
+Flow = TypeVar("Flow", bound=HasRate)
 
-CLOSE = 1e-13
+LEVEL_TOLERANCE = 1e-13
 """The relative error that a level may have, because sums of rates are rounded."""
 
 
@@ -30,26 +30,26 @@ class Share(Generic[Flow]):
 
     def __init__(self, capacity: float):
         self.capacity = self.level = capacity
-        self.flows: dict[Flow, Share[Flow] | Others[Flow]] = {}
+        self.flows: dict[Flow, Share[Flow] | OtherShares[Flow]] = {}
 
-    def fitting(self) -> float:
+    def fair_level(self) -> float:
         """Return the level at which the flows fill this end. If other ends limit all flows, return the rate that the
         fastest flow could have here.
         """
-        left, growing = self.capacity, len(self.flows)
-        if not growing or left == math.inf:
+        left, unlimited = self.capacity, len(self.flows)
+        if not unlimited or left == math.inf:
             return left
         limits = [other.level for other in self.flows.values()]
         limits.sort()
         for limit in limits:
-            if limit * growing > left:
-                return left / growing
+            if limit * unlimited > left:
+                return left / unlimited
             left -= limit
-            growing -= 1
+            unlimited -= 1
         return left + limits[-1]
 
 
-class Others(Generic[Flow]):
+class OtherShares(Generic[Flow]):
     """The other ends of a flow that passes only one end, or more than two."""
 
     __slots__ = ("shares",)
@@ -63,11 +63,11 @@ class Others(Generic[Flow]):
         return min([share.level for share in self.shares], default=math.inf)
 
 
-def passages(shares: Sequence[Share[Flow]]) -> list[tuple[Share[Flow], Share[Flow] | Others[Flow]]]:
+def passages(shares: Sequence[Share[Flow]]) -> list[tuple[Share[Flow], Share[Flow] | OtherShares[Flow]]]:
     """Return each of the ends that a flow passes, with the others."""
     if len(shares) == 2:
         return [(shares[0], shares[1]), (shares[1], shares[0])]
-    return [(share, Others([other for other in shares if other is not share])) for share in shares]
+    return [(share, OtherShares([other for other in shares if other is not share])) for share in shares]
 
 
 def settle(shares: Iterable[Share[Flow]]) -> Iterator[tuple[Flow, float]]:
@@ -82,26 +82,26 @@ def settle(shares: Iterable[Share[Flow]]) -> Iterator[tuple[Flow, float]]:
         Each flow whose rate changes, with its new rate. Set it before asking for the next flow.
     """
     changed: dict[Share[Flow], None] = {}
-    ahead = changed.copy()
+    pending = changed.copy()
     for share in shares:
         changed[share] = None
         if len(share.flows) > 1 or share.level != share.capacity:  # otherwise its level is right, whatever others have
-            ahead[share] = None
-    while ahead:
-        share = next(iter(ahead))
-        del ahead[share]
-        before, level = share.level, share.fitting()
-        if level == before or abs(level - before) <= CLOSE * before:
+            pending[share] = None
+    while pending:
+        share = next(iter(pending))
+        del pending[share]
+        before, level = share.level, share.fair_level()
+        if level == before or abs(level - before) <= LEVEL_TOLERANCE * before:
             continue
         share.level = level
         changed[share] = None
         lower = level if level < before else before
         for other in share.flows.values():
             if other.level > lower:
-                if isinstance(other, Others):
-                    ahead.update(dict.fromkeys(other.shares))
+                if isinstance(other, OtherShares):
+                    pending.update(dict.fromkeys(other.shares))
                 elif len(other.flows) > 1 or other.level != other.capacity:
-                    ahead[other] = None
+                    pending[other] = None
     for share in changed:
         level = share.level
         for flow, other in share.flows.items():

@@ -7,11 +7,11 @@ from typing import Any
 
 from .traffic import Exchange
 
-After = tuple[int, int]
+StepPosition = tuple[int, int]
 """The gradient steps before an instant: the tick until which those ended that came with work, and the early others."""
 
 
-NOTHING_YET = (-1, 0)
+BEFORE_ANY_STEP = (-1, 0)
 
 
 @dataclass(eq=False, slots=True)
@@ -27,7 +27,7 @@ class Message:
     version: int | None = None  # of the server's parameters that it contains, or at which its gradient was taken
     note: Any = None  # plain values that the algorithm adds, which take no bytes
     exchange: Exchange | None = None  # where it is counted after it was sent
-    after: After = NOTHING_YET  # the steps before it was sent
+    after: StepPosition = BEFORE_ANY_STEP  # the steps before it was sent
     sent_steps: int | None = None  # gradient steps of all workers by then, once computed
 
     @property

@@ -26,7 +26,7 @@ from .fifo_links import Fifo
 from .link_sharing import NEVER, Transfer, Unshared
 from .message import Message
 from .slow_start import IdleConnections
-from .staleness import Ages
+from .staleness import StalenessTracker
 from .traffic import Direction, Exchange, exchange_of
 
 SHARING: dict[str, type[Unshared]] = {"none": Unshared, "fifo": Fifo, "fair": Fair}
@@ -72,7 +72,7 @@ class Network:
         self.messages_sent = self.messages_lost = 0
         self.alpha_lost: Any = 0
         self.unit: Any = 1  # unit of the weights, so that they do not become too small
-        self.ages = Ages()
+        self.ages = StalenessTracker()
         self.in_flight: dict[Message, None] = {}  # in order of sending, from sending until merged or lost
         self.exchanges: dict[Direction, Exchange] = {}  # for links on which anything was sent
         self.by_formula: Counter[tuple[Collective, tuple[int, ...], int]] = Counter()
@@ -92,10 +92,10 @@ class Network:
         if isinstance(self.settings.latency_s, LatencyOverTime):
             return self._latency(self.settings.latency_s, sender).at(self.clock.now if tick is None else tick)
         link = (sender, receiver)
-        found = self._latency_s.get(link)
-        if found is None:
-            found = self._latency_s[link] = latency_s(self.settings.latency_s, sender, receiver, self.seed)
-        return found
+        seconds = self._latency_s.get(link)
+        if seconds is None:
+            seconds = self._latency_s[link] = latency_s(self.settings.latency_s, sender, receiver, self.seed)
+        return seconds
 
     def _latency(self, section: LatencyOverTime, sender: int) -> StepFunction:
         if sender not in self._latencies:
@@ -110,11 +110,11 @@ class Network:
     def next_change(self, workers: Iterable[int]) -> int | None:
         """Return the next tick at which the latency or the bandwidth of any of these workers changes, or None."""
         section, measured = self.settings.latency_s, self.links.measured
-        found: list[StepFunction] = []
+        functions: list[StepFunction] = []
         for worker in workers:
-            found += measured(worker) if measured else ()
-            found += [self._latency(section, worker)] if isinstance(section, LatencyOverTime) else ()
-        return next_step(found, self.clock.now)
+            functions += measured(worker) if measured else ()
+            functions += [self._latency(section, worker)] if isinstance(section, LatencyOverTime) else ()
+        return next_step(functions, self.clock.now)
 
     def count(self, messages: int, size_bytes: int, links: Iterable[tuple[int, int, float]] = ()) -> None:
         """Count `messages` of `size_bytes` in total. `links` has their senders, receivers and bytes."""
@@ -138,13 +138,17 @@ class Network:
         self.in_flight[message] = None
         message.after = self.ages.now(self.clock)
 
-        arrive = partial(deliver, message) if self.timeline.full else partial(self._show, message, size_bytes, deliver)
+        arrive = (
+            partial(deliver, message)
+            if self.timeline.full
+            else partial(self._deliver_and_record, message, size_bytes, deliver)
+        )
         lose = partial(self.lose, message, lost)
         message.exchange = self.transfer(
             message.sender, message.receiver, size_bytes, arrive, lose, reliable, rows=message.rows
         ).exchange
 
-    def _show(self, message: Message, size_bytes: int, deliver: Callable[[Message], Any]) -> None:
+    def _deliver_and_record(self, message: Message, size_bytes: int, deliver: Callable[[Message], Any]) -> None:
         """Deliver a message, and add its flight to the timeline."""
         alpha = None if message.alpha is None else float(message.alpha * self.unit)
         self.timeline.add(message.sender, "message", message.sent, self.clock.now, message.receiver, size_bytes, alpha)
@@ -231,7 +235,7 @@ class Network:
         if transfer.size_bytes:
             latency_s += self.settings.message_overhead_s
             if self.idle is not None:
-                latency_s += self.idle.begins_s(transfer)
+                latency_s += self.idle.startup_delay_s(transfer)
         self.sharing.carry(transfer, latency_s, partial(self._arrive, transfer))
         if transfer.left is not None and transfer.leaves < NEVER:
             self.clock.at(transfer.leaves, transfer.left)
@@ -260,11 +264,11 @@ class Network:
         elif transfer.reliable:
             transfer.leaves = NEVER
             waits_s = self.sharing.expected_in_s(transfer) + self.settings.resend_timeout_s
-            self.clock.after(waits_s, lambda: self._again(transfer))
+            self.clock.after(waits_s, lambda: self._retransmit(transfer))
         else:
             self._end(transfer, transfer.lose)
 
-    def _again(self, transfer: Transfer) -> None:
+    def _retransmit(self, transfer: Transfer) -> None:
         if not transfer.over:
             if transfer.size_bytes:
                 self.count(
@@ -272,7 +276,7 @@ class Network:
                 )
             self._carry(transfer)
 
-    def _end(self, transfer: Transfer, act: Callable[[], Any]) -> None:
+    def _end(self, transfer: Transfer, callback: Callable[[], Any]) -> None:
         transfer.over = True
         del self._transfers[transfer]
-        act()
+        callback()

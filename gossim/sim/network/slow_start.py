@@ -20,21 +20,21 @@ class IdleConnections:
         self.clock = clock
         self.after_idle_s = settings.after_idle_s
         self._timeout = ticks(settings.resend_timeout_s)
-        self._under_way: dict[tuple[int, int], set[Transfer]] = {}
+        self._in_flight: dict[tuple[int, int], set[Transfer]] = {}
         self._last: dict[tuple[int, int], int] = {}
 
-    def begins_s(self, transfer: Transfer) -> float:
+    def startup_delay_s(self, transfer: Transfer) -> float:
         """Begin a transfer, and return its additional duration in seconds."""
         link = transfer.sender, transfer.receiver
-        under_way, last = self._under_way.setdefault(link, set()), self._last.get(link)
-        idle = not under_way and (last is None or self.clock.now - last > self._timeout)
-        under_way.add(transfer)
+        in_flight, last = self._in_flight.setdefault(link, set()), self._last.get(link)
+        idle = not in_flight and (last is None or self.clock.now - last > self._timeout)
+        in_flight.add(transfer)
         return self.after_idle_s if idle else 0.0
 
     def ends(self, transfer: Transfer) -> None:
         """Record that a transfer has arrived, or should have, or that its sender has failed."""
         link = transfer.sender, transfer.receiver
-        under_way = self._under_way.get(link, set())
-        if transfer in under_way:
-            under_way.remove(transfer)
+        in_flight = self._in_flight.get(link, set())
+        if transfer in in_flight:
+            in_flight.remove(transfer)
             self._last[link] = self.clock.now

@@ -13,11 +13,11 @@ from collections.abc import Iterable
 import numpy as np
 
 from ..core.clock import Clock
-from .message import After, Message
+from .message import Message, StepPosition
 from .traffic import Exchange
 
 
-class Ages:
+class StalenessTracker:
     """The steps and merges from which the ages of messages are computed.
 
     `kept` is the number of those that are not processed yet. `early` is the number of steps that were taken before any
@@ -33,10 +33,10 @@ class Ages:
         self._planned = np.empty(1024, dtype=np.int64)  # ends of planned steps; the first `_count` are set:
         self._count = 0
         self._merged: list[
-            tuple[Exchange, int | None, After, After]
+            tuple[Exchange, int | None, StepPosition, StepPosition]
         ] = []  # steps before it was sent, when sent, when merged
 
-    def now(self, clock: Clock) -> After:
+    def now(self, clock: Clock) -> StepPosition:
         """Return the number of steps before the current event."""
         now = clock.now
         return now if clock.ended_tick == now else now - 1, self.early
@@ -61,7 +61,7 @@ class Ages:
         self._count = end
         self.kept += len(ends)
 
-    def merged(self, message: Message, by_then: After) -> None:
+    def merged(self, message: Message, by_then: StepPosition) -> None:
         """Record that `message` was merged after these steps."""
         assert message.exchange is not None
         self.kept += 1
@@ -78,7 +78,7 @@ class Ages:
         """
         ends = np.sort(np.concatenate([self._planned[: self._count], _ticks(self._single)]))
 
-        def steps_by(instants: list[After]) -> list[int]:
+        def steps_by(instants: list[StepPosition]) -> list[int]:
             late = self._before + ends.searchsorted(_ticks([tick for tick, _ in instants]), side="right")
             return [count + early for count, (_, early) in zip(late.tolist(), instants, strict=True)]
 
@@ -87,8 +87,8 @@ class Ages:
         for (exchange, before, _, _), after, by_then in zip(self._merged, since, until, strict=True):
             exchange.age_steps += by_then - (after if before is None else before)
             exchange.aged += 1
-        young = [message for message in in_flight if message.sent_steps is None]
-        for message, steps in zip(young, steps_by([message.after for message in young]), strict=True):
+        uncounted = [message for message in in_flight if message.sent_steps is None]
+        for message, steps in zip(uncounted, steps_by([message.after for message in uncounted]), strict=True):
             message.sent_steps = steps
         self._before += len(ends)
         self.kept = self._count = 0

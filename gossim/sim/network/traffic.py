@@ -62,13 +62,13 @@ def exchange_of(exchanges: dict[Direction, Exchange], sender: int, receiver: int
     Beyond `limit` pairs, a sender has one exchange for all further receivers, so that a long run needs no more memory
     than a short one.
     """
-    found = exchanges.get((sender, receiver))
-    if found is None:
+    exchange = exchanges.get((sender, receiver))
+    if exchange is None:
         link = (sender, receiver if len(exchanges) < limit else None)
-        found = exchanges.get(link)
-        if found is None:
-            found = exchanges[link] = Exchange()
-    return found
+        exchange = exchanges.get(link)
+        if exchange is None:
+            exchange = exchanges[link] = Exchange()
+    return exchange
 
 
 def by_pair(exchanges: Mapping[Direction, Exchange], limit: int = PAIRS) -> dict[Direction, Exchange]:
@@ -77,8 +77,8 @@ def by_pair(exchanges: Mapping[Direction, Exchange], limit: int = PAIRS) -> dict
     """
     if len(exchanges) <= limit:
         return {link: exchanges[link] for link in sorted(exchanges)}
-    together: dict[Direction, Exchange] = {}
+    by_sender: dict[Direction, Exchange] = {}
     for sender, receiver in sorted(exchanges, key=itemgetter(0)):
-        own = together.setdefault((sender, None), Exchange())
-        own += exchanges[sender, receiver]
-    return together
+        sender_total = by_sender.setdefault((sender, None), Exchange())
+        sender_total += exchanges[sender, receiver]
+    return by_sender

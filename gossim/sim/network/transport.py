@@ -29,7 +29,7 @@ class Machines(Protocol):
     clock: Clock
 
     def carry(self, transfer: Transfer, arrive: Callable[[], Any]) -> None: ...
-    def average(self, asked: Average, finish: Callable[[], Any]) -> None: ...
+    def average(self, request: Average, finish: Callable[[], Any]) -> None: ...
 
 
 class LinksOfMachines(Unshared):
@@ -54,8 +54,10 @@ class MeasuredMachines:
         self._arrived[link] = max(self._arrived[link], self._end(Kind("message", *link, 2, int(transfer.size_bytes))))
         self.clock.at(self._arrived[link], arrive)  # on one connection, none overtakes another
 
-    def average(self, asked: Average, finish: Callable[[], Any]) -> None:
-        self.clock.at(self._end(Kind("allreduce", asked.members[0], -1, len(asked.members), asked.size_bytes)), finish)
+    def average(self, request: Average, finish: Callable[[], Any]) -> None:
+        self.clock.at(
+            self._end(Kind("allreduce", request.members[0], -1, len(request.members), request.size_bytes)), finish
+        )
 
     def _end(self, kind: Kind) -> int:
         if kind not in self._seconds:
