@@ -1,4 +1,4 @@
-"""Where the wall time of a run goes."""
+"""Measure how the wall-clock time of a run divides among its phases."""
 
 from __future__ import annotations
 
@@ -13,26 +13,26 @@ Item = TypeVar("Item")
 
 SHARES = {
     "preparing": "imports, data, models, checks",
-    "events": "the clock, and the program that it emits",
-    "scheduling": "operations into batches and waves",
-    "gradients": "minibatches included, and steps between exchanges",
+    "events": "simulating events and emitting operations",
+    "scheduling": "grouping operations into batches and waves",
+    "gradients": "gradients, minibatch loading and local steps",
     "combining": "other steps, merges, averages, and copying rows for gradients",
     "probes": "distances and losses",
     "writing": "tables and figures",
-    "rest": "all else, showing progress among it",
+    "rest": "everything else, including the progress display",
 }
-"""The shares of the wall time, in the order in which they are shown."""
+"""The categories ("shares") of wall-clock time with their descriptions, in display order."""
 
 
 def _no_wait() -> None:
-    """Wait for nothing."""
+    """Do nothing. This is the default `Stopwatch.settle`, for runs without a GPU."""
 
 
 class Stopwatch:
-    """The wall time since its creation, in seconds, divided into shares: Σ seconds = total_s.
+    """Measure the wall-clock time since creation, divided into the categories of `SHARES`.
 
-    One share runs at a time: a block inside another one pauses the outer share. Before the time is read, `settle` is
-    called, which waits until a GPU has finished.
+    The values of `seconds` sum to `total_s`. Only one category is timed at once: a nested block pauses the outer one.
+    `settle` is called before every reading of the clock; on a GPU, it waits for queued work to finish.
     """
 
     def __init__(self, clock: Callable[[], float] = time.perf_counter):
@@ -44,7 +44,7 @@ class Stopwatch:
 
     @contextmanager
     def share(self, name: str) -> Iterator[None]:
-        """Count the time of a `with` block as `name`, without the time of blocks inside it."""
+        """Attribute the time of a `with` block to the category `name`, excluding nested blocks."""
         outer = self._running
         try:
             self._switch(name)
@@ -53,7 +53,7 @@ class Stopwatch:
             self._switch(outer)
 
     def each(self, name: str, items: Iterable[Item]) -> Iterator[Item]:
-        """Yield `items`, and count the time to produce each of them as `name`."""
+        """Yield `items`, and attribute the time to produce each of them to the category `name`."""
         iterator = iter(items)
         while True:
             with self.share(name):
@@ -65,11 +65,11 @@ class Stopwatch:
 
     @property
     def total_s(self) -> float:
-        """Seconds from the start until the share last changed or `read` was last called."""
+        """The seconds from creation until the last change of category or the last call of `read`."""
         return self._since - self._began
 
     def read(self) -> dict[str, float]:
-        """Return the seconds of each share until now, in the order of SHARES."""
+        """Return the seconds spent in each category so far, in the order of `SHARES`."""
         self._switch(self._running)
         return {name: self.seconds[name] for name in SHARES if name in self.seconds}
 
@@ -81,7 +81,7 @@ class Stopwatch:
 
 
 class Unwatched:
-    """Has the methods of a stopwatch, but measures nothing."""
+    """A stand-in for `Stopwatch` that measures nothing."""
 
     def share(self, name: str) -> AbstractContextManager[None]:
         return nullcontext()

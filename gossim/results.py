@@ -25,7 +25,7 @@ if TYPE_CHECKING:  # slow to import: scipy, matplotlib
 
 
 class _AsTable(RunData, ABC):
-    """What Python and a notebook show of a run: its title, and the table that `gossim run` prints."""
+    """Displays a run in Python and in notebooks as its title and the table that `gossim run` prints."""
 
     @abstractmethod
     def summary(self) -> pd.DataFrame: ...
@@ -44,22 +44,22 @@ class _AsTable(RunData, ABC):
 
 @dataclass(frozen=True, eq=False, repr=False)
 class Results(_AsTable):
-    """What a run recorded: its `scenario`, its `manifest`, and its tables as pandas DataFrames.
+    """The results of a run: its `scenario`, its `manifest`, and its tables as pandas DataFrames.
 
-    `probes`, `workers`, `timeline`, `exchanges`, `activities`, `gaps`, `layers`, `own_models`, `class_counts` and
-    `times` are those of the run directory. Tables that the scenario did not ask for are empty.
+    The tables are `probes`, `workers`, `timeline`, `exchanges`, `activities`, `gaps`, `layers`, `own_models`,
+    `class_counts` and `times`, as in the run directory. Tables that the scenario does not enable are empty.
     """
 
     @classmethod
     def of(cls, data: RunData) -> Self:
-        """Make results from `data`."""
+        """Create results from the data of a run."""
         return cls(**vars(data))
 
     def summary(self) -> pd.DataFrame:
         """Summarise each arm at the end of the run.
 
         Returns:
-            One row for each arm. Columns are means over the seeds; those that end in `_se` are standard errors. The
+            One row per arm. Values are means over the seeds, and columns that end in `_se` are standard errors. The
             time to the target is given only if every seed reached it.
         """
         return summarise(self)
@@ -72,33 +72,33 @@ class Results(_AsTable):
         return latex(shown_table(self.summary(), self.scenario))
 
     def weights(self, arm: str, seed: int | None = None) -> GradientWeights:
-        """Compute the weight of each gradient of an arm in the final model. This runs the arm's clock again.
+        """Compute the weight of each gradient in the final model of an arm, by replaying its timing plane.
 
         Args:
             arm: The name of the arm.
-            seed: One of the scenario's seeds; by default the first.
+            seed: One of the scenario's seeds. Defaults to the first.
 
         Raises:
-            InputError: If gradients have no weights, the run has not finished, the repeated clock differs, or the run
-                needs code that may not be imported.
+            InputError: If the final model is not a linear combination of gradients, the run has not finished, the
+                replay differs from the recorded run, or the run needs custom code that may not be imported.
         """
         from .analysis.gradient_weights import of_run
 
         return of_run(self, arm, self.scenario.seed if seed is None else seed)
 
     def compare(self) -> pd.DataFrame:
-        """Compare every two arms.
+        """Compare every pair of arms.
 
         Returns:
-            One row for each pair and measure, with the mean difference within seeds and its 95% confidence interval.
-            The time to the target is compared by a ratio: how many times sooner the first arm reaches it.
+            One row per pair and measure, with the mean difference, paired by seed, and its 95% confidence interval.
+            Times to the target are compared as a ratio: how many times sooner the first arm reaches the target.
         """
         from .analysis.comparison import compare
 
         return compare(self)
 
     def sentences(self) -> list[str]:
-        """Compare the arms in sentences: every pair, or, if there are more than three arms, each with the first."""
+        """Compare the arms in plain sentences: every pair for up to three arms, otherwise each arm with the first."""
         from .analysis.sentences import sentences
 
         return sentences(self)
@@ -112,18 +112,21 @@ class Results(_AsTable):
         arms: Sequence[str] | None = None,
         titled: bool = True,
     ) -> dict[str, Figure]:
-        """Draw the figures.
+        """Draw the figures of the run.
 
         Args:
             theory: Whether to add the predicted consensus distance as a dashed line.
-            width: Width in inches, with texts in proportion. If None, each figure has a width that suits a projector.
-            band: Around means over seeds: `range` from the lowest to the highest, `sem` ± standard error, `ci95` the
-                95% confidence interval.
-            arms: The arms to draw; all if None.
-            titled: Whether the figures show the scenario's title.
+            width: The width in inches; text is scaled with it. If None, each figure is sized for slides.
+            band: The band around the mean over seeds: `range` (minimum to maximum), `sem` (± one standard error) or
+                `ci95` (95% confidence interval).
+            arms: The names of the arms to draw. If None, all arms are drawn.
+            titled: Whether the figures show the title of the scenario.
+
+        Returns:
+            The Matplotlib figures, by name.
 
         Raises:
-            InputError: If there is no such band or arm.
+            InputError: If the band or an arm is unknown.
         """
         from .analysis.some_arms import SomeArms, chosen_arms
         from .plots import draw
@@ -138,9 +141,9 @@ class Results(_AsTable):
         return draw(shown, theory, width, Look(band, titled))
 
     def report(self, path: str | Path) -> None:
-        """Write one HTML page with the table, the curves and an animation of the first seconds.
+        """Write an HTML report with the summary table, the curves and an animation of the first seconds.
 
-        The page needs no network and no other file.
+        The page is a single self-contained file that works offline.
 
         Args:
             path: The file to write.
@@ -157,21 +160,23 @@ class Results(_AsTable):
 
         Args:
             other: The other run.
-            names: What to call this run and the other one.
+            names: The labels for this run and for the other run.
 
         Raises:
-            InputError: If the names are the same.
+            InputError: If the two names are equal.
         """
         return ResultsSideBySide.of(self, other, names)
 
     @classmethod
     def open(cls, directory: str | Path, imports: bool = False) -> Self:
-        """Read the results in a run directory. This imports and opens nothing that the scenario names.
+        """Read the results from a run directory.
+
+        By default, no code or file that the scenario names is imported or opened.
 
         Args:
             directory: The run directory.
-            imports: Whether your own algorithms and models may be imported, which runs their code. `weights` and
-                figures with theory need it.
+            imports: Whether to allow importing custom algorithms and models, which runs their code. If the scenario has
+                any, `weights` and `plot(theory=True)` require this.
 
         Raises:
             InputError: If the directory is not a run directory, or is damaged.
@@ -185,7 +190,7 @@ class ResultsSideBySide(SideBySide, _AsTable):
     def plot(self) -> dict[str, Figure]:
         """Draw the figures in which the runs can be compared.
 
-        `gossim.plots.comparable.left_out` says why others are missing.
+        `gossim.plots.comparable.left_out` explains why other figures are omitted.
         """
         from .plots import draw_pair
 
@@ -194,11 +199,11 @@ class ResultsSideBySide(SideBySide, _AsTable):
 
 @dataclass(frozen=True, eq=False, repr=False)
 class SweepResults(SweepData):
-    """What a sweep recorded.
+    """The results of a sweep.
 
-    `table` has one row for each point, arm and seed: the point's values under their keys, `arm`, `seed`, `status`
-    (`complete`, `diverged` or `failed`), then the columns of `gossim.analysis.summary.per_seed` at the last probe.
-    `errors` maps the `name` of a failed point to its error. `sweep` has the keys and the points themselves.
+    `table` has one row per point, arm and seed. Its columns are the swept keys, `arm`, `seed`, `status` (`complete`,
+    `diverged` or `failed`), and those of `gossim.analysis.summary.per_seed` at the last probe. `errors` maps the `name`
+    of each failed point to its error message. `sweep` holds the swept keys and the points.
     """
 
     def __repr__(self) -> str:

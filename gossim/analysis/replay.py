@@ -1,4 +1,4 @@
-"""Check that a clock that has run again agrees with the tables of a run."""
+"""Check that a replay of the timing plane reproduces the stored tables of a run."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from ..tables.probe_rows import Observations, activities, exchanges
 from ..tables.run_data import RunData
 
 RecordedRun = dict[str, Any]
-"""The tables that the clock fills, as DataFrames by name. Tables with rows for each probe have only the last."""
+"""The tables that the timing plane fills, by name. `probes` and `workers` contain only the last probe."""
 
 NUMERIC = {"consensus_distance", "consensus_max", "distance", "train_loss", "test_loss", "test_accuracy"}
-"""Columns of these tables that need parameters."""
+"""The columns that depend on parameter values, which a replay does not compute."""
 
 UNFINISHED = {"diverged": "diverged", "failed": "failed", "interrupted": "was interrupted"}
 
 
 def clock_tables(world: World, last: ProbeStats) -> RecordedRun:
-    """Return what a finished clock knows: its last probe, the exchanges and the activities."""
+    """Return the tables of a finished replay: its `last` probe, its exchanges and its activities."""
     from ..tables.frames import stack_columns, table
 
     observed = Observations("", world.context.seed)
@@ -40,26 +40,23 @@ def clock_tables(world: World, last: ProbeStats) -> RecordedRun:
 def why_unended(results: RunData, name: str, seed: int) -> str | None:
     """Return why arm `name` with this seed did not finish, or None if it did."""
     if results.is_real:
-        return "a real run cannot be repeated; simulate it with --times-of"
+        return "a real run cannot be replayed; simulate it with --times-of"
     for entry in results.manifest["runs"]:
         if (entry["arm"], entry["seed"]) == (name, seed):
             status = entry["status"]
-            return None if status == "complete" else f"its run {UNFINISHED.get(status, 'has not ended')}"
+            return None if status == "complete" else f"its run {UNFINISHED.get(status, 'has not finished')}"
     return "it has not been run"
 
 
 def require_repeated(results: RunData, name: str, seed: int, tables: RecordedRun) -> None:
-    """Check that a clock repeats what a run recorded. Columns that an earlier version did not write are ignored.
+    """Check that the replayed `tables` match the stored ones. Columns that the run lacks are ignored.
 
     Raises:
-        InputError: If it does not. The message names the columns.
+        InputError: If they differ. The message names the columns.
     """
     for table_name, replayed in tables.items():
         stored = results.of_run(table_name, name, seed)
-        if table_name in (
-            "probes",
-            "workers",
-        ):  # these tables have rows for each probe; take the last
+        if table_name in ("probes", "workers"):  # compare only the rows of the last probe
             stored = stored.iloc[-len(replayed) :]
         elif stored.empty:
             continue
@@ -67,8 +64,9 @@ def require_repeated(results: RunData, name: str, seed: int, tables: RecordedRun
         if different := _differing_columns(replayed.drop(columns=list(unrecorded)), stored):
             columns = ", ".join(f"'{column}'" for column in different)
             raise InputError(
-                f"arm '{name}', seed {seed}: its clock does not repeat the run; has a file changed, or a version? "
-                f"It differs in {columns} of {table_name}. The changelog names corrected times, and `run --force` has them"
+                f"arm '{name}', seed {seed}: the replay does not reproduce the run. "
+                f"It differs in {columns} of {table_name}. An input file or the version of gossim may have changed: "
+                "the changelog lists corrected timings, and `run --force` recomputes the run"
             )
 
 

@@ -1,6 +1,9 @@
-"""The program: the operations that the timing plane hands to the numeric plane, in order, on numbered rows.
+"""The program: the sequence of operations that the timing plane hands to the numeric plane.
 
-The timing plane only handles row *numbers* and never sees a tensor.
+Operations act on *rows*: numbered parameter vectors in the parameter buffer. The timing plane handles only row indices
+and never sees a tensor. `operations` defines the operations, `program` allocates rows and collects operations into
+*windows* (chunks that are executed together), and `lanes` lets runs that differ only in their learning rate share one
+program.
 """
 
 from .operations import INITIAL_ROW, Apply, Combine, Grad, LocalSteps, Op, Probe, expanded

@@ -1,6 +1,7 @@
-"""Lanes: runs that differ only in their learning rate have the same clock, and so one program.
+"""Lanes: runs that differ only in their learning rate have identical timing, so they can share one program.
 
-Its coefficients are then numbers, or a `ByLane`. An optimizer computes with that as it would with one rate.
+Each coefficient of a shared program is either a number or a `ByLane`, which has one value per run. `ByLane` supports
+the arithmetic that optimizers apply to a learning rate.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from .operations import Apply, Combine, LocalSteps, Op
 
 @dataclass(frozen=True, slots=True)
 class ByLane:
-    """A number for each lane."""
+    """A coefficient with one value per lane."""
 
     values: tuple[float, ...]
 
@@ -32,19 +33,19 @@ class ByLane:
 
 
 def fields_in_lane(fields: Any, lane: int) -> Any:
-    """Return a NamedTuple with the numbers of one lane."""
+    """Return a copy of the NamedTuple `fields` with every `ByLane` replaced by its value in `lane`."""
     return fields._make([field.values[lane] if type(field) is ByLane else field for field in fields])
 
 
 def ops_in_lane(ops: Iterable[Op], lane: int) -> list[Op]:
-    """Return the program that one lane would have alone."""
+    """Return the operations that `lane` would have emitted if it had run alone."""
     selected = []
     for op in ops:
         if type(op) is LocalSteps:
             op = fields_in_lane(op, lane)
         elif type(op) is Apply:
             op = op._replace(function=fields_in_lane(op.function, lane))
-        elif type(op) is Combine and len(op.terms) > 1:  # a rate never stands alone
+        elif type(op) is Combine and len(op.terms) > 1:  # a single term never involves the learning rate
             terms: Any = op.terms
             op = Combine(op.out, tuple([(c.values[lane] if type(c) is ByLane else c, row) for c, row in terms]))
         selected.append(op)

@@ -1,7 +1,7 @@
-"""The operations of a program, on numbered rows.
+"""The operations of a program.
 
-A row is one parameter vector of shape `(dim,)`. Three operations suffice for every linear algorithm; `Apply` is for
-everything else.
+A row is one parameter vector of shape `(dim,)`. `Grad`, `Combine` and `Probe` suffice for every linear algorithm.
+`LocalSteps` abbreviates a sequence of SGD steps, and `Apply` covers everything nonlinear.
 """
 
 from __future__ import annotations
@@ -10,11 +10,11 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 INITIAL_ROW = 0
-"""The row that holds the initial parameters x⁰ when a program starts; the program itself copies it to the workers."""
+"""The row that holds the initial parameters x⁰. The program starts by copying it to the workers."""
 
 
 class Grad(NamedTuple):
-    """row `out` ← ∇L at row `at`, on the minibatch of `worker`'s `step`-th gradient."""
+    """Compute a gradient: row `out` ← ∇L(row `at`), on minibatch number `step` of `worker`."""
 
     out: int
     at: int
@@ -23,9 +23,10 @@ class Grad(NamedTuple):
 
 
 class LocalSteps(NamedTuple):
-    """`steps` times row ← keep · row − rate · ∇L at row, on the minibatches of `worker` from number `first` on.
+    """Take `steps` SGD steps: row ← keep · row − rate · ∇L(row).
 
-    This is the same as a `Grad` and a `Combine` for each step, in one operation; see `expanded`.
+    The steps use the minibatches of `worker` from number `first` on. This single operation is equivalent to one `Grad`
+    and one `Combine` per step; see `expanded`.
     """
 
     row: int
@@ -36,7 +37,7 @@ class LocalSteps(NamedTuple):
     rate: float
 
     def expanded(self) -> Iterator[Grad | Combine]:
-        """Return the same steps as single operations, which use a row that nothing else uses."""
+        """Yield the equivalent `Grad` and `Combine` operations. Gradients go to a private, negative row index."""
         gradient = -1 - self.row
         for step in range(self.first, self.first + self.steps):
             yield Grad(gradient, self.row, self.worker, step)
@@ -44,17 +45,20 @@ class LocalSteps(NamedTuple):
 
 
 class Combine(NamedTuple):
-    """row `out` ← Σ coefficient · row over `terms`, which are `(coefficient, row)`. An empty sum is the zero vector."""
+    """Compute a linear combination: row `out` ← Σ coefficient · row.
+
+    `terms` holds the `(coefficient, row)` pairs. An empty sum is the zero vector.
+    """
 
     out: int
     terms: tuple[tuple[float, int], ...]
 
 
 class Apply(NamedTuple):
-    """row `out` ← f(rows), for a function f that is not linear. `out` may be one of `rows`.
+    """Apply a nonlinear function: row `out` ← f(`rows`). `out` may be one of `rows`.
 
-    `function` names f and its parameters: a NamedTuple of plain values, none of which depends on the content of a row.
-    Its type says how many rows there are. `gossim.execute.functions` computes f for many rows at once.
+    `function` is a NamedTuple of plain values that never depend on the content of a row. Its type identifies f and the
+    number of input rows, and its fields are the arguments of f. `gossim.execute.functions` computes f in batches.
     """
 
     out: int
@@ -63,8 +67,9 @@ class Apply(NamedTuple):
 
 
 class Probe(NamedTuple):
-    """Measure `rows`, the parameters of the workers in order, as they are at this point. `stats` is passed on
-    unchanged.
+    """Measure `rows`, the parameters of all nodes in order, at this point of the program.
+
+    `stats` holds the probe statistics of the timing plane, and is passed on unchanged.
     """
 
     rows: tuple[int, ...]
@@ -75,7 +80,7 @@ Op = Grad | LocalSteps | Combine | Apply | Probe
 
 
 def expanded(ops: Iterable[Op]) -> Iterator[Grad | Combine | Apply | Probe]:
-    """Return the same program with every `LocalSteps` expanded."""
+    """Yield `ops`, with every `LocalSteps` replaced by its individual operations."""
     for op in ops:
         if isinstance(op, LocalSteps):
             yield from op.expanded()

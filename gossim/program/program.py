@@ -1,4 +1,4 @@
-"""Builds a program, operation by operation, and cuts it into windows."""
+"""Allocate rows, collect operations on them, and divide the operations into windows."""
 
 from __future__ import annotations
 
@@ -8,12 +8,10 @@ from typing import Any
 from .operations import Apply, Combine, Grad, LocalSteps, Op, Probe
 
 PROBED_ROWS, MIN_PROBES = 2**17, 16
-"""A window ends when its probes have measured more rows than the first number, in at least as many probes as the
-second.
-"""
+"""A window is full once its probes have measured `PROBED_ROWS` rows in more than `MIN_PROBES` probes."""
 
 
-_new = tuple.__new__  # makes a NamedTuple in half the time
+_new = tuple.__new__  # constructs a NamedTuple in half the usual time
 
 
 class RowError(RuntimeError):
@@ -21,21 +19,21 @@ class RowError(RuntimeError):
 
 
 class Rows:
-    """Hands out row numbers and takes them back, and counts the holders of each row.
+    """Allocates row indices and frees them by reference counting.
 
-    A freed row is used again only in a later window. Within one window, reuse would make unrelated operations wait for
-    each other and split a batch. So there are at most as many rows as are in use plus those that one window frees,
-    however long the run.
+    A freed row is reused only in a later window. Reuse within a window would create false dependencies between
+    unrelated operations and split batches. However long the run is, it therefore needs only the rows in use plus those
+    that one window frees.
     """
 
     def __init__(self) -> None:
         self.holders: list[int] = []
-        self.written: list[bool] = []  # and still held
+        self.written: list[bool] = []  # whether each row is allocated and has been written
         self.freed: list[int] = []
         self._free: list[int] = []
 
     def __len__(self) -> int:
-        """Return the number of rows ever needed: the height of the bank."""
+        """Return the number of rows that the parameter buffer must have."""
         return len(self.holders)
 
     def wrote(self, row: int) -> None:
@@ -45,12 +43,12 @@ class Rows:
         self.written[row] = True
 
     def begin_window(self) -> None:
-        """Allow reuse of the rows that were freed until now."""
+        """Make the rows freed so far available for reuse."""
         self._free += reversed(self.freed)
         self.freed = []
 
     def allocate(self) -> int:
-        """Return a new row with one holder. Nothing is written to it yet."""
+        """Return an uninitialized row with a reference count of 1."""
         if self._free:
             row = self._free.pop()
             self.holders[row] = 1
@@ -60,12 +58,12 @@ class Rows:
         return len(self.holders) - 1
 
     def hold(self, row: int, holders: int = 1) -> None:
-        """Add holders to a row in use. Each of them has to `release` it."""
+        """Add `holders` references to an allocated row. Each must be removed with `release`."""
         self.require_held(row)
         self.holders[row] += holders
 
     def release(self, row: int) -> None:
-        """Remove one holder. The row is freed with the last one."""
+        """Remove one reference. The row is freed when none is left."""
         if self.holders[row] == 1:
             self.freed.append(row)
             self.written[row] = False
@@ -74,7 +72,7 @@ class Rows:
         self.holders[row] -= 1
 
     def give_back(self, row: int) -> bool:
-        """Return whether the caller is the only holder of `row` and may therefore reuse it."""
+        """If the caller holds the only reference to `row`, mark it as unwritten for reuse and return True."""
         if self.holders[row] != 1:
             return False
         self.written[row] = False
@@ -91,7 +89,7 @@ class Rows:
 
 
 class NoRows(Rows):
-    """The rows of a run without gradients: there are none."""
+    """The allocator for timing-only simulations, which have no rows."""
 
     def allocate(self) -> int:
         return 0
@@ -104,14 +102,14 @@ class NoRows(Rows):
 
 
 class Program:
-    """The operations since the last `take`. Each is checked: no row may be read after it was freed."""
+    """Collects the operations since the last `take`, and checks that none uses a freed or unwritten row."""
 
     def __init__(self, rows: Rows | None = None) -> None:
         self.rows = Rows() if rows is None else rows
         self.ops: list[Op] = []
         self.gradients = 0
-        self.behind: dict[int, Callable[[], None]] = {}  # by row with planned steps: applies them up to now
-        self.probed = self._rows_per_probe = 0  # rows freed in this window by all probes, and by the last one
+        self.behind: dict[int, Callable[[], None]] = {}  # for each row with planned steps: emits those that are due
+        self.probed = self._rows_per_probe = 0  # rows copied by all probes of this window, and by the last probe
         self.rows.wrote(self.rows.allocate())  # the initial row
 
     def grad(self, out: int, at: int, worker: int, step: int) -> None:
@@ -121,10 +119,10 @@ class Program:
         self.ops.append(_new(Grad, (out, at, worker, step)))
 
     def local_steps(self, row: int, worker: int, first: int, steps: int, keep: float, rate: float) -> None:
-        """Emit local steps.
+        """Emit a `LocalSteps` operation.
 
-        They are not counted among the gradients of this window, because they may be emitted in parts; see
-        `World.windows`.
+        These steps do not count towards the gradients of the window, because planned steps may be emitted in several
+        parts; see `World.windows`.
         """
         self.rows.require_readable(row)
         self.ops.append(LocalSteps(row, worker, first, steps, keep, rate))
@@ -159,7 +157,7 @@ class Program:
         self.ops.append(Probe(tuple(rows), stats))
 
     def probe_copies(self, rows: Iterable[int], stats: Any) -> None:
-        """Emit a probe of copies, so that the rows can be overwritten before all workers have reached this point."""
+        """Emit a probe of copies of `rows`, so that workers can overwrite the originals before it is executed."""
         copies = [self.copy(row) for row in rows]
         self.probe(copies, stats)
         for copy in copies:
@@ -168,10 +166,10 @@ class Program:
         self.probed += len(copies)
 
     def is_full(self, gradients: int, freed_rows: int) -> bool:
-        """Return whether this window has that many gradients, or has freed that many rows.
+        """Return whether the window has at least `gradients` gradients, or has freed at least `freed_rows` rows.
 
-        Copies for probes are counted separately, with the same limit. Very many probes also fill a window, because the
-        facts of each are in memory.
+        Rows copied for probes do not count towards `freed_rows`, but all freed rows together may not exceed twice that
+        number. A large number of probes also fills a window, because their statistics are kept in memory.
         """
         if self.probed >= PROBED_ROWS and self.probed > MIN_PROBES * self._rows_per_probe:
             return True
@@ -191,12 +189,12 @@ class Program:
 
     def _write(self, row: int) -> None:
         if row in self.behind:
-            raise RowError(f"row {row} was written while its worker takes local steps: take them one by one")
+            raise RowError(f"row {row} was written while its worker takes local steps: take the steps one at a time")
         self.rows.wrote(row)
 
 
 class NoProgram(Program):
-    """The program of a run without gradients: it counts gradients and stores probes, nothing else."""
+    """The program of a timing-only simulation. It only counts gradients and stores probes."""
 
     def __init__(self) -> None:
         super().__init__(NoRows())

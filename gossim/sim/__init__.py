@@ -1,1 +1,10 @@
-"""The timing plane: *when* things happen, and which parameter vectors are combined with which weights. No tensors."""
+"""The timing plane: a discrete-event simulation of the cluster, built on SimPy.
+
+It decides when things happen, and which parameter vectors are combined with which weights. It never touches a tensor:
+it emits a program (`gossim.program`) for the numeric plane to execute, and a summary from which the result tables are
+built.
+
+Each subsystem imports only from those after it in this list: `world` (builds and runs one simulation), `nodes` (workers
+and servers), `collectives` (all-reduces), `state` (shared context and counters), `network` (messages and links), and
+`core` (simulated time).
+"""

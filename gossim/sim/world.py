@@ -1,4 +1,4 @@
-"""The world: clock, workers and network of one arm with one seed, and the program that they emit."""
+"""The world: the simulated cluster of one task, with its clock, nodes and network."""
 
 from __future__ import annotations
 
@@ -28,16 +28,21 @@ from .state.protocols import DistributedAlgorithm, Peers
 
 
 class World:
-    """A simulated cluster with these `settings`, whose workers run `algorithm`.
+    """A simulated cluster whose workers run one algorithm.
 
     Args:
-        message_bytes: The size of one parameter vector.
-        gradient_steps: The run ends at the first instant at which all workers together have taken this many steps.
-        one: The unit of weight, which a test may set to `Fraction(1)`.
-        learns: Whether there are gradients. Without them, the program has only probes.
-        stepwise: Whether every step is a separate event, and in the program when it happens. Otherwise steps between
-            exchanges may be planned together (`gossim.sim.nodes.planned_steps`).
-        machines: Real processes, in place of the simulated clock and links.
+        settings: The settings of the arm.
+        algorithm: The algorithm that the workers run.
+        seed: The seed of all random streams.
+        message_bytes: The size of one parameter vector on the network.
+        gradient_steps: If given, the run stops at the first instant at which the workers have taken this many steps in
+            total.
+        timeline_limit: The maximum number of timeline intervals to record.
+        one: The total weight Σα. Tests may pass `Fraction(1)` for exact arithmetic.
+        with_gradients: Whether gradients are computed. If not, the program contains only probes.
+        stepwise: Whether every step is a separate event that is emitted when it happens. Otherwise, the steps between
+            two exchanges may be planned together (`gossim.sim.nodes.planned_steps`).
+        machines: Real processes that replace the simulated clock and links.
     """
 
     def __init__(
@@ -72,7 +77,7 @@ class World:
         self.servers: list[Server] = []
         self.allreduces = AllReduces(self.context, self.workers)
         self._build(one)
-        if not settings.faults:  # a recovering worker may need it
+        if not settings.faults:  # otherwise a recovering worker may need the initial parameters
             self.program.rows.release(INITIAL_ROW)
         if "goodput" in settings.accounts:
             self.context.stalls = Stalls(lambda: sum(worker.activity.spent_s("waiting") for worker in self.workers))
@@ -97,17 +102,17 @@ class World:
         self.servers += [Server(context, settings.workers + number, peers) for number in range(servers)]
 
     def windows(self, gradients: int, freed_rows: int) -> Iterator[list[Op]]:
-        """Run the clock, and yield the program so far whenever it `is_full`.
+        """Run the simulation, and yield the operations emitted so far whenever they fill a window.
 
-        Rows that were freed are not used again before that. If the run fails, RunError is raised after a window with
-        everything that came before.
+        `gradients` and `freed_rows` are the limits of `Program.is_full`. Rows freed in a window are not reused before
+        it has been yielded. If the simulation raises RunError, the operations before the error are yielded first.
         """
         program, step = self.program, self.clock.step
         while not self.finished:
             try:
                 step()
             except RunError:
-                yield program.take()  # earlier probes are recorded, wherever windows end
+                yield program.take()  # so that all earlier probes are recorded, regardless of window size
                 raise
             may_be_full = (
                 program.gradients >= gradients or len(program.rows.freed) >= freed_rows or program.probed >= PROBED_ROWS
@@ -119,12 +124,13 @@ class World:
 
     @property
     def gradient_steps(self) -> int:
-        """The number of steps that all workers have taken together, as far as they have been counted."""
+        """The total number of gradient steps so far, excluding planned steps that have not been counted yet."""
         return self.steps.taken
 
     def staleness(self) -> tuple[float | None, float | None]:
-        """Return the mean age of merged messages, in gradient steps of all workers and in seconds, or None if none was
-        merged.
+        """Return the mean age of merged messages, in gradient steps of all workers and in seconds.
+
+        Both values are None if no message has been merged.
         """
         return total(self.network.exchanges.values()).staleness()
 
@@ -151,13 +157,13 @@ class World:
         )
 
     def alpha_in_flight(self) -> Any:
-        """Return the weight in messages that are not merged yet, or None without weights."""
+        """Return the total weight α of unmerged messages, or None if the algorithm has no weights."""
         if not self.context.algorithm.weighted:
             return None
         return sum(message.alpha for message in self.network.in_flight) * self.network.unit
 
     def _schedule_probe(self) -> None:
-        # Computed from the probe's number, not by adding up, so that all arms and seeds have exactly the same times.
+        # Multiply instead of accumulating, so that all arms and seeds have exactly the same probe times.
         time_s = self._probe_number * self.context.settings.probe.every_s
         end_s = math.inf if self.context.settings.until.time_s is None else self.context.settings.until.time_s
         self._probe_number += 1
@@ -168,7 +174,7 @@ class World:
         self._watch_budget()
 
     def _watch_budget(self) -> None:
-        """Plan the end of the run if its money or energy does not last until the next probe."""
+        """Schedule the end of the run if its cost or energy budget runs out before the next probe."""
         settings = self.context.settings
         end_s = max(settings.budget_s(traffic_cost(settings, self.network)), self.clock.now_s)
         if end_s <= (self._probe_number - 1) * settings.probe.every_s:
@@ -186,7 +192,7 @@ class World:
         self._probe(time_s)
         if self.clock.peek() == math.inf:
             raise RunError(
-                f"at {time_s:g} s every worker waits and nothing is left to happen: the algorithm "
+                f"at {time_s:g} s every worker is waiting and no event is pending: the algorithm "
                 f"'{self.context.algorithm.name}' is deadlocked"
             )
         self._schedule_probe()

@@ -1,4 +1,4 @@
-"""The tables of a run: every column with its type, unit and meaning."""
+"""The schema of the result tables: the name, type, unit and meaning of every column."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ..problems.metrics import COLUMN
 
 
 class Column(NamedTuple):
-    """A column of a table. `dtype` is its type in pandas; in Parquet, missing values are null."""
+    """A column of a table. `dtype` is its pandas type; Parquet stores missing values as null."""
 
     name: str
     dtype: str
@@ -17,53 +17,56 @@ class Column(NamedTuple):
     meaning: str
 
 
-_ARM = Column("arm", "str", "", "the arm of the scenario")
-_SEED = Column("seed", "int64", "", "the seed; arms with the same seed use the same random numbers")
+_ARM = Column("arm", "str", "", "name of the arm")
+_SEED = Column("seed", "int64", "", "random seed; arms with the same seed use the same random numbers")
 _TIME = Column("time_s", "float64", "s", "simulated time")
 
 PROBES = (
     _ARM,
     _SEED,
     _TIME,
-    Column("gradient_steps", "int64", "steps", "gradient steps taken so far, all workers together"),
+    Column("gradient_steps", "int64", "steps", "gradient steps so far, summed over all workers"),
     Column(
         "bytes_sent",
         "int64",
         "bytes",
-        "parameters sent so far, all workers together; headers are not counted",
+        "bytes of parameters sent so far, summed over all workers; headers are not counted",
     ),
     Column(
         "bytes_carried",
         "Int64",
         "bytes",
-        "the part of bytes_sent that has arrived; that of a collective counts at its end",
+        "the part of bytes_sent that has arrived; the bytes of a collective count when it finishes",
     ),
     Column("messages_sent", "int64", "messages", "messages with parameters sent so far"),
     Column(
         "consensus_distance",
         "float64",
         "parameters",
-        "mean of the Euclidean norm of x_m - mean(x); both means are over the workers that are not down",
+        "mean Euclidean norm of x_m - mean(x); both means exclude workers that are down",
     ),
-    Column("consensus_max", "float64", "parameters", "the largest of these norms"),
+    Column("consensus_max", "float64", "parameters", "largest Euclidean norm of x_m - mean(x)"),
     Column(
         "alpha_sum",
         "float64",
         "",
         "sum of the weights alpha, including weight in flight; alpha_sum + alpha_lost = 1; empty without weights",
     ),
-    Column("alpha_in_flight", "float64", "", "the part of alpha_sum in messages that are not merged yet"),
+    Column("alpha_in_flight", "float64", "", "the part of alpha_sum in messages that have not been merged yet"),
     Column("alpha_lost", "float64", "", "weight lost with messages and crashed workers"),
     Column(
         "train_loss",
         "float64",
         "nats",
         "loss of mean(x), or of a server's parameters, on the training set: the mean cross-entropy; for regression, "
-        "the mean squared error in the target's unit squared; or the problem's own loss",
+        "the mean squared error in the target's unit squared; or the loss that the problem defines",
     ),
-    Column("test_loss", "float64", "nats", "the same on the test set"),
+    Column("test_loss", "float64", "nats", "like train_loss, on the test set"),
     Column(
-        "test_accuracy", "float64", "", "share of the test set that mean(x) classifies correctly; empty if not measured"
+        "test_accuracy",
+        "float64",
+        "",
+        "fraction of the test set that mean(x) classifies correctly; empty if not measured",
     ),
 )
 
@@ -71,7 +74,7 @@ WORKERS = (
     _ARM,
     _SEED,
     _TIME,
-    Column("worker", "int64", "", "number of the worker, from 0"),
+    Column("worker", "int64", "", "index of the worker, from 0"),
     Column("steps", "int64", "steps", "gradient steps that this worker has taken"),
     Column("alpha", "float64", "", "weight of this worker; empty without weights"),
     Column(
@@ -81,39 +84,39 @@ WORKERS = (
         "Euclidean norm of x_m - mean(x); empty while the worker is down or recovering",
     ),
     Column("busy_s", "float64", "s", "time spent computing gradients so far"),
-    Column("waiting_s", "float64", "s", "all other time so far, including time down: busy_s + waiting_s = time_s"),
+    Column("waiting_s", "float64", "s", "all other time so far, including downtime: busy_s + waiting_s = time_s"),
 )
 
 TIMELINE = (
     _ARM,
     _SEED,
-    Column("worker", "int64", "", "number of the worker, from 0; the sender of a message"),
+    Column("worker", "int64", "", "index of the worker, from 0; for a message, its sender"),
     Column(
         "activity", "str", "", "computing, waiting, sending (a collective), down, or message (from sending to arrival)"
     ),
-    Column("start_s", "float64", "s", "simulated time at which it began"),
-    Column("end_s", "float64", "s", "simulated time at which it ended"),
+    Column("start_s", "float64", "s", "simulated time at which the activity started"),
+    Column("end_s", "float64", "s", "simulated time at which the activity finished"),
     Column(
         "receiver",
         "Int64",
         "",
-        "the receiver of a message (a server is the node after the last worker); empty for a bucket of an all-reduce",
+        "index of the receiver of a message (servers follow the last worker); empty for an all-reduce bucket",
     ),
     Column("size_bytes", "Int64", "bytes", "size of the message"),
-    Column("alpha", "float64", "", "weight in the message; empty without weights"),
+    Column("alpha", "float64", "", "weight that the message carries; empty without weights"),
 )
 
 EXCHANGES = (
     _ARM,
     _SEED,
-    Column("sender", "int64", "", "number of the worker, or of the server, the node after the last worker"),
-    Column("receiver", "Int64", "", "the same; empty if there were too many pairs to distinguish"),
+    Column("sender", "int64", "", "index of the sending node; servers follow the last worker"),
+    Column("receiver", "Int64", "", "index of the receiving node; empty if there were too many pairs to count"),
     Column(
         "messages",
         "int64",
         "messages",
-        "messages with parameters, each resend included; without collectives that are formulas, and without the x that "
-        "allreduce gives a worker that recovers",
+        "messages with parameters, including retransmissions; excludes collectives timed by a formula, and the "
+        "parameters that allreduce sends to a recovering worker",
     ),
     Column("size_bytes", "int64", "bytes", "bytes in these messages"),
     Column("bytes_carried", "Int64", "bytes", "the part of size_bytes that has arrived"),
@@ -122,38 +125,38 @@ EXCHANGES = (
         "float64",
         "",
         "bytes_carried divided by what the slower end of this link can carry during the run; above 1 only with "
-        "`sharing: none`; empty without a limit, or if pairs are not distinguished",
+        "`sharing: none`; empty if the bandwidth is unlimited, or if pairs are not counted separately",
     ),
     Column("merged", "int64", "messages", "messages that were merged, or applied by a server"),
     Column(
         "staleness_steps",
         "float64",
         "steps",
-        "mean number of gradient steps, all workers together, between sending and merging; empty if none was merged",
+        "mean number of gradient steps of all workers between sending and merging; empty if none was merged",
     ),
-    Column("staleness_s", "float64", "s", "the same in simulated time"),
+    Column("staleness_s", "float64", "s", "mean simulated time between sending and merging; empty if none was merged"),
 )
 
 ACTIVITIES = (
     _ARM,
     _SEED,
-    Column("worker", "int64", "", "number of the worker, from 0"),
+    Column("worker", "int64", "", "index of the worker, from 0"),
     Column("computing_s", "float64", "s", "time spent computing gradients, over the whole run"),
-    Column("waiting_s", "float64", "s", "time spent waiting for others"),
+    Column("waiting_s", "float64", "s", "time spent waiting for other nodes"),
     Column("sending_s", "float64", "s", "time spent in collectives"),
-    Column("down_s", "float64", "s", "time spent down"),
+    Column("down_s", "float64", "s", "downtime"),
     Column(
         "up_utilisation",
         "float64",
         "",
-        "bytes that it sent and that arrived, collectives included, divided by what it can send during the run; "
-        "empty without a limit",
+        "bytes from this worker that arrived, including collectives, divided by what its uplink can carry during the "
+        "run; empty if the bandwidth is unlimited",
     ),
     Column(
         "down_utilisation",
         "float64",
         "",
-        "the same for what it received; also empty if pairs are not distinguished",
+        "like up_utilisation, for the downlink; also empty if pairs are not counted separately",
     ),
 )
 
@@ -161,7 +164,7 @@ GAPS = (
     _ARM,
     _SEED,
     _TIME,
-    Column("worker", "int64", "", "number of the worker, from 0; only those that take part"),
+    Column("worker", "int64", "", "index of the worker, from 0; only active workers"),
     Column(
         "gradient_gap",
         "float64",
@@ -169,19 +172,19 @@ GAPS = (
         "Euclidean norm of grad L_m(x_m) - grad L_m(mean(x)), both on the worker's next minibatch",
     ),
     Column("gradient_norm", "float64", "nats per parameter", "Euclidean norm of grad L_m(mean(x)) on that minibatch"),
-    Column("ratio", "float64", "", "gradient_gap / gradient_norm; empty where the latter is 0"),
+    Column("ratio", "float64", "", "gradient_gap / gradient_norm; empty if gradient_norm is 0"),
 )
 
 LAYERS = (
     _ARM,
     _SEED,
     _TIME,
-    Column("layer", "str", "", "the model's name of a parameter tensor; x if there is only one vector"),
+    Column("layer", "str", "", "name of a parameter tensor in the model; x if the model is a single vector"),
     Column(
         "consensus_distance",
         "float64",
         "parameters",
-        "mean of the Euclidean norm of this tensor's part of x_m - mean(x) over workers that are not down",
+        "mean Euclidean norm of this tensor's part of x_m - mean(x), excluding workers that are down",
     ),
 )
 
@@ -189,17 +192,17 @@ OWN_MODELS = (
     _ARM,
     _SEED,
     _TIME,
-    Column("worker", "int64", "", "number of the worker, from 0; only those that are scored and take part"),
+    Column("worker", "int64", "", "index of the worker, from 0; only active workers that are evaluated"),
     Column("train_loss", "float64", "nats", "loss of x_m on the training samples of all workers"),
-    Column("test_loss", "float64", "nats", "the same on the test set"),
-    Column("test_accuracy", "float64", "", "share of the test set that x_m classifies correctly"),
+    Column("test_loss", "float64", "nats", "like train_loss, on the test set"),
+    Column("test_accuracy", "float64", "", "fraction of the test set that x_m classifies correctly"),
 )
 
 CLASS_COUNTS = (
     _ARM,
     _SEED,
-    Column("worker", "int64", "", "number of the worker, from 0"),
-    Column("label", "int64", "", "number of the class, from 0"),
+    Column("worker", "int64", "", "index of the worker, from 0"),
+    Column("label", "int64", "", "index of the class, from 0"),
     Column("samples", "int64", "samples", "training samples of this class that the worker has; no row if none"),
 )
 
@@ -207,12 +210,12 @@ TIMES = (
     _ARM,
     _SEED,
     Column("activity", "str", "", "`gradient`, `message` or `allreduce`"),
-    Column("worker", "int64", "", "the one that computed or sent; of an all-reduce, its first member"),
-    Column("receiver", "Int64", "", "of a message"),
+    Column("worker", "int64", "", "the worker that computed or sent; for an all-reduce, its first member"),
+    Column("receiver", "Int64", "", "index of the receiver of a message"),
     Column("members", "int64", "", "number of processes that took part"),
-    Column("size_bytes", "Int64", "bytes", "of the message, or of the vector that was averaged"),
-    Column("start_s", "float64", "s", "real time at which it began, in the last of its members"),
-    Column("duration_s", "float64", "s", "as the processes measured it, without the controller"),
+    Column("size_bytes", "Int64", "bytes", "size of the message, or of the vector that was averaged"),
+    Column("start_s", "float64", "s", "wall-clock time at which the last member started the activity"),
+    Column("duration_s", "float64", "s", "duration as measured by the processes, excluding the controller"),
 )
 
 TABLES = {
@@ -227,21 +230,23 @@ TABLES = {
     "class_counts": CLASS_COUNTS,
     "times": TIMES,
 }
-"""The tables of a run directory, each a Parquet file of that name. `timeline` holds the start of the first seed;
-`gaps` and `layers` are empty unless the scenario asks for them."""
+"""The tables of a run directory, each stored in a Parquet file of the same name.
+
+`timeline` covers only the start of the first seed. `gaps` and `layers` are empty unless the scenario enables them.
+"""
 
 ACCOUNTS = ("cost", "energy_kwh", "goodput")
-"""Further columns of `probes` that need no gradients."""
+"""Optional columns of `probes` that the timing plane computes without gradients."""
 
 OPTIONAL = ("own_models", "class_counts", "times")
-"""The tables that have no file unless the scenario has a use for them."""
+"""The tables whose file is written only if the run needs them."""
 
 SCORED = ("probes", "own_models")
-"""The tables with further columns, after the others, for the losses and metrics that only some runs have."""
+"""The tables that may have additional columns, after the fixed ones, for run-specific losses and metrics."""
 
 
 def columns_of(name: str, present: Iterable[str]) -> tuple[Column, ...]:
-    """Return the columns that every run has in this table, and those of `present` that are metrics."""
+    """Return the fixed columns of the table `name`, followed by the metric columns among `present`."""
     columns = TABLES[name]
     if name not in SCORED:
         return columns
@@ -249,7 +254,7 @@ def columns_of(name: str, present: Iterable[str]) -> tuple[Column, ...]:
     metrics = dict.fromkeys(
         label for label in present if label not in known and (COLUMN.fullmatch(label) or label in ACCOUNTS)
     )
-    return (*columns, *(Column(label, "float64", "", "a further loss or metric") for label in metrics))
+    return (*columns, *(Column(label, "float64", "", "an additional loss or metric") for label in metrics))
 
 
 LATER = {
@@ -257,15 +262,17 @@ LATER = {
     "timeline": {"receiver", "size_bytes", "alpha"},
     **{name: {c.name for c in TABLES[name]} for name in ("exchanges", "activities", "gaps", "layers", *OPTIONAL)},
 }
-"""Columns that runs of earlier versions do not have. They are read as empty."""
+"""For each table, the columns that earlier versions did not write. If they are missing, they are read as empty."""
 
 GRADIENT_WEIGHTS = (
     _ARM,
     _SEED,
-    Column("worker", "int64", "", "number of the worker, from 0"),
-    Column("step", "int64", "", "tau, the number of this gradient at its worker, from 0"),
-    Column("time_s", "float64", "s", "simulated time at which the worker read the parameters for it"),
-    Column("used_s", "float64", "s", "simulated time at which it first changed parameters; empty if it never did"),
+    Column("worker", "int64", "", "index of the worker, from 0"),
+    Column("step", "int64", "", "tau, the index of this gradient at its worker, from 0"),
+    Column("time_s", "float64", "s", "simulated time at which the worker read the parameters for this gradient"),
+    Column(
+        "used_s", "float64", "s", "simulated time at which the gradient first changed parameters; empty if it never did"
+    ),
     Column("eta_a", "float64", "", "minus the coefficient of this gradient in the final model"),
     Column("a", "float64", "", "eta_a divided by the learning rate at tau and used_s; empty if that is 0"),
 )
@@ -273,7 +280,7 @@ GRADIENT_WEIGHTS = (
 GRADIENT_WEIGHT_SUMS = (
     _ARM,
     _SEED,
-    Column("step", "int64", "", "tau"),
+    Column("step", "int64", "", "tau, the index of the gradient at each worker"),
     Column("workers", "int64", "", "number of workers whose tau-th gradient was used"),
     Column("eta_a_sum", "float64", "", "sum over workers of eta_a"),
     Column("a_sum", "float64", "", "sum over workers of a"),

@@ -1,4 +1,4 @@
-"""The tables of a run as pandas frames, made from rows or from columns."""
+"""Build the result tables as pandas DataFrames with the correct types, and export them."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ STRING_DTYPE = pd.Series([""]).dtype
 
 
 def table(name: str, rows: Iterable[Mapping[str, Any]]) -> pd.DataFrame:
-    """Return the table `name` with these rows and the columns of `columns.columns_of`."""
+    """Build the table `name` from rows, with the columns that `columns_of` returns."""
     listed = list(rows)
     if not listed:
         return _empty(name).copy()
@@ -30,7 +30,7 @@ def table(name: str, rows: Iterable[Mapping[str, Any]]) -> pd.DataFrame:
 
 
 def from_columns(name: str, columns: Mapping[str, list[Any]], constants: Mapping[str, Any]) -> pd.DataFrame:
-    """Return the table `name` with these columns, and those that have the `same` value in every row."""
+    """Build the table `name` from `columns`, plus `constants`, which have the same value in every row."""
     count = len(next(iter(columns.values())))
     return (
         _typed_frame(TABLES[name], {**columns, **{key: [value] * count for key, value in constants.items()}})
@@ -45,29 +45,30 @@ def _empty(name: str) -> pd.DataFrame:
 
 
 def with_metrics(probes: pd.DataFrame, metrics: Sequence[str], name: str = "probes") -> pd.DataFrame:
-    """Return a SCORED table with exactly these metrics after the columns of every run. Missing ones are empty.
+    """Return one of the `SCORED` tables with its fixed columns followed by exactly these `metrics`.
+
+    Metrics that the table lacks are added as empty columns.
 
     Raises:
-        InputError: If it has other columns.
+        InputError: If the table has any other column.
     """
     fixed = [column.name for column in TABLES[name]]
     for column in probes.columns:
         if column not in fixed and column not in metrics:
-            raise InputError(f"{name}.parquet does not fit scenario.yaml: it has '{column}', which nothing measures")
+            raise InputError(f"{name}.parquet does not match scenario.yaml: it has the unexpected column '{column}'")
     missing = [column for column in metrics if column not in probes]
     return probes.assign(**dict.fromkeys(missing, np.nan))[[*fixed, *metrics]]
 
 
 def stack_columns(name: str, parts: Sequence[Columns]) -> pd.DataFrame:
-    """Return the table `name`, joined from parts that are given by column."""
+    """Build the table `name` by concatenating `parts`, each of which is stored by column."""
     if not parts:
         return table(name, [])
     sizes = [max(np.size(column) for column in part.values()) for part in parts]
 
-    def together(column: Column) -> np.ndarray:
-        dtype = (
-            object if column.dtype == "str" else None
-        )  # numpy's texts would take four bytes per character in every row
+    def stacked(column: Column) -> np.ndarray:
+        # A NumPy string array would take four bytes per character in every row.
+        dtype = object if column.dtype == "str" else None
         values = [part[column.name] for part in parts]
         if np.ndim(values[0]) == 0:  # one value for all rows of a part
             return np.repeat(np.array(values, dtype=dtype), sizes)
@@ -77,7 +78,7 @@ def stack_columns(name: str, parts: Sequence[Columns]) -> pd.DataFrame:
 
 
 def concat_tables(name: str, parts: Sequence[pd.DataFrame]) -> pd.DataFrame:
-    """Return the table `name`, joined from several tables."""
+    """Concatenate several parts of the table `name`."""
     filled = [part for part in parts if len(part)] or parts[:1]
     if len(filled) < 2:
         return filled[0] if filled else table(name, [])
@@ -91,15 +92,15 @@ def with_types(name: str, frame: pd.DataFrame) -> pd.DataFrame:
 
 
 def _typed_frame(columns: Sequence[Column], values: Mapping[str, Any] | pd.DataFrame) -> pd.DataFrame:
-    """Return the frame with these columns, each of its type.
+    """Build a DataFrame with these columns, each converted to its dtype.
 
-    On small tables `DataFrame.astype` takes ten times as long.
+    On small tables, `DataFrame.astype` would take ten times as long.
     """
 
-    def of_type(column: Column) -> Any:
+    def typed(column: Column) -> Any:
         data = values[column.name]
         if column.dtype == "float64":
-            return np.asarray(data, dtype=np.float64)  # of None it makes NaN
+            return np.asarray(data, dtype=np.float64)  # None becomes NaN
         if column.dtype == "Int64" and isinstance(data, list):  # five times as fast as pandas
             missing = np.array([value is None for value in data], dtype=bool)
             return pd.arrays.IntegerArray(np.array([value or 0 for value in data], dtype=np.int64), missing)
@@ -114,9 +115,10 @@ def _typed_frame(columns: Sequence[Column], values: Mapping[str, Any] | pd.DataF
 
 
 def write_frames(frames: Iterable[pd.DataFrame], path: Path) -> None:
-    """Write frames, one below the other, to a .csv or .parquet file.
+    """Concatenate `frames` and write them to a .csv or .parquet file.
 
-    In a .csv file, a text that a spreadsheet would take for a formula, which may run a program, gets a leading '.
+    In a .csv file, a string that a spreadsheet would interpret as a formula is prefixed with ', because a formula can
+    run a program.
     """
     combined = pd.concat(list(frames), ignore_index=True)
     try:
@@ -130,11 +132,11 @@ def write_frames(frames: Iterable[pd.DataFrame], path: Path) -> None:
 
 
 FORMULA_PREFIXES = ("=", "+", "-", "@", "\t", "\r")
-"""Characters with which a formula of a spreadsheet begins."""
+"""The characters that start a formula in a spreadsheet."""
 
 
 def _escape_formulas(frame: pd.DataFrame) -> pd.DataFrame:
-    """Return `frame` with a leading ' in texts that begin like a formula. Numbers are unchanged."""
+    """Return `frame` with ' prefixed to every string that starts like a formula. Numbers are unchanged."""
     strings = frame.select_dtypes(exclude=["number", "bool"])
     quoted = strings.map(
         lambda cell: f"'{cell}" if isinstance(cell, str) and cell.startswith(FORMULA_PREFIXES) else cell

@@ -1,4 +1,4 @@
-"""The manifest of a run directory, which is checked before anything in it is used."""
+"""Read and validate `manifest.json`, which describes a run and the status of each of its tasks."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ Number = Annotated[float, AllowInfNan(True)]
 
 
 class Entry(Frozen):
-    """How one arm with one seed ended. Later versions may add keys."""
+    """The outcome of one task. Later versions may add keys."""
 
     model_config = ConfigDict(extra="allow")
 
@@ -40,8 +40,8 @@ class Entry(Frozen):
 class Manifest(Frozen):
     """The required keys of `manifest.json`, and the types of the optional ones.
 
-    `recorded` is the number of `runs` whose rows the tables hold. It is null while a run starts, because tables of an
-    earlier run may still be there.
+    `recorded` is the number of entries of `runs` whose rows are in the tables. It is null while a run is starting,
+    because the directory may still contain the tables of an earlier run.
     """
 
     model_config = ConfigDict(extra="allow")
@@ -68,10 +68,10 @@ class Manifest(Frozen):
 
 
 def read_manifest(path: Path) -> dict[str, Any]:
-    """Read a manifest.
+    """Read and validate a manifest.
 
     Raises:
-        InputError: If it is invalid, with all errors in it.
+        InputError: If the manifest is invalid. The message lists every problem.
     """
     data = _json(path)
     if not isinstance(data, dict):
@@ -86,9 +86,9 @@ def read_manifest(path: Path) -> dict[str, Any]:
 
 
 def may_be_missing(data: Mapping[str, Any], table: str) -> bool:
-    """Return whether the run of a manifest may have no file of a table.
+    """Return whether the run with the manifest `data` is valid without a file for `table`.
 
-    The versions that wrote only some of the usual tables had no `recorded` in their manifests.
+    A manifest without the key `recorded` comes from an early version, which wrote only some of the tables.
     """
     return "recorded" not in data or (table in OPTIONAL and f"{table}.parquet" not in (data.get("files") or {}))
 
@@ -103,10 +103,10 @@ def status(path: Path) -> str | None:
 
 
 def require_supported_version(path: Path) -> None:
-    """Check the version of a manifest, whatever else is in it.
+    """Check the schema version of a manifest, without validating anything else.
 
     Raises:
-        InputError: If it has another version.
+        InputError: If the manifest has an unsupported schema version.
     """
     try:
         data = _json(path)
@@ -117,7 +117,7 @@ def require_supported_version(path: Path) -> None:
 
 
 def unknown_tasks(data: dict[str, Any], arms: Iterable[str], seeds: range) -> list[str]:
-    """Return the arms and seeds in a manifest that do not belong to a scenario with these arms and seeds."""
+    """Describe each task in the manifest `data` whose arm is not in `arms`, or whose seed is not in `seeds`."""
     known = set(arms)
     tasks = [(entry["arm"], entry["seed"]) for entry in data["runs"]]
     return [f"arm {arm!r} with seed {seed}" for arm, seed in tasks if arm not in known or seed not in seeds]

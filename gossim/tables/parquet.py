@@ -1,4 +1,8 @@
-"""Write and check the tables of a run directory. A mark in each file shows whether they belong together."""
+"""Write, read and validate the Parquet tables of a run directory.
+
+Each file has a *mark*: the number of tasks whose rows it contains. Comparing the marks with the manifest shows whether
+the files were written together.
+"""
 
 from __future__ import annotations
 
@@ -21,32 +25,32 @@ from .run_data import RunData
 from .stored_table import StoredTable, unreadable_error, with_all_columns
 
 MARK = "gossim_recorded"
-"""The key in a table's `attrs`, which pandas stores in the file, with the number of runs whose rows it holds."""
+"""The key of the mark in `DataFrame.attrs`, which pandas stores in the Parquet file."""
 
 UNKNOWN = -1
-"""The value for a table without a mark, because an earlier version wrote it, or somebody changed it with pandas."""
+"""The mark of a file that has none, because an earlier version wrote it or a user rewrote it with pandas."""
 
 RUN = ["arm", "seed"]
 
 
 def write_table(frames: Iterable[pd.DataFrame], path: Path | BinaryIO, recorded: int) -> None:
-    """Write a table, frame by frame. `recorded` is the number of arms and seeds whose rows it has."""
+    """Write a table frame by frame. `recorded` is its mark: the number of tasks whose rows it contains."""
     write_pieces(frames, path, {MARK: recorded})
 
 
 def read_table(name: str, path: Path, may_be_missing: bool = False) -> tuple[pd.DataFrame | StoredTable, int]:
-    """Read the table of that name, with columns that earlier versions did not write left empty.
+    """Read a table. Columns that earlier versions did not write are filled with missing values.
 
     Args:
         name: The name of the table.
-        path: Its file.
-        may_be_missing: Whether the run need not have written it. It is then empty if it has no file.
+        path: Its Parquet file.
+        may_be_missing: Whether the run may not have written this table. If so, a missing file gives an empty table.
 
     Returns:
-        The table, which stays on the disk if it is long, and the number of runs whose rows it has.
+        The table and its mark. A long table is returned as a `StoredTable` and stays on disk.
 
     Raises:
-        InputError: If the file is missing, or is not this table.
+        InputError: If the file is missing or does not contain this table.
     """
     if not path.exists():
         if may_be_missing and LATER.get(name) == {column.name for column in TABLES[name]}:
@@ -57,22 +61,22 @@ def read_table(name: str, path: Path, may_be_missing: bool = False) -> tuple[pd.
 
 
 def read_frame(name: str, content: bytes) -> pd.DataFrame:
-    """Read all of the table of that name from the content of its file. Raises InputError if it is not that table."""
+    """Read the whole table `name` from the bytes of its file. Raises InputError if they are not this table."""
     frame, _ = _read(name, BytesIO(content), sys.maxsize)
     assert frame is not None
     return with_all_columns(name, frame)
 
 
 def _read(name: str, source: Path | BytesIO, max_rows: int) -> tuple[pd.DataFrame | None, int]:
-    """Return the rows of a file, or None if there are more than `most`, and its mark."""
+    """Return the rows of a file, or None if it has more than `max_rows`, and its mark."""
     import pyarrow.parquet as pq
 
     try:
-        with pq.ParquetFile(source) as file:  # pandas' own reader takes three times as long on a short table
+        with pq.ParquetFile(source) as file:  # pandas.read_parquet takes three times as long on a short table
             attributes = json.loads((file.metadata.metadata or {}).get(b"PANDAS_ATTRS", b"{}"))
             is_short = file.metadata.num_rows <= max_rows
             frame = file.read(use_threads=False).to_pandas(use_threads=False) if is_short else None
-    except Exception as error:  # pyarrow has many ways to say that a file is damaged
+    except Exception as error:  # pyarrow raises many different exception types for damaged files
         raise unreadable_error(name, error) from None
     if frame is not None:
         frame.attrs = {}
@@ -81,17 +85,18 @@ def _read(name: str, source: Path | BytesIO, max_rows: int) -> tuple[pd.DataFram
 
 
 def check(data: RunData) -> None:
-    """Check that the tables hold only arms and seeds of their scenario.
+    """Check that the tables are consistent with their scenario and with each other.
 
     Raises:
-        InputError: If they do not, because they belong to another run or are damaged.
+        InputError: If a table has an unknown arm, seed or worker, or if rows of `probes` or `workers` are missing or
+            duplicated. The table then belongs to another run or is damaged.
     """
     counts: dict[str, pd.Series] = {}
     for name in TABLES:
         piece_counts = []
         for piece in data.pieces(name):
             for problem in _scenario_mismatches(name, piece, data.scenario):
-                raise InputError(f"{name}.parquet does not fit scenario.yaml: {problem}")
+                raise InputError(f"{name}.parquet does not match scenario.yaml: {problem}")
             if name in ("probes", "workers"):
                 piece_counts.append(piece.groupby(RUN)["time_s"].count())
         if piece_counts:
@@ -103,19 +108,19 @@ def check(data: RunData) -> None:
         probes, workers = int(probe_counts.get((arm, seed), 0)), data.scenario.arms[arm].workers
         if row_counts.get((arm, seed), 0) != probes * workers:
             details = f"arm {arm!r} with seed {seed}, and probes.parquet has {probes} probes of {workers} workers"
-            raise InputError(f"workers.parquet does not have a row of each worker at each probe of {details}")
+            raise InputError(f"workers.parquet does not have one row per worker and probe for {details}")
     if not _in_order(data, "probes", ["time_s"]) and data.probes.duplicated([*RUN, "time_s"]).any():
-        raise InputError("probes.parquet has two rows of the same time")
+        raise InputError("probes.parquet has two rows for the same time")
     keys = ["time_s", "worker"]
     if not _in_order(data, "workers", keys) and data.workers.duplicated([*RUN, *keys]).any():
-        raise InputError("workers.parquet has two rows of the same worker at the same time")
+        raise InputError("workers.parquet has two rows for the same worker at the same time")
 
 
 def _in_order(data: RunData, table: str, by: Sequence[str]) -> bool:
-    """Return whether a table has each row once, ordered by arm, seed and the columns `by`, which is how gossim writes
-    it.
+    """Return whether the rows of each task are contiguous and strictly increasing in the columns `by`.
 
-    A file from another program may have another order.
+    gossim writes tables in this order, which rules out duplicates without loading the whole table. A file that another
+    program wrote may have a different order.
     """
     seen_tasks: set[tuple[str, int]] = set()
     last: pd.DataFrame | None = None
@@ -152,4 +157,4 @@ def _scenario_mismatches(name: str, frame: pd.DataFrame, scenario: Scenario) -> 
         for arm, indices in of_workers.groupby("arm")["worker"]:
             workers = scenario.arms[str(arm)].workers
             if indices.min() < 0 or indices.max() >= workers:
-                yield f"arm {arm!r} has {workers} workers, and there is one numbered {indices.max()}"
+                yield f"arm {arm!r} has {workers} workers, but the table has worker {indices.max()}"

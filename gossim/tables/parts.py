@@ -1,7 +1,7 @@
-"""The files with which an unfinished run can continue.
+"""The files from which an unfinished run resumes.
 
-There is one for each arm and seed that has ended, until all have, and further ones with the rows of those that have
-many.
+Each finished task is stored in one ZIP archive, called a *part*, until the whole run has finished. A running task may
+have a checkpoint. A task with many rows also stores them in additional archives, called *pieces*.
 """
 
 from __future__ import annotations
@@ -25,35 +25,35 @@ from .manifest import Entry
 from .parquet import read_frame, write_table
 
 ABOUT = "about.json"
-"""A member of each file, with the run to which it belongs and the manifest's entry for the arm and seed."""
+"""The archive member that holds the identity of the run and, for a finished task, its manifest entry."""
 
 SUFFIX = ".part"
 
 
 PROBED = ("probes", "workers", "gaps", "layers", "own_models")
-"""The tables that grow during a run. The clock knows the others when the run has ended."""
+"""The tables that grow with every probe. The other tables are built when a task stops."""
 
 Frames = dict[str, pd.DataFrame]
-"""Tables by their names."""
+"""Tables by name."""
 
 
 class TablePiece(NamedTuple):
-    """A file with rows of some tables, for one arm with one seed."""
+    """An archive that contains rows of some `tables` for one task."""
 
     parts: Parts
     path: Path
     tables: Collection[str]
 
     def frame(self, name: str) -> pd.DataFrame:
-        """Read the rows of a table. Raises RunError if the file is gone."""
+        """Read the rows of the table `name`. Raises RunError if the file is missing or damaged."""
         members = self.parts.read(self.path, f"{name}.parquet")
         if members is None or not (members or name in OPTIONAL):
-            raise RunError(f"{self.path}: what was recorded is gone, or damaged")
+            raise RunError(f"{self.path}: the file with recorded results is missing or damaged")
         return frames_in(members, [name])[name]
 
 
 class RecordedTables(NamedTuple):
-    """The tables of one arm with one seed: first the rows in `pieces`, on the disk, then those in `frames`."""
+    """The tables of one task: the rows in `pieces`, on disk, followed by those in `frames`, in memory."""
 
     pieces: tuple[TablePiece, ...]
     frames: Frames
@@ -66,36 +66,38 @@ class RecordedTables(NamedTuple):
 
 
 class Part(NamedTuple):
-    """An arm with a seed that has ended: its `entry` in the manifest, and its tables."""
+    """A finished task: its `entry` in the manifest, and its tables."""
 
     entry: dict[str, Any]
     recorded: RecordedTables
 
 
 class Parts:
-    """The folder `unfinished/` of a run directory. Each file in it is complete, and flushed to the disk once it exists.
+    """The folder `unfinished/` of a run directory. Every file in it is written atomically.
 
-    Nothing in it is trusted: a file of another run, a damaged one or a symbolic link is treated as missing.
+    Its content is not trusted: a file from another run, a damaged file or a symbolic link is treated as missing.
+    Methods identify a task by its `seed` and by `place`, the index of its arm in the scenario.
 
     Args:
-        folder: The folder. It is created with the first file.
-        identity: A digest of everything that decides the run's numbers. Files with another one belong to another run.
-        lasting: Whether files survive a power cut.
+        folder: The folder. It is created when the first file is written.
+        identity: A hash of everything that determines the results of the run. A file with a different identity belongs
+            to another run.
+        lasting: Whether to flush each file to disk, so that it survives a power failure.
     """
 
     def __init__(self, folder: Path, identity: str, lasting: bool = True):
         self.folder, self.identity, self.lasting = folder, identity, lasting
 
     def path(self, place: int, seed: int) -> Path:
-        """Return the file for a seed of the arm at this place in the scenario."""
+        """Return the path of the file for a finished task."""
         return self.folder / f"{place}-{seed}{SUFFIX}"
 
     def checkpoint(self, place: int, seed: int) -> Path:
-        """Return the file for the state of an arm with a seed that is running."""
+        """Return the path of the checkpoint of a running task."""
         return self.folder / f"{place}-{seed}-under-way{SUFFIX}"
 
     def save(self, place: int, part: Part) -> None:
-        """Store an arm with a seed that has ended, in place of its checkpoint. Raises OSError."""
+        """Store a finished task and delete its checkpoint. Raises OSError."""
         with self.written(self.path(place, part.entry["seed"])) as archive:
             about = {"identity": self.identity, "entry": part.entry, "pieces": len(part.recorded.pieces)}
             archive.writestr(ABOUT, json.dumps(about))
@@ -103,7 +105,7 @@ class Parts:
         self.checkpoint(place, part.entry["seed"]).unlink(missing_ok=True)
 
     def load(self, place: int, arm: str, seed: int) -> Part | None:
-        """Return the stored arm with a seed, or None if there is no usable file."""
+        """Return a finished task, or None if it has no usable file."""
         archive = self.read(self.path(place, seed))
         if archive is None:
             return None
@@ -120,11 +122,11 @@ class Parts:
         return Part(entry, RecordedTables(pieces, frames))
 
     def ended(self, place: int, seed: int) -> TablePiece:
-        """Return the tables of a stored arm with a seed, without its pieces."""
+        """Return a handle to the tables in the file of a finished task, which exclude the rows in its pieces."""
         return TablePiece(self, self.path(place, seed), tuple(TABLES))
 
     def save_piece(self, place: int, seed: int, number: int, frames: Frames) -> TablePiece:
-        """Store rows of the PROBED tables of an arm with a seed that is running. Raises OSError."""
+        """Store rows of the `PROBED` tables of a running task as the piece `number`. Raises OSError."""
         piece = self._piece(place, seed, number)
         with self.written(piece.path) as archive:
             archive.writestr(ABOUT, json.dumps({"identity": self.identity}))
@@ -132,9 +134,7 @@ class Parts:
         return piece
 
     def pieces(self, place: int, arm: str, seed: int, count: int) -> tuple[TablePiece, ...] | None:
-        """Return the first `count` pieces of an arm with a seed, or None if one of them cannot be used. Each is read
-        once.
-        """
+        """Return the first `count` pieces of a task, or None if any is unusable. Each is read to validate it."""
         pieces = tuple(self._piece(place, seed, number) for number in range(count))
         try:
             usable = all(_belong_to({name: piece.frame(name) for name in PROBED}, arm, seed) for piece in pieces)
@@ -147,13 +147,13 @@ class Parts:
 
     @contextmanager
     def written(self, path: Path) -> Iterator[zipfile.ZipFile]:
-        """Yield an archive to write to. It gets this path when it is complete."""
+        """Yield an archive to write to. It is moved to `path` once it is complete."""
         self.folder.mkdir(exist_ok=True)
         with atomic_path(path, self.lasting) as temporary, zipfile.ZipFile(temporary, "w") as archive:
             yield archive
 
     def read(self, path: Path, member: str | None = None) -> dict[str, bytes] | None:
-        """Return the members of an archive in the folder, or one of them, if it belongs to this run."""
+        """Return all members of an archive, or only `member`. Return None if it is unusable or from another run."""
         if self.folder.is_symlink() or path.is_symlink() or not path.is_file():
             return None
         try:
@@ -162,17 +162,17 @@ class Parts:
                 if not isinstance(about, Mapping) or about.get("identity") != self.identity:
                     return None
                 if any(member.compress_type != zipfile.ZIP_STORED for member in archive.infolist()):
-                    return None  # gossim never compresses them, and a small compressed file could hold terabytes
+                    return None  # gossim never compresses members, and a ZIP bomb could expand to terabytes
                 return {name: archive.read(name) for name in archive.namelist() if member in (None, name)}
         except (OSError, ValueError, zipfile.BadZipFile, KeyError):
             return None
 
     def any(self) -> bool:
-        """Return whether there are files, of this run or another."""
+        """Return whether the folder contains files of this run or of any other."""
         return self.folder.is_dir() and any(self.folder.glob(f"[0-9]*{SUFFIX}"))
 
     def clear(self) -> None:
-        """Delete the files, of this run or another, and the folder if nothing else is in it."""
+        """Delete the files of this run and of any other, then the folder if it is empty."""
         if self.folder.is_symlink() or not self.folder.is_dir():
             return
         for path in self.folder.iterdir():

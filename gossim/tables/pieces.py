@@ -1,4 +1,4 @@
-"""Tables that may be larger than memory are cut into pieces, which are written and read one after the other."""
+"""Split tables into pieces and write them piece by piece, so that a table may be larger than memory."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ import pyarrow as pa
 from .frames import concat_tables
 
 PIECE_ROWS = 2**15
-"""The number of rows in memory while a table is written, and in each row group of its file."""
+"""The number of rows in a piece, which is also the size of a Parquet row group."""
 
 
 def cut(frames: Iterable[pd.DataFrame], rows: int | None = None) -> Iterator[pd.DataFrame]:
-    """Cut frames, one below the other, into pieces of `rows` rows, by default PIECE_ROWS. The last one may be shorter.
+    """Regroup the rows of `frames` into pieces of `rows` rows (default: `PIECE_ROWS`).
 
-    If there are no rows, there is one empty piece.
+    The last piece may be shorter. If there are no rows, one empty piece is yielded.
     """
     max_rows = rows or PIECE_ROWS
     pending: list[pd.DataFrame] = []
@@ -42,14 +42,14 @@ def cut(frames: Iterable[pd.DataFrame], rows: int | None = None) -> Iterator[pd.
 
 
 def write_pieces(frames: Iterable[pd.DataFrame], path: Path | BinaryIO, attributes: dict[str, Any]) -> None:
-    """Write frames, one below the other, in groups of up to PIECE_ROWS rows.
+    """Write the rows of `frames` to one Parquet file, in row groups of up to `PIECE_ROWS` rows.
 
-    A file with a single group is the same as that of `pandas.DataFrame.to_parquet`.
+    A file with a single row group is identical to the one that `pandas.DataFrame.to_parquet` writes.
 
     Args:
-        frames: At least one, all with the same columns.
-        path: The file.
-        attributes: The `DataFrame.attrs` of the table.
+        frames: One or more DataFrames with the same columns.
+        path: The file to write.
+        attributes: The `DataFrame.attrs` to store with the table.
     """
     import pyarrow.parquet as pq
 
@@ -78,7 +78,10 @@ def _arrow(frame: pd.DataFrame, attributes: dict[str, Any]) -> pa.Table:
 
 @lru_cache(maxsize=64)
 def _schema(dtypes: tuple[tuple[Any, Any], ...], attributes: str) -> pa.Schema:
-    """Return the schema that pandas gives a table with columns of these types. It takes longer than a small table."""
+    """Return the Arrow schema that pandas derives from these dtypes.
+
+    It is cached, because deriving it takes longer than writing a small table.
+    """
     import pyarrow as pa
 
     empty = pd.DataFrame({name: pd.Series(dtype=dtype) for name, dtype in dtypes})
@@ -92,7 +95,7 @@ def _schema(dtypes: tuple[tuple[Any, Any], ...], attributes: str) -> pa.Schema:
 
 @lru_cache(maxsize=64)
 def _without_rows(dtypes: tuple[tuple[Any, Any], ...], attributes: str) -> bytes:
-    """Return the file of a table without rows."""
+    """Return the bytes of a Parquet file with these columns and no rows."""
     import pyarrow.parquet as pq
 
     content, schema = BytesIO(), _schema(dtypes, attributes)

@@ -1,4 +1,4 @@
-"""Make rows of the tables from what the timing plane records. `gossim.tables.columns` describes the columns."""
+"""Convert the records of a simulation into table rows. `gossim.tables.columns` describes the columns."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ from .utilisation import utilisation
 
 Row = dict[str, Any]
 Columns = dict[str, Any]
-"""For each column, an array of its values, or one value for all rows."""
+"""Rows stored by column: for each column, an array of values, or a single value for all rows."""
 
 
 class Measurements(NamedTuple):
-    """What is measured of the parameters at a probe.
+    """The quantities that the numeric plane computes from the parameters at a probe.
 
     Attributes:
-        distances: The distance of each worker from the mean.
-        losses: The losses of the mean, by column.
-        gaps: ‖∇L^m(x_m) − ∇L^m(x̄)‖ and ‖∇L^m(x̄)‖ for each worker that is up; empty unless the scenario asks for them.
-        layers: The consensus distance in each parameter tensor of the model; empty unless the scenario asks for it.
-        own_models: Each worker that was scored, with the losses of its own parameters.
+        distances: The distance of each worker's parameters from the mean.
+        losses: The losses and metrics of the mean model, by column name.
+        gaps: ‖∇L^m(x_m) − ∇L^m(x̄)‖ and ‖∇L^m(x̄)‖ for each active worker. Empty unless the scenario enables them.
+        layers: The consensus distance of each parameter tensor. Empty unless the scenario enables it.
+        own_models: The index of each evaluated worker, with the losses and metrics of its local model.
     """
 
     distances: Sequence[float]
@@ -37,9 +37,7 @@ class Measurements(NamedTuple):
 
 
 class ProbeRows(NamedTuple):
-    """The rows that a probe adds to each table. Those of `workers`, of which there may be a million, are stored by
-    column.
-    """
+    """The rows that one probe adds to each table. `workers` is stored by column: it may have a million rows."""
 
     probes: list[Row]
     workers: Columns
@@ -49,9 +47,10 @@ class ProbeRows(NamedTuple):
 
 
 class Observations:
-    """The rows that the probes of one arm with one seed add to the tables, in order.
+    """The rows that the probes of one task add to the tables, in order.
 
-    Each probe is one item of one list, so that it is there with all its rows or not at all, whenever Ctrl-C comes.
+    All rows of a probe are appended to `seen` as a single item. A KeyboardInterrupt therefore leaves a probe either in
+    all tables or in none.
     """
 
     def __init__(self, arm: str, seed: int):
@@ -60,9 +59,9 @@ class Observations:
         self.rows_seen = 0
 
     def add(self, stats: ProbeStats, measured: Measurements | None = None) -> None:
-        """Add a probe: what the timing plane knows and, if parameters are computed, what was measured.
+        """Add a probe from its timing statistics and, if the run computes gradients, its measurements.
 
-        Workers that are down or recovering are left out.
+        Workers that are down or recovering have no distance, and do not count in the consensus distance.
         """
         label = {**self.label, "time_s": stats.time_s}
         gaps = zip(stats.participants, measured.gaps, strict=True) if measured and measured.gaps else ()
@@ -82,15 +81,15 @@ class Observations:
         )
 
     def forget(self) -> None:
-        """Drop all rows, because they have been stored elsewhere."""
+        """Discard all rows, after they have been stored elsewhere."""
         self.seen, self.rows_seen = [], 0
 
     def rows(self, table: str) -> Iterator[Row]:
-        """Return the rows of `probes`, `gaps` or `layers`."""
+        """Return the rows of `probes`, `gaps`, `layers` or `own_models`."""
         return (row for rows in self.seen for row in getattr(rows, table))
 
     def workers(self) -> list[Columns]:
-        """Return the table `workers`, probe by probe."""
+        """Return the rows of `workers`, as one set of columns per probe."""
         return [rows.workers for rows in self.seen]
 
 

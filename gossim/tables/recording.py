@@ -1,4 +1,4 @@
-"""The rows that one arm with one seed has recorded so far."""
+"""Collect the rows that one task records, in memory or on disk."""
 
 from __future__ import annotations
 
@@ -13,9 +13,10 @@ from .probe_rows import Observations, ProbeRows, activities, exchanges
 
 
 class ProbedRows(NamedTuple):
-    """The rows that probes have recorded for an arm with a seed.
+    """The rows that the probes of one task have recorded.
 
-    First come the `pieces` on the disk, then the rows of a checkpoint, then those of the probes `seen` since.
+    In order: the `pieces` on disk, the `earlier` rows restored from a checkpoint, and the rows of the probes `seen`
+    since.
     """
 
     pieces: tuple[TablePiece, ...]
@@ -24,13 +25,14 @@ class ProbedRows(NamedTuple):
 
 
 class Recording:
-    """The rows that one arm with one seed adds to the tables.
+    """The rows that one task adds to the tables.
 
     Args:
-        arm: The arm's name.
+        arm: The name of the arm.
         seed: The seed.
-        parts: The folder for its rows, some thousand at a time. If None, they stay in memory.
-        place: The place of the arm in the scenario.
+        parts: The folder to which rows are moved when about `PIECE_ROWS` have accumulated. If None, all rows stay in
+            memory.
+        place: The index of the arm in the scenario.
     """
 
     def __init__(self, arm: str, seed: int, parts: Parts | None = None, place: int = 0):
@@ -41,12 +43,12 @@ class Recording:
         self._spill_rows = PIECE_ROWS
 
     def take_up(self, pieces: tuple[TablePiece, ...], earlier: Frames) -> None:
-        """Continue with the rows that were recorded before an interruption."""
+        """Restore the rows that were recorded before an interruption."""
         self._probed = ProbedRows(pieces, earlier, self.observed.seen)
         self.observed.rows_seen = sum(map(len, earlier.values()))
 
     def spill(self) -> None:
-        """Write the recorded rows to the disk if there are many. If it is full, they stay in memory."""
+        """Move the rows in memory to disk if there are many. If writing fails, they stay in memory."""
         if self.parts is None or self.observed.rows_seen < self._spill_rows:
             return
         pieces = self._probed.pieces
@@ -56,10 +58,11 @@ class Recording:
             self._spill_rows *= 2
             return
         self.observed.forget()
-        self._probed = ProbedRows((*pieces, piece), {}, self.observed.seen)  # in one step, whenever Ctrl-C comes
+        # A single assignment, so that a KeyboardInterrupt can neither lose nor duplicate rows.
+        self._probed = ProbedRows((*pieces, piece), {}, self.observed.seen)
 
     def end(self, summary: Summary) -> None:
-        """Add the tables of an arm with a seed that has ended."""
+        """Build the tables `exchanges`, `activities` and `timeline` from the summary of the stopped simulation."""
         summary = getattr(summary, "summary", lambda: summary)()  # a caller may still pass the world
         label = self.observed.label
         for name, rows in (("exchanges", exchanges(summary)), ("activities", activities(summary))):
@@ -67,19 +70,19 @@ class Recording:
         self.ended["timeline"] = from_columns("timeline", summary.timeline, label)
 
     def probed(self) -> RecordedTables:
-        """Return the tables to which probes add rows, as they are now."""
+        """Return the current content of the tables to which probes add rows."""
         probed = self._probed
         return RecordedTables(probed.pieces, self._in_memory(probed))
 
     def recorded(self) -> RecordedTables:
-        """Return all tables, as they are now."""
+        """Return the current content of all tables."""
         pieces, probed = self.probed()
         frames = probed | self.ended
         return RecordedTables(pieces, {name: frames[name] if name in frames else table(name, []) for name in TABLES})
 
     @staticmethod
     def _in_memory(probed: ProbedRows) -> Frames:
-        seen = probed.seen.copy()  # Ctrl-C may come at any time, and all tables must have the same probes
+        seen = probed.seen.copy()  # all tables must contain the same probes, even after a KeyboardInterrupt
         new = {
             name: stack_columns(name, [rows.workers for rows in seen])
             if name == "workers"

@@ -15,14 +15,14 @@ from .stored_table import StoredTable
 
 
 class Origin(NamedTuple):
-    """The run to which an arm belongs, the first (0) or the second (1), and its name there."""
+    """Where an arm comes from: the index of its run (0, or 1 for the second of two) and its name in that run."""
 
     place: int
     arm: str
 
 
 def origins_of_one(scenario: Scenario) -> dict[str, Origin]:
-    """Return the origins of the arms of one run, by name."""
+    """Return the origin of each arm of a single run, by name."""
     return {arm: Origin(0, arm) for arm in scenario.arms}
 
 
@@ -30,9 +30,9 @@ def origins_of_one(scenario: Scenario) -> dict[str, Origin]:
 class RunData:
     """The data of a run: its `scenario`, its `manifest`, and its tables as pandas DataFrames.
 
-    `probes`, `workers`, `timeline`, `exchanges`, `activities`, `gaps`, `layers`, `own_models`, `class_counts` and
-    `times` are those of the run directory. `gossim.tables.columns` has the type, the unit and the meaning of each
-    column. Tables that the scenario did not ask for are empty.
+    The tables are `probes`, `workers`, `timeline`, `exchanges`, `activities`, `gaps`, `layers`, `own_models`,
+    `class_counts` and `times`, as in the run directory. `gossim.tables.columns` gives the type, unit and meaning of
+    each column. Tables that the scenario does not enable are empty.
     """
 
     scenario: Scenario
@@ -53,7 +53,7 @@ class RunData:
 
         Args:
             table: The name of the table.
-            columns: The names of the columns; by default all.
+            columns: The columns to read. If None, all are read.
         """
         stored: pd.DataFrame | StoredTable = vars(self)[table]
         if isinstance(stored, StoredTable):
@@ -68,9 +68,9 @@ class RunData:
 
         Args:
             table: The name of the table.
-            arm: The arm's name.
+            arm: The name of the arm.
             seed: The seed.
-            columns: The names of the columns; all if None.
+            columns: The columns to read. If None, all are read.
         """
         wanted = None if columns is None else list(dict.fromkeys(["arm", "seed", *columns]))
         stored = vars(self)[table]
@@ -85,32 +85,32 @@ class RunData:
 
     @property
     def is_empty(self) -> bool:
-        """Whether nothing was recorded."""
+        """Whether the run recorded no probe."""
         return all(piece.empty for piece in self.pieces("probes", ["seed"]))
 
     @property
     def is_real(self) -> bool:
-        """Whether it ran on real processes, in real time."""
+        """Whether this was a real run, on real processes and in wall-clock time."""
         return self.manifest.get("executor") == "real"
 
     @property
     def time_words(self) -> str:
-        """What an axis calls its time."""
+        """The label for a time axis: "simulated time", "real time" or "real or simulated time"."""
         return " or ".join(sorted({"real" if run.is_real else "simulated" for run in self.runs})) + " time"
 
     @property
     def runs(self) -> tuple[RunData, ...]:
-        """This run, or the two runs that are shown side by side."""
+        """The underlying runs: only this one, or both runs of a side-by-side comparison."""
         return (self,)
 
     @property
     def origins(self) -> dict[str, Origin]:
-        """For each arm, the run to which it belongs and its name there."""
+        """For each arm, the run that it comes from and its name in that run."""
         return origins_of_one(self.scenario)
 
 
 class Table:
-    """A field that holds a table: a frame, or one that is read from the disk when it is first used."""
+    """A descriptor for a table attribute of `RunData`. A table on disk is loaded on first access."""
 
     def __init__(self, name: str):
         self.name = name

@@ -1,4 +1,4 @@
-"""A run directory: the files of one run on the disk."""
+"""The run directory: write the files of one run atomically, and read them back with consistency checks."""
 
 from __future__ import annotations
 
@@ -34,38 +34,39 @@ COMPARED_WITH = "compared_with_"
 
 
 Tables = Mapping[str, Iterable[pd.DataFrame]]
-"""The tables of a run by name, each as frames to be joined."""
+"""The tables of a run by name, each as a sequence of frames to concatenate."""
 
 TRIALS = "trials"
-"""The folder with the trial runs of `gossim tune`, which exists before the final run."""
+"""The folder for the trial runs of `gossim tune`. It exists before the final run starts."""
 
 LOOKS, RETRY_PAUSE_S = 20, 0.05
-"""How often, and with which pause, reading is repeated if tables and manifest do not belong together because they are
-being replaced.
-"""
+"""The number of attempts to read a run whose files are being replaced, and the pause between attempts."""
 
 
 MarkedTables = Mapping[str, tuple[pd.DataFrame | StoredTable, int]]
-"""The tables of a run by name, each with its mark, as `read_table` returns them."""
+"""The tables of a run by name, each with its mark, as returned by `parquet.read_table`."""
 
 SCENARIO = "scenario.yaml"
 
 HASHED_BYTES = 2**22
-"""How much of a file's end is hashed. Most tables are shorter. The end of a longer one has its last rows, and the sizes
+"""The number of bytes that are hashed at the end of a file.
+
+Most tables are shorter. The end of a longer table contains its last rows and the Parquet footer, which has the sizes
 and extreme values of all columns.
 """
 
 
 class RunDirectory:
-    """The files of one run. Each is written completely or not at all, the tables first and then the manifest.
+    """The files of one run.
 
-    The manifest lists the arms and seeds whose rows the tables hold. After a kill between two files, tables may have
-    more rows, which are ignored when they are read. Nothing is written or read through a symbolic link in the
-    directory.
+    Each file is written atomically, the tables first and the manifest last. The manifest lists the tasks whose rows are
+    in the tables. If the process is killed between two files, the tables may have additional rows, which are ignored on
+    reading. No symbolic link is followed out of the directory.
 
     Args:
         path: The directory.
-        lasting: Whether tables survive a power cut. This costs some milliseconds per table.
+        lasting: Whether to flush files to disk, so that they survive a power failure. This costs a few milliseconds per
+            table.
     """
 
     def __init__(self, path: Path, lasting: bool = True):
@@ -79,18 +80,18 @@ class RunDirectory:
 
     @classmethod
     def reject_figure_folder(cls, folder: Path) -> None:
-        """Raise InputError if figures in `folder` would replace those of a run, or be among its tables."""
+        """Raise InputError if `folder` is a run directory, or the `figures` folder of one."""
         inside = folder.resolve()
         if any(cls(run)._status() for run in (inside, inside.parent if inside.name == "figures" else inside)):
-            raise InputError(f"--out {folder}: is where a run keeps its own files; choose another directory")
+            raise InputError(f"--out {folder}: contains the files of a run; choose another directory")
 
     @classmethod
     def reject_run_file(cls, path: Path) -> None:
-        """Raise InputError if writing to `path` would replace a file of a run, or a device."""
+        """Raise InputError if writing to `path` would replace a file of a run, or a special file such as a device."""
         reject_special_file(path)
         run_files = {"manifest.json", "scenario.yaml", *(f"{name}.parquet" for name in TABLES)}
         if path.name in run_files and cls(path.resolve().parent)._status():
-            raise InputError(f"--out {path}: is a file of a run's own; choose another")
+            raise InputError(f"--out {path}: would overwrite a file of a run; choose another path")
 
     def compared_with(self, name: str) -> Path:
         """Return the directory for the figures that compare this run with the run `name`."""
@@ -102,7 +103,7 @@ class RunDirectory:
 
     @property
     def logs(self) -> Path:
-        """The folder for the files of trackers."""
+        """The folder for the logs of experiment trackers."""
         return self.path / "logs"
 
     @property
@@ -110,30 +111,32 @@ class RunDirectory:
         return self.path / "report.html"
 
     def own(self, name: str) -> Path:
-        """Return the path of a file. Raises InputError if it leads out of the directory, or is not a file."""
+        """Return the path of the file `name`. Raises InputError if it exists but is not a regular file in the run."""
         path = self.path / name
         if not self._is_inside(path):
-            raise InputError(f"{path}: is not a file of this directory, and is not followed out of it")
+            raise InputError(
+                f"{path}: is not a regular file inside the run directory; links out of it are not followed"
+            )
         return path
 
     def _is_inside(self, path: Path) -> bool:
-        """Return whether `path` is a file in this directory, or does not exist."""
+        """Return whether `path` resolves to a regular file inside this directory, or does not exist."""
         with path_errors(self.path):
             try:
                 resolved = path.resolve(strict=True)
             except FileNotFoundError:
                 return not path.is_symlink()
-            except RuntimeError:  # a circle of links
+            except RuntimeError:  # a symlink loop
                 return False
             return resolved.is_relative_to(self.path.resolve()) and stat.S_ISREG(resolved.stat().st_mode)
 
     def _status(self) -> str | None:
-        """Return the status in the manifest, or None without a manifest."""
+        """Return the status in the manifest, or None if there is no manifest."""
         path = self._manifest_file()
         return manifests.status(path) if path else None
 
     def _manifest_file(self) -> Path | None:
-        """Return the path of manifest.json, or None if it leads out of the directory or cannot be read."""
+        """Return the path of manifest.json, or None if it points outside the directory or is inaccessible."""
         path = self.path / "manifest.json"
         try:
             return path if self._is_inside(path) else None
@@ -142,9 +145,9 @@ class RunDirectory:
 
     @contextmanager
     def reserved(self, create: bool = True) -> Iterator[None]:
-        """Keep other threads and processes from writing here until the `with` block ends.
+        """Lock the directory against other threads and processes for the duration of a `with` block.
 
-        With `create`, create the directory if necessary. Raises InputError if another process is writing here.
+        With `create`, the directory is created if necessary. Raises InputError if another process holds the lock.
         """
         if self._reserved:
             yield
@@ -161,41 +164,43 @@ class RunDirectory:
                 self._reserved = False
 
     def require_usable(self) -> None:
-        """Raise InputError if no run can be written here, even if the one that is here may be replaced."""
+        """Raise InputError if a run cannot be written here, even when overwriting an existing run is allowed."""
         with path_errors(self.path):
             require_writable(self.path)
             folder = next(filter(Path.exists, [self.path, *self.path.absolute().parents]), None)
         if folder is None:
             raise InputError(f"{self.path}: cannot be created: there is no drive {self.path.drive}")
         if folder != self.path and not (folder.is_dir() and os.access(folder, os.W_OK)):
-            raise InputError(f"{self.path}: cannot be made, for {folder} is no directory one may write to")
+            raise InputError(f"{self.path}: cannot be created: {folder} is not a writable directory")
         if not self.path.exists():
             return
         if not self.path.is_dir():
             raise InputError(f"{self.path}: is not a directory; choose another with --out")
         if self._status() is None and self._has_other_files():
-            raise InputError(f"{self.path}: holds other files and no run; choose another directory with --out")
+            raise InputError(
+                f"{self.path}: is not empty and is not a run directory; choose another directory with --out"
+            )
         if (self.path / LOCK).exists():
             with self.reserved():
                 pass
         reject_symlinks(self.figures)
 
     def _has_other_files(self) -> bool:
-        """Return whether there is anything but the remains of a killed gossim."""
+        """Return whether the directory contains anything besides the lock, tuning trials and temporary files."""
         with path_errors(self.path):
             leftovers = {self.path / LOCK, self.path / TRIALS, *drafts(self.path)}
             return any(path not in leftovers for path in self.path.iterdir())
 
     def begin(self, scenario: Scenario, manifest: Mapping[str, Any]) -> None:
-        """Prepare the directory for a new run, and delete what an earlier one left. Raises InputError.
+        """Prepare the directory for a new run, and delete the files of any earlier run. Raises InputError.
 
-        There are no tables until a task has ended.
+        No table is written until a task has finished.
         """
         with path_errors(self.path):
             reject_symlinks(self.figures)
             if self.figures.exists() and not self.figures.is_dir():
                 raise InputError(f"{self.figures}: cannot be written to, because it is not a directory")
-            # From here on, remains of an earlier run cannot be mistaken for this one, nor this one for other files.
+            # This manifest marks the directory as a run, and invalidates the tables of any earlier run.
             self.write_manifest({**manifest, "recorded": None})
             self.figures.mkdir(exist_ok=True)
             self._clear()
@@ -203,17 +208,17 @@ class RunDirectory:
             self.write_manifest(manifest)
 
     def go_on(self, manifest: Mapping[str, Any], tables: Tables) -> None:
-        """Prepare the directory to continue the same run, of which `tables` are known. Raises InputError."""
+        """Prepare the directory to resume its run, with the `tables` recorded so far. Raises InputError."""
         with path_errors(self.path):
             reject_symlinks(self.figures)
             self.figures.mkdir(parents=True, exist_ok=True)
             for path in drafts(self.path):
                 path.unlink(missing_ok=True)
-            self.write_manifest(manifest)  # first, because the tables still hold rows of arms that start again
+            self.write_manifest(manifest)  # first, because the tables still contain rows of tasks that restart
             self.write(manifest, tables)
 
     def _clear(self) -> None:
-        """Delete what an earlier run has written, and temporary files. Links are deleted, but not their targets."""
+        """Delete the output of an earlier run, and temporary files. Links are deleted, but not their targets."""
         folders = [self.figures, *(f for f in self.figures.glob(f"{COMPARED_WITH}*") if not f.is_symlink())]
         for folder in (folder for folder in folders if folder.is_dir()):
             for path in [*folder.glob("*.png"), *folder.glob("*.svg"), *folder.glob("*.pdf"), *drafts(folder)]:
@@ -229,14 +234,14 @@ class RunDirectory:
 
     @property
     def begun(self) -> dict[str, Any] | None:
-        """Return the manifest of the run that is here, finished or not, or None if no run has recorded anything."""
+        """The manifest of the run here, finished or not. None if there is no run, or if it is just starting."""
         if self._status() is None:
             return None
         manifest = self.manifest()
         return None if manifest.get("recorded", 0) is None else manifest
 
     def parts(self, identity: str) -> Parts:
-        """Return the files with which an unfinished run with this identity can continue."""
+        """Return the store from which an unfinished run with this `identity` resumes."""
         return Parts(self.path / "unfinished", identity, self.lasting)
 
     def write_manifest(self, manifest: Mapping[str, Any]) -> None:
@@ -244,14 +249,15 @@ class RunDirectory:
         write_text(self.path / "manifest.json", _json(manifest), self.lasting)
 
     def write(self, manifest: Mapping[str, Any], tables: Tables) -> dict[str, str]:
-        """Replace tables and manifest together. All are written before the first is replaced; the manifest comes last.
+        """Replace the tables and the manifest together.
 
-        Each table also states the number that the manifest calls `recorded`.
+        All files are written to temporary paths before the first is replaced, and the manifest is replaced last. Each
+        table is marked with the manifest's value of `recorded`.
 
         Returns:
-            The digests of the scenario and the tables, which the manifest has as `files`.
+            The hashes of the scenario and the tables, which the manifest stores under `files`.
         """
-        finished = manifest["status"] != "running"  # until then, the tables can be rebuilt from the parts
+        finished = manifest["status"] != "running"  # while running, the tables can be rebuilt from the parts
         with ExitStack() as replacements:  # the files are replaced in reverse order
             temporary_manifest = replacements.enter_context(atomic_path(self.path / "manifest.json", self.lasting))
             files = {SCENARIO: digest(self.path / SCENARIO)}
@@ -265,14 +271,14 @@ class RunDirectory:
         return files
 
     def table(self, name: str) -> pd.DataFrame | StoredTable:
-        """Return the table `name`, which stays on the disk if it is long. Raises InputError."""
+        """Return the table `name`. A long table stays on disk. Raises InputError."""
         try:
             return parquet.read_table(name, self.own(f"{name}.parquet"))[0]
         except InputError as error:
             raise InputError(f"{self.path}: {error}") from None
 
     def manifest(self) -> dict[str, Any]:
-        """Read manifest.json. Raises InputError, also if it is missing."""
+        """Read manifest.json. Raises InputError if it is missing or invalid."""
         path = self._manifest_file()
         if path:
             manifests.require_supported_version(path)
@@ -281,10 +287,10 @@ class RunDirectory:
         return manifests.read_manifest(path)
 
     def read(self, imports: bool = False) -> RunData:
-        """Return the results of the run. Raises InputError.
+        """Read the run. Raises InputError.
 
-        With `imports`, your own algorithms that its scenario names are imported. The files that it names are not
-        opened. A file that another run wrote, or a person, causes a warning.
+        With `imports`, the custom algorithms that the scenario names are imported. Other files that the scenario names
+        are never opened. A warning is logged for files that were edited, or replaced by those of another run.
         """
         for attempt in range(LOOKS):
             if attempt:
@@ -311,7 +317,7 @@ class RunDirectory:
                 continue
             data = self._checked(manifest, consistent, imports)
             if changed:
-                rule = "is not as this run wrote it; if another run wrote it, these results are not of one run"
+                rule = "changed after this run wrote it; the results may mix data from different runs"
                 log_warnings([f"{self.path}: {', '.join(changed)} {rule}"])
             return data
         if recorded is None:
@@ -319,16 +325,16 @@ class RunDirectory:
         raise InputError(f"{self.path}: cannot be read: its tables are older than manifest.json; run it again")
 
     def _may_change(self, manifest: dict[str, Any]) -> bool:
-        """Return whether a process may still be writing here, after it wrote this manifest."""
+        """Return whether a process may still be writing to the directory after it wrote `manifest`."""
         return manifest["status"] == "running" or _json(manifest) != _json(self.manifest())
 
     def _checked(self, manifest: dict[str, Any], tables: dict[str, Any], imports: bool) -> RunData:
-        """Return the results if scenario, manifest and tables belong to one run."""
+        """Return the data of the run, after checking that scenario, manifest and tables match."""
         path = self.own(SCENARIO)
         with trust.trusting(trust.Trust(imports=imports, files=False)):
             scenario = load(path)
         if unknown := manifests.unknown_tasks(manifest, scenario.arms, scenario.seeds):
-            raise InputError(f"{self.path}: manifest.json does not fit scenario.yaml: there is no {unknown[0]}")
+            raise InputError(f"{self.path}: manifest.json does not match scenario.yaml: there is no {unknown[0]}")
         try:
             tables["probes"] = _with_metrics(tables["probes"], scenario.metric_columns)
             data = RunData(scenario=scenario, manifest=manifest, **tables)
@@ -338,7 +344,7 @@ class RunDirectory:
         return data
 
     def read_recorded(self, imports: bool = False) -> RunData:
-        """Return the results of the run. Raises InputError, also if the run recorded nothing."""
+        """Read the run like `read`, but also raise InputError if it recorded nothing."""
         data = self.read(imports)
         if data.is_empty:
             raise InputError(f"{self.path}: the run was stopped before it recorded anything")
@@ -346,7 +352,7 @@ class RunDirectory:
 
 
 def _with_metrics(probes: pd.DataFrame | StoredTable, metrics: Sequence[str]) -> pd.DataFrame | StoredTable:
-    """Return the probes with exactly these metrics. A long table stays on the disk if it has their columns."""
+    """Return `probes` with exactly these metrics. A long table stays on disk if it already has them."""
     if isinstance(probes, pd.DataFrame):
         return with_metrics(probes, metrics)
     first = next(probes.pieces())
@@ -358,17 +364,17 @@ def _json(manifest: Mapping[str, Any]) -> str:
 
 
 def digest(path: Path) -> str:
-    """Return the SHA-256 of the last HASHED_BYTES bytes of a file, which takes no time even if it has gigabytes."""
+    """Return the SHA-256 of the last `HASHED_BYTES` bytes of a file. This is fast for files of any size."""
     with path.open("rb") as file:
         file.seek(max(0, path.stat().st_size - HASHED_BYTES))
         return hashlib.sha256(file.read()).hexdigest()
 
 
 def modified_files(folder: Path, manifest: Mapping[str, Any], tables: MarkedTables) -> list[str]:
-    """Return the files in `folder` that are not those of the manifest, because another run wrote them, or a person.
+    """Return the names of the files in `folder` whose hashes differ from those in the manifest.
 
-    After a kill, tables may be newer than the manifest, and are then not compared. Neither are the files of earlier
-    versions, whose manifests have no digests.
+    Tables of an unfinished run that are newer than the manifest are skipped, because a killed process may leave them.
+    Manifests of earlier versions have no hashes, so nothing is compared.
     """
     recorded, written = manifest.get("recorded", parquet.UNKNOWN), manifest.get("files") or {}
     newer = {f"{name}.parquet" for name, (_, mark) in tables.items() if mark > recorded}
@@ -378,9 +384,10 @@ def modified_files(folder: Path, manifest: Mapping[str, Any], tables: MarkedTabl
 
 
 def consistent_tables(manifest: Mapping[str, Any], tables: MarkedTables) -> dict[str, Any] | None:
-    """Return the tables with only the rows that the manifest describes, or None if a table lacks some.
+    """Return the tables restricted to the tasks in the manifest, or None if a table is older than it.
 
-    The manifest is written last. So tables may be longer, if they are read before that, or after a kill in between.
+    The manifest is written last. A table therefore has additional rows if it is read before the manifest is replaced,
+    or if the process was killed in between.
     """
     recorded = manifest.get("recorded", parquet.UNKNOWN)
     if any(mark not in (parquet.UNKNOWN, recorded) and mark < recorded for _, mark in tables.values()):

@@ -1,4 +1,4 @@
-"""A table on the disk, which is read in pieces and checked for the right columns."""
+"""Read a long table from disk piece by piece, and validate the columns and values of any table."""
 
 from __future__ import annotations
 
@@ -23,20 +23,22 @@ WEIGHTS = ("alpha", "alpha_sum", "alpha_in_flight", "alpha_lost")
 """Columns that may be empty, and are never infinite."""
 
 MAX_MEASURED = 1e200
-"""The largest number in these columns. Numbers in a scenario are at most 1e100, and figures and traces multiply them.
+"""The largest valid value in these columns.
+
+Values in a scenario are at most 1e100, and figures and traces multiply them.
 """
 
 
 class StoredTable:
-    """A table that is too long to be kept in memory as a DataFrame.
+    """A table that is too long to keep in memory as a DataFrame.
 
-    Its file stays open, so the content stays the same even if another run replaces the file. Windows cannot replace an
-    open file, so the compressed bytes are kept in memory there.
+    The file stays open, so the content does not change even if another run replaces the file. Windows cannot replace an
+    open file, so on Windows the compressed bytes are kept in memory instead.
 
     Args:
         name: The name of the table.
         path: Its Parquet file.
-        runs: The arms and seeds whose rows to read; all if None.
+        runs: The (arm, seed) pairs whose rows to read. If None, all rows are read.
     """
 
     def __init__(self, name: str, path: Path, runs: Collection[tuple[str, int]] | None = None):
@@ -47,15 +49,15 @@ class StoredTable:
         self._file = pa.BufferReader(path.read_bytes()) if sys.platform == "win32" else pa.OSFile(str(path))
 
     def only(self, runs: Collection[tuple[str, int]]) -> StoredTable:
-        """Return the same table with only the rows of these arms and seeds."""
+        """Return a view of this table with only the rows of these (arm, seed) pairs."""
         filtered = copy(self)  # shares the open file
         filtered.runs = runs
         return filtered
 
     def pieces(self, columns: Sequence[str] | None = None, arm: str | None = None) -> Iterator[pd.DataFrame]:
-        """Yield some thousand rows at a time, with all columns or with these. Pieces without `arm` may be left out.
+        """Yield up to `PIECE_ROWS` rows at a time, with the given `columns` or all of them.
 
-        Raises InputError if the file is damaged.
+        If `arm` is given, row groups that cannot contain it are skipped. Raises InputError if the file is damaged.
         """
         import pyarrow as pa
         import pyarrow.parquet as pq
@@ -92,16 +94,16 @@ def unreadable_error(name: str, error: Exception) -> InputError:
 
 
 def rows_of_runs(frame: pd.DataFrame, runs: Collection[tuple[str, int]]) -> pd.DataFrame:
-    """Return the rows of these arms and seeds."""
+    """Return the rows of these (arm, seed) pairs."""
     kept = np.fromiter((key in runs for key in zip(frame["arm"], frame["seed"], strict=True)), bool, len(frame))
     return frame[kept].reset_index(drop=True)
 
 
 def with_all_columns(name: str, frame: pd.DataFrame) -> pd.DataFrame:
-    """Return rows of the table `name`. Columns that earlier versions did not write are empty.
+    """Validate rows of the table `name`, and add empty columns for those that earlier versions lack.
 
     Raises:
-        InputError: If they are not rows of this table.
+        InputError: If the columns, types or values are invalid for this table.
     """
     columns = columns_of(name, frame.columns)
     later = LATER.get(name, set())
@@ -109,7 +111,7 @@ def with_all_columns(name: str, frame: pd.DataFrame) -> pd.DataFrame:
     if missing and list(frame.columns) == [column.name for column in columns if column.name not in missing]:
         frame = frame.assign(**dict.fromkeys(missing)).astype(missing)[[column.name for column in columns]]
     if list(frame.columns) != [column.name for column in columns]:
-        raise InputError(f"{name}.parquet does not have the columns that this gossim writes")
+        raise InputError(f"{name}.parquet does not have the columns that this version of gossim writes")
     for problem in _invalid_values(name, frame):
         raise InputError(f"{name}.parquet is damaged: {problem}")
     return frame
@@ -126,11 +128,11 @@ def _invalid_values(name: str, frame: pd.DataFrame) -> Iterator[str]:
     for column in columns_of(name, frame.columns):
         values = frame[column.name]
         if _dtype_name(values) != column.dtype:
-            yield f"{column.name} is of type {_dtype_name(values)}, and must be {column.dtype}"
+            yield f"{column.name} is of type {_dtype_name(values)}, but must be {column.dtype}"
         elif column.dtype == "str" and values.isna().any():
             yield f"{column.name} is empty in some rows"
         elif column.name in MEASURED and not (np.abs(values.to_numpy()) <= MAX_MEASURED).all():
-            yield f"{column.name} is not a finite number in some rows, or one that no clock shows"
+            yield f"{column.name} is not a finite number in some rows, or is too large"
         elif column.name in WEIGHTS and (np.abs(values.to_numpy()) > MAX_MEASURED).any():
             yield f"{column.name} is infinite in some rows"
         elif column.name in MEASURED and (values < 0).any():

@@ -1,4 +1,4 @@
-"""The data of a sweep: its points, and one table."""
+"""The data of a sweep: its points and its result table."""
 
 from __future__ import annotations
 
@@ -17,11 +17,10 @@ class SweepData:
     """The data of a sweep.
 
     Attributes:
-        table: One row for each point, arm and seed: the point's values under their keys, `arm`, `seed`, `status`
-            (`complete`, `diverged` or `failed`), then the columns of `gossim.analysis.summary.per_seed` at the last
-            probe.
-        errors: The error of each failed point, by its `name`.
-        sweep: The keys and the points.
+        sweep: The swept keys and the points.
+        table: One row per point, arm and seed. The columns are the swept keys, `arm`, `seed`, `status` (`complete`,
+            `diverged` or `failed`), and those of `gossim.analysis.summary.per_seed` at the last probe.
+        errors: The error message of each failed point, by the `name` of the point.
     """
 
     sweep: Sweep
@@ -30,10 +29,10 @@ class SweepData:
 
     @property
     def scenario(self) -> Scenario:
-        """The scenario of the first point: its arms, title and target."""
+        """The scenario of the first point, which provides the arms, the title and the target."""
         return self.sweep.scenario
 
     @property
     def origins(self) -> dict[str, Origin]:
-        """For each arm, the run to which it belongs, of which there is only one, and its name."""
+        """The origin of each arm. All arms come from run 0 and keep their names."""
         return origins_of_one(self.scenario)

@@ -31,11 +31,11 @@ def overload_warnings(summary: Summary) -> list[str]:
         if sent_bytes is not None and sent_bytes > rate * seconds * (1 + 1e-9):
             sent, capacity = readable_bytes(sent_bytes), readable_bytes(rate * seconds)
             overloaded.append(
-                (sent_bytes / rate, f"{name} was given {sent} in {seconds:g} s, and can carry {capacity}")
+                (sent_bytes / rate, f"{name} was given {sent} in {seconds:g} s, but can carry only {capacity}")
             )
     warnings = [warning for _, warning in sorted(overloaded, key=lambda link: -link[0])]
     more = len(warnings) - MAX_NAMED_LINKS
-    return warnings[:MAX_NAMED_LINKS] + ([f"{more} other ends of links were too full as well"] if more > 0 else [])
+    return warnings[:MAX_NAMED_LINKS] + ([f"{more} other links were also overloaded"] if more > 0 else [])
 
 
 def _link_loads(summary: Summary) -> Iterator[LinkLoad]:

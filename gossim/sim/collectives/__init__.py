@@ -1,4 +1,6 @@
 """All-reduce operations in simulated time: with a barrier, in buckets, barrier-free, partial, or in random groups.
 
-Each decides who takes part in a round and when it ends. The cost models are in `gossim.cluster.collectives`.
+Each variant decides which workers take part in a round, and emits the operations that average their rows. `base`
+defines the interface for workers, and `registry` selects the variant. `timing` determines how long a collective takes,
+from the cost models in `gossim.cluster.collectives` or by sending its messages over the simulated network.
 """

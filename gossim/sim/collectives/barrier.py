@@ -1,4 +1,4 @@
-"""An all-reduce with a barrier: first all members arrive, then the collective runs."""
+"""An all-reduce with a barrier: the collective starts once the members have arrived. It tolerates failures."""
 
 from __future__ import annotations
 
@@ -18,20 +18,20 @@ from .timing import CollectiveRun
 
 
 class AllReduceRound:
-    """One round of an all-reduce.
+    """The state of one round of an all-reduce.
 
     Attributes:
+        number: The index of the round, from 0.
         entered: The workers that take part.
-        arrived: Those that have arrived, each with its row.
-        late: Those that arrived too late.
-        joining: Recovering workers, which wait for the end of the round.
-        closed: Occurs when no further worker can be in time.
-        done: Occurs at the end of the round.
-        weighted: Whether the mean is weighted by α.
-        number: How many rounds came before.
-        size_bytes: The size of the vector, if it is not that of a message.
-        meanwhile: Those of `arrived` that go on computing.
+        arrived: The workers that have arrived in time, each with its row.
+        late: The workers that arrived too late for their rows to count.
+        meanwhile: The workers in `arrived` that continue computing during the collective.
+        joining: The recovering workers that wait for the round to finish.
+        closed: The event that the round stops accepting rows.
         closed_at: The tick at which the round closed.
+        done: The event that the round has finished.
+        weighted: Whether the mean is weighted by α.
+        size_bytes: The size of the vector on the network, or None for the default message size.
     """
 
     size_bytes: int | None = None
@@ -48,7 +48,7 @@ class AllReduceRound:
         self.weighted = False
         self.closed, self.done = clock.event(), clock.event()
         self.timer_started = self.closing = False
-        self._last: list[Member] = []  # members that arrived at the last tick
+        self._last: list[Member] = []  # the members that arrived at the tick `_latest`
         self._latest = -1
 
     def bring(self, worker: Member, row: int, weighted: bool) -> None:
@@ -60,38 +60,38 @@ class AllReduceRound:
         self.weighted = weighted
 
     def arrived_now(self) -> list[Member]:
-        """Return the workers that have arrived at this very tick, in the order of their numbers."""
+        """Return the workers that arrived at the current tick, sorted by index."""
         last = self._last if self._latest == self.clock.now else []
         return sorted((worker for worker in last if worker in self.arrived), key=lambda worker: worker.index)
 
     def forget(self) -> None:
-        """Drop the references to the rows, because a timer may keep the round alive for long."""
+        """Drop the references to the rows, because a pending timeout may keep the round alive for a long time."""
         self.arrived, self._last = {}, []
 
 
 class Membership(Averaging):
-    """An all-reduce that continues without workers that are down, and takes them in again at the end of a round.
+    """The base of an all-reduce that continues without failed workers, and readmits them when a round finishes.
 
-    `awaited` has the workers that a round waits for. `round` is the current round.
+    `awaited` holds the workers that a round waits for, and `round` is the current round.
     """
 
     def __init__(self, context: Context, members: Sequence[Member]):
         self.context = context
-        self.awaited = dict.fromkeys(members)  # in order, as a set
-        self.settled = dict(self.awaited)  # workers that are up and have the common x, if there is one
+        self.awaited = dict.fromkeys(members)  # an ordered set
+        self.settled = dict(self.awaited)  # workers that are up and in sync with the others
         self.gone = {worker for worker in self.awaited if worker.gone}
         self.joining: dict[Member, simpy.Event] = {}
-        self._joined: dict[Member, int] = {}  # the tick at which it recovered
+        self._joined: dict[Member, int] = {}  # the tick at which each worker asked to join
         self.round = AllReduceRound(context.clock)
 
     def includes(self, worker: Member) -> bool:
-        """Return whether `worker` takes part without having to `join`."""
+        """Return whether `worker` is a current member, so that it does not need to `join`."""
         return worker in self.settled
 
     def join(self, worker: Member) -> simpy.Event:
-        """Return an event for a recovering `worker`. It occurs when the worker has the parameters of the others.
+        """Readmit a recovering `worker`. Returns an event that occurs once it has the parameters of the others.
 
-        If there are no others, its own parameters become the common ones.
+        If no other worker is left, its local parameters become the shared ones.
         """
         worker.activity.enter("waiting")
         self.awaited[worker] = None
@@ -102,7 +102,7 @@ class Membership(Averaging):
         return event
 
     def crashed(self, worker: Member) -> None:
-        """Drop what `worker`, which is down, has brought to an open round."""
+        """Remove a crashed `worker`, and discard its contribution if the round is still open."""
         if worker.gone and worker in self.awaited:
             self.gone.add(worker)
         self.settled.pop(worker, None)
@@ -112,7 +112,7 @@ class Membership(Averaging):
         self.round.meanwhile.pop(worker, None)
         self.round.late.pop(worker, None)
         row = self.round.arrived.pop(worker, None)
-        if row is not None and not self.round.closed.triggered:  # otherwise it was given back
+        if row is not None and not self.round.closed.triggered:  # otherwise `mean_row` has already returned it
             self.context.program.rows.release(row)
         self._elect_if_orphaned()
         self._close_if_complete()
@@ -121,9 +121,9 @@ class Membership(Averaging):
         return bool(self.joining) and not self.settled and not self.round.closed.triggered
 
     def _elect_if_orphaned(self) -> None:
-        """Let the first joining worker continue with what it has, if all workers that it could ask are gone.
+        """If no member is left to provide parameters, let the earliest joining worker continue with what it has.
 
-        If several were first, one is drawn at the end of this instant.
+        A tie is broken at random at the end of the current tick.
         """
         if self._is_orphaned():
             self.context.clock.at_deadline(0, self._elect_leader)
@@ -147,18 +147,18 @@ class Membership(Averaging):
 
 
 class AllReduceMean(Membership):
-    """Every member brings a row, such as a gradient, and gets the mean of the rows that were in time.
+    """An all-reduce in which each member contributes a row, and receives the mean of the rows that were in time.
 
-    A round closes when all workers but `backup` have arrived, or `timeout_s` after the first one. It ends after the
-    time of the collective.
+    A round closes when all but `backup` workers have arrived, or `timeout_s` after the first arrival. The collective
+    then runs, and the round finishes with it.
 
     - If several workers arrive at the tick at which the round closes, a random draw decides which of them are in time
-      (`sim.core.tie_breaking`). A worker that arrives at exactly the tick of the timeout is in time.
-    - Workers that are down when a round times out are not waited for any more.
-    - A worker that recovers has to `join`. At the end of a round it gets the parameters of the others, which all wait
-      for this message.
-    - A collective that has begun is finished, even if a worker fails or a partition delays it: the timeout is only for
-      the wait before it. Its members are the workers that are up when the round closes.
+      (`gossim.sim.core.tie_breaking`). A worker that arrives exactly at the timeout is in time.
+    - Workers that are down when a round times out are not awaited in later rounds.
+    - A recovering worker must `join`. At the end of a round it receives the parameters of the others, and all members
+      wait for this transfer.
+    - A collective that has started always finishes, even if a worker fails or a partition delays it: the timeout
+      applies only to the barrier. Its members are the workers that are up when the round closes.
     """
 
     def __init__(
@@ -176,13 +176,13 @@ class AllReduceMean(Membership):
         self.timeout_s = timeout_s
 
     def enter(self, worker: Member) -> AllReduceRound:
-        """Return the round for which `worker` begins its work now."""
+        """Register `worker` for the current round, and return that round."""
         self.awaited[worker] = None
         self.round.entered[worker] = None
         return self.round
 
     def bring(self, round_: AllReduceRound, worker: Member, contribution: Contribution) -> simpy.Event:
-        """Note what `worker` brings. A row that comes after the round has closed is not used."""
+        """Record the contribution of `worker`. A row that arrives after the round has closed is discarded."""
         row, weighted, size_bytes, meanwhile = contribution
         if round_.closed.triggered:
             self._too_late(round_, worker, row, meanwhile)
@@ -210,7 +210,7 @@ class AllReduceMean(Membership):
         return round_.done
 
     def _record_overlap(self, round_: AllReduceRound, worker: Member) -> None:
-        """Record that the collective was running while `worker` computed."""
+        """Add to the timeline the interval in which the collective ran while `worker` was computing."""
         if worker in round_.meanwhile and round_.closed.triggered:
             size_bytes = self.context.message_bytes if round_.size_bytes is None else round_.size_bytes
             self.context.timeline.add(
@@ -224,7 +224,7 @@ class AllReduceMean(Membership):
             worker.activity.enter("sending")
 
     def _surplus(self, round_: AllReduceRound) -> int:
-        """Return how many workers more than needed have arrived; negative if some are missing."""
+        """Return the number of arrivals beyond those needed to close the round; negative if some are missing."""
         return len(round_.arrived) + len(self.joining) - (len(self.awaited) - self.backup)
 
     def _close_if_complete(self) -> None:
@@ -234,7 +234,7 @@ class AllReduceMean(Membership):
         if round_.arrived and self._surplus(round_) >= 0:
             if not self.backup:
                 self._close(round_)
-            elif not round_.closing:  # others that arrive at this tick have the same right to be in time
+            elif not round_.closing:  # defer, so that all arrivals at this tick have the same chance to be in time
                 round_.closing = True
                 self.context.clock.at_deadline(0, lambda: self._close_with_tie_break(round_))
         elif self.timeout_s is None and round_.arrived and self._only_permanent_failures_missing(round_):
@@ -243,13 +243,11 @@ class AllReduceMean(Membership):
             )
             raise RunError(
                 f"at {self.context.clock.now_s:g} s {waiting} wait{'s' * (len(round_.arrived) == 1)} for {missing}, "
-                "down for good: give the algorithm a timeout_s after which a round goes on without"
+                "permanently down: set the algorithm's timeout_s, so that a round can continue without failed workers"
             )
 
     def _close_with_tie_break(self, round_: AllReduceRound) -> None:
-        """Close the round, for which enough workers have arrived at this tick. If there are too many, some of the last
-        are dropped at random.
-        """
+        """Close a round that became complete at this tick, dropping any surplus arrivals at random."""
         round_.closing = False
         if round_.closed.triggered or not round_.arrived or self._surplus(round_) < 0:
             return  # the round timed out, or a worker that had arrived has failed
@@ -257,9 +255,7 @@ class AllReduceMean(Membership):
         self._close(round_)
 
     def _drop_random_arrivals(self, round_: AllReduceRound, surplus: int) -> None:
-        """Drop `surplus` random workers of those that arrived at this tick. At least one of all arrived workers is
-        left.
-        """
+        """Mark `surplus` random workers that arrived at this tick as late, but keep at least one row."""
         tied = round_.arrived_now()
         if surplus <= 0 or not tied:
             return
@@ -273,7 +269,7 @@ class AllReduceMean(Membership):
     def _on_timeout(self, round_: AllReduceRound) -> None:
         if round_.closed.triggered:
             return
-        if not round_.arrived:  # all that had arrived have failed; the next arrival starts the timeout again
+        if not round_.arrived:  # every worker that had arrived has failed; the next arrival restarts the timeout
             round_.timer_started = False
             return
         self._drop_random_arrivals(round_, self._surplus(round_))
@@ -321,7 +317,7 @@ class AllReduceMean(Membership):
         self._elect_if_orphaned()
 
     def _distribute(self, round_: AllReduceRound, mean: int) -> None:
-        """Give the mean of a weighted round to the waiting members, and the mean α to those that were in time."""
+        """Finish a weighted round: waiting members adopt the mean, and those that were in time average their α."""
         for worker in round_.entered:
             if worker in round_.arrived or worker in round_.late:
                 self._adopt_mean(worker, mean)

@@ -1,4 +1,4 @@
-"""An all-reduce without a barrier: each member begins when it arrives, and continues when it has the sum."""
+"""A barrier-free all-reduce: each member starts when it arrives, and continues as soon as it has the result."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from .timing import CollectiveRun, MessageExchange
 
 
 class BarrierFreeRound:
-    """One round of an all-reduce without a barrier.
+    """The state of one round of a barrier-free all-reduce.
 
-    `arrived` has the members that have arrived, with their rows. `ended` occurs for each member when it has the mean.
-    `number` and `size_bytes` are as in `AllReduceRound`.
+    `arrived` maps the members that have arrived to their rows. `ended` maps each member to the event that it has
+    received the mean. `number` and `size_bytes` are as in `AllReduceRound`.
     """
 
     size_bytes: int | None = None
@@ -39,11 +39,11 @@ class BarrierFreeRound:
 
 
 class BarrierFreeMean(Averaging):
-    """Every member brings a row and gets a row with the mean of all.
+    """An all-reduce in which each member contributes a row and receives the mean, without a barrier.
 
-    Its messages are sent over the simulated links. A member takes part in a round as soon as it arrives; early members
-    already pass on what they can. With `overlap`, it takes part with each bucket as soon as it has computed it and is
-    done with the one before. No worker may fail.
+    Its messages are sent over the simulated links. A member starts communicating as soon as it arrives, so early
+    members already forward what they can. With `overlap`, a member starts on each bucket once it has computed that
+    bucket and finished the previous one. Worker failures are not supported.
     """
 
     def __init__(
@@ -65,23 +65,24 @@ class BarrierFreeMean(Averaging):
         self._rounds: dict[int, BarrierFreeRound] = {}
 
     def enter(self, worker: Member) -> BarrierFreeRound:
-        """Return the round for which `worker` begins its work now."""
+        """Register `worker` for its next round, and return that round."""
         number = self._entered[worker]
         self._entered[worker] = number + 1
-        self._rounds.pop(number - 2, None)  # all members are done with it before any can reach the round after next
+        self._rounds.pop(number - 2, None)  # every member has finished that round before any can enter this one
         if number not in self._rounds:
             self._rounds[number] = BarrierFreeRound(self.context.clock, self.members, number)
         return self._rounds[number]
 
     def computes(self, worker: Member) -> None:
-        """Record that `worker` has begun the last gradient before it arrives."""
+        """Record that `worker` has started the last gradient before it arrives."""
         round_ = self._rounds[self._entered[worker] - 1]
         self.context.clock.process(self._take_part(round_, worker, worker.spell))
 
     def bring(self, round_: BarrierFreeRound, worker: Member, contribution: Contribution) -> simpy.Event:
-        """Record what `worker` brings.
+        """Record the contribution of `worker`.
 
-        Weights α change when the last member has arrived, and the x of each member when its own part is over.
+        In a weighted round, the weights α change when the last member arrives, and each member's parameters change when
+        it has finished its part of the collective.
         """
         row, weighted, size_bytes, meanwhile = contribution
         clock = self.context.clock

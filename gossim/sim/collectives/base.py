@@ -1,4 +1,4 @@
-"""The interface between a worker and its all-reduce, of whatever kind."""
+"""The interface that all kinds of all-reduce offer to workers, and the mean that they compute."""
 
 from __future__ import annotations
 
@@ -13,12 +13,15 @@ from ..state.context import Context
 from ..state.protocols import Member
 
 Decode = Callable[[Program, int, Sequence[tuple[float, int]]], None]
-"""Changes the row of a mean. It also gets the share and the row of each member, and may overwrite these rows."""
+"""A function that post-processes the mean in place.
+
+It receives the program, the row of the mean, and each member's (coefficient, row). It may overwrite these rows.
+"""
 
 
 def share_weights(workers: Iterable[Member]) -> None:
-    """Give each of these workers the mean of their α."""
-    # In the order of the workers, as below.
+    """Set the weight α of each of these workers to the mean of their weights."""
+    # Sum in the order of the workers, so that rounding does not depend on the order of arrival.
     sharing = sorted(workers, key=lambda worker: worker.index)
     total = sum(worker.alpha for worker in sharing)
     for worker in sharing:
@@ -26,21 +29,21 @@ def share_weights(workers: Iterable[Member]) -> None:
 
 
 def mean_row(context: Context, rows: Mapping[Member, int], weighted: bool, decode: Decode | None = None) -> int:
-    """Return a new row with the mean of these rows, which are given back.
+    """Return a new row with the mean of `rows`, and give these rows back to their workers.
 
     Args:
-        context: The context of the cluster.
-        brought: The row of each member.
-        weighted: Whether to weight by α.
-        decode: Changes the mean.
+        context: The context of the simulation.
+        rows: The row of each member.
+        weighted: Whether to weight the rows by α. Otherwise they are weighted by `counts_for`.
+        decode: A function that post-processes the mean.
     """
-    # In the order of the workers, not of arrival, so that rounding does not depend on who was late.
+    # Sum in the order of the workers, so that rounding does not depend on the order of arrival.
     arrived = sorted(rows, key=lambda worker: worker.index)
     program = context.program
     mean = program.rows.allocate()
     weights = [worker.alpha if weighted else worker.counts_for for worker in arrived]
     total = sum(weights)
-    # If all weights are 0 in comparison with others, they count the same.
+    # If all these weights have underflowed to 0, the members count equally.
     shares = [float(weight / total) if total else 1 / len(arrived) for weight in weights]
     terms = [(share, rows[w]) for share, w in zip(shares, arrived, strict=True)]
     program.combine(mean, terms)
@@ -52,7 +55,7 @@ def mean_row(context: Context, rows: Mapping[Member, int], weighted: bool, decod
 
 
 class Contribution(NamedTuple):
-    """What a worker brings to a round; see `Averaging.arrive`."""
+    """What a worker contributes to a round. The fields are the arguments of `Averaging.arrive`."""
 
     row: int
     weighted: bool = False
@@ -61,23 +64,24 @@ class Contribution(NamedTuple):
 
 
 class Averaging(ABC):
-    """Every member brings a row and gets a row with the mean.
+    """An all-reduce: every member contributes a row, and receives a row with the mean.
 
-    A worker `enter`s a round when it begins its work for it, and `arrive`s with the result.
+    A worker calls `enter` when it starts its work for a round, and `arrive` with the result.
 
     Attributes:
-        decode: What is done to each mean before the members get it, once for all of them.
+        decode: A function that is applied once to each mean, before the members receive it.
     """
 
     decode: Decode | None = None
 
     @abstractmethod
     def enter(self, worker: Member) -> Any:
-        """Return the round for which `worker` begins its work now."""
+        """Register `worker` for the round whose work it starts now, and return that round."""
 
-    def computes(self, worker: Member) -> None:  # noqa: B027 (most do not overlap it)
-        """Record that `worker` has begun the last gradient before it arrives. Some all-reduces overlap with this
-        gradient.
+    def computes(self, worker: Member) -> None:  # noqa: B027 (most all-reduces do not overlap)
+        """Record that `worker` has started the last gradient before it arrives.
+
+        All-reduces that overlap communication with the backward pass start from this call.
         """
 
     def arrive(
@@ -89,41 +93,43 @@ class Averaging(ABC):
         size_bytes: int | None = None,
         meanwhile: bool = False,
     ) -> simpy.Event:
-        """Bring a row to a round, and give it up.
+        """Contribute a row to a round. The worker must not use the row afterwards.
 
-        If workers count by their samples, the mean is Σ n_m · row / Σ n_m. If it is `weighted`, the mean is Σ α · row /
-        Σ α; at the end of the round it becomes the x of all members, and those that were in time get the mean of their
-        α. There is then no row to drop.
+        By default, all rows count equally. If workers are weighted by their sample counts n_m, the mean is Σ n_m · row
+        / Σ n_m.
+
+        With `weighted`, the mean is Σ α · row / Σ α. When the round finishes, this mean replaces the parameters of all
+        members, and the members that were in time get the mean of their α. There is then no row to drop.
 
         Args:
-            now: The round, which the worker entered.
+            round_: The round that `enter` returned.
             worker: The worker that arrives.
             row: The row to average.
-            weighted: Whether to weight by α.
-            size_bytes: The size of the row on the network, if it is not a whole vector.
-            meanwhile: Whether the worker goes on computing, until it calls `wait_for`.
+            weighted: Whether to weight the rows by α.
+            size_bytes: The size of the row on the network. Defaults to the size of a full parameter vector.
+            meanwhile: Whether the worker continues computing until it calls `wait_for`.
 
         Returns:
-            An event whose value is the row of the mean. Each worker has to drop it.
+            An event whose value is the row of the mean. Each worker must drop this row after using it.
         """
         return self.bring(round_, worker, Contribution(row, weighted, size_bytes, meanwhile))
 
     @abstractmethod
     def bring(self, round_: Any, worker: Member, contribution: Contribution) -> simpy.Event:
-        """Do the work of `arrive`."""
+        """Implement `arrive` for this kind of all-reduce."""
 
     @abstractmethod
     def wait_for(self, round_: Any, worker: Member) -> simpy.Event:
-        """Wait for the end of a round at which the worker arrived with `meanwhile`. Returns the event of `arrive`."""
+        """Start waiting for a round that the worker joined with `meanwhile=True`. Returns the event of `arrive`."""
 
     def includes(self, worker: Member) -> bool:
-        """Return whether `worker` takes part without having to `join`. If workers cannot fail, all do."""
+        """Return whether `worker` is a current member and need not `join`. Always true if workers cannot fail."""
         return True
 
     def join(self, worker: Member) -> simpy.Event:
-        """Return an event for a recovering `worker`. It occurs when the worker has the parameters of the others."""
+        """Readmit a recovering `worker`. Returns an event that occurs once it has the parameters of the others."""
         raise NotImplementedError
 
     def crashed(self, worker: Member) -> None:
-        """Drop what `worker`, which is down, has brought to an open round."""
+        """Remove a crashed `worker`, and discard its contribution if the round is still open."""
         raise NotImplementedError

@@ -1,4 +1,4 @@
-"""An all-reduce in buckets that begins during the backward pass."""
+"""A bucketed all-reduce that overlaps communication with the backward pass."""
 
 from __future__ import annotations
 
@@ -15,11 +15,12 @@ from .base import Contribution
 
 
 class OverlappedMean(AllReduceMean):
-    """An all-reduce whose vector is cut into buckets.
+    """An all-reduce that splits its vector into buckets, as PyTorch's DistributedDataParallel does.
 
-    A bucket begins when all members have computed it and the one before is done, or, if the collective runs several at
-    a time, when fewer than that are running. The last bucket is ready with the whole gradient. So workers only wait for
-    what comes after it, and for what is left of the earlier buckets.
+    A bucket starts once all members have computed it and the previous bucket has finished. If the collective supports
+    several concurrent buckets, it starts as soon as a slot is free. The last bucket is ready only when the whole
+    gradient is, so workers wait only for that bucket and for what remains of earlier ones.
+
     Source: Li et al. 2020, PyTorch Distributed, arXiv:2006.15704, 3.2.3.
     """
 
@@ -27,12 +28,12 @@ class OverlappedMean(AllReduceMean):
         super().__init__(*args, **kwargs)
         self.parts = overlap.parts(self.context.message_bytes, self.context.settings.tensor_bytes)
         self._spans: dict[Member, tuple[int, int]] = {}
-        self._running: dict[int, int] = {}  # the start of each running bucket, by its number
+        self._running: dict[int, int] = {}  # the start tick of each running bucket, by index
         self._done: simpy.Event = self.context.clock.event()  # occurs when the next bucket is done
         self._mean_row = -1
 
     def computes(self, worker: Member) -> None:
-        """Record that `worker` has begun the last gradient before it arrives."""
+        """Record that `worker` has started the last gradient before it arrives."""
         self._spans[worker] = worker.spell
         if len(self._spans) == len(self.awaited):
             spans, self._spans = self._spans, {}

@@ -1,4 +1,4 @@
-"""Random groups of workers that have none: the group generator of Prague."""
+"""Random all-reduce groups, as formed by the group generator of the Prague algorithm."""
 
 from __future__ import annotations
 
@@ -14,22 +14,22 @@ from .base import Averaging
 
 
 class Groups:
-    """Divides the workers without a group into random groups, whenever one of them asks.
+    """Divides the workers that have no group into random groups, whenever one of them requests a group.
 
-    Requests at the same tick are served together at its end. A worker that gets a group before it asks joins it when it
-    has done its steps. Asking takes no time.
+    Requests at the same tick are served together at the end of that tick. A worker that is assigned to a group before
+    it asks joins that group once it has finished its steps. Requests take no simulated time.
 
     Args:
-        context: The context of the cluster.
+        context: The context of the simulation.
         workers: All workers.
-        new: Makes the all-reduce of a group, from its members' numbers, the collective and `timeout_s`.
+        new: Creates the all-reduce of a group from the indices of its members, the collective and `timeout_s`.
     """
 
     def __init__(self, context: Context, workers: Sequence[Member], new: Callable[..., Averaging]):
         self.context = context
         self.workers = workers
         self.new = new
-        self.of: dict[int, Averaging] = {}  # by the worker's number
+        self.of: dict[int, Averaging] = {}  # the group of each worker, by index
         self._asking: dict[int, simpy.Event] = {}
         self._divisions = 0
 
@@ -46,11 +46,11 @@ class Groups:
         return asked
 
     def leave(self, worker: Member) -> None:
-        """End the membership of `worker` in its group."""
+        """Remove `worker` from its group."""
         self.of.pop(worker.index, None)
 
     def crashed(self, worker: Member) -> None:
-        """Tell the group of `worker`, which is down, not to expect it."""
+        """Remove a crashed `worker` from its group, and cancel its pending request."""
         self._asking.pop(worker.index, None)
         group = self.of.pop(worker.index, None)
         if group is not None:
@@ -59,7 +59,7 @@ class Groups:
     def _divide(self, size: int, lead: int | None, collective: Collective, timeout_s: float | None) -> None:
         asking, self._asking = self._asking, {}
         if not asking:
-            return  # the worker that asked has failed at this very tick
+            return  # the worker that asked has failed at this same tick
         min_round = max(self.workers[number].round for number in asking) - lead if lead is not None else 0
         idle = [w.index for w in self.workers if w.takes_part and w.index not in self.of]
         free = [number for number in idle if number in asking or self.workers[number].round >= min_round]

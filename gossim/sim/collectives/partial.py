@@ -1,4 +1,4 @@
-"""A partial all-reduce: the sum of the gradients that are there when it begins, for all members."""
+"""A partial all-reduce: it sums the gradients that are available when it starts, and delivers the result to all."""
 
 from __future__ import annotations
 
@@ -14,13 +14,15 @@ from .timing import CollectiveRun
 
 
 class PartialMean:
-    """Members bring gradients when they have them. A round adds up those that are there and divides by the number of
-    all members.
+    """An all-reduce that does not wait for slow members.
 
-    At the end of a round, all members step along the result, whatever they are doing. Later gradients count in the next
-    round. A round begins at the end of a tick if none is running and the worker that starts it has arrived since the
-    last one: a random worker for each round with `majority`, otherwise any. So on average half of the members have
-    arrived, or one. No worker may fail.
+    Members contribute gradients as they finish them. A round sums the available gradients and divides by the total
+    number of members; gradients that arrive later count in the next round. When a round finishes, every member applies
+    the result as a gradient step, even while it is computing.
+
+    A round starts at the end of a tick, if no round is running and its initiator has arrived since the previous round.
+    With `majority`, the initiator is drawn at random for each round, so on average half of the members have arrived.
+    Otherwise, the first member to arrive is the initiator. Worker failures are not supported.
     """
 
     def __init__(
@@ -43,9 +45,9 @@ class PartialMean:
         self._number = 0
 
     def bring(self, worker: Member, row: int) -> simpy.Event:
-        """Bring a gradient of `worker`, and give up its row.
+        """Contribute a gradient of `worker`, which must not use the row afterwards.
 
-        Returns an event that occurs when a round has ended since the worker's last visit.
+        Returns an event that occurs once a round has finished since the worker's previous contribution.
         """
         worker.drafts.pop(row, None)
         self._gradients.setdefault(worker, []).append(row)
@@ -71,7 +73,7 @@ class PartialMean:
         self._running = True
         for worker in self._waiting:
             worker.activity.enter("sending")
-        # In the order of the workers, not of arrival, so that rounding does not depend on who was late.
+        # Sum in the order of the workers, so that rounding does not depend on the order of arrival.
         brought = [(worker, row) for worker in self.members for row in self._gradients.pop(worker, [])]
         program = self.context.program
         mean = program.rows.allocate()
@@ -83,7 +85,7 @@ class PartialMean:
         self.collective.begin(members, lambda: self._end(mean, contributors), self.size_bytes, mean=mean)
 
     def _initiator(self) -> Member | None:
-        """Return the worker that starts this round, or None if any may."""
+        """Return the worker that must start this round, or None if any worker may."""
         if not self.majority:
             return None
         drawn = stream(self.context.seed, Purpose.INITIATOR, self._number).integers(len(self.members))

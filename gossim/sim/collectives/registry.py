@@ -1,4 +1,4 @@
-"""The all-reduces of one cluster."""
+"""Create and look up the all-reduces of a simulation."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from .partial import PartialMean
 
 
 class AllReduces:
-    """The all-reduces of one cluster, each with its own members."""
+    """The all-reduces of one simulation, by their members."""
 
     def __init__(self, context: Context, workers: Sequence[Member]):
         self.context = context
@@ -28,7 +28,7 @@ class AllReduces:
         self._partial: PartialMean | None = None
 
     def among(self, members: tuple[int, ...], collective: Collective, **options: Any) -> Averaging:
-        """Return the all-reduce of these workers, the same object for each of them; `how` is what `new` takes."""
+        """Return the all-reduce that these workers share. The first call creates it by passing `options` to `new`."""
         allreduce = self.by_members.get(members)
         if allreduce is None:
             allreduce = self.new(members, collective, **options)
@@ -44,7 +44,7 @@ class AllReduces:
         timeout_s: float | None = None,
         overlap: Overlap | None = None,
     ) -> Averaging:
-        """Return a new all-reduce among these workers."""
+        """Create an all-reduce among these workers: barrier-free, bucketed, or with a plain barrier."""
         common = (self.context, [self.workers[number] for number in members], collective)
         if not collective.in_front and not self.context.machines:
             return BarrierFreeMean(*common, reduction_s_per_byte, overlap)
@@ -59,7 +59,7 @@ class AllReduces:
         return self._partial
 
     def crashed(self, worker: Member) -> None:
-        """Drop what `worker`, which is down, has brought; see `Averaging.crashed`."""
+        """Remove a crashed `worker` from every all-reduce; see `Averaging.crashed`."""
         for group in list(self.by_members.values()):
             group.crashed(worker)
         self.groups.crashed(worker)

@@ -1,4 +1,4 @@
-"""Runs a collective: how long it takes, and what is sent for it."""
+"""The duration and the traffic of a collective, from a cost formula or from individually simulated messages."""
 
 from __future__ import annotations
 
@@ -17,22 +17,28 @@ from ..network.transport import Average
 from ..state.context import Context
 
 MAX_TIMED_MEMBERS = 10_000
-"""The most members whose single messages are timed if links differ. For a ring of 10,000, this takes about a second."""
+"""The largest group for which a formula times each message over heterogeneous links.
+
+For a ring of 10,000 members, this takes about a second.
+"""
 
 
 class CollectiveRun:
-    """Runs one `collective` whenever it is begun, with changing members.
+    """Runs one kind of collective repeatedly, with members that may change between runs.
 
-    A collective that `sends` has its messages on the simulated network. Any other takes the time of its formula. If
-    links differ, this is the time of its messages over the links that they use. Where these are unknown, and among more
-    than MAX_TIMED_MEMBERS, the formula uses one latency and one bandwidth: those of a ring, the mean latency and the
-    smallest bandwidth. If latency or bandwidth changes meanwhile, the formula does a share of its work in each
-    interval: the length of the interval, divided by the time of the whole under its conditions.
+    If `collective.sends` is true, its messages go over the simulated network. Otherwise, it takes the time given by its
+    cost formula:
+
+    - On heterogeneous links, this is the time of its messages over the links that they use.
+    - If its message pattern is unknown, or it has more than `MAX_TIMED_MEMBERS` members, the formula uses the mean
+      latency and the smallest bandwidth of the ring of its members.
+    - If latency or bandwidth changes during the collective, each interval of constant conditions completes a fraction
+      of the work: the length of the interval divided by the total time under those conditions.
 
     Args:
-        context: The context of the cluster.
+        context: The context of the simulation.
         collective: The collective to run.
-        reduction_s_per_byte: The time to add up a byte.
+        reduction_s_per_byte: The time to reduce one byte, in seconds.
     """
 
     def __init__(self, context: Context, collective: Collective, reduction_s_per_byte: float):
@@ -40,7 +46,7 @@ class CollectiveRun:
         self.collective = collective
         self.reduction_s_per_byte = reduction_s_per_byte
         self._conditions: tuple[tuple[int, ...], int] = ((), 0)
-        self._costs: dict[tuple[int, int], CollectiveCost] = {}  # under these conditions, by the arguments of `cost`
+        self._costs: dict[tuple[int, int], CollectiveCost] = {}  # cache for `_conditions`, by (size_bytes, at_once)
         self._state_bytes = 0  # bytes in flight to recovering workers
         self._idle_since: int | None = None
 
@@ -53,14 +59,15 @@ class CollectiveRun:
         then_s: Callable[[], float] = lambda: 0.0,
         mean: int = 0,
     ) -> None:
-        """Run the collective among `members`. At the end, call `finish`.
+        """Start the collective among `members`.
 
         Args:
-            members: The numbers of the workers.
-            finish: Called at the end.
-            size_bytes: The size of the vector; by default that of a message.
-            at_once: How many are running, this one included. A formula shares the bandwidth among them.
-            then_s: Called when the collective is over, for how many seconds are still to pass. See `transfer_state`.
+            members: The indices of the workers.
+            finish: Called when the collective has finished.
+            size_bytes: The size of the vector. Defaults to the message size.
+            at_once: The number of concurrent collectives, including this one. A formula divides the bandwidth among
+                them.
+            then_s: Returns an additional delay in seconds between the collective and `finish`. See `transfer_state`.
             mean: The row of the result.
         """
         clock, size = self.context.clock, self.context.message_bytes if size_bytes is None else size_bytes
@@ -97,7 +104,7 @@ class CollectiveRun:
     def _advance_formula(
         self, members: Sequence[int], size_bytes: int, at_once: int, left: float, finish: Callable[[], Any]
     ) -> None:
-        """Do the share of a formula's work that is `left`, until the network changes; then continue with the rest."""
+        """Work on the fraction `left` of a collective until the network changes, then continue with the rest."""
         clock, total_s = self.context.clock, self.cost(members, size_bytes, at_once).seconds
         change = self.context.network.next_change(self._nodes(members))
         if change is None or clock.now + ticks(left * total_s) <= change:
@@ -107,13 +114,13 @@ class CollectiveRun:
         clock.at(change, lambda: self._advance_formula(members, size_bytes, at_once, left, finish))
 
     def exchange(self, members: Sequence[int], size_bytes: int) -> MessageExchange:
-        """Return an exchange whose messages are sent when each member arrives. All of them are counted now."""
+        """Return an exchange in which each member starts independently. All its messages are counted now."""
         cost = self.cost(members, size_bytes)
         self.context.network.count(cost.messages, cost.size_bytes, self._links(members, size_bytes))
         return self._exchange(members, size_bytes)
 
     def cost(self, members: Sequence[int], size_bytes: int, at_once: int = 1) -> CollectiveCost:
-        """Return the cost by formula among these members, for a vector of `size_bytes`, as one of `at_once`."""
+        """Return the formula's cost for a vector of `size_bytes`, with `at_once` collectives sharing the bandwidth."""
         members = tuple(members)
         conditions = members, self.context.clock.now if self.context.network.changes else 0
         if conditions != self._conditions:
@@ -123,11 +130,10 @@ class CollectiveRun:
         return self._costs[size_bytes, at_once]
 
     def transfer_state(self, joining: Sequence[int], donor: int) -> Callable[[], float]:
-        """Count the parameters and the optimizer state that `donor` will send to the recovering workers, one after the
-        other.
+        """Count the parameters and optimizer state that `donor` will send to each `joining` worker in turn.
 
         Returns:
-            A function that says how many seconds this takes if it begins now.
+            A function that gives the duration of these transfers in seconds, if they start when it is called.
         """
         network = self.context.network
         settings = self.context.settings.optimizer
@@ -146,14 +152,14 @@ class CollectiveRun:
         return takes_s
 
     def _links(self, members: Sequence[int], size_bytes: int) -> Iterator[tuple[int, int, float]]:
-        """Yield the bytes from each node to each other. If the messages are unknown, they are those of a ring."""
+        """Yield (sender, receiver, bytes) for each pair. If the message pattern is unknown, a ring is assumed."""
         if (count := len(members)) > 1:
             nodes, rounds = self._nodes(members), self.collective.rounds(count, size_bytes)
             for (sender, receiver), sent in bytes_by_place(rounds or ring(range(count), size_bytes)).items():
                 yield nodes[sender], nodes[receiver], sent
 
     def _after_idle_s(self, count: int) -> float:
-        """Return the additional time of connections that have been idle and are used one after the other."""
+        """Return the slow-start delay of the collective's connections if they have been idle, otherwise 0."""
         settings, now = self.context.network.settings, self.context.clock.now
         idle = self._idle_since is None or now - self._idle_since > ticks(settings.resend_timeout_s)
         return settings.after_idle_s * self.collective.connections(count) if idle and count > 1 else 0.0
@@ -168,7 +174,7 @@ class CollectiveRun:
         return cost if rounds is None else cost._replace(seconds=self._over_links_s(members, rounds))
 
     def _link(self, members: Sequence[int], at_once: int) -> Link:
-        """Return one latency and one bandwidth for a formula, from the ring of these members."""
+        """Return a single latency and bandwidth for the formula, derived from the ring of these members."""
         network = self.context.network
         ring = list(zip(members, (*members[1:], members[0]), strict=True))
         latency_s = self.collective.latency_s([network.latency_s(m, n) for m, n in ring])
@@ -193,7 +199,7 @@ class CollectiveRun:
     def _exchange(self, members: Sequence[int], size_bytes: int) -> MessageExchange:
         rounds = (self.collective.rounds(len(members), size_bytes) or []) if len(members) > 1 else []
         exchange = MessageExchange(self.context, self._nodes(members), rounds, self.reduction_s_per_byte)
-        for rank in range(len(members), len(exchange.nodes)):  # servers are always there
+        for rank in range(len(members), len(exchange.nodes)):  # servers take part from the start
             self.context.clock.process(exchange.part(rank))
         return exchange
 
@@ -220,7 +226,7 @@ class CollectiveRun:
     def _ring_member(
         self, members: list[int], rank: int, arrivals: list[list[simpy.Event]], chunk_bytes: float
     ) -> Generator[simpy.Event, Any, None]:
-        """In each round, send a chunk on, and wait until the chunk from behind has arrived and the own one has left."""
+        """Run one member of a ring: in each round, send a chunk, then wait until it has left and one has arrived."""
         clock, network, count = self.context.clock, self.context.network, len(members)
         following = (rank + 1) % count
         for number, event in enumerate(arrivals[rank]):
@@ -240,15 +246,15 @@ class CollectiveRun:
 
 
 class MessageExchange:
-    """The messages of one collective, over the simulated links.
+    """The messages of one collective, sent over the simulated links.
 
-    Each place begins independently, when its `part` does, and goes through its rounds.
+    Each rank runs through its rounds independently, starting when its `part` is run.
 
     Args:
-        context: The context of the cluster.
-        nodes: The number of the node at each place.
-        rounds: The messages between places.
-        reduction_s_per_byte: The time to add up a byte.
+        context: The context of the simulation.
+        nodes: The node index of each rank.
+        rounds: The messages between ranks, round by round.
+        reduction_s_per_byte: The time to reduce one byte, in seconds.
     """
 
     def __init__(self, context: Context, nodes: Sequence[int], rounds: Sequence[Round], reduction_s_per_byte: float):
@@ -265,7 +271,7 @@ class MessageExchange:
                 self._receives[sending.receiver].setdefault(number, []).append(sending)
 
     def part(self, rank: int) -> Generator[simpy.Event, Any, None]:
-        """Go through the rounds of one place. Use `yield from`, or run it as a process."""
+        """Run through the rounds of one rank. Use it with `yield from`, or start it as a process."""
         clock = self.context.clock
         for number in sorted(self._sends[rank].keys() | self._receives[rank].keys()):
             self._reached_round(rank, number).succeed()
@@ -305,7 +311,7 @@ class MessageExchange:
             yield clock.until(transfer.leaves)
 
     def _reached_round(self, rank: int, number: int) -> simpy.Event:
-        """Return the event that a place has reached a round."""
+        """Return the event that `rank` has reached the round `number`."""
         return self._reached.setdefault((rank, number), self.context.clock.event())
 
     def _arrival(self, sending: Sending, number: int) -> simpy.Event:

@@ -1,7 +1,10 @@
-"""The clock: that of SimPy, counting whole picoseconds.
+"""The simulation clock: a SimPy environment that counts time in integer picoseconds, called *ticks*.
 
-Sums of seconds in floating point depend on their order: three times 0.1 s is not 0.3 s. Rounding could separate two
-workers that finish together, or a step and the end of the run. Whole numbers avoid this.
+Floating-point sums depend on their order: adding 0.1 s three times does not give 0.3 s. Rounding could separate two
+workers that finish together, or a step and the end of the run. Integer ticks avoid this.
+
+Events at the same tick are processed in this order: messages, `after_messages` callbacks, completions of work in the
+order of the nodes, deadlines, and `after_all` callbacks.
 """
 
 from __future__ import annotations
@@ -18,23 +21,21 @@ import simpy
 from ...units import PER_SECOND, ticks
 
 AFTER_MESSAGES = 1.5
-"""A priority between SimPy's normal one, that of messages, and `Completion.PRIORITY`."""
+"""The priority between that of messages (SimPy's normal priority) and `Completion.PRIORITY`."""
 
 
 class Clock(simpy.Environment):
-    """SimPy's environment, with time in ticks. All methods take seconds or ticks, as their arguments say; `now` is in
-    ticks.
-    """
+    """A SimPy environment whose time, `now`, is in ticks. Argument names say whether they are ticks or seconds."""
 
     def __init__(self) -> None:
         super().__init__()
         self.ended_tick = -1
         self.ended_node: float = -1
-        """At `ended_tick`, the work of all nodes up to this one has ended."""
+        """At `ended_tick`, the work of all nodes up to and including this index has completed."""
         self.completion_callbacks: list[Callable[[Any], None]] = [self.end]
-        """The first callbacks of every `Completion`, created once."""
+        """The initial callback list of every `Completion`. It is created once and copied, for speed."""
 
-    now: int = property(operator.attrgetter("_now"))  # type: ignore[assignment]  # a method takes three times as long
+    now: int = property(operator.attrgetter("_now"))  # type: ignore[assignment]  # 3x faster than a Python getter
     """The current time, in ticks."""
 
     @property
@@ -42,19 +43,19 @@ class Clock(simpy.Environment):
         return self._now / PER_SECOND
 
     def over(self, tick: int, node: int) -> bool:
-        """Return whether work of `node` that ends at this tick is over; see `Completion`."""
+        """Return whether work of `node` that finishes at `tick` has already completed; see `Completion`."""
         return tick < self._now or (tick == self._now == self.ended_tick and node <= self.ended_node)
 
     def work_ended(self) -> bool:
-        """Return whether work of any node has ended at this tick. Until then, only messages have been processed."""
+        """Return whether any work has completed at the current tick. Before that, only messages are processed."""
         return self.ended_tick == self._now
 
     def ended(self, node: float) -> None:
-        """End the work that ends now, of all nodes up to this one."""
+        """Mark the work that finishes at the current tick as completed, for all nodes up to and including `node`."""
         self.ended_tick, self.ended_node = self.now, node
 
     def end(self, completion: Completion) -> None:
-        """End a node's work. This is the first callback at its end."""
+        """Mark a node's work as completed. This is the first callback of its `Completion`."""
         self.ended_tick, self.ended_node = self.now, completion.node
         completion.come()
 
@@ -63,7 +64,7 @@ class Clock(simpy.Environment):
         return simpy.Timeout(self, ticks(seconds))
 
     def until(self, tick: int) -> simpy.Timeout:
-        """Return an event at a tick, which must not be in the past."""
+        """Return an event that occurs at `tick`, which must not be in the past."""
         return simpy.Timeout(self, tick - self.now)
 
     def after(self, seconds: float, callback: Callable[[], Any]) -> None:
@@ -71,60 +72,60 @@ class Clock(simpy.Environment):
         self.at(self.now + ticks(seconds), callback)
 
     def at(self, tick: int, callback: Callable[..., Any], *arguments: Any) -> None:
-        """Call `act` at a tick, which must not be in the past."""
+        """Call `callback(*arguments)` at `tick`, which must not be in the past."""
         assert tick >= self._now
         event: Any = _Call(callback, *arguments)
         heappush(self._queue, (tick, simpy.events.NORMAL, next(self._eid), event))
 
     def deadline(self, seconds: float = 0.0) -> simpy.Event:
-        """Return an event that occurs after `seconds`, after all messages and all ends of work at the same instant.
+        """Return an event that occurs after `seconds`, following all messages and completions at that tick.
 
-        So whatever arrives at exactly the tick of a deadline is in time.
+        Anything that arrives exactly at a deadline is therefore in time.
         """
         return _Last(self, ticks(seconds), _Last.DEADLINE)
 
     def at_deadline(self, seconds: float, callback: Callable[[], Any]) -> None:
-        """Call `act` at such a deadline."""
+        """Call `callback` after `seconds`, following all messages and completions at that tick."""
         self.at_last(self.now + ticks(seconds), callback)
 
     def at_last(self, tick: int, callback: Callable[[], Any]) -> None:
-        """Call `act` at a tick, which must not be in the past, in the order of a deadline."""
+        """Call `callback` at `tick`, which must not be in the past, following all messages and completions."""
         _Last(self, tick - self.now, _Last.DEADLINE, callback)
 
     def more_messages(self) -> bool:
-        """Return whether more messages may arrive at this tick, before the work that ends at it."""
+        """Return whether more messages may arrive at the current tick, before work completes at it."""
         return bool(self._queue) and self._queue[0][:2] <= (self._now, simpy.events.NORMAL)
 
     def after_messages(self, callback: Callable[[], Any]) -> None:
-        """Call `act` at this tick, after all messages and before the work that ends at it."""
+        """Call `callback` at the current tick, after all messages and before any work completes."""
         event = simpy.Event(self)
         event._ok, event._value = True, None
         event.callbacks = [lambda _: callback()]
         self.schedule(event, AFTER_MESSAGES)  # type: ignore[arg-type]
 
     def after_all(self, time_s: float, callback: Callable[[], Any]) -> None:
-        """Call `act` at `time_s`, after everything else at that instant, or now if `time_s` is in the past."""
+        """Call `callback` at `time_s`, or now if that is in the past, after all other events at that tick."""
         _Last(self, max(0, ticks(time_s) - self.now), _Last.AFTER_ALL, callback)
 
 
 class _Call(partial[Any]):
-    """An event that no process can wait for. It has only what SimPy's loop needs, and costs a third of a timeout."""
+    """A minimal event that calls a function. No process can wait for it, and it costs a third of a timeout."""
 
     _ok, callbacks = True, (operator.call,)
 
 
 class Completion(simpy.Event):
-    """The end of a node's work at a tick: after the messages of that instant, and in the order of the nodes.
+    """The event that a node finishes a piece of work.
 
-    So the order of events at one instant does not depend on when each was planned, and many steps can be planned at
-    once.
+    Completions at one tick are processed after its messages, in the order of the nodes. This order does not depend on
+    when each was scheduled, so many steps can be planned at once without changing the result.
     """
 
-    PRIORITY = 2  # SimPy's own events have 0 (urgent) and 1 (normal)
+    PRIORITY = 2  # SimPy's built-in priorities are 0 (urgent) and 1 (normal)
     _ok, _value = True, None  # it cannot fail
 
     def __init__(self, clock: Clock, tick: int, node: int):
-        # Like simpy.Timeout, but without SimPy's constructor, because there is one for every few steps of every worker.
+        # Like simpy.Timeout, but skips SimPy's constructor for speed: every worker creates one every few steps.
         self.env, self.node = clock, node
         self.callbacks = clock.completion_callbacks.copy()
         clock.schedule(self, self.PRIORITY + node, tick - clock.now)  # type: ignore[arg-type]
@@ -134,7 +135,7 @@ class Completion(simpy.Event):
 
 
 class _Last(simpy.Event):
-    """After all work that ends at its tick: first the deadlines, then whatever comes after everything else."""
+    """An event that follows all completions at its tick. `DEADLINE` events precede `AFTER_ALL` events."""
 
     DEADLINE, AFTER_ALL = 2**61, 2**62
 

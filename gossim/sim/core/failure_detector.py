@@ -1,4 +1,4 @@
-"""Waiting for workers that may never answer: checking, now and then, whether they are still up."""
+"""The failure detector: a worker that waits with a timeout periodically checks whether its peers are still up."""
 
 from __future__ import annotations
 
@@ -11,10 +11,11 @@ from .clock import Clock
 
 
 class TimeoutWatch:
-    """The checks of one waiting worker.
+    """The periodic checks of one waiting worker.
 
-    The first is `timeout_s` after it began to wait. Later ones are at the first multiple of it after one of the awaited
-    workers has gone down or begun another round, because nothing changes in between.
+    The first check is `timeout_s` after the wait starts. Conceptually, checks repeat with this period, but their
+    outcome changes only when an awaited worker goes down or starts another round. Only the first check after such a
+    change is therefore scheduled.
     """
 
     def __init__(self, clock: Clock, timeout_s: float):
@@ -28,7 +29,7 @@ class TimeoutWatch:
         return self.event
 
     def changed(self) -> None:
-        """Plan a check at the first multiple that is not in the past."""
+        """Schedule a check at the next multiple of the period, which may be the current tick."""
         self._schedule_check(max(1, -(-(self.clock.now - self.begun) // self.every)))
 
     def _schedule_check(self, multiple: int) -> None:
@@ -38,31 +39,31 @@ class TimeoutWatch:
             self.clock.at_last(tick, self._check)
 
     def _check(self) -> None:
-        self.due = -1  # if a worker changes at this tick after the check, there is another check
+        self.due = -1  # a later change at this same tick triggers another check
         if not self.event.triggered:
             self.event.succeed()
 
 
 class Watches:
-    """The watches of all workers that wait with a timeout, by the numbers of those that they wait for."""
+    """The watches of all workers that wait with a timeout, indexed by the workers that they wait for."""
 
     def __init__(self, clock: Clock):
         self.clock = clock
         self.by_awaited: dict[int, dict[TimeoutWatch, None]] = {}
 
     def begin(self, awaited: Iterable[int], timeout_s: float) -> TimeoutWatch:
-        """Return a new watch for these workers. It must be ended with `end`."""
+        """Start and return a watch for the `awaited` workers. The caller must remove it with `end`."""
         watch = TimeoutWatch(self.clock, timeout_s)
         for index in awaited:
             self.by_awaited.setdefault(index, {})[watch] = None
         return watch
 
     def end(self, watch: TimeoutWatch, awaited: Iterable[int]) -> None:
-        """Remove `watch`, which began with these workers."""
+        """Remove a `watch` that was started for the `awaited` workers."""
         for index in awaited:
             del self.by_awaited[index][watch]
 
     def changed(self, index: int) -> None:
-        """Record that node `index` has gone down or begun another round."""
+        """Notify the watches that node `index` has gone down or started another round."""
         for watch in self.by_awaited.get(index, ()):
             watch.changed()

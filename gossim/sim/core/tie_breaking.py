@@ -1,4 +1,7 @@
-"""The order of events at the same tick, in cases in which it decides whose work counts."""
+"""Random tie-breaking for simultaneous events whose order affects the result.
+
+A fixed order would systematically favour the workers with the lowest indices.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ T = TypeVar("T")
 
 
 class Ties:
-    """Breaks ties of one run at random, from a separate stream. Without a tie, nothing is drawn."""
+    """Breaks ties at random, using a dedicated random stream. Nothing is drawn unless there is a tie."""
 
     def __init__(self, seed: int, purpose: Purpose = Purpose.TIES):
         self.seed, self.purpose = seed, purpose
@@ -26,7 +29,7 @@ class Ties:
         return stream(self.seed, self.purpose)
 
     def shuffled(self, tied: Sequence[T]) -> list[T]:
-        """Return all of `tied` in a new random order. All orders are equally likely."""
+        """Return the items of `tied` in a uniformly random order."""
         if len(tied) < 2:
             return list(tied)
         numbers = self._random.random(len(tied))
@@ -34,7 +37,7 @@ class Ties:
 
 
 class Lottery:
-    """Draws one of the participants that enter at the same tick."""
+    """Picks one winner at random among the participants that enter at the same tick."""
 
     def __init__(self, clock: Clock, ties: Ties):
         self.clock = clock
@@ -43,7 +46,7 @@ class Lottery:
         self._drawn = clock.event()
 
     def enter(self, participant: object) -> simpy.Event:
-        """Take part in the draw at the end of this instant. The event's value is the one that is drawn."""
+        """Enter the draw at the end of the current tick. Returns an event whose value is the winner."""
         if not self._entered:
             self.clock.at_deadline(0, self._draw)
         self._entered.append(participant)
@@ -56,9 +59,9 @@ class Lottery:
 
 
 class Departures:
-    """Starts the transfers of one tick at its end, in a random order.
+    """Starts all transfers of a tick at the end of that tick, in random order.
 
-    Those with the same sender and receiver keep their order.
+    Transfers with the same sender and receiver keep their relative order.
     """
 
     def __init__(self, clock: Clock, seed: int):
@@ -67,9 +70,7 @@ class Departures:
         self._waiting: dict[tuple[int, int], list[Callable[[], None]]] = {}
 
     def start(self, link: tuple[int, int], begin: Callable[[], None]) -> None:
-        """Call `begin`, which starts a transfer from the first to the second worker of `link`, at the end of this
-        instant.
-        """
+        """Call `begin` at the end of the current tick, to start a transfer on `link`, a (sender, receiver) pair."""
         if not self._waiting:
             self.clock.at_deadline(0, self._start_all)
         self._waiting.setdefault(link, []).append(begin)
@@ -82,23 +83,23 @@ class Departures:
 
 
 class Turns:
-    """Serves requests in the order of arrival, but those of the same tick in a random order.
+    """Serves requests in order of arrival, and simultaneous requests in random order.
 
-    A request is served when all messages of its tick have arrived, before the work that ends at that tick. Requests
-    that were sent at this very tick are served together at the end of the instant, before any answer arrives, because
-    more of them may follow from work that ends at it.
+    A request is served once all messages of its tick have arrived, before any work completes at that tick. Requests
+    that were also *sent* at that tick are served together at its end, before any reply arrives, because work that
+    completes at the tick may send more of them.
     """
 
     def __init__(self, clock: Clock, ties: Ties):
         self.clock = clock
         self.ties = ties
-        self._waiting: dict[
-            int | None, list[Callable[[], None]]
-        ] = {}  # by node; None for requests that were sent at this tick
+        # Queues by node. The key None is for requests that were sent at the current tick.
+        self._waiting: dict[int | None, list[Callable[[], None]]] = {}
 
     def serve(self, node: int, sent: int, callback: Callable[[], None]) -> None:
-        """Call `act` when it is its turn, at this tick. It serves a request that was sent at the tick `sent` and has
-        reached `node`.
+        """Queue a request that was sent at the tick `sent` and has just reached `node`.
+
+        `callback` is called to serve it, still at the current tick.
         """
         queue = None if sent == self.clock.now else node
         if queue in self._waiting:

@@ -1,4 +1,4 @@
-"""Records what each worker does."""
+"""Record what each worker does over time: a timeline of intervals, and the total time per activity."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from .clock import Clock
 ActivityKind = Literal["computing", "waiting", "sending", "down", "message"]
 
 TIMELINE_INTERVALS = 20_000
-"""The number of intervals that a run records, for the first seed of each arm."""
+"""The maximum number of intervals that are recorded for the first seed of each arm."""
 
 
 class Interval(NamedTuple):
-    """The `worker` did `activity` from `start_s` to `end_s`.
+    """An interval from `start_s` to `end_s` that `worker` spent on `activity`.
 
-    `computing`, `waiting`, `sending` and `down` follow each other without a gap. `sending` is a collective, during
-    which the worker can do nothing else. `message` is a message in flight while its sender goes on: it has
-    `size_bytes`, a `receiver` and, if there are weights, a weight `alpha`. Other activities have none of these.
+    A worker's `computing`, `waiting`, `sending` and `down` intervals follow each other without gaps. `sending` means
+    that the worker is blocked in a collective. A `message` interval is a message in flight, and overlaps its sender's
+    other activities. Only messages have `size_bytes`, a `receiver` and, if the algorithm has weights, a weight `alpha`.
     """
 
     worker: int
@@ -35,18 +35,19 @@ class Interval(NamedTuple):
 
 
 class Timeline:
-    """The first `limit` intervals of a run, in the order in which they ended. The limit bounds the memory.
+    """The first `limit` intervals of a run, ordered by their end. The limit bounds memory use.
 
-    Planned steps are added late. So even if it is `full`, it takes those that ended until the tick `open_until`.
+    Planned steps are added after they have finished. A `full` timeline therefore still accepts those that finished up
+    to the tick `open_until`.
     """
 
     def __init__(self, clock: Clock, limit: int):
         self.clock, self.limit = clock, limit
         self.full, self.open_until = not limit, math.inf if limit else -1
-        self._rows: list[tuple[Any, ...]] = []  # the tick and the turn of its end, then an Interval in ticks
+        self._rows: list[tuple[Any, ...]] = []  # sort key (tick, order within the tick), then an Interval in ticks
 
     def columns(self) -> dict[str, Any]:
-        """Return the intervals by the fields of `Interval`."""
+        """Return the intervals as one list per field of `Interval`."""
         rows = sorted(self._rows, key=itemgetter(0, 1))[: self.limit]
         columns = {name: [row[index] for row in rows] for index, name in enumerate(Interval._fields, 2)}
         return columns | {name: [tick / PER_SECOND for tick in columns[name]] for name in ("start_s", "end_s")}
@@ -74,7 +75,10 @@ class Timeline:
                 self.full, self.open_until = True, clock.now
 
     def add_steps(self, worker: int, ticks: list[int]) -> None:
-        """Add the planned steps between these ticks. Each ended just before what followed from the worker's turn."""
+        """Add planned steps, given the `ticks` of their boundaries.
+
+        Each step is ordered just before the intervals that the worker's completion at that tick causes.
+        """
         steps = itertools.pairwise(ticks[: bisect_right(ticks, self.open_until)])
         self._rows += [(end, worker - 0.5, worker, "computing", start, end, None, None, None) for start, end in steps]
         if len(self._rows) >= self.limit and not self.full:
@@ -94,7 +98,7 @@ class Activity:
         self.computing = self.waiting = self.sending = self.down = 0
 
     def enter(self, kind: ActivityKind) -> None:
-        """Begin the activity `kind`. As long as the timeline is recorded, this begins a new interval."""
+        """Switch to the activity `kind`. While the timeline is being recorded, this always starts a new interval."""
         timeline = self.timeline
         if kind == self.kind and timeline.full:
             return
@@ -106,7 +110,10 @@ class Activity:
         self.kind = kind
 
     def began_late(self, ticks: int) -> int:
-        """Count the first `ticks` of the present computing as waiting. If they are negative, they are returned."""
+        """Reclassify the first `ticks` of the current computing interval as waiting.
+
+        Returns `ticks` if it is negative, otherwise 0.
+        """
         if self.kind == "computing" and ticks > 0:
             began = min(self.since + ticks, self.timeline.clock.now)
             self.timeline.add(self.worker, "waiting", self.since, began)
@@ -114,7 +121,7 @@ class Activity:
         return min(ticks, 0)
 
     def stepped(self, ends: list[int]) -> None:
-        """Record that planned steps have ended at these ticks, and that the worker computes on."""
+        """Record that planned steps finished at the ticks `ends`, and that the worker is still computing."""
         self.timeline.add_steps(self.worker, [self.since, *ends])
         self.computing += ends[-1] - self.since
         self.since = ends[-1]
@@ -126,11 +133,11 @@ class Activity:
 
     @property
     def waiting_s(self) -> float:
-        """Seconds spent on anything else until now."""
+        """Seconds spent on anything other than computing until now."""
         return (self.timeline.clock.now - self._ticks("computing")) / PER_SECOND
 
     def spent_s(self, kind: ActivityKind) -> float:
-        """Return the seconds spent on `kind` until now, including the present interval."""
+        """Return the seconds spent on `kind` until now, including the current interval."""
         return self._ticks(kind) / PER_SECOND
 
     def _ticks(self, kind: ActivityKind) -> int:

@@ -1,4 +1,7 @@
-"""Links whose connections all send at the same time, at fair rates."""
+"""Max-min fair link sharing (`sharing: fair`): all connections send concurrently.
+
+An *end* is a capacity that transfers share: the uplink or downlink of a node or a region, or the link of a pair.
+"""
 
 from __future__ import annotations
 
@@ -19,15 +22,18 @@ from .traffic import PAIRS
 FOREVER = float(NEVER)
 
 CROWD = 32
-"""At an end with more flows, the changes of one instant are shared out together, and one event checks all flows."""
+"""The number of flows above which an end is updated in bulk.
+
+All its changes at one tick are then applied together, and a single event checks all its flows.
+"""
 
 
 @dataclass(eq=False, slots=True)
 class _Flow:
-    """A transfer in its connection.
+    """A transfer that is currently being sent.
 
-    `left` is the number of bytes that are still to be sent. `ends_at` is the end at the current rate, in ticks. `due`
-    is the tick at which the flow is checked next, which may be earlier.
+    `left` is the number of bytes that remained at the tick `since`. `ends_at` is the tick at which the flow finishes at
+    its current rate. `due` is the tick of its next check, which may be earlier.
     """
 
     transfer: Transfer
@@ -43,7 +49,7 @@ class _Flow:
 
 
 class _Route(NamedTuple):
-    """The ends that transfers of a connection pass, their shares, and each share with the others."""
+    """The ends that a connection passes through, their `Share` objects, and each share paired with the others."""
 
     ends: tuple[End, ...]
     shares: tuple[Share[_Flow], ...]
@@ -51,11 +57,11 @@ class _Route(NamedTuple):
 
 
 class Fair(Unshared):
-    """Max-min fairness among connections. A sender and a receiver have one connection, which carries its transfers one
-    after the other.
+    """Max-min fair sharing among connections.
 
-    All connections send at the same time. No rate can grow without lowering that of a connection that has no more.
-    Rates change whenever a transfer begins or ends, but only for the connections that this affects.
+    Each (sender, receiver) pair has one connection, which carries its transfers in order. All connections send
+    concurrently, and no rate can be raised without lowering an equal or smaller one. Whenever a transfer starts or
+    finishes, rates are recomputed for the affected connections only.
 
     Source: Bertsekas and Gallager 1992, Data Networks, 6.5.2.
     """
@@ -65,12 +71,12 @@ class Fair(Unshared):
     def __init__(self, clock: Clock, links: LinkRates, jitters: bool = False, seed: int = 0):
         super().__init__(clock, links, jitters, seed)
         self._at: dict[End, Share[_Flow]] = {}
-        # The queue of each connection: the transfer that is being sent, and those after it, which have not begun.
+        # The queue of each connection: the transfer that is being sent, followed by those that are waiting.
         self._connections: dict[tuple[int, int], deque[tuple[Transfer, Callable[[], None]]]] = {}
-        self._begun: Sequence[Share[_Flow]] = ()  # what the transfer uses that has just begun
+        self._begun: Sequence[Share[_Flow]] = ()  # the shares used by the transfer that has just started
         self._arrived: dict[tuple[int, int], int] = {}
-        self._changing: set[End] = set()  # ends whose next change is planned
-        self._crowded: dict[Share[_Flow], None] = {}  # ends with changes that are not shared out yet
+        self._changing: set[End] = set()  # ends whose next capacity change is scheduled
+        self._crowded: dict[Share[_Flow], None] = {}  # ends whose bulk update is pending
         self._route = lru_cache(PAIRS)(self._find_route)
 
     def start(self, transfer: Transfer, begin: Callable[[], None]) -> None:
@@ -112,10 +118,7 @@ class Fair(Unshared):
         return _Route(ends, shares, passages(shares)) if min([share.capacity for share in shares]) < math.inf else None
 
     def _ends(self, sender: int, receiver: int, gone: bool) -> tuple[End, ...]:
-        """Return the ends of links that a transfer passes.
-
-        If it is lost before, these do not include the receiver's.
-        """
+        """Return the ends that a transfer passes through. A lost (`gone`) transfer skips those of the receiver."""
         links = self.links
         if not links.paired:
             return (("up", sender),) if gone else (("up", sender), ("down", receiver))
@@ -123,7 +126,7 @@ class Fair(Unshared):
         return tuple(end for end in ends if end[0] != "in") if gone else (*ends, ("down", receiver))
 
     def _begin_first(self, link: tuple[int, int]) -> Sequence[Share[_Flow]]:
-        """Begin the next transfer of a connection that takes time. Return the shares that it uses, if any."""
+        """Start queued transfers of a connection until one needs bandwidth. Return its shares, if any."""
         queue = self._connections[link]
         while queue:
             self._begun = ()
@@ -135,14 +138,14 @@ class Fair(Unshared):
         return ()
 
     def _track_capacity(self, end: End) -> None:
-        """Follow the changing capacity of an end that is about to be used."""
+        """Start tracking the time-varying capacity of an end that is about to be used."""
         share = self._at[end]
         if not share.flows:
             share.capacity = self.links.capacity(end)
         self._schedule_capacity_change(end, share)
 
     def _schedule_capacity_change(self, end: End, share: Share[_Flow]) -> None:
-        """Compute new rates when the capacity of an end in use changes."""
+        """Schedule a recomputation of rates for the next change in the capacity of `end`."""
         tick = self.links.over_time(*end).until(self.clock.now)
         if tick is None or end in self._changing:
             return
@@ -158,7 +161,7 @@ class Fair(Unshared):
         self.clock.at(tick, change)
 
     def _next(self, flow: _Flow) -> None:
-        """End `flow`, the first of its connection, and begin the next one."""
+        """Remove `flow`, the first transfer of its connection, and start the next one."""
         flow.over, link = True, (flow.transfer.sender, flow.transfer.receiver)
         for share in flow.shares:
             del share.flows[flow]
@@ -179,7 +182,7 @@ class Fair(Unshared):
         self._next(flow)
 
     def _share(self, shares: Sequence[Share[_Flow]]) -> None:
-        """Share the links again, after a change at these ends."""
+        """Recompute rates after a change at these ends, and schedule the checks of the affected flows."""
         for share in shares:
             if len(share.flows) > CROWD or self._crowded:
                 if not self._crowded:
@@ -207,7 +210,7 @@ class Fair(Unshared):
             self._check(flow, due)
 
     def _set_rates(self, shares: Iterable[Share[_Flow]]) -> list[_Flow]:
-        """Set new rates for all flows that a change at these ends affects. Returns those to check sooner."""
+        """Update the rates of all flows affected by these ends. Return the flows that need an earlier check."""
         now, sooner = self.clock.now, []
         for flow, rate in settle(shares):
             left = flow.left - flow.rate * ((now - flow.since) / PER_SECOND)
@@ -219,7 +222,7 @@ class Fair(Unshared):
         return sooner
 
     def _check(self, flow: _Flow, due: int) -> None:
-        """Check a flow when it should end, because it may have slowed down."""
+        """Finish a flow at its `due` tick, or schedule another check if it has slowed down in the meantime."""
         if flow.over or flow.due != due:
             return
         if flow.ends_at > due:

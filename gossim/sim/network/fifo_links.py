@@ -1,4 +1,4 @@
-"""Links that serve one transfer after the other."""
+"""First-in, first-out link sharing (`sharing: fifo`): each sender transmits one transfer at a time."""
 
 from __future__ import annotations
 
@@ -17,23 +17,22 @@ from ..core.tie_breaking import Departures
 from .link_sharing import Transfer, Unshared
 
 MIN_FREE_FRACTION = 1e-9
-"""A free rate below this share of the capacity is a rounding error, and nothing is sent at it."""
+"""Free bandwidth below this fraction of the capacity is a rounding error, and is treated as zero."""
 
 
 class Fifo(Unshared):
-    """First come, first served: a worker sends one transfer after the other, and receives bytes in the order of
-    arrival.
+    """First come, first served: a worker sends one transfer at a time, and receives bytes in order of arrival.
 
-    - Transfers that start at the same instant are served in a random order, except those with the same sender and
-      receiver. Otherwise the workers with the lowest numbers would always come first.
-    - Queues may grow without limit. A request without bytes overtakes them.
-    - Bytes from slow senders are received as they come, as long as they are not faster together than the receiver.
-      Otherwise they wait: the backlog grows by what arrives and shrinks by what is received.
-    - The bandwidth that a region shares is given to transfers in the order in which they began; later ones get what is
-      left. A worker sends its next transfer when the last byte of the previous one has left. Reservations of a worker
-      that fails stay.
+    - Transfers that start at the same instant are served in random order, except those with the same sender and
+      receiver. Otherwise, the workers with the lowest indices would always go first.
+    - Queues are unbounded. Requests, which have no bytes, bypass them.
+    - A receiver accepts bytes from several senders at once while their total rate is within its bandwidth. Any excess
+      accumulates in a backlog, which drains at the receiver's bandwidth.
+    - The shared bandwidth of a region is reserved in the order in which transfers start, and later transfers get what
+      is left. A worker starts its next transfer when the last byte of the previous one has left. The reservations of a
+      failed worker are not released.
 
-    If messages of one size come at random times, each end is an M/D/1 queue.
+    For equal-sized messages with Poisson arrivals, each uplink and downlink is an M/D/1 queue.
     """
 
     loss_frees_downlink = True
@@ -51,7 +50,7 @@ class Fifo(Unshared):
         if transfer.size_bytes and self.links.one(*link) < math.inf:
             self._departures.start(link, begin)
         else:
-            begin()  # it takes no time, so it must arrive before the work that ends now
+            begin()  # it takes no time, so it must arrive before work completes at this tick
 
     def begins(self, transfer: Transfer) -> int:
         ahead = self._sending.get(transfer.sender)
@@ -76,8 +75,9 @@ class Fifo(Unshared):
             queue.append((transfer.leaves, transfer))
 
     def _leave(self, transfer: Transfer, latency: int) -> list[Piece]:
-        """Set the time at which the last byte leaves. Returns the pieces in which the bytes leave, or none if it takes
-        no time.
+        """Set `transfer.leaves`, the tick at which the last byte leaves the sender.
+
+        Returns the constant-rate pieces in which the bytes leave, or an empty list if this takes no time.
         """
         begins, size, links = self.begins(transfer), transfer.size_bytes, self.links
         sender, receiver = transfer.sender, transfer.receiver
@@ -115,9 +115,9 @@ class Fifo(Unshared):
 
 
 class _Backlog:
-    """The bytes that have arrived at a worker and are not received yet.
+    """The bytes that have reached a worker's downlink but have not been received yet.
 
-    `bytes_per_s` is the rate at which it receives. Rates of arrival are in bytes per tick.
+    `bytes_per_s` is the bandwidth of the downlink. `incoming_rates` are in bytes per tick.
     """
 
     def __init__(self, clock: Clock, bytes_per_s: StepFunction):
@@ -128,7 +128,7 @@ class _Backlog:
         self.since = clock.now
 
     def grow(self, transfer: Transfer, rate: float) -> None:
-        """Receive the first byte; the others follow at this rate."""
+        """Record that the bytes of `transfer` arrive at `rate` from now on."""
         if not transfer.over:
             self._until_now()
             self.incoming_rates[transfer] = rate
@@ -138,7 +138,7 @@ class _Backlog:
         self.incoming_rates.pop(transfer, None)
 
     def receive_last_byte(self, transfer: Transfer, arrive: Callable[[], Any]) -> None:
-        """Receive the last byte, and then call `arrive`."""
+        """Record that the last byte has reached the downlink, and call `arrive` once the backlog has drained."""
         if not transfer.over:
             self._until_now()
             if not self.incoming_rates.pop(transfer, None):
@@ -167,14 +167,14 @@ class Reservations:
         self._reserved: list[float] = [0.0]  # the reserved rate from each tick to the next
 
     def free(self, tick: int) -> tuple[float, int | None]:
-        """Return the free rate at a tick, and until when it holds (None: forever)."""
+        """Return the free rate at `tick`, and the tick at which it next changes, or None if it never does."""
         index = bisect.bisect_right(self._from, tick) - 1
         left = self.capacity - self._reserved[index]
         until = self._from[index + 1] if index + 1 < len(self._from) else None
         return (left if left > self.capacity * MIN_FREE_FRACTION else 0.0), until
 
     def take(self, piece: Piece, delay: int = 0) -> None:
-        """Reserve the rate of a piece, `later` ticks after its own time."""
+        """Reserve the rate of `piece` for its interval, shifted by `delay` ticks."""
         begin, end = (self._split(tick + delay) for tick in (piece.begins, piece.ends))
         for index in range(begin, end):
             self._reserved[index] += piece.rate
@@ -195,16 +195,16 @@ class Reservations:
 
 
 def reserve(begins: int, size_bytes: float, fastest: float, links: Sequence[tuple[Reservations, int]]) -> list[Piece]:
-    """Send bytes as early as earlier reservations allow, and reserve the bandwidth that this takes.
+    """Send bytes as early as earlier reservations allow, and reserve the bandwidth that they use.
 
     Args:
         begins: The first tick at which bytes may leave.
         size_bytes: The number of bytes.
         fastest: The highest rate, in bytes per tick.
-        links: The links that they pass, each with the delay in ticks after which they pass it.
+        links: The shared links on the route, each with the delay in ticks until the bytes reach it.
 
     Returns:
-        The pieces in which they leave, in order.
+        The constant-rate pieces in which the bytes leave, in order.
     """
     pieces: list[Piece] = []
     now, left = begins, size_bytes

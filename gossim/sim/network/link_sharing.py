@@ -1,6 +1,6 @@
-"""Transfers, and the simplest rule for transfers that use the same link: they do not affect each other.
+"""Transfers, and the base link-sharing model (`sharing: none`), in which transfers do not affect each other.
 
-The other rules are in `gossim.sim.network.fifo_links` and `gossim.sim.network.fair_links`.
+The other models are in `gossim.sim.network.fifo_links` and `gossim.sim.network.fair_links`.
 """
 
 from __future__ import annotations
@@ -16,15 +16,25 @@ from ..core.clock import Clock
 from .traffic import Exchange
 
 NEVER = 2**200
-"""The end, in ticks, of a transfer whose end is not known yet. It is later than any clock shows."""
+"""A tick later than any simulated time. It stands for a finishing time that is not known yet."""
 
 
 @dataclass(eq=False, slots=True)
 class Transfer:
-    """Bytes in flight. `lose` is called if they are lost for good. `reliable` ones are sent until they arrive.
+    """Bytes in flight from one node to another.
 
-    `leaves` is the tick at which the last byte leaves the sender. Until then, they are lost if the sender crashes,
-    unless they outlive it. `gone` says that they do not get through, and never reach the receiver's link.
+    Attributes:
+        deliver: Called when the bytes arrive.
+        lose: Called if they are permanently lost.
+        reliable: Whether they are retransmitted until they arrive.
+        outlives: Whether the transfer continues if its sender crashes.
+        rows: The rows of the message, if the transfer carries one.
+        leaves: The tick at which the last byte leaves the sender. If the sender crashes before that, the transfer is
+            lost, unless it `outlives` the sender.
+        gone: Whether the current attempt is lost on the way, so that it never reaches the receiver's link.
+        over: Whether the transfer has been delivered or permanently lost.
+        exchange: The traffic counters of its sender and receiver, or None for a request.
+        left: Called when the last byte leaves the sender.
     """
 
     sender: int
@@ -34,20 +44,24 @@ class Transfer:
     lose: Callable[[], Any]
     reliable: bool
     outlives: bool = False
-    rows: tuple[int, ...] = ()  # those of its message
+    rows: tuple[int, ...] = ()
     leaves: int = NEVER
     gone: bool = False
     over: bool = False
-    exchange: Exchange | None = None  # where it is counted, if at all
-    left: Callable[[], Any] | None = None  # called when the last byte leaves
+    exchange: Exchange | None = None
+    left: Callable[[], Any] | None = None
 
 
 class Unshared:
-    """Each transfer has the full bandwidth of all links that it passes. It takes latency + size / the smallest
-    bandwidth.
+    """No sharing: each transfer gets the full bandwidth of every link on its route.
 
-    `jitters` says whether two transfers of one connection may have different latencies. `seed` is that of the order of
-    simultaneous transfers, if they have one.
+    A transfer takes latency + size / bottleneck bandwidth.
+
+    Args:
+        clock: The simulation clock.
+        links: The bandwidths of the links.
+        jitters: Whether two transfers of one connection may have different latencies.
+        seed: The seed for the order of simultaneous transfers, in subclasses that randomize it.
     """
 
     loss_frees_downlink = False  # whether a lost transfer takes no time on the receiver's link
@@ -59,15 +73,15 @@ class Unshared:
         self.jitters = jitters
 
     def start(self, transfer: Transfer, begin: Callable[[], None]) -> None:
-        """Call `begin`, which carries the transfer, when it is its turn among those that start at this instant."""
+        """Call `begin`, which carries the transfer, when it is the transfer's turn. Without sharing, that is now."""
         begin()
 
     def begins(self, transfer: Transfer) -> int:
-        """Return the tick at which the first byte leaves if a transfer begins now."""
+        """Return the tick at which the first byte would leave if the transfer started now."""
         return self.clock.now
 
     def carry(self, transfer: Transfer, latency_s: float, arrive: Callable[[], Any]) -> None:
-        """Call `arrive` when the last byte has arrived."""
+        """Transmit the bytes, and call `arrive` when the last one has arrived."""
         seconds = 0.0
         if self.links.measured and transfer.size_bytes:
             passed = self.links.over_time("up", transfer.sender), self.links.over_time("down", transfer.receiver)
@@ -80,11 +94,11 @@ class Unshared:
         self.clock.after(latency_s + seconds, arrive)
 
     def expected_in_s(self, transfer: Transfer) -> float:
-        """Return in how many seconds a lost transfer would have arrived, now that it has left the sender's link."""
+        """Return how many more seconds a lost transfer would have needed, had it used the receiver's link."""
         if not (self.loss_frees_downlink and transfer.gone):
             return 0.0
         ends = transfer.sender, transfer.receiver
         return transfer.size_bytes / self.links.one(*ends) - transfer.size_bytes / self.links.one(*ends, received=False)
 
     def drop(self, sender: int) -> None:
-        """Free the bandwidth of the transfers of `sender` that end early, now."""
+        """Release the bandwidth of the transfers of `sender` that have just been aborted."""

@@ -1,4 +1,4 @@
-"""Max-min fair rates of flows that come and go. A change updates only the rates that it affects."""
+"""Incremental max-min fair rate allocation: when flows start or finish, only the affected rates are updated."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Generic, Protocol, TypeVar
 
 
 class HasRate(Protocol):
-    """Something that has a rate."""
+    """A flow: any object with a current rate."""
 
     rate: float
 
@@ -16,14 +16,14 @@ class HasRate(Protocol):
 Flow = TypeVar("Flow", bound=HasRate)
 
 LEVEL_TOLERANCE = 1e-13
-"""The relative error that a level may have, because sums of rates are rounded."""
+"""The relative change below which a level counts as unchanged, because sums of rates are rounded."""
 
 
 class Share(Generic[Flow]):
-    """One end of a link, whose `capacity` its flows share.
+    """One end of a link, such as an uplink, whose `capacity` is shared by the flows that pass through it.
 
-    `level` is the rate of the flows that nothing else limits. `flows` has the flows that pass this end, each with the
-    other ends that it passes.
+    `level` is the fair share: the rate of each flow whose bottleneck is this end. `flows` maps each flow to the other
+    ends that it passes through.
     """
 
     __slots__ = ("capacity", "flows", "level")
@@ -33,8 +33,9 @@ class Share(Generic[Flow]):
         self.flows: dict[Flow, Share[Flow] | OtherShares[Flow]] = {}
 
     def fair_level(self) -> float:
-        """Return the level at which the flows fill this end. If other ends limit all flows, return the rate that the
-        fastest flow could have here.
+        """Return the level at which the flows saturate this end, given the levels of their other ends.
+
+        If every flow is limited elsewhere, return the rate that the fastest flow could reach here.
         """
         left, unlimited = self.capacity, len(self.flows)
         if not unlimited or left == math.inf:
@@ -50,7 +51,7 @@ class Share(Generic[Flow]):
 
 
 class OtherShares(Generic[Flow]):
-    """The other ends of a flow that passes only one end, or more than two."""
+    """The other ends of a flow, for flows that do not pass through exactly two ends."""
 
     __slots__ = ("shares",)
 
@@ -64,28 +65,29 @@ class OtherShares(Generic[Flow]):
 
 
 def passages(shares: Sequence[Share[Flow]]) -> list[tuple[Share[Flow], Share[Flow] | OtherShares[Flow]]]:
-    """Return each of the ends that a flow passes, with the others."""
+    """Pair each end on the route of a flow with the other ends on that route."""
     if len(shares) == 2:
         return [(shares[0], shares[1]), (shares[1], shares[0])]
     return [(share, OtherShares([other for other in shares if other is not share])) for share in shares]
 
 
 def settle(shares: Iterable[Share[Flow]]) -> Iterator[tuple[Flow, float]]:
-    """Compute new levels after flows have begun or ended, or capacities have changed, at these ends.
+    """Recompute the levels after flows have started or finished, or capacities have changed, at these ends.
 
-    When the level of an end changes, the ends that it limits, or has limited, are checked again. The lowest level is
-    right after its first check, because no other end limits its flows; then the next lowest, and so on. Levels that fit
-    at all ends are the max-min fair ones.
+    When the level of an end changes, the ends that it limits, or used to limit, are checked again. The lowest level is
+    correct after its first check, because no other end limits its flows; then the next lowest, and so on. Levels that
+    are consistent at all ends are max-min fair.
+
     Source: Charny, Clark and Jain 1995, Congestion control with explicit rate indication.
 
     Yields:
-        Each flow whose rate changes, with its new rate. Set it before asking for the next flow.
+        Each flow whose rate changes, with its new rate. The caller must set the rate before taking the next item.
     """
     changed: dict[Share[Flow], None] = {}
     pending = changed.copy()
     for share in shares:
         changed[share] = None
-        if len(share.flows) > 1 or share.level != share.capacity:  # otherwise its level is right, whatever others have
+        if len(share.flows) > 1 or share.level != share.capacity:  # otherwise its level cannot change
             pending[share] = None
     while pending:
         share = next(iter(pending))

@@ -1,4 +1,4 @@
-"""A message: what one node sends to another."""
+"""The message that one node sends to another."""
 
 from __future__ import annotations
 
@@ -8,7 +8,11 @@ from typing import Any
 from .traffic import Exchange
 
 StepPosition = tuple[int, int]
-"""The gradient steps before an instant: the tick until which those ended that came with work, and the early others."""
+"""A position in the sequence of all gradient steps, from which the steps before it are counted later.
+
+It consists of the last tick whose regular steps precede the position, and the number of early steps so far. See
+`gossim.sim.network.staleness`.
+"""
 
 
 BEFORE_ANY_STEP = (-1, 0)
@@ -16,21 +20,32 @@ BEFORE_ANY_STEP = (-1, 0)
 
 @dataclass(eq=False, slots=True)
 class Message:
-    """Copies of rows that one node sends to another, with the weight α that they carry (None without weights)."""
+    """A message from one node to another, with copies of parameter rows.
+
+    Attributes:
+        sender: The index of the sending node.
+        receiver: The index of the receiving node.
+        rows: The rows that the message carries.
+        alpha: The weight α that it carries, or None if the algorithm has no weights.
+        sent: The time at which it was sent, in ticks (picoseconds).
+        round: The sender's round, or None if the algorithm does not need it.
+        version: The version of the server's parameters that it contains, or at which its gradient was computed.
+        note: Plain values that the algorithm attaches. They do not count towards the size of the message.
+    """
 
     sender: int
     receiver: int
     rows: tuple[int, ...]
     alpha: Any
-    sent: int  # when, in ticks
-    round: int | None  # of the sender, if it matters
-    version: int | None = None  # of the server's parameters that it contains, or at which its gradient was taken
-    note: Any = None  # plain values that the algorithm adds, which take no bytes
-    exchange: Exchange | None = None  # where it is counted after it was sent
-    after: StepPosition = BEFORE_ANY_STEP  # the steps before it was sent
-    sent_steps: int | None = None  # gradient steps of all workers by then, once computed
+    sent: int
+    round: int | None
+    version: int | None = None
+    note: Any = None
+    exchange: Exchange | None = None  # the traffic counters of its sender and receiver, once sent
+    after: StepPosition = BEFORE_ANY_STEP  # its position among the gradient steps when it was sent
+    sent_steps: int | None = None  # the total number of gradient steps at that position, once computed
 
     @property
     def row(self) -> int:
-        """The first row, or the only one."""
+        """The first row. Most messages have only one."""
         return self.rows[0]

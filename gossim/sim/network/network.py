@@ -1,4 +1,4 @@
-"""The network: how long messages take, whether they arrive, and what has been sent so far."""
+"""The network: message delays, losses, retransmissions and traffic counters."""
 
 from __future__ import annotations
 
@@ -30,15 +30,15 @@ from .staleness import StalenessTracker
 from .traffic import Direction, Exchange, exchange_of
 
 SHARING: dict[str, type[Unshared]] = {"none": Unshared, "fifo": Fifo, "fair": Fair}
-"""The rules for sharing links, by the name in `network.sharing`."""
+"""The link-sharing models, by their name in `network.sharing`."""
 
 
 class Network:
-    """Links between workers, and a count of everything on them.
+    """The links between nodes, with counters for all traffic on them.
 
-    The weight α of a message counts as in flight until it is merged or lost. Bytes and messages count only parameter
-    vectors; a request without any takes its latency and no bytes. `release` is called with each row of a message that
-    is lost.
+    The weight α of a message counts as in flight until the message is merged or lost. The byte and message counters
+    include only parameter vectors: a request without any has a latency, but no size. `release` is called with each row
+    of a lost message.
     """
 
     def __init__(
@@ -66,17 +66,17 @@ class Network:
         self.idle = IdleConnections(clock, settings) if settings.after_idle_s else None
         self.bytes_sent = 0
         self.bytes_between_regions: float = 0
-        self.regions: dict[int, int] = {}  # of each node, if bytes between them have their own price
+        self.regions: dict[int, int] = {}  # the region of each node, if traffic between regions is priced separately
         self.on_sent: Callable[[], None] | None = None
         self.bytes_carried: float = 0  # bytes that have crossed their links
         self.messages_sent = self.messages_lost = 0
         self.alpha_lost: Any = 0
-        self.unit: Any = 1  # unit of the weights, so that they do not become too small
+        self.unit: Any = 1  # the scale factor of all weights, which keeps them from underflowing
         self.ages = StalenessTracker()
         self.in_flight: dict[Message, None] = {}  # in order of sending, from sending until merged or lost
         self.exchanges: dict[Direction, Exchange] = {}  # for links on which anything was sent
         self.by_formula: Counter[tuple[Collective, tuple[int, ...], int]] = Counter()
-        """The number of finished collectives that are formulas, by members and size of the vector."""
+        """The number of finished collectives that were timed by a formula, by collective, members and vector size."""
         self._transfers: dict[Transfer, None] = {}
         self._latency_s: dict[tuple[int, int], float] = {}
         self._latencies: dict[int, StepFunction] = {}  # for each sender, if latency changes
@@ -84,9 +84,7 @@ class Network:
         self._losses: dict[tuple[int, int], Iterator[bool]] = {}
 
     def latency_s(self, sender: int, receiver: int, tick: int | None = None) -> float:
-        """Return the latency of the directed link in seconds, now or at another tick. It does not depend on earlier
-        messages.
-        """
+        """Return the latency from `sender` to `receiver` in seconds, at `tick` or now. Load does not affect it."""
         if self._same_latency_s is not None:
             return self._same_latency_s
         if isinstance(self.settings.latency_s, LatencyOverTime):
@@ -117,7 +115,7 @@ class Network:
         return next_step(functions, self.clock.now)
 
     def count(self, messages: int, size_bytes: int, links: Iterable[tuple[int, int, float]] = ()) -> None:
-        """Count `messages` of `size_bytes` in total. `links` has their senders, receivers and bytes."""
+        """Add `messages` with a total of `size_bytes` to the counters. `links` yields (sender, receiver, bytes)."""
         self.messages_sent += messages
         self.bytes_sent += size_bytes
         if regions := self.regions:
@@ -133,7 +131,7 @@ class Network:
         reliable: bool = False,
         lost: Callable[[], Any] = lambda: None,
     ) -> None:
-        """Send `message`. `deliver` is called with it when it arrives, or `lost` when it is lost for good."""
+        """Send `message`. Call `deliver` with it when it arrives, or `lost` if it is permanently lost."""
         self.count(1, size_bytes, ((message.sender, message.receiver, size_bytes),))
         self.in_flight[message] = None
         message.after = self.ages.now(self.clock)
@@ -165,9 +163,10 @@ class Network:
         outlives: bool = False,
         rows: tuple[int, ...] = (),
     ) -> Transfer:
-        """Carry `size_bytes` bytes without counting them; 0 bytes are a request.
+        """Transfer `size_bytes` bytes, or a request if 0. The caller must add them to the totals with `count`.
 
-        A `reliable` transfer is repeated until it arrives; with `outlives`, even after its sender has failed.
+        A `reliable` transfer is retransmitted until it arrives. With `outlives`, it continues after its sender has
+        crashed.
         """
         transfer = Transfer(
             sender, receiver, size_bytes, deliver, lose, reliable or self.settings.resend, outlives, rows
@@ -179,7 +178,7 @@ class Network:
         return transfer
 
     def crashed(self, sender: int) -> None:
-        """Lose what `sender` has not sent completely, or would send again."""
+        """Abort the transfers that `sender` has not finished sending, and stop its retransmissions."""
         for transfer in list(self._transfers):
             if transfer.sender != sender or transfer.outlives:
                 continue
@@ -188,7 +187,7 @@ class Network:
                     self.idle.ends(transfer)
                 self._end(transfer, transfer.lose)
             else:
-                transfer.reliable = False  # it may still arrive, but nobody is left to send it again
+                transfer.reliable = False  # it may still arrive, but cannot be retransmitted
         self.sharing.drop(sender)
 
     def merged(self, message: Message) -> None:
@@ -200,7 +199,7 @@ class Network:
             message.exchange.age_ticks += self.clock.now - message.sent
 
     def lose(self, message: Message, then: Callable[[], Any] = lambda: None) -> None:
-        """Lose `message`, which will never be merged: count its weight as lost and free its rows."""
+        """Discard a `message` that will never be merged: count its weight as lost, and free its rows."""
         del self.in_flight[message]
         self.messages_lost += 1
         if message.alpha is not None:
@@ -210,7 +209,7 @@ class Network:
         then()
 
     def parted(self, sender: int, receiver: int, tick: int) -> bool:
-        """Return whether a partition separates the two workers at this time."""
+        """Return whether a network partition separates the two workers at `tick`."""
         partitions = self.settings.partitions
         return bool(partitions) and any(part.parts(sender, receiver, tick / PER_SECOND) for part in partitions)
 

@@ -1,4 +1,4 @@
-"""TCP's slow start after idle: the additional time of a message whose connection has carried nothing for a while."""
+"""TCP slow start after idle: the additional delay of a message on a connection that has been unused for a while."""
 
 from __future__ import annotations
 
@@ -9,10 +9,11 @@ from .link_sharing import Transfer
 
 
 class IdleConnections:
-    """Tracks which connections, each with a sender and a receiver, are idle.
+    """Tracks which (sender, receiver) connections are idle.
 
-    A connection is idle until its first message, and again when it has carried nothing for longer than
-    `resend_timeout_s`, TCP's retransmission timeout. After that, a sender starts slowly again.
+    A connection is idle before its first message, and whenever it has been unused for longer than `resend_timeout_s`,
+    TCP's retransmission timeout. The next message then pays for a slow start.
+
     Source: RFC 5681, 4.1.
     """
 
@@ -24,7 +25,7 @@ class IdleConnections:
         self._last: dict[tuple[int, int], int] = {}
 
     def startup_delay_s(self, transfer: Transfer) -> float:
-        """Begin a transfer, and return its additional duration in seconds."""
+        """Record that a transfer starts, and return its additional delay in seconds."""
         link = transfer.sender, transfer.receiver
         in_flight, last = self._in_flight.setdefault(link, set()), self._last.get(link)
         idle = not in_flight and (last is None or self.clock.now - last > self._timeout)
@@ -32,7 +33,7 @@ class IdleConnections:
         return self.after_idle_s if idle else 0.0
 
     def ends(self, transfer: Transfer) -> None:
-        """Record that a transfer has arrived, or should have, or that its sender has failed."""
+        """Record that a transfer has arrived, was lost, or was aborted by a crash of its sender."""
         link = transfer.sender, transfer.receiver
         in_flight = self._in_flight.get(link, set())
         if transfer in in_flight:

@@ -1,9 +1,11 @@
-"""How many steps all workers together took while a message was in flight.
+"""Message staleness: the number of gradient steps that all workers take between sending and merging a message.
 
-This is computed afterwards, from the times at which steps ended and messages were sent and merged, because planned
-steps are counted late. At one instant, messages come before work that ends. A worker that waits for a message, merges
-it and steps at once has therefore not taken that step while the message was in flight. Such `early` steps are counted
-when they happen.
+Planned steps are counted after they have finished, so staleness is computed in batches, from the ticks at which steps
+finished and messages were sent and merged.
+
+Within a tick, messages are processed before work completes. A worker that waits for a message, merges it and steps
+immediately takes that step before any completion at the tick, but after the merge, so the step must not add to the
+staleness of the message. Such *early* steps are counted as they happen.
 """
 
 from __future__ import annotations
@@ -18,31 +20,30 @@ from .traffic import Exchange
 
 
 class StalenessTracker:
-    """The steps and merges from which the ages of messages are computed.
+    """Buffers steps and merges, and computes the staleness of messages from them.
 
-    `kept` is the number of those that are not processed yet. `early` is the number of steps that were taken before any
-    work had ended at their instant.
+    `kept` is the number of buffered steps and merges. `early` is the total number of steps that were taken before any
+    work had completed at their tick.
     """
 
     def __init__(self) -> None:
         self.kept = self.early = 0
         self._tick = -1
         self._merged_now: dict[int, list[Exchange]] = {}  # merges at the current tick, by worker
-        self._before = 0  # steps that ended before the stored ones
+        self._before = 0  # the number of regular steps before the buffered ones
         self._single: list[int] = []
-        self._planned = np.empty(1024, dtype=np.int64)  # ends of planned steps; the first `_count` are set:
+        self._planned = np.empty(1024, dtype=np.int64)  # end ticks of planned steps; the first `_count` are valid
         self._count = 0
-        self._merged: list[
-            tuple[Exchange, int | None, StepPosition, StepPosition]
-        ] = []  # steps before it was sent, when sent, when merged
+        # For each merge: its counters, the steps before sending if known, and the positions of sending and merging.
+        self._merged: list[tuple[Exchange, int | None, StepPosition, StepPosition]] = []
 
     def now(self, clock: Clock) -> StepPosition:
-        """Return the number of steps before the current event."""
+        """Return the position of the current event in the sequence of all steps."""
         now = clock.now
         return now if clock.ended_tick == now else now - 1, self.early
 
     def stepped(self, clock: Clock, worker: int) -> None:
-        """Count a step of this worker, which ends now."""
+        """Record a step of `worker` that finishes now."""
         if not clock.work_ended():
             self.early += 1
             return
@@ -53,7 +54,7 @@ class StalenessTracker:
         self._single.append(clock.now)
 
     def stepped_at(self, ends: np.ndarray, origin: int) -> None:
-        """Record that steps have ended at these ticks after the `origin`."""
+        """Record planned steps that finished at the ticks `origin + ends`."""
         begin, end = self._count, self._count + len(ends)
         if end > len(self._planned):
             self._planned = np.concatenate([self._planned, np.empty(end, dtype=np.int64)])
@@ -62,7 +63,7 @@ class StalenessTracker:
         self.kept += len(ends)
 
     def merged(self, message: Message, by_then: StepPosition) -> None:
-        """Record that `message` was merged after these steps."""
+        """Record that `message` was merged at the position `by_then`."""
         assert message.exchange is not None
         self.kept += 1
         if self._tick != by_then[0]:
@@ -72,9 +73,10 @@ class StalenessTracker:
         self._merged.append((message.exchange, message.sent_steps, message.after, by_then))
 
     def reckon(self, in_flight: Iterable[Message]) -> None:
-        """Add up the ages of merged messages. All steps up to now must be counted, and this instant must be over.
+        """Add the staleness of the buffered merges to their counters, and clear the buffers.
 
-        Messages that are still `in_flight` keep the number of steps that were taken before they were sent.
+        All steps so far must have been recorded, and no further step may finish at the current tick. Each message that
+        is still `in_flight` stores the number of steps that were taken before it was sent.
         """
         ends = np.sort(np.concatenate([self._planned[: self._count], _ticks(self._single)]))
 
@@ -97,5 +99,5 @@ class StalenessTracker:
 
 
 def _ticks(ticks: list[int]) -> np.ndarray:
-    """Return ticks as an array. If they are too large for other types, it has Python integers."""
+    """Return `ticks` as an int64 array, or as an array of Python integers if they are too large."""
     return np.array(ticks, dtype=np.int64 if max(ticks, default=0) < 2**62 else object)

@@ -1,4 +1,4 @@
-"""How many messages each worker has sent to each other one, and how old they were when merged."""
+"""Traffic counters for each pair of nodes: messages, bytes and staleness."""
 
 from __future__ import annotations
 
@@ -9,22 +9,24 @@ from operator import itemgetter
 from ...units import PER_SECOND
 
 PAIRS = 2**14
-"""The most pairs that are counted individually, enough for 128 workers. Beyond it, messages are counted per sender."""
+"""The maximum number of pairs that are counted separately, enough for 128 workers. Beyond it, counts are per sender."""
 
 Direction = tuple[int, int | None]
-"""Sender and receiver. The receiver is None if receivers are counted together."""
+"""A (sender, receiver) pair. The receiver is None if several receivers are counted together."""
 
 
 @dataclass(slots=True)
 class Exchange:
-    """The traffic from one sender to one receiver.
+    """The counters for the traffic from one sender to one receiver.
 
     Attributes:
-        messages: Messages with parameters that were sent, including retransmissions.
-        carried: Bytes that have crossed their links.
-        merged: How many of the messages were merged.
-        aged: How many of these have their age in steps computed. Ages are summed in ticks, and in gradient steps of all
-            workers.
+        messages: The number of messages with parameters that were sent, including retransmissions.
+        size_bytes: Their total size.
+        carried: The bytes that have arrived.
+        merged: The number of messages that were merged.
+        aged: The number of merged messages that are included in `age_steps`.
+        age_steps: The total age of these messages when merged, in gradient steps of all workers.
+        age_ticks: The total age of all merged messages, in ticks.
     """
 
     messages: int = 0
@@ -57,10 +59,10 @@ def total(exchanges: Iterable[Exchange]) -> Exchange:
 
 
 def exchange_of(exchanges: dict[Direction, Exchange], sender: int, receiver: int, limit: int = PAIRS) -> Exchange:
-    """Return the exchange that counts what `sender` sends to `receiver`, and create it if necessary.
+    """Return the counters for the traffic from `sender` to `receiver`, creating them if necessary.
 
-    Beyond `limit` pairs, a sender has one exchange for all further receivers, so that a long run needs no more memory
-    than a short one.
+    Once there are `limit` pairs, each sender uses one set of counters for all further receivers. This bounds memory use
+    in long runs.
     """
     exchange = exchanges.get((sender, receiver))
     if exchange is None:
@@ -72,8 +74,9 @@ def exchange_of(exchanges: dict[Direction, Exchange], sender: int, receiver: int
 
 
 def by_pair(exchanges: Mapping[Direction, Exchange], limit: int = PAIRS) -> dict[Direction, Exchange]:
-    """Return the exchanges in the order of senders and receivers. Beyond `limit`, they are by sender, with None as
-    receiver.
+    """Return the counters sorted by sender and receiver.
+
+    If there are more than `limit`, they are summed per sender, with None as the receiver.
     """
     if len(exchanges) <= limit:
         return {link: exchanges[link] for link in sorted(exchanges)}

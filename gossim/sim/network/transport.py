@@ -1,4 +1,4 @@
-"""What may take the place of the simulated links: real processes, or the times that those have measured."""
+"""Replacements for the simulated links: real processes, or the durations that a real run measured."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from .link_sharing import Transfer, Unshared
 
 
 class Average(NamedTuple):
-    """An all-reduce that gives its members the `row` of a mean. If it `gathers`, each gets the vectors of all."""
+    """A request for an all-reduce that gives its `members` the mean in `row`.
+
+    If `gathers` is true, it is an all-gather: every member receives the vectors of all members.
+    """
 
     members: Sequence[int]
     row: int
@@ -24,7 +27,10 @@ class Average(NamedTuple):
 
 
 class Machines(Protocol):
-    """Decides when messages arrive and all-reduces end. These begin when all members are there, without buckets."""
+    """A transport that decides when messages arrive and all-reduces finish.
+
+    Its all-reduces start once all members have arrived, and do not use buckets.
+    """
 
     clock: Clock
 
@@ -33,6 +39,8 @@ class Machines(Protocol):
 
 
 class LinksOfMachines(Unshared):
+    """A link-sharing model that delegates every transfer to a `Machines` transport."""
+
     def __init__(self, machines: Machines, links: LinkRates):
         super().__init__(machines.clock, links)
         self.machines = machines
@@ -42,7 +50,7 @@ class LinksOfMachines(Unshared):
 
 
 class MeasuredMachines:
-    """Messages and all-reduces of each kind take the times of a real run, one after the other."""
+    """A transport that replays, in a cycle, the durations of a real run for each kind of operation."""
 
     def __init__(self, times: TimesOf, seed: int):
         self.clock, self.times, self.seed = Clock(), times, seed
@@ -52,7 +60,7 @@ class MeasuredMachines:
     def carry(self, transfer: Transfer, arrive: Callable[[], Any]) -> None:
         link = transfer.sender, transfer.receiver
         self._arrived[link] = max(self._arrived[link], self._end(Kind("message", *link, 2, int(transfer.size_bytes))))
-        self.clock.at(self._arrived[link], arrive)  # on one connection, none overtakes another
+        self.clock.at(self._arrived[link], arrive)  # messages on one connection arrive in order
 
     def average(self, request: Average, finish: Callable[[], Any]) -> None:
         self.clock.at(
