@@ -30,7 +30,7 @@ class Clock:
         return self.now
 
 
-def test_a_block_inside_of_another_has_its_own_time() -> None:
+def test_a_nested_block_is_timed_separately() -> None:
     clock = Clock()
     watch = Stopwatch(clock)
     clock.now += 1
@@ -60,7 +60,7 @@ def test_the_time_of_a_generator_excludes_the_use_of_its_items() -> None:
     assert watch.read() == {"events": 8, "probes": 30, "rest": 0}
 
 
-def test_an_error_ends_the_blocks_it_leaves() -> None:
+def test_an_exception_closes_the_enclosing_blocks() -> None:
     clock = Clock()
     watch = Stopwatch(clock)
     with pytest.raises(RunError), watch.share("combining"), watch.share("probes"):

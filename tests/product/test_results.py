@@ -130,7 +130,7 @@ def test_same_seed_same_bytes(small: Scenario, run: tuple[Results, Path], tmp_pa
     assert (tmp_path / "resolved" / "probes.parquet").read_bytes() == (first / "probes.parquet").read_bytes()
 
 
-def test_another_seed_another_run_but_the_same_for_each_arm_alone(small: Scenario, run: tuple[Results, Path]) -> None:
+def test_results_depend_on_the_seed_but_not_on_other_arms(small: Scenario, run: tuple[Results, Path]) -> None:
     """Arms do not see each other, nor the seeds that ran before."""
     results, _ = run
     second = small.override({"seed": 1, "repeats": 1})
@@ -174,14 +174,14 @@ def test_a_run_directory_is_opened_again(run: tuple[Results, Path], small: Scena
 
 
 @pytest.mark.parametrize("content", [None, "{", "[]", "{}"])
-def test_directories_without_a_run_are_refused(tmp_path: Path, content: str | None) -> None:
+def test_directories_without_a_run_are_rejected(tmp_path: Path, content: str | None) -> None:
     if content is not None:
         (tmp_path / "manifest.json").write_text(content)
     with pytest.raises(InputError, match="is not a run directory"):
         Results.open(tmp_path)
 
 
-def test_a_damaged_run_is_refused(run: tuple[Results, Path], tmp_path: Path) -> None:
+def test_a_damaged_run_is_rejected(run: tuple[Results, Path], tmp_path: Path) -> None:
     _, out = run
     for name in ("manifest.json", "scenario.yaml", "probes.parquet"):
         (tmp_path / name).write_bytes((out / name).read_bytes())
@@ -202,7 +202,7 @@ def test_a_complete_run_is_not_overwritten(tmp_path: Path) -> None:
     other = tmp_path / "other"
     other.mkdir()
     (other / "thesis.tex").write_text("years of work")
-    with pytest.raises(InputError, match="holds other files and no run"):
+    with pytest.raises(InputError, match="is not empty and is not a run directory"):
         gossim.run(small, out=other, force=True)
     with pytest.raises(InputError, match="is not a directory"):
         gossim.run(small, out=other / "thesis.tex", force=True)
@@ -346,7 +346,7 @@ def test_runs_end_at_their_limits(until: dict[str, Any], steps: int) -> None:
 
 
 @pytest.mark.system
-def test_figures_show_what_there_is(run: tuple[Results, Path]) -> None:
+def test_figures_show_the_recorded_data(run: tuple[Results, Path]) -> None:
     results, _ = run
     figures = results.plot()
     assert set(figures) == USUAL
@@ -429,14 +429,14 @@ def test_a_run_leaves_the_global_generators_alone(small: Scenario) -> None:
     assert torch.equal(before[2], after[2])
 
 
-def test_workers_in_step_are_at_distance_zero_whatever_their_number() -> None:
+def test_synchronous_workers_have_distance_zero_for_any_worker_count() -> None:
     for workers in (3, 6, 7):
         probes = gossim.run(scenario(algorithm={"name": "allreduce"}, workers=workers)).probes
         assert (probes["consensus_distance"] == 0).all()
         assert (probes["consensus_max"] == 0).all()
 
 
-def test_an_out_that_cannot_be_is_refused_before_anything_runs(tmp_path: Path) -> None:
+def test_an_invalid_out_path_is_rejected_before_anything_runs(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     (tmp_path / "link").symlink_to(tmp_path / "nowhere" / "at" / "all")
     (tmp_path / "taken").mkdir()
@@ -469,6 +469,6 @@ def test_an_arm_that_cannot_begin_does_not_stop_the_others(tmp_path: Path) -> No
         ({"until.time_s": 1e300}, "must be at most 1e100"),
     ],
 )
-def test_times_beyond_the_clock_are_refused(changes: dict[str, Any], rule: str) -> None:
+def test_times_beyond_the_range_of_the_clock_are_rejected(changes: dict[str, Any], rule: str) -> None:
     with pytest.raises(ScenarioError, match=rule):
         scenario(until={"time_s": 1.0}).override(changes)

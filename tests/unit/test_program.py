@@ -10,7 +10,7 @@ from gossim.program import LocalSteps, Program, RowError, Rows, expanded
 from support.programs import Bend
 
 
-def test_planned_steps_are_emitted_whole_and_taken_apart_in_order() -> None:
+def test_planned_steps_are_one_operation_that_expands_in_order() -> None:
     program = Program()
     row = program.copy(0)
     program.local_steps(row, worker=3, first=7, steps=2, keep=0.9, rate=0.1)
@@ -43,7 +43,7 @@ def test_a_freed_row_cannot_be_used() -> None:
             use()
 
 
-def test_a_row_is_free_when_its_last_holder_lets_go() -> None:
+def test_a_row_is_freed_when_its_last_reference_is_released() -> None:
     rows = Rows()
     first = rows.allocate()
     rows.hold(first, 2)

@@ -79,7 +79,7 @@ def test_a_pull_waits_for_two_latencies_and_one_transfer() -> None:
     assert answers == pytest.approx([0.03 + 0.08] * len(answers), abs=1e-11)
 
 
-def test_the_way_there_and_back_have_latencies_of_their_own() -> None:
+def test_each_direction_has_a_separate_latency() -> None:
     arm = only_arm(
         workers=2,
         algorithm={"name": "gosgd_pull", "pull_probability": 1.0},
@@ -135,7 +135,7 @@ def test_there_is_a_probe_at_every_interval_and_at_the_end() -> None:
     assert stats[-1].gradient_steps == 32
 
 
-def test_negative_and_non_finite_durations_are_refused() -> None:
+def test_negative_and_non_finite_durations_are_rejected() -> None:
     for seconds in (-1.0, float("inf"), float("nan")):
         with pytest.raises(RunError, match="is not a duration"):
             world_of(only_arm()).workers[0].wait(seconds)
@@ -155,9 +155,7 @@ class Stuck(Algorithm):
 
 def test_a_deadlock_is_reported() -> None:
     arm = only_arm().model_copy(update={"algorithm": Stuck()})
-    with pytest.raises(
-        RunError, match="at 0 s every worker waits and nothing is left to happen: the algorithm 'stuck'"
-    ):
+    with pytest.raises(RunError, match="at 0 s every worker is waiting and no event is pending: the algorithm 'stuck'"):
         probes_of(world_of(arm))
 
 

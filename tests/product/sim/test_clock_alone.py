@@ -23,7 +23,7 @@ NETWORK = {"latency_s": 0.01, "bandwidth_bytes_per_s": 1e5, "sharing": "none", "
 
 
 @pytest.mark.parametrize("name", ["allreduce", "downpour", "gosgd_push", "sgp"])
-def test_times_weights_and_bytes_are_those_of_the_run_that_learns(name: str) -> None:
+def test_timing_only_matches_the_times_weights_and_bytes_of_a_full_run(name: str) -> None:
     """In the tables; what they are made of is compared for each algorithm in tests/properties/test_executors.py."""
     algorithm = ALGORITHMS[name]
     full = gossim.run(scenario(algorithm=algorithm, problem=PROBLEMS["quadratic"]))
@@ -43,14 +43,14 @@ def test_times_weights_and_bytes_are_those_of_the_run_that_learns(name: str) -> 
 
 
 @pytest.mark.system
-def test_the_clock_alone_has_no_figure_of_what_is_learned() -> None:
+def test_timing_only_draws_no_training_figures() -> None:
     alone, full = gossim.run(scenario(), gradients=False).plot(), gossim.run(scenario()).plot()
     assert full.keys() - alone.keys() == {"loss", "loss_by_steps", "consensus_distance"}
     assert alone.keys() < full.keys()
 
 
 @pytest.mark.system
-def test_the_clock_alone_imports_no_torch(tmp_path: Path) -> None:
+def test_timing_only_does_not_import_torch(tmp_path: Path) -> None:
     path = tmp_path / "clock.yaml"
     path.write_text(
         yaml.safe_dump({**BASE, "problem": {"model": {"name": "mlp", "hidden": [9]}, "data": DIGITS, "batch_size": 4}})
@@ -135,7 +135,7 @@ def test_a_scenario_without_a_problem_needs_a_message_size() -> None:
 
 
 @pytest.mark.slow
-def test_the_clock_alone_is_fast_enough_for_many_workers() -> None:
+def test_timing_only_is_fast_enough_for_many_workers() -> None:
     """Five thousand workers for a third of a second: the memory of one is bounded, and nothing is quadratic."""
     arm = scenario(
         workers=5_000, until={"time_s": 0.3}, compute={"time_s": 0.1}, probe={"every_s": 10.0}
@@ -152,7 +152,7 @@ def test_one_worker_needs_neither_problem_nor_network() -> None:
     assert gossim.run(alone).probes["gradient_steps"].iloc[-1] == 40
 
 
-def test_the_size_of_messages_is_no_matter_of_arithmetic() -> None:
+def test_message_size_is_independent_of_the_compute_dtype() -> None:
     """Nor is the memory that a window may take."""
     losses = []
     for size in (1, None, 10**9):

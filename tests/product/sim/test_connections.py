@@ -42,7 +42,7 @@ def test_messages_of_one_connection_go_in_order() -> None:
         ((10.0, 10.0), (0, 1, 1.0, -1.0), "flows.0.: 1.0 bytes at -1.0 s: both must be >= 0 and finite"),
     ],
 )
-def test_transfers_that_make_no_sense_are_refused(
+def test_invalid_transfers_are_rejected(
     rate: tuple[float, float], flow: tuple[int, int, float, float], message: str
 ) -> None:
     with pytest.raises(InputError, match=message):
@@ -50,7 +50,7 @@ def test_transfers_that_make_no_sense_are_refused(
 
 
 @pytest.mark.parametrize("sharing", ["none", "fifo", "fair"])
-def test_the_lowest_rate_breaks_nothing_and_a_lower_one_is_refused(sharing: str) -> None:
+def test_the_lowest_rate_breaks_nothing_and_a_lower_one_is_rejected(sharing: str) -> None:
     rates = {"up": [1e-100] + [1e6] * 3, "down": None}
     network = {"latency_s": 0.0, "sharing": sharing, "bandwidth_bytes_per_s": rates}
     exchanges = gossim.run(scenario(network=network, until={"time_s": 3.0}), gradients=False).exchanges
@@ -183,7 +183,7 @@ def test_collectives_by_formula_pay_for_overhead_efficiency_and_idle_connections
 
 @pytest.mark.sample("async_local_sgd", "decentlam", "easgd", "gosgd_pull", "sparta")
 @pytest.mark.parametrize("name", sorted(ALGORITHMS))
-def test_both_executors_agree_under_all_of_it(name: str) -> None:
+def test_both_executors_agree_with_all_network_effects(name: str) -> None:
     network = {"latency_s": 0.01, "bandwidth_bytes_per_s": 1e4, **ALL_NEW}
     check_executors(only_arm(algorithm=ALGORITHMS[name], network=network, until={"time_s": 2.0}))
 
@@ -210,7 +210,7 @@ def test_an_overloaded_link_causes_a_warning(share: str, caplog: pytest.LogCaptu
     )  # fmt: skip
     with caplog.at_level(logging.WARNING, "gossim"):
         results = gossim.run(described)
-    assert "the uplink of worker 0 was given 400.0 kB in 10 s, and can carry 100.0 kB" in caplog.text
+    assert "the uplink of worker 0 was given 400.0 kB in 10 s, but can carry only 100.0 kB" in caplog.text
     assert len(caplog.records) <= 5, "a cluster of a thousand workers would fill the screen"
     last, used = results.probes.iloc[-1], results.activities
     assert last["bytes_sent"] == 4 * 100 * 4000
@@ -246,7 +246,7 @@ def test_a_quiet_run_does_not_warn_of_overloaded_links(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("crowd", [0, 3])
-def test_crowded_links_are_shared_as_others_are(pretend, crowd):
+def test_bulk_updates_of_crowded_links_give_the_same_rates(pretend, crowd):
     random = np.random.default_rng(crowd)
     rates = random.integers(1, 4, (9, 2)).tolist()
     flows = [

@@ -60,7 +60,7 @@ def run(collective, workers=4, compute_s=0.1, rounds=3, **sections):
         if (name, workers) != ("hierarchical", 3)
     ],
 )
-def test_messages_take_what_the_formula_says_where_links_are_alike(name: str, workers: int) -> None:
+def test_simulated_messages_match_the_formula_on_homogeneous_links(name: str, workers: int) -> None:
     """And are as many, of as many bytes. `hierarchical` among 3 has groups of 2 and 1, which do not go in step.
 
     The root of a tree sends its next message when the last is out. Among 3 or 6 workers no path from it has as many
@@ -78,7 +78,7 @@ def test_messages_take_what_the_formula_says_where_links_are_alike(name: str, wo
 
 @pytest.mark.parametrize("sharing", ["none", "fifo", "fair"])
 @pytest.mark.parametrize("name", sorted(IN_ROUNDS))
-def test_formulas_use_the_links_that_they_use(name: str, sharing: str) -> None:
+def test_formulas_depend_on_the_links_of_their_messages(name: str, sharing: str) -> None:
     """Where pairs have rates, the formula is what the messages take; with one rate for all, what it always was."""
     nodes = 5 if name == "parameter_server" else 4
     network = {
@@ -156,7 +156,7 @@ def test_an_uplink_is_shared_by_the_messages_of_a_round() -> None:
 
 @pytest.mark.sample("none")
 @pytest.mark.parametrize("sharing", ["none", "fifo", "fair"])
-def test_a_sender_whose_message_was_lost_goes_on_when_it_is_sent_again(sharing: str) -> None:
+def test_a_sender_continues_once_its_lost_message_is_retransmitted(sharing: str) -> None:
     """Where links are not shared, it waited forever, unless others kept it waiting until then."""
     for name in IN_ROUNDS:
         network = NETWORK | {"loss": 0.3, "sharing": sharing, "message_bytes": 800}
@@ -175,7 +175,7 @@ def test_messages_survive_loss_and_jitter(name: str) -> None:
         only_arm(algorithm={"name": "allreduce", "collective": collective(name)}, network=network)
 
 
-def test_impossible_collectives_are_refused() -> None:
+def test_impossible_collectives_are_rejected() -> None:
     for made, message in (
         (collective("tree", barrier=False), "collective.barrier = false: needs `events: true`"),
         ({"name": "ring_events", "events": True}, "collective.events = true: unknown key"),

@@ -39,7 +39,7 @@ def arrivals(network, clock, sends):
 
 
 @pytest.mark.parametrize("sharing", sorted(SHARING))
-def test_alone_on_its_way_a_transfer_takes_latency_and_bytes_over_the_slower_end(sharing: str) -> None:
+def test_a_single_transfer_takes_latency_plus_size_over_bottleneck_bandwidth(sharing: str) -> None:
     clock, network = empty_network(
         latency_s=0.25, bandwidth_bytes_per_s={"up": [100.0, 40.0], "down": [20.0, 50.0]}, sharing=sharing
     )
@@ -98,7 +98,7 @@ def test_a_transfer_that_starts_as_its_sender_fails_is_lost(sharing: str) -> Non
 
 
 @pytest.mark.parametrize("sharing", ["fifo", "fair"])
-def test_a_partition_concerns_what_is_on_its_way_meanwhile(sharing: str) -> None:
+def test_a_partition_affects_messages_in_flight(sharing: str) -> None:
     """Queued during the partition and sent after it, a message arrives; queued before and sent in it, it does not."""
     for from_s, until_s, arrives in ((0.5, 1.0, 2.1), (1.9, 2.05, math.inf)):
         part = {"from_s": from_s, "until_s": until_s, "groups": [[0], [1]]}
@@ -128,7 +128,7 @@ def test_a_connection_is_idle_after_its_sender_has_failed(sharing: str) -> None:
 
 
 @pytest.mark.parametrize("sharing", sorted(SHARING))
-def test_a_worker_that_is_down_sends_nothing_again(sharing: str) -> None:
+def test_a_crashed_worker_does_not_retransmit(sharing: str) -> None:
     """The message has left before its sender fails at 1.2 s. The partition begins later, so it does not arrive."""
     part = {"from_s": 1.4, "until_s": 1.8, "groups": [[0], [1]]}
     clock, network = empty_network(
@@ -259,7 +259,7 @@ def test_retransmissions_cost_bytes() -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_jitter_comes_on_top_of_the_links_own_latency(seed: int) -> None:
+def test_jitter_adds_to_the_latency_of_the_link(seed: int) -> None:
     jitter = {"distribution": "expon", "scale": 0.2}
     clock, network = empty_network(seed, latency_s={"distribution": "uniform", "scale": 1.0}, jitter_s=jitter)
     came = np.array(arrivals(network, clock, [(10.0 * n, 0, 1, 0.0) for n in range(2000)])) - 10 * np.arange(2000)
@@ -320,12 +320,12 @@ NETWORK = {"latency_s": 0.01, "bandwidth_bytes_per_s": 1e5, "sharing": "none"}
         ),
     ],
 )
-def test_impossible_networks_are_refused(network: dict[str, Any], message: str) -> None:
+def test_impossible_networks_are_rejected(network: dict[str, Any], message: str) -> None:
     with pytest.raises(ScenarioError, match=message):
         scenario(network={**NETWORK, **network})
 
 
-def test_a_formula_does_not_pretend_to_know_an_uneven_network() -> None:
+def test_collective_formulas_on_a_heterogeneous_network() -> None:
     for uneven in ({"loss": 0.1}, {"jitter_s": {"distribution": "expon", "scale": 0.1}}):
         with pytest.raises(ScenarioError, match="ring: is an analytical model, which does not support jitter, loss"):
             scenario(algorithm={"name": "allreduce"}, network={**NETWORK, **uneven})
@@ -383,12 +383,12 @@ def test_a_trace_sets_compute_times_and_bandwidths(tmp_path: Path) -> None:
         (numbered("Rank", 0, 1, 1, 3), {}, "line 4: Rank = '1': must be 2"),
     ],
 )
-def test_unusable_traces_are_refused(tmp_path: Path, content: str, more: dict[str, Any], message: str) -> None:
+def test_unusable_traces_are_rejected(tmp_path: Path, content: str, more: dict[str, Any], message: str) -> None:
     with pytest.raises(ScenarioError, match=message):
         scenario(**traced(tmp_path, content, **{"samples_per_gradient": 5, **more}))
 
 
-def test_a_trace_that_nothing_uses_is_a_mistake(tmp_path: Path) -> None:
+def test_an_unused_trace_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(ScenarioError, match="trace = .*: is not used: write `trace` for compute.time_s"):
         scenario(trace=traced(tmp_path)["trace"])
     with pytest.raises(ScenarioError, match="compute.time_s = trace: there is no `trace: {file: ...}`"):
@@ -405,7 +405,7 @@ def test_a_file_that_has_changed_is_read_again(tmp_path: Path) -> None:
         assert arm.gradient_s(0, 1)(0.0) == pytest.approx(size / 100)
 
 
-def test_an_arm_may_do_without_the_trace(tmp_path: Path) -> None:
+def test_an_arm_may_omit_the_trace(tmp_path: Path) -> None:
     data = {**BASE, **traced(tmp_path, samples_per_gradient=20)}
     ideal = {"algorithm": {"name": "sgd"}, "compute": {"time_s": 0.1}, "network": {"bandwidth_bytes_per_s": None}}
     parsed = Scenario.parse({**data, "arms": {"traced": {"algorithm": {"name": "sgd"}}, "ideal": ideal}})

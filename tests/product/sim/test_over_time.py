@@ -64,7 +64,7 @@ def test_messages_share_a_link_whose_bandwidth_changes(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("sharing", SHARINGS)
-def test_each_worker_has_its_own_rows(sharing: str, tmp_path: Path) -> None:
+def test_each_worker_uses_its_rows_of_the_file(sharing: str, tmp_path: Path) -> None:
     """Worker 0 is at 10 bytes a second from 1 s to 3 s, and worker 2 from 3 s on: what both pass takes the smaller."""
     rows = "time_s,who,bytes_per_s\n0,0,100\n0,1,100\n0,2,100\n1,0,10\n3,0,100\n3,2,10\n"
     rates = measured(tmp_path, rows, worker="who")
@@ -141,7 +141,7 @@ def test_a_collective_carries_its_bytes_piecewise(collective: Any, tmp_path: Pat
 
 
 @pytest.mark.parametrize("collective", ["ring", "ring_events"])
-def test_parameters_for_a_recovering_worker_take_the_bandwidth_of_their_time(collective: str, tmp_path: Path) -> None:
+def test_state_transfer_to_a_recovering_worker_uses_the_current_bandwidth(collective: str, tmp_path: Path) -> None:
     """100 bytes at 1000 a second, and at 1 from 2 to 5 s. Worker 1 is down from 1.5 to 1.9 s. The ring of two ends soon
     after 5 s, and the parameters follow at the new rate: not in 100 s, as at the time when the round closes."""
     rates = measured(tmp_path, "time_s,bytes_per_s\n0,1000\n2,1\n5,1000\n")
@@ -149,7 +149,7 @@ def test_parameters_for_a_recovering_worker_take_the_bandwidth_of_their_time(col
     assert [rounds(network(rates), collective, until_s, faults=faults) for until_s in (5.1, 5.35)] == [1, 2]
 
 
-def test_a_formula_does_in_each_part_its_share_of_the_work(tmp_path: Path) -> None:
+def test_a_formula_progresses_piecewise_when_the_network_changes(tmp_path: Path) -> None:
     """A ring of two: 2 latencies and 100 bytes at 100 a second. From 1 s on 2 · 0.5 + 1 = 2 s, of which half is done at
     2 s; then it would take 2 · 1.5 + 1 = 4 s, and half of it takes 2."""
     latency = measured(tmp_path, "time_s,latency_s\n0,0.5\n2,1.5\n", "latency_s")
@@ -164,7 +164,7 @@ def changing(folder: Path) -> dict[str, Any]:
 
 @pytest.mark.sample("acid-none", "d2-fair", "decoupled_diloco-fifo", "diloco-fair", "rennala-fifo")
 @pytest.mark.parametrize(("name", "sharing"), in_turn(sorted(ALGORITHMS), SHARINGS))
-def test_the_clock_alone_and_the_full_one_record_the_same(name: str, sharing: str, tmp_path: Path) -> None:
+def test_timing_only_and_full_simulations_record_the_same(name: str, sharing: str, tmp_path: Path) -> None:
     section = changing(tmp_path) | {"sharing": sharing}
     arm = only_arm(algorithm=ALGORITHMS[name], network=section, until={"time_s": 2.0})
     assert ledger(arm, 0, True, 50) == ledger(arm, 0, False, 10**9)
@@ -176,7 +176,7 @@ def test_both_executors_agree_if_bandwidth_changes(name: str, tmp_path: Path) ->
     check_executors(only_arm(algorithm=ALGORITHMS[name], network=section, until={"time_s": 2.0}))
 
 
-def test_the_clock_alone_is_that_of_the_full_run(tmp_path: Path) -> None:
+def test_timing_only_matches_the_full_run(tmp_path: Path) -> None:
     described = scenario(network=changing(tmp_path) | {"sharing": "fair"}, until={"time_s": 3.0})
     full, alone = (gossim.run(described, gradients=gradients) for gradients in (True, False))
     columns = ["time_s", "gradient_steps", "bytes_sent", "bytes_carried", "messages_sent", "alpha_in_flight"]
@@ -185,7 +185,7 @@ def test_the_clock_alone_is_that_of_the_full_run(tmp_path: Path) -> None:
     assert full.activities.equals(alone.activities)
 
 
-def test_a_file_of_one_row_is_a_number(tmp_path: Path) -> None:
+def test_a_file_with_one_row_is_equivalent_to_a_constant(tmp_path: Path) -> None:
     one = measured(tmp_path, "time_s,bytes_per_s\n0,700\n")
     flows = [(s, r, 100.0 + 7 * s, 0.1 * r) for s in range(4) for r in range(4) if s != r]
     for sharing in SHARINGS:
@@ -209,7 +209,7 @@ def test_a_file_of_one_row_is_a_number(tmp_path: Path) -> None:
         ("time_s,bytes_per_s\n0,5\n", {"repeat": 9.0}, "unknown key; did you mean"),
     ],
 )  # fmt: skip
-def test_unusable_files_are_refused(content: str, more: dict[str, Any], message: str, tmp_path: Path) -> None:
+def test_unusable_files_are_rejected(content: str, more: dict[str, Any], message: str, tmp_path: Path) -> None:
     section = measured(tmp_path, content) | more
     for bandwidth in (section, {"up": section, "down": None}):
         with pytest.raises(ScenarioError, match=r"network\.bandwidth_bytes_per_s") as caught:

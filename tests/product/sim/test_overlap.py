@@ -78,7 +78,7 @@ def test_a_bucket_waits_until_all_have_it() -> None:
     assert world.workers[0].activity.spent_s("sending") == pytest.approx(0.6)
 
 
-def test_a_bucket_that_is_under_way_when_a_gradient_ends_is_split_there() -> None:
+def test_a_running_bucket_is_split_in_the_timeline_when_the_gradient_finishes() -> None:
     """Buckets of 0.3 s, there at 0.75 and 1: the first goes on for 0.05 s after the gradient."""
     world = run({"buckets": 2, "backward_share": 0.5})
     own = [(i.activity, i.start_s, i.end_s) for i in world.timeline.intervals if i.worker == 1]
@@ -103,7 +103,7 @@ def test_an_average_of_parameters_overlaps_the_last_local_step(algorithm: dict[s
         {"name": "diloco", "period": 3, "outer": {"learning_rate": 0.7, "momentum": 0.9}},
     ],
 )
-def test_overlap_and_barrier_change_time_alone(algorithm: dict[str, Any], barrier: bool) -> None:
+def test_overlap_and_barrier_change_only_the_timing(algorithm: dict[str, Any], barrier: bool) -> None:
     """The parameters are those of the plain algorithm, bit by bit; the executors agree, and the clock alone as well."""
     ring = {"name": "ring", "events": True, "barrier": barrier}
     sections: dict[str, Any] = {
@@ -122,7 +122,7 @@ def test_overlap_and_barrier_change_time_alone(algorithm: dict[str, Any], barrie
     assert ledger(arm, 0, True, 50) == ledger(arm, 0, False, 50)
 
 
-def test_without_a_barrier_those_that_are_early_pass_on_what_they_can() -> None:
+def test_without_a_barrier_early_workers_start_forwarding() -> None:
     """Two workers, done after 1 and 2 s; chunks of 200 bytes, 0.2 s each, and a latency of 0.1 s.
 
     Worker 1 finds the chunk of worker 0 when it comes at 2 s, and its own are out at 2.2 and 2.4, there at 2.3 and 2.5.
@@ -183,7 +183,7 @@ def test_every_collective_runs_without_a_barrier(name: str) -> None:
         ),
     ],
 )
-def test_settings_that_cannot_overlap_are_refused(algorithm: dict[str, Any], sections: Any, message: str) -> None:
+def test_settings_that_cannot_overlap_are_rejected(algorithm: dict[str, Any], sections: Any, message: str) -> None:
     with pytest.raises(ScenarioError, match=message):
         scenario(algorithm={"name": "allreduce", **algorithm}, **sections)
 
@@ -196,7 +196,7 @@ def test_settings_that_cannot_overlap_are_refused(algorithm: dict[str, Any], sec
         (4, 2 + 1.2),
     ],
 )
-def test_gloo_has_several_buckets_under_way_at_once(threads: int, ends_s: float) -> None:
+def test_gloo_runs_several_buckets_concurrently(threads: int, ends_s: float) -> None:
     """Four workers, no bandwidth to speak of and 100 ms: 6 · 2 · 0.1 s an all-reduce. Buckets are there at 0.5, 1, 1.5
     and 2 s."""
     plan = {"collective": {"name": "gloo", "threads": threads}, "buckets": 4, "backward_share": 1.0}
@@ -204,6 +204,6 @@ def test_gloo_has_several_buckets_under_way_at_once(threads: int, ends_s: float)
     assert run(plan, 1, slow, latency_s=0.1, bandwidth_bytes_per_s=1e12).clock.now_s == pytest.approx(ends_s)
 
 
-def test_buckets_that_are_under_way_at_once_share_the_bandwidth() -> None:
+def test_concurrent_buckets_share_the_bandwidth() -> None:
     """200 bytes take 6 · 50 ms: 0.75 to 1.05 s; the second is there at 1 s, and takes twice as long."""
     assert run({"collective": "gloo", "buckets": 2, "backward_share": 0.5}).clock.now_s == pytest.approx(1.6)

@@ -90,21 +90,21 @@ def under_way(tmp_path: Path) -> Iterator[Path]:
     assert Results.open(out).manifest["status"] == "complete"
 
 
-def test_a_second_run_in_the_same_directory_is_refused(under_way: Path) -> None:
+def test_a_second_run_in_the_same_directory_is_rejected(under_way: Path) -> None:
     for force in (False, True):
         with pytest.raises(InputError, match="another gossim is writing here; wait for its end or choose another"):
             gossim.run(asked(seed=5), out=under_way, force=force)
     assert Results.open(under_way).scenario.seed == 0
 
 
-def test_nobody_draws_into_a_run_that_is_under_way(under_way: Path) -> None:
+def test_figures_cannot_be_written_into_an_active_run(under_way: Path) -> None:
     for name in ("plot", "trace", "weights"):
         status, told = command(name, under_way)
         assert status == 2
         assert "another gossim is writing here" in told
 
 
-def test_the_lock_is_given_back_however_a_run_ends(tmp_path, pretend):
+def test_the_lock_is_released_however_a_run_stops(tmp_path, pretend):
     with pytest.raises(RunError):
         gossim.run(asked(optimizer={"learning_rate": 1e300}, until={"time_s": 3.0}), out=tmp_path / "out")
     pretend.writing_fails("figures", ZeroDivisionError)
@@ -139,7 +139,7 @@ def test_only_one_of_two_simultaneous_processes_may_write(tmp_path: Path) -> Non
 
 
 @pytest.mark.system
-def test_a_run_killed_between_any_two_renames_leaves_tables_of_one_moment(tmp_path, monkeypatch, pretend):
+def test_a_run_killed_between_any_two_renames_leaves_consistent_tables(tmp_path, monkeypatch, pretend):
     """An earlier run stands there; a new one is killed before its n-th rename, for each n.
 
     Until it has begun there is nothing to be read; from then on there always is, and the same run goes on to its end.
@@ -215,7 +215,7 @@ def test_tables_newer_than_the_manifest_are_read_up_to_its_rows(run: Path) -> No
         pd.testing.assert_frame_equal(getattr(found, name), left.reset_index(drop=True))
 
 
-def test_tables_that_are_older_than_the_manifest_are_refused(run, pretend):
+def test_tables_that_are_older_than_the_manifest_are_rejected(run, pretend):
     """No kill leaves this behind."""
     pretend.limits(looks_at_a_run=1)
     manifest = json.loads((run / "manifest.json").read_text())
@@ -244,7 +244,9 @@ def test_a_file_of_another_run_causes_a_warning(
     gossim.run(asked(compute={"time_s": 0.11}), out=tmp_path / "other")
     shutil.copy(tmp_path / "other" / file, run)
     Results.open(run)
-    assert [message.startswith(f"{run}: {file} is not as this run wrote it") for message in caplog.messages] == [True]
+    assert [message.startswith(f"{run}: {file} changed after this run wrote it") for message in caplog.messages] == [
+        True
+    ]
 
 
 def test_runs_of_0_1_0_are_still_read(run: Path) -> None:
@@ -264,7 +266,7 @@ def test_runs_of_0_1_0_are_still_read(run: Path) -> None:
 
 @pytest.mark.parametrize("version", [2, 0])
 @pytest.mark.parametrize("file", ["manifest.json", "scenario.yaml"])
-def test_a_run_of_another_schema_version_is_refused(run: Path, file: str, version: int) -> None:
+def test_a_run_of_another_schema_version_is_rejected(run: Path, file: str, version: int) -> None:
     """JSON is YAML. The rest of such a file, which may mean something else, is not looked at."""
     data = yaml.safe_load((run / file).read_text())
     assert data["schema_version"] == 1
@@ -313,7 +315,7 @@ def test_a_link_to_a_file_is_replaced_and_what_it_points_to_stays(run: Path, tmp
     assert Results.open(run).scenario.seed == 3
 
 
-def test_points_of_a_sweep_are_no_links(tmp_path: Path) -> None:
+def test_sweep_points_may_not_be_symlinks(tmp_path: Path) -> None:
     (tmp_path / "elsewhere").mkdir()
     (tmp_path / "out").mkdir()
     (tmp_path / "out" / "sweep.yaml").touch()
@@ -333,14 +335,16 @@ def test_files_outside_the_run_directory_are_not_read(run: Path, tmp_path: Path,
         (run / name).symlink_to(tmp_path / name if kind == "link" else run / name)
     status, told = command("plot", run)
     assert status == 2
-    assert ("is not a run directory" if name == "manifest.json" else f"{run / name}: is not a file of this") in told
+    assert (
+        "is not a run directory" if name == "manifest.json" else f"{run / name}: is not a regular file inside"
+    ) in told
 
 
 # Ends.
 
 
 @pytest.mark.slow
-def test_sighup_is_ctrl_c(tmp_path: Path) -> None:
+def test_sighup_is_handled_like_ctrl_c(tmp_path: Path) -> None:
     path = tmp_path / "s.yaml"
     data = {**BASE, "until": {"time_s": 1e6}, "problem": "none", "optimizer": None}
     path.write_text(yaml.safe_dump({**data, "network": {**BASE["network"], "message_bytes": 40}}))
@@ -354,7 +358,7 @@ def test_sighup_is_ctrl_c(tmp_path: Path) -> None:
     assert Results.open(out).manifest["status"] == "interrupted"
 
 
-def test_drafts_of_a_killed_run_are_cleared_and_nothing_else(run: Path, tmp_path: Path) -> None:
+def test_only_temporary_files_of_a_killed_run_are_deleted(run: Path, tmp_path: Path) -> None:
     drafts = ["figures/.loss-abc_1234.svg", ".probes-a1b2c3d4.parquet", ".manifest-zzzzzzzz.json"]
     others = ["figures/.loss-abcdefgh.txt", ".notes-abcdefgh.txt", ".probes-ABCDEFGH.parquet"]
     for name in [*drafts, *others]:
@@ -495,7 +499,7 @@ DAMAGE: dict[str, tuple[Callable[[Path], Any], str]] = {
     "cut short": (cut("workers.parquet", 3), "the run's tables cannot be read: workers.parquet"),
     "empty": (cut("timeline.parquet", 0), "the run's tables cannot be read: timeline.parquet"),
     **{f"no {name}": (deleted(name), f"cannot be read: {name}.parquet is missing") for name in TABLES},
-    "a folder": (made_a_folder, "is not a file of this"),
+    "a folder": (made_a_folder, "is not a regular file inside"),
     "columns": (in_table("probes", lambda f: f.rename(columns={"time_s": "t"})), "does not have the columns"),
     "texts": (
         in_table("probes", lambda f: f.astype({"time_s": "str"})),
@@ -516,22 +520,22 @@ DAMAGE: dict[str, tuple[Callable[[Path], Any], str]] = {
         in_table("timeline", lambda f: f.assign(activity=pd.Series(["resting"] * len(f), dtype="str"))),
         "timeline.parquet is damaged: there is no activity 'resting'",
     ),
-    "one time": (in_table("probes", lambda f: f.assign(time_s=1.0)), "probes.parquet has two rows of the same time"),
+    "one time": (in_table("probes", lambda f: f.assign(time_s=1.0)), "probes.parquet has two rows for the same time"),
     "no arms": (in_table("probes", lambda f: f.assign(arm=pd.Series([None] * len(f), dtype="str"))), "arm is empty"),
     "strange arm": (in_table("exchanges", lambda f: f.assign(arm=pd.Series(["x"] * len(f), dtype="str"))), "'x'"),
     "strange seed": (in_table("gaps", lambda f: pd.DataFrame(
         {"arm": ["dpsgd"], "seed": [4], "time_s": [0.0], "worker": [0], "gradient_gap": [1.0], "gradient_norm": [1.0],
          "ratio": [1.0]}).astype({"arm": "str"})), "there is no seed 4"),
-    "worker": (in_table("activities", lambda f: f.assign(worker=f["worker"] + 1)), "there is one numbered 4"),
-    "no workers": (in_table("workers", lambda f: f.iloc[:0]), "have a row of each worker at each probe"),
-    "one worker": (in_table("workers", lambda f: f.assign(worker=3)), "two rows of the same worker"),
-    "probes twice": (in_table("probes", lambda f: pd.concat([f, f])), "have a row of each worker at each probe"),
-    "more workers": (in_scenario(lambda s: s.update(workers=10**12)), "have a row of each worker at each probe"),
+    "worker": (in_table("activities", lambda f: f.assign(worker=f["worker"] + 1)), "the table has worker 4"),
+    "no workers": (in_table("workers", lambda f: f.iloc[:0]), "have one row per worker and probe"),
+    "one worker": (in_table("workers", lambda f: f.assign(worker=3)), "two rows for the same worker"),
+    "probes twice": (in_table("probes", lambda f: pd.concat([f, f])), "have one row per worker and probe"),
+    "more workers": (in_scenario(lambda s: s.update(workers=10**12)), "have one row per worker and probe"),
     "no scenario": (lambda run: (run / "scenario.yaml").unlink(), "scenario.yaml: 1 problem\n  cannot be read"),
     "bad scenario": (lambda run: (run / "scenario.yaml").write_text("a: [1"), "not valid YAML"),
     "another's": (in_scenario(lambda s: s.update(arms={"other": s["arms"]["dpsgd"]})), "there is no arm"),
     "another seed's": (in_scenario(lambda s: s.update(seed=3)), "there is no arm 'allreduce' with seed 0"),
-    "fewer workers": (in_scenario(lambda s: s.update(workers=2)), "has 2 workers, and there is one numbered 3"),
+    "fewer workers": (in_scenario(lambda s: s.update(workers=2)), "has 2 workers, but the table has worker 3"),
 }  # fmt: skip
 
 
@@ -539,7 +543,7 @@ COMMANDS = ("trace", "weights", "plot", "report", "plot --compare")
 
 
 @pytest.mark.parametrize(("damage", "name"), in_turn(DAMAGE, COMMANDS))
-def test_damaged_runs_are_refused_with_path_and_reason(run: Path, made: Path, damage: str, name: str) -> None:
+def test_damaged_runs_are_rejected_with_path_and_reason(run: Path, made: Path, damage: str, name: str) -> None:
     inflict, reason = DAMAGE[damage]
     inflict(run)
     with pytest.raises(InputError) as error:
@@ -554,7 +558,7 @@ def test_damaged_runs_are_refused_with_path_and_reason(run: Path, made: Path, da
 @pytest.mark.parametrize("content", ['{"status": ["complete"]}', '{"status": "published"}', "[" * 100_000, "{}"])
 def test_a_manifest_of_another_program_is_not_overwritten(tmp_path: Path, content: str) -> None:
     (tmp_path / "manifest.json").write_text(content)
-    with pytest.raises(InputError, match="holds other files and no run"):
+    with pytest.raises(InputError, match="is not empty and is not a run directory"):
         gossim.run(asked(), out=tmp_path, force=True)
     assert (tmp_path / "manifest.json").read_text() == content
 

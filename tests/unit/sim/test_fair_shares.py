@@ -33,7 +33,7 @@ def settled(shares):
 
 
 @pytest.mark.parametrize("equal", [False, True])
-def test_rates_are_those_of_progressive_filling_whatever_came_and_went(equal: bool) -> None:
+def test_rates_match_progressive_filling_after_any_arrivals_and_departures(equal: bool) -> None:
     """Flows over one to five ends, which may all have one capacity, so that many levels are equal."""
     random = np.random.default_rng(4)
     for _ in range(12):
@@ -61,7 +61,7 @@ def test_rates_are_those_of_progressive_filling_whatever_came_and_went(equal: bo
             assert {n: flow.rate for n, flow in present.items()} == pytest.approx(expected, rel=1e-11)
 
 
-def test_a_change_concerns_only_those_whose_rates_it_changes() -> None:
+def test_an_update_yields_only_flows_whose_rates_change() -> None:
     """100 pairs of flows, each pair at an end of its own; and one flow that a slower end limits."""
     shares, slow = [Share[Flow](10.0) for _ in range(100)], Share[Flow](1.0)
     flows = [Flow(number) for number in range(201)]

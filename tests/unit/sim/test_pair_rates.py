@@ -70,7 +70,7 @@ def test_a_region_shares_its_uplink() -> None:
     assert arrivals(network(shared), [(0, 2, 60.0, 0.0), (2, 0, 60.0, 0.0)]) == pytest.approx([6.0, 6.0])
 
 
-def test_reservations_give_what_earlier_ones_left() -> None:
+def test_later_reservations_get_the_remaining_bandwidth() -> None:
     """Rates of a second transfer: nothing until 4, a quarter until 8, then all."""
     link = Reservations(8.0)
     assert reserve(0, 32.0, 100.0, [(link, 0)]) == [(0, 4, 8.0)]
@@ -136,12 +136,12 @@ def _fluid(section: dict[str, Any], flows: list[tuple[int, int, float, float]]) 
         (REGIONS | {"betweens": 1.0}, "betweens = 1.0: unknown key; did you mean 'between'"),
     ],
 )  # fmt: skip
-def test_unusable_bandwidths_of_pairs_are_refused(bandwidth: Any, message: str) -> None:
+def test_unusable_bandwidths_of_pairs_are_rejected(bandwidth: Any, message: str) -> None:
     with pytest.raises(ScenarioError, match=f"network.bandwidth_bytes_per_s.*{message}"):
         scenario(network=network(bandwidth))
 
 
-def test_unusable_matrices_are_refused(tmp_path: Path) -> None:
+def test_unusable_matrices_are_rejected(tmp_path: Path) -> None:
     path = tmp_path / "rates.csv"
     for content, message in (
         ("0,1\n1,0\n", "has 2 rows, and there are 4 workers"),
@@ -159,7 +159,7 @@ def test_unusable_matrices_are_refused(tmp_path: Path) -> None:
 @pytest.mark.sample("gosgd_push-fifo", "local_sgd-fifo", "rennala-fair")
 @pytest.mark.parametrize("sharing", ["fifo", "fair"])
 @pytest.mark.parametrize("name", sorted(ALGORITHMS))
-def test_both_executors_agree_and_the_clock_alone_is_the_clock(name: str, sharing: str) -> None:
+def test_both_executors_and_timing_only_agree(name: str, sharing: str) -> None:
     regions = {
         "regions": [[0, 1], [2, 3, 4]], "within": 1e4, "between": 2e3, "uplink": 3e3, "up": 9e3, "down": None,
     }  # fmt: skip
@@ -175,7 +175,7 @@ def test_both_executors_agree_and_the_clock_alone_is_the_clock(name: str, sharin
     assert plain == alone
 
 
-def test_links_between_regions_that_are_too_full_are_named(caplog: pytest.LogCaptureFixture) -> None:
+def test_overloaded_links_between_regions_are_named(caplog: pytest.LogCaptureFixture) -> None:
     """Everybody pushes 400 bytes every 0.1 s around a ring, over links of 1,000 a second between two regions."""
     regions = {"regions": [[0, 1], [2, 3]], "within": 1e6, "between": 1e3, "uplink": 500.0}
     described = scenario(
@@ -187,7 +187,7 @@ def test_links_between_regions_that_are_too_full_are_named(caplog: pytest.LogCap
         results = gossim.run(described)
     assert "the uplink of region 0 was given" in caplog.text
     assert "can carry 5.0 kB" in caplog.text
-    assert "4 other ends of links were too full as well" in caplog.text  # links from worker to worker
+    assert "4 other links were also overloaded" in caplog.text  # links from worker to worker
     links = results.exchanges.set_index(["sender", "receiver"])
     assert links.loc[(1, 2), "utilisation"] == pytest.approx(links.loc[(1, 2), "bytes_carried"] / 5e3)
     assert links.loc[(0, 1), "utilisation"] < 0.01

@@ -69,7 +69,7 @@ def test_only_workers_that_tie_for_the_last_place_are_drawn() -> None:
     assert within_five_errors([sets[0, 1], sets[0, 2]], 600, 0.5)
 
 
-def test_every_set_of_those_that_tie_is_as_likely() -> None:
+def test_every_subset_of_tied_workers_is_equally_likely() -> None:
     ties, sets, draws = Ties(0), Counter[tuple[int, ...]](), 3000
     for _ in range(draws):
         sets[tuple(sorted(ties.shuffled(range(4))[:2]))] += 1
@@ -100,7 +100,7 @@ def test_without_a_tie_nothing_is_drawn() -> None:
     ],
     ids=str,
 )
-def test_ties_are_broken_alike_by_both_executors_again_and_by_the_clock_alone(algorithm: dict[str, Any]) -> None:
+def test_tie_breaking_is_the_same_across_executors_reruns_and_timing_only(algorithm: dict[str, Any]) -> None:
     described = scenario(**_sections(algorithm))
     batched, again = gossim.run(described), gossim.run(described)
     reference = gossim.run(described, executor="reference")

@@ -43,7 +43,7 @@ def test_sent_messages_and_bytes_add_up(every: gossim.Results) -> None:
         assert entry["messages_per_step"] == run["messages_sent"] / run["gradient_steps"]
 
 
-def test_only_pairs_that_occurred_and_nobody_with_itself(every: gossim.Results) -> None:
+def test_exchanges_list_only_distinct_pairs_that_communicated(every: gossim.Results) -> None:
     exchanges = every.exchanges
     assert (exchanges["messages"] > 0).all()
     assert (exchanges["sender"] != exchanges["receiver"]).all()
@@ -52,7 +52,7 @@ def test_only_pairs_that_occurred_and_nobody_with_itself(every: gossim.Results) 
     assert ((served["sender"] == 4) ^ (served["receiver"] == 4)).all()
 
 
-def test_staleness_overall_is_the_manifests(every: gossim.Results) -> None:
+def test_overall_staleness_matches_the_manifest(every: gossim.Results) -> None:
     overall = staleness_by(every.exchanges, ["arm", "seed"])
     for entry in every.manifest["runs"]:
         if entry["staleness_steps"] is None:
@@ -205,7 +205,7 @@ def test_runs_of_earlier_versions_are_read(tmp_path: Path) -> None:
         gossim.Results.open(tmp_path)
 
 
-def test_runs_that_do_not_say_what_was_carried_are_read_and_walked(tmp_path: Path) -> None:
+def test_runs_without_bytes_carried_can_be_read_and_replayed(tmp_path: Path) -> None:
     """The columns of this version alone are missing; the clock that runs again repeats the others."""
     written = gossim.run(scenario(), out=tmp_path)
     new = {"bytes_carried", "utilisation", "up_utilisation", "down_utilisation"}
@@ -219,7 +219,7 @@ def test_runs_that_do_not_say_what_was_carried_are_read_and_walked(tmp_path: Pat
     again.weights("arm", seed=0)
 
 
-def test_many_workers_are_shown_as_one() -> None:
+def test_many_workers_are_aggregated_in_figures() -> None:
     changes: dict[str, Any] = {"workers": 40, "until": {"time_s": 1.0}}
     (axes,) = figure_of(gossim.run(scenario(**changes)), "time_shares").axes
     assert [label.get_text() for label in axes.get_yticklabels()] == ["all 40"]
