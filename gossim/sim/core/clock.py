@@ -118,7 +118,7 @@ class Completion(simpy.Event):
     """The event that a node finishes a piece of work.
 
     Completions at one tick are processed after its messages, in the order of the nodes. This order does not depend on
-    when each was scheduled, so many steps can be planned at once without changing the result.
+    when each was scheduled, so several steps can be planned at once without changing the result.
     """
 
     PRIORITY = 2  # SimPy's built-in priorities are 0 (urgent) and 1 (normal)

@@ -152,7 +152,7 @@ def test_one_worker_needs_neither_problem_nor_network() -> None:
     assert gossim.run(alone).probes["gradient_steps"].iloc[-1] == 40
 
 
-def test_message_size_is_independent_of_the_compute_dtype() -> None:
+def test_message_size_does_not_change_the_losses() -> None:
     """Nor is the memory that a window may take."""
     losses = []
     for size in (1, None, 10**9):

@@ -325,7 +325,7 @@ def test_impossible_networks_are_rejected(network: dict[str, Any], message: str)
         scenario(network={**NETWORK, **network})
 
 
-def test_collective_formulas_on_a_heterogeneous_network() -> None:
+def test_jitter_and_loss_are_rejected_where_unsupported() -> None:
     for uneven in ({"loss": 0.1}, {"jitter_s": {"distribution": "expon", "scale": 0.1}}):
         with pytest.raises(ScenarioError, match="ring: is an analytical model, which does not support jitter, loss"):
             scenario(algorithm={"name": "allreduce"}, network={**NETWORK, **uneven})

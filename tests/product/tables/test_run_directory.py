@@ -503,7 +503,7 @@ DAMAGE: dict[str, tuple[Callable[[Path], Any], str]] = {
     "columns": (in_table("probes", lambda f: f.rename(columns={"time_s": "t"})), "does not have the columns"),
     "texts": (
         in_table("probes", lambda f: f.astype({"time_s": "str"})),
-        "probes.parquet is damaged: time_s is of type str, and must be float64",
+        "probes.parquet is damaged: time_s is of type str, but must be float64",
     ),
     "losses": (in_table("probes", lambda f: f.astype({"train_loss": "str"})), "train_loss is of type str"),
     "seeds": (in_table("workers", lambda f: f.astype({"seed": "float64"})), "seed is of type float64"),

@@ -186,7 +186,7 @@ def test_overloaded_links_between_regions_are_named(caplog: pytest.LogCaptureFix
     with caplog.at_level(logging.WARNING, "gossim"):
         results = gossim.run(described)
     assert "the uplink of region 0 was given" in caplog.text
-    assert "can carry 5.0 kB" in caplog.text
+    assert "can carry only 5.0 kB" in caplog.text
     assert "4 other links were also overloaded" in caplog.text  # links from worker to worker
     links = results.exchanges.set_index(["sender", "receiver"])
     assert links.loc[(1, 2), "utilisation"] == pytest.approx(links.loc[(1, 2), "bytes_carried"] / 5e3)
