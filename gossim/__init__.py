@@ -1,7 +1,8 @@
-"""gossim simulates distributed SGD, by gossip or in synchrony, on a cluster with slow workers and a real network.
+"""Simulate decentralized SGD and its synchronous baselines on clusters with slow workers and limited networks.
 
-results = gossim.run("straggler")
-results.summary()
+Example:
+    results = gossim.run("straggler")
+    results.summary()
 """
 
 from __future__ import annotations
@@ -38,9 +39,9 @@ __all__ = [
 __version__ = "0.3.0.dev0"
 
 os.environ.setdefault("MKL_CBWR", "AUTO")
-"""Makes the rounding of MKL independent of where matrices lie in memory; otherwise one more probe could change a last
-bit. MKL reads the variable at its first product, so a program that uses torch before it imports gossim must set it
-itself.
+"""Makes MKL's rounding independent of memory alignment; otherwise an additional probe could change the last bit of a
+result. MKL reads the variable at its first matrix product, so a program that computes with torch before importing
+gossim must set it itself.
 """
 
 _LAZY_EXPORTS = {
@@ -52,21 +53,21 @@ _LAZY_EXPORTS = {
     "sweep": "runner.sweep",
     "tune": "runner.tune",
 }
-"""The module of each public name. pandas, torch and pydantic are slow to import, so each name is imported when it is
-first used.
+"""The module that defines each public name. pandas, torch and pydantic are slow to import, so a name is imported on
+first use.
 """
 
 
 def lab(scenario: Scenario | str | Path) -> Any:
     """Show a scenario in a notebook, with sliders that redraw its figures.
 
-    Each move runs a smaller version of the scenario. Needs `pip install panel`.
+    Moving a slider runs a scaled-down version of the scenario. Requires `pip install panel`.
 
     Args:
         scenario: A `Scenario`, or the path of its file.
 
     Returns:
-        A Panel object, which a notebook shows if it is the last expression of a cell.
+        A Panel object, which a notebook displays if it is the last expression of a cell.
     """
     from .interactive import page
 

@@ -1,4 +1,4 @@
-"""End a command after a signal: in good order, and by force if that takes too long."""
+"""Shut down after a signal: gracefully at first, and by force if that takes too long."""
 
 from __future__ import annotations
 
@@ -17,23 +17,23 @@ from . import watchdog
 from .options import INTERRUPTED
 
 PATIENCE_S = 60.0
-"""Seconds after SIGTERM or SIGHUP. Whenever a run ends, the same command can continue it."""
+"""Seconds from SIGTERM or SIGHUP to a forced exit. That is safe, because a run can resume wherever it stopped."""
 
 SECOND_CTRL_C_S = 2.0
-"""Seconds after a second Ctrl-C."""
+"""Seconds from a second Ctrl-C to a forced exit."""
 
 
 def handle_signals() -> None:
-    """Let Ctrl-C, SIGTERM and SIGHUP raise KeyboardInterrupt, unless they are ignored, as under nohup."""
-    ending = _Ending(_pipe_to_watchdog())
+    """Make Ctrl-C, SIGTERM and SIGHUP raise KeyboardInterrupt, unless they are ignored, as under nohup."""
+    handler = _SignalHandler(_pipe_to_watchdog())
     for number in ASKING:
         if signal.getsignal(number) is not signal.SIG_IGN:
-            signal.signal(number, ending.handle)
-    sys.unraisablehook = ending.send_again
+            signal.signal(number, handler.handle)
+    sys.unraisablehook = handler.send_again
 
 
-class _Ending:
-    """The handler of the signals. Its threads are not those of `threading`, whose locks this thread may hold."""
+class _SignalHandler:
+    """The signal handler. It uses `_thread`, because the interrupted code may hold the locks of `threading`."""
 
     def __init__(self, pipe: int | None):
         self.pipe, self.presses = pipe, 0
@@ -45,13 +45,13 @@ class _Ending:
         self.presses += 1
         if self.presses > 1:
             _thread.start_new_thread(_end_by_force, (SECOND_CTRL_C_S,))
-        elif self.pipe is not None:  # a first one that was deferred, or sent again, has reached the watchdog twice
+        elif self.pipe is not None:  # a first Ctrl-C that was deferred or resent has reached the watchdog twice
             with suppress(OSError):
                 os.write(self.pipe, bytes([watchdog.HANDLED]))
         raise KeyboardInterrupt
 
     def send_again(self, lost: sys.UnraisableHookArgs) -> None:
-        """Send a signal again whose exception was lost, because Python ignores those of finalizers and callbacks."""
+        """Resend a signal whose exception was lost, because Python ignores exceptions in finalizers and callbacks."""
         if issubclass(lost.exc_type, Terminated):
             _thread.start_new_thread(_send, (signal.SIGTERM,))
         elif issubclass(lost.exc_type, KeyboardInterrupt):
@@ -86,10 +86,10 @@ def _send(number: signal.Signals) -> None:
 
 
 def _end_by_force(after_s: float) -> None:
-    """End this process if it still exists after a while, because some code has caught the exception, or is waiting."""
+    """Exit after a delay, in case some code has swallowed the exception or is blocked."""
     time.sleep(after_s)
     cursor = "\x1b[?25h\n" if os.isatty(2) else ""  # a progress bar hides it
-    told = f"ended by force {after_s:.0f} s after the signal; the same command continues from what is on the disk\n"
+    message = f"ended by force {after_s:.0f} s after the signal; the same command continues from the saved state\n"
     with suppress(OSError):
-        os.write(2, f"{cursor}{told}".encode())
+        os.write(2, f"{cursor}{message}".encode())
     os._exit(INTERRUPTED)

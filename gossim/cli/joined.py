@@ -1,4 +1,4 @@
-"""Where the work of a command is done: in its own processes, on a Ray cluster, or in the processes of torchrun."""
+"""Select where a command runs its tasks: in local processes, on a Ray cluster, or on torchrun's ranks."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ if TYPE_CHECKING:  # slow to import, and not needed for help
     from ..runner.scheduler import AnyCluster
     from ..scenario.scenario import Scenario
 
-SHARED = ("run", "sweep", "tune")
-"""The commands whose work the processes of torchrun can divide."""
+DISTRIBUTED_COMMANDS = ("run", "sweep", "tune")
+"""The commands whose work can be distributed over torchrun's ranks."""
 
 
 def world_size() -> int:
@@ -30,10 +30,10 @@ def world_size() -> int:
 def join_cluster(cluster: str | None, context: typer.Context, split: bool = False) -> AnyCluster:
     """Return the Ray cluster that `--cluster` names, or the processes of torchrun, or None for neither.
 
-    They are released when the command ends. With `split`, they run each task together.
+    They are released when the command exits. With `split`, each task is split among all ranks.
     """
     if split and world_size() == 1:
-        raise InputError("--split: divides a simulation among processes of torchrun, and there is one process")
+        raise InputError("--split: divides a simulation among torchrun's processes, but there is only one process")
     if cluster is not None or world_size() == 1:
         return cluster
     from ..runner.backends.torchrun import Ranks, Split
@@ -42,36 +42,34 @@ def join_cluster(cluster: str | None, context: typer.Context, split: bool = Fals
     return Split(ranks) if split else ranks
 
 
-def require_memory_for_ranks(settings: Scenario, gradients: bool, split: bool = False) -> None:
-    """Raise InputError if this machine has too little memory for the processes that torchrun started on it, unless they
-    split each simulation.
-    """
+def require_memory_for_ranks(scenario: Scenario, gradients: bool, split: bool = False) -> None:
+    """Raise InputError if torchrun's local ranks do not fit into memory together, unless they split each task."""
     if world_size() == 1 or split:
         return
     from ..estimates.limits import affordable_jobs
 
-    here = int(os.environ["LOCAL_WORLD_SIZE"])
-    if (most := affordable_jobs(settings, gradients, here)) < here:
+    local_ranks = int(os.environ["LOCAL_WORLD_SIZE"])
+    if (affordable := affordable_jobs(scenario, gradients, local_ranks)) < local_ranks:
         raise InputError(
-            f"torchrun --nproc-per-node {here}: there is memory for {most} at a time; --no-limits runs it anyway"
+            f"torchrun --nproc-per-node {local_ranks}: there is memory for only {affordable} at a time; "
+            "--no-limits runs it anyway"
         )
 
 
 def follow_rank_0(arguments: list[str]) -> bool:
-    """In all processes of torchrun but the first, do the work that the first one hands out. Returns whether this is one
-    of them.
+    """On torchrun's ranks other than 0, run the work that rank 0 sends. Returns whether this is such a rank.
 
     Raises:
         InputError: If torchrun started several processes of a command that does not support it.
     """
     if world_size() == 1 or not arguments or arguments[0].startswith("-") or "--help" in arguments:
         return False
-    if arguments[0] in SHARED:
+    if arguments[0] in DISTRIBUTED_COMMANDS:
         _print_hint_on_sigterm()
     if arguments[0] == "run" and "--real" in arguments:
         return False
     is_first = os.environ["RANK"] == "0"
-    if arguments[0] not in SHARED:
+    if arguments[0] not in DISTRIBUTED_COMMANDS:
         if not is_first:
             sys.exit(2)
         raise InputError(f"gossim {arguments[0]} uses one process; call it without torchrun")

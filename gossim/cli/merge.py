@@ -1,4 +1,4 @@
-"""`gossim merge`."""
+"""The `gossim merge` command."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from .sweep import show_sweep
 def merge_command(
     directories: Annotated[
         list[Path],
-        typer.Argument(metavar="SWEEP_DIR…", help="Directories of all parts, by gossim sweep --part."),
+        typer.Argument(metavar="SWEEP_DIR…", help="Directories of all parts, written by gossim sweep --part."),
     ],
     out: Annotated[Path, typer.Option(metavar="DIR", help="The sweep directory to write.")],
     imports: Imports = False,
     quiet: Quiet = False,
 ) -> None:
-    """Join the parts of a sweep.
+    """Merge the parts of a sweep.
 
-    The result has the table and the figures of one sweep of all points.
+    The table and figures are the same as those of a single sweep over all points.
     """
     if imports:
         permit_imports()

@@ -1,4 +1,4 @@
-"""Show and write the results of a run that has ended, now or earlier."""
+"""Show and write the results of a run that has just stopped or was stored earlier."""
 
 from __future__ import annotations
 
@@ -22,20 +22,20 @@ def show_arms(console: Console, results: Results) -> None:
         return
     show(console, comparison(results))
     for names in dict.fromkeys(map(short, results.manifest.get("classes", {}).values())):
-        console.print(f"classes, from 0: {names}", highlight=False, markup=False)
+        console.print(f"classes, numbered from 0: {names}", highlight=False, markup=False)
     if (rate := _shared_rate(results)) is not None:
-        advice = "which may suit one better than another; `gossim tune` finds the best for each"
+        advice = "which may favor some of them; `gossim tune` finds the best for each"
         console.print(f"All arms have the learning rate {short(rate)}, {advice}.", highlight=False, markup=False)
     for sentence in results.sentences():
         console.print(sentence, highlight=False, markup=False)
     if checks := [entry["verified"] for entry in results.manifest["runs"] if "verified" in entry]:
         snapshots, sums, errors = ([check[key] for check in checks] for key in ("snapshots", "sums", "sum_error"))
         within = f", and {sum(sums):,} all-reduces are within {max(errors):.1g} of it" * any(sums)
-        console.print(f"verified: {sum(snapshots):,} snapshots have the bits of their replay{within}", highlight=False)
+        console.print(f"verified: {sum(snapshots):,} snapshots match their replay bit for bit{within}", highlight=False)
 
 
 def _shared_rate(results: Results) -> object:
-    """Return the learning rate with which several algorithms have learned, if all have the same."""
+    """Return the common learning rate if several algorithms were trained and all used the same one, else None."""
     arms = results.scenario.arms.values()
     rates = {arm.optimizer.learning_rate for arm in arms if arm.optimizer}
     compared = len({arm.algorithm.name for arm in arms}) > 1 and results.probes["train_loss"].notna().any()
@@ -43,7 +43,7 @@ def _shared_rate(results: Results) -> object:
 
 
 def write_files(results: Results, store: RunDirectory, jobs: int | None, report: bool, trackers: list[str]) -> str:
-    """Write the figures and whatever else is asked for, and return where they are. Raises RunError."""
+    """Write the figures and any requested report and logs, and describe their locations. Raises RunError."""
     from ..analysis.trackers import write_logs
     from ..estimates.machine import cores, under_torchrun
     from ..runner.figures import draw_run

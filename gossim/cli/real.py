@@ -1,4 +1,4 @@
-"""The options of `gossim run` for real processes, and for their times."""
+"""The options of `gossim run` for real runs, and for simulating with the times that they measured."""
 
 from __future__ import annotations
 
@@ -20,17 +20,18 @@ if TYPE_CHECKING:
 Real = Annotated[bool, typer.Option("--real", help="Run on real processes, one for each worker, in real time.")]
 Verify = Annotated[bool, typer.Option("--verify", help="With --real: replay the run, and compare its parameters.")]
 Patience = Annotated[
-    float, typer.Option(metavar="SECONDS", parser=number_in("s"), help="With --real: how long a process may be silent.")
+    float,
+    typer.Option(metavar="SECONDS", parser=number_in("s"), help="With --real: timeout for an unresponsive process."),
 ]
 TimesOf = Annotated[Path | None, typer.Option(metavar="RUN_DIR", help="Simulate with the times of this real run.")]
 
 LAUNCHERS = {"RANK": "WORLD_SIZE", "SLURM_PROCID": "SLURM_STEP_NUM_TASKS"}
-"""The variables with the number of this process, and with that of all."""
+"""For each launcher, the environment variables that hold the rank and the number of processes."""
 
 
 def real_processes(context: typer.Context, verify: bool, patience_s: float) -> RealProcesses:
-    """Return where the tasks run. A launcher's ranks other than 0 do their part here, and end the command."""
-    os.environ.setdefault("TORCH_CPP_LOG_LEVEL", "ERROR")  # a lost connection gets a sentence, not a stack of C++
+    """Return the backend of a real run. Under a launcher, ranks other than 0 do their work here and then exit."""
+    os.environ.setdefault("TORCH_CPP_LOG_LEVEL", "ERROR")  # no C++ stack trace for a lost connection
     from ..real.launch import Launched
     from ..runner.backends.real import RealProcesses, start_member
 
@@ -38,7 +39,9 @@ def real_processes(context: typer.Context, verify: bool, patience_s: float) -> R
     names = next((pair for pair in LAUNCHERS.items() if {*pair} <= {*os.environ}), ())
     rank, size = (os.environ[name] for name in names) if names else ("0", "1")
     if not (rank.isdecimal() and size.isdecimal() and int(rank) < int(size)):
-        raise InputError(f"{' and '.join(names)} are {rank} and {size}: must be whole numbers, and the first smaller")
+        raise InputError(
+            f"{' and '.join(names)} are {rank} and {size}: must be integers, with the first less than the second"
+        )
     if int(rank):
         try:
             Launched(int(rank), int(size), patience_s).follow(start_member, patience_s)
@@ -54,19 +57,21 @@ def real_processes(context: typer.Context, verify: bool, patience_s: float) -> R
 
 
 def preface(scenario: Scenario, times_of: Path | None) -> str:
-    """Return how long a real run takes, and what it or a simulation with its times does not take from the scenario."""
+    """Describe how long a real run takes, and which scenario settings it or a `--times-of` simulation ignores."""
     from ..estimates.cost import run_length
     from ..scenario.warnings import not_real
 
     if times_of:
         return (
-            f"the times of {times_of} take the place of compute, stragglers, latency, bandwidth and collectives; "
-            "a gradient takes as long as there, whatever its model and batch size"
+            f"the times of {times_of} replace compute, stragglers, latency, bandwidth and collectives; "
+            "each gradient takes as long as in that run, regardless of the model and batch size"
         )
     arms = scenario.arms.values()
     is_timed = all(arm.until.time_s and not (arm.until.gradient_steps or arm.until.epochs) for arm in arms)
     total = timedelta(seconds=round(min(1e12, scenario.repeats * sum(run_length(arm, 0)[1] for arm in arms))))
-    lasts = f"{total}" if is_timed else f"about {total} if nobody waits"
+    duration = f"{total}" if is_timed else f"about {total} if no worker waits"
     if not is_timed and any(arm.compute.time_s == "measured" for arm in arms):
-        lasts = "as long as the machines need for the steps"
-    return "\n".join([f"real time: {lasts}, and some seconds to start each arm and seed", *not_real(scenario.arms)])
+        duration = "as long as the machines need for the steps"
+    return "\n".join(
+        [f"real time: {duration}, plus a few seconds to start each arm and seed", *not_real(scenario.arms)]
+    )

@@ -1,4 +1,4 @@
-"""`gossim run`."""
+"""The `gossim run` command."""
 
 from __future__ import annotations
 
@@ -44,9 +44,9 @@ if TYPE_CHECKING:
 Out = Annotated[
     Path | None, typer.Option(metavar="DIR", help="Run directory  [default: runs/<scenario>, plus the changes]")
 ]
-SPLIT = "Under torchrun: split each simulation among all processes  [default: if some had none]"
-NO_GRADIENTS = "Simulate time only: no parameters, no losses, no torch."
-CHECKPOINTS = "Time between checkpoints, from which a killed run continues."
+SPLIT = "Under torchrun: split each simulation among all processes  [default: with fewer tasks than ranks]"
+NO_GRADIENTS = "Timing-only simulation: no parameters, no losses, no torch."
+CHECKPOINTS = "Time between checkpoints, from which a killed run resumes."
 REPORT = "Also write report.html, a page with curves and an animation."
 LOG = "Also log the curves for tensorboard, wandb (offline) or csv."
 
@@ -119,8 +119,8 @@ def run_command(
     store = plan.directory
     assert store is not None
     with _naming(scenario):
-        results, broken = _run_with_bars(plan, store, notes)
-    _show(results, broken, partial(write_files, results, store, jobs, report, log), store, stopwatch, quiet)
+        results, failure = _run_with_bars(plan, store, notes)
+    _show(results, failure, partial(write_files, results, store, jobs, report, log), store, stopwatch, quiet)
 
 
 @contextmanager
@@ -138,45 +138,45 @@ def _run_with_bars(plan: RunPlan, store: RunDirectory, notes: Console) -> tuple[
     """Run with progress bars. Returns what was recorded, and the exception that stopped the run, if any."""
     from ..runner.progress_bars import LiveProgress
 
-    bars, broken = LiveProgress(plan.scenario, notes, plan.identity.real), None
+    bars, failure = LiveProgress(plan.scenario, notes, plan.identity.real), None
     try:
         with bars:
             results = plan.require_success(plan.execute(bars))
     except (RunError, KeyboardInterrupt) as error:
         if vars(error).get("results") is None:
             raise
-        results, broken = vars(error)["results"], error
-    if isinstance(broken, KeyboardInterrupt):
-        note = f"interrupted; what was recorded is in {store.path}, and the same command continues from there"
+        results, failure = vars(error)["results"], error
+    if isinstance(failure, KeyboardInterrupt):
+        note = f"interrupted; partial results are in {store.path}, and the same command continues from there"
         notes.print(note, highlight=False, markup=False)
     elif not bars.has_begun and results.manifest["runs"]:
         notes.print(f"{store.path}: already holds this run; --force runs it again", highlight=False, markup=False)
-    return results, broken
+    return results, failure
 
 
 def _show(
     results: Results,
-    broken: BaseException | None,
+    failure: BaseException | None,
     write: Callable[[], str],
     store: RunDirectory,
     stopwatch: Stopwatch | None,
     quiet: bool,
 ) -> None:
-    """Print the table, `write` the figures, and end as the run did."""
+    """Print the table, `write` the figures, and exit with the run's status."""
     from .tables import show, wall_time
 
     console, written = new_console(quiet=quiet), ""
     show_arms(console, results)
-    if isinstance(broken, Terminated):  # nobody waits for figures; `gossim plot` draws them
+    if isinstance(failure, Terminated):  # exit promptly; `gossim plot` can draw the figures later
         raise typer.Exit(INTERRUPTED)
     try:
         with (stopwatch or Unwatched()).share("writing"), console.status("Drawing"):
             written = write()
     except RunError as error:
-        broken = broken or error
+        failure = failure or error
     if stopwatch:
         show(console, wall_time(stopwatch.read()))
     if results.manifest.get("recorded", 1):
         console.print(f"{written}tables in {store.path}", highlight=False, markup=False)
-    if broken:
-        raise typer.Exit(INTERRUPTED) if isinstance(broken, KeyboardInterrupt) else broken
+    if failure:
+        raise typer.Exit(INTERRUPTED) if isinstance(failure, KeyboardInterrupt) else failure

@@ -1,4 +1,4 @@
-"""`gossim sweep`."""
+"""The `gossim sweep` command."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def sweep_command(
     jobs: Jobs = None,
     part: Annotated[
         str | None,
-        typer.Option(metavar="I/N", help="Run only part I of N; join the parts with gossim merge."),
+        typer.Option(metavar="I/N", help="Run only part I of N; combine the parts with gossim merge."),
     ] = None,
     cluster: Cluster = None,
     force: Annotated[bool, typer.Option("--force", help="Run all points again, even finished ones.")] = False,
@@ -52,40 +52,42 @@ def sweep_command(
     """
     permit_imports()
     say_what_is_read(scenario, quiet)
-    others = join_cluster(cluster, context)
+    backend = join_cluster(cluster, context)
     from ..scenario.sweep import Sweep, override_sweep
     from ..scenario.yaml_file import read_scenario
 
-    wanted, place = set_values(changes), None if part is None else _part(part)
-    source = f"{scenario} with {', '.join(wanted)}" if wanted else str(scenario)
-    described = Sweep.parse(override_sweep(read_scenario(scenario), wanted, source), source)
+    overrides, place = set_values(changes), None if part is None else _part(part)
+    source = f"{scenario} with {', '.join(overrides)}" if overrides else str(scenario)
+    definition = Sweep.parse(override_sweep(read_scenario(scenario), overrides, source), source)
     from ..estimates.limits import require_feasible_points
 
-    show_warnings(described.warnings, quiet)
+    show_warnings(definition.warnings, quiet)
     part_name = f",part={place[0]}of{place[1]}" if place else ""
     store = out or Path("runs") / f"{default_name(scenario, changes)}{part_name}"
     notes = new_console(stderr=True, quiet=quiet)
-    points = described.part(*place) if place else described.points
-    long = None if no_limits or not points else require_feasible_points(points)
-    if long:
-        notes.print(f"estimated: {long}", highlight=False, markup=False)
+    points = definition.part(*place) if place else definition.points
+    estimate = None if no_limits or not points else require_feasible_points(points)
+    if estimate:
+        notes.print(f"estimated: {estimate}", highlight=False, markup=False)
     from ..runner import sweep as sweeping
     from ..runner.progress_bars import SweepBar
 
     try:
         with SweepBar(notes) as progress:
             results = sweeping.sweep(
-                described,
+                definition,
                 out=store,
                 jobs=jobs,
                 force=force,
                 progress=progress,
                 limits=not no_limits,
                 part=place,
-                cluster=others,
+                cluster=backend,
             )
     except KeyboardInterrupt:
-        notes.print(f"interrupted; the same command continues from what is in {store}", highlight=False, markup=False)
+        notes.print(
+            f"interrupted; the same command continues from the results in {store}", highlight=False, markup=False
+        )
         raise typer.Exit(INTERRUPTED) from None
     show_sweep(results, store, quiet)
 
@@ -109,5 +111,5 @@ def _part(text: str) -> tuple[int, int]:
     match = re.fullmatch(r"(\d{1,9})/(\d{1,9})", text)
     number, parts = (int(match[1]), int(match[2])) if match else (0, 0)
     if not 1 <= number <= parts:
-        raise InputError(f"--part {text}: must read I/N with 1 <= I <= N, as in --part 3/8")
+        raise InputError(f"--part {text}: must be I/N with 1 <= I <= N, as in --part 3/8")
     return number, parts

@@ -1,4 +1,4 @@
-"""`gossim tune`."""
+"""The `gossim tune` command."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def tune_command(
     ] = 3,
     metric: Annotated[
         str | None,
-        typer.Option(metavar="NAME", help="The measure to optimise  [default: time to the target, else the loss]"),
+        typer.Option(metavar="NAME", help="The metric to optimize  [default: time to the target, else the loss]"),
     ] = None,
     widen: Annotated[
         bool, typer.Option("--widen", help="Try further values while the best one is the lowest or highest.")
@@ -50,51 +50,53 @@ def tune_command(
     ] = None,
     jobs: Jobs = None,
     cluster: Cluster = None,
-    force: Annotated[bool, typer.Option("--force", help="Replace what is in the directory.")] = False,
+    force: Annotated[bool, typer.Option("--force", help="Replace the run in the directory.")] = False,
     quiet: Quiet = False,
     no_limits: NoLimits = False,
 ) -> None:
-    """Find the best learning rate, or another value, for each arm.
+    """Find the best learning rate, or another hyperparameter, for each arm.
 
-    Each arm is tried with every value on trial seeds. Then it runs with its best value on the scenario's own seeds.
+    Each arm is tried with every value on trial seeds. Then it runs with its best value on the scenario's seeds.
     """
     permit_imports()
-    others = join_cluster(cluster, context)
+    backend = join_cluster(cluster, context)
     from ..scenario.vary import variants
 
     grid = varied_values(over, "--over")
     if twice := [key for key in grid if key in set_values(changes)]:
-        raise InputError(f"--over {twice[0]}: is set too, to one value")
-    settings = load_with_changes(scenario, changes, {}, {})
-    variants(settings, grid, str(scenario))  # raises the errors that name the file
-    show_warnings(settings.warnings, quiet)
+        raise InputError(f"--over {twice[0]}: is also set to a single value by --set")
+    loaded = load_with_changes(scenario, changes, {}, {})
+    variants(loaded, grid, str(scenario))  # raises the errors that name the file
+    show_warnings(loaded.warnings, quiet)
     store = out or Path("runs") / f"{default_name(scenario, changes)},tuned"
     if not no_limits:
-        require_memory_for_ranks(settings, True)
+        require_memory_for_ranks(loaded, True)
     from ..runner.tune import tune as tuning
 
-    searching = partial(tuning, settings, grid, seeds=seeds, metric=metric, widen=widen)
-    _show(partial(searching, force=force, limits=not no_limits, jobs=jobs, cluster=others), store, quiet)
+    searching = partial(tuning, loaded, grid, seeds=seeds, metric=metric, widen=widen)
+    _show(partial(searching, force=force, limits=not no_limits, jobs=jobs, cluster=backend), store, quiet)
 
 
 def _show(tuning: Callable[..., Any], store: Path, quiet: bool) -> None:
-    """Tune with progress bars, and print what was found."""
+    """Tune with progress bars, and print the result."""
     from ..runner.progress_bars import LiveProgress
     from .tables import comparison, show
 
     console, notes = new_console(quiet=quiet), new_console(stderr=True, quiet=quiet)
     try:
-        found = tuning(store, quiet=True, progress=lambda each: LiveProgress(each, notes))
+        tuned = tuning(store, quiet=True, progress=lambda scenario: LiveProgress(scenario, notes))
     except KeyboardInterrupt:
-        notes.print(f"interrupted; the same command continues from what is in {store}", highlight=False, markup=False)
+        notes.print(
+            f"interrupted; the same command continues from the results in {store}", highlight=False, markup=False
+        )
         raise typer.Exit(INTERRUPTED) from None
-    console.print(f"chosen by the {found.criterion}:", highlight=False, markup=False)
-    for arm, values in found.chosen.items():
-        told = ", ".join(f"{key} = {value}" for key, value in values.items())
-        console.print(f"{arm}: {told}", highlight=False, markup=False)
-    show(console, comparison(found.results))
-    for sentence in found.results.sentences():
+    console.print(f"chosen by the {tuned.criterion}:", highlight=False, markup=False)
+    for arm, values in tuned.chosen.items():
+        chosen = ", ".join(f"{key} = {value}" for key, value in values.items())
+        console.print(f"{arm}: {chosen}", highlight=False, markup=False)
+    show(console, comparison(tuned.results))
+    for sentence in tuned.results.sentences():
         console.print(sentence, highlight=False, markup=False)
-    show_warnings(list(found.warnings), quiet)
-    told = f"tables and figures in {store}, all trials in {store / 'trials.parquet'}"
-    console.print(told, highlight=False, markup=False)
+    show_warnings(list(tuned.warnings), quiet)
+    locations = f"tables and figures in {store}, all trials in {store / 'trials.parquet'}"
+    console.print(locations, highlight=False, markup=False)

@@ -1,7 +1,8 @@
 """A small process that kills a command which does not react to a second Ctrl-C.
 
-Python calls no handler while a library computes or waits in C, and may let no other thread run. But it writes the
-number of each signal to a pipe at once (`signal.set_wakeup_fd`), and this process reads it. It ends with the command.
+Python runs no signal handler while a library computes or blocks in C code, and other threads may be unable to run too.
+However, it immediately writes the number of each signal to a pipe (`signal.set_wakeup_fd`), which this process reads.
+The watchdog exits together with the command.
 """
 
 from __future__ import annotations
@@ -12,16 +13,16 @@ import signal
 import sys
 
 HANDLED = 0
-"""The byte by which the command says that it has handled the first Ctrl-C, and is ending in good order."""
+"""The byte with which the command reports that it has handled the first Ctrl-C and is shutting down gracefully."""
 
-DEAF_S = 3.0
-"""Seconds after a second Ctrl-C. A command that can still react has ended by then."""
+KILL_AFTER_S = 3.0
+"""Seconds from a second Ctrl-C until the command is killed. A command that still responds has exited by then."""
 
 
 def watch(command: int) -> None:
-    """Read signals from standard input until it ends, or until the process `command` has to be killed."""
+    """Read signals from standard input until it is closed, or until the process `command` has to be killed."""
     presses, waiting = 0, False
-    while select.select([0], [], [], DEAF_S if waiting else None)[0]:
+    while select.select([0], [], [], KILL_AFTER_S if waiting else None)[0]:
         byte = os.read(0, 1)
         if not byte:
             return

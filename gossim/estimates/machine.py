@@ -13,7 +13,7 @@ from pathlib import Path, PurePosixPath
 CGROUP = Path("/sys/fs/cgroup")
 
 PROCESS_CGROUP = Path("/proc/self/cgroup")
-"""The file in which Linux states the control group of this process."""
+"""The file in which Linux lists the control group of this process."""
 
 MEMORY_LIMITS = ("memory.max", "memory.limit_in_bytes")
 """The file with the memory limit of a control group, in cgroup v2 and v1."""

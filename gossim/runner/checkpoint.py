@@ -1,4 +1,4 @@
-"""Checkpoints of a task. To continue, the clock runs again from the beginning, and the gradients go on."""
+"""Checkpoints of a task. Resuming replays the timing plane from the start, then restores the saved parameters."""
 
 from __future__ import annotations
 
@@ -22,25 +22,28 @@ from ..tables.parts import ABOUT, PROBED, frames_in, put_frames
 from ..tables.recording import Recording
 
 SHARE = 0.02
-"""The largest share of the time for saving checkpoints. If one takes long, the next one comes later."""
+"""The maximum fraction of wall time spent on saving checkpoints. A slow save postpones the next one."""
 
-LOOKS, QUICK_S = 4, 0.25
-"""How often in each interval a task looks whether a checkpoint is due, and the seconds of work that are never cut."""
+CHECKS_PER_INTERVAL = 4
+"""How many times per checkpoint interval a task checks whether a checkpoint is due."""
+
+QUICK_S = 0.25
+"""Work that takes fewer seconds than this is never split in order to check whether a checkpoint is due."""
 
 
 class NotRepeated(Exception):
-    """The clock does not repeat the run before the last checkpoint, because gossim or other code has changed since."""
+    """Replaying the timing plane does not reproduce the run up to its checkpoint, because some code has changed."""
 
 
 class Position(NamedTuple):
     """Where a checkpoint was taken.
 
     Attributes:
-        windows: The number of windows that were begun.
+        windows: The number of windows that were started.
         digest: The digest of these windows.
-        rows: The rows of the bank that are still needed, including those of the optimizers.
-        seconds: The wall time to get there.
-        waves: How many waves of the last window were done; None if all.
+        rows: The rows of the parameter buffer that are still needed, including optimizer state.
+        seconds: The wall time spent up to this point.
+        waves: How many waves of the last window were executed; None if all were.
     """
 
     windows: int
@@ -51,15 +54,15 @@ class Position(NamedTuple):
 
 
 class Checkpoints:
-    """Executes the windows of a task from its last checkpoint on, and saves new ones beside its rows on the disk.
+    """Executes a task's windows from its last checkpoint onward, and saves new checkpoints next to its tables.
 
     Args:
-        world: The clock, at its beginning.
-        plane: The numeric plane, at its beginning.
-        record: The rows of the task. They start with those of the checkpoint.
+        world: The timing plane, in its initial state.
+        plane: The numeric plane, in its initial state.
+        record: The task's tables, into which the table rows of the checkpoint are loaded.
         every_s: The wall time between two checkpoints.
-        agreed: Returns the first process's value for that of this one, if several run the task together.
-        resumed: Called at the last checkpoint, with the wall time that it took to get there the first time.
+        agreed: If several processes run the task together, maps this process's value to that of rank 0.
+        resumed: Called when the replay reaches the checkpoint, with the wall time originally spent to get there.
     """
 
     def __init__(
@@ -75,44 +78,51 @@ class Checkpoints:
         self.agreed, self.resumed = agreed, resumed
         self.begun_s, self.due_s = time.monotonic(), time.monotonic() + every_s
         self.windows = self.digest = 0
-        self.is_quick, self.look_s = False, max(every_s / LOOKS, QUICK_S)
+        self.is_quick, self.chunk_s = False, max(every_s / CHECKS_PER_INTERVAL, QUICK_S)
         self.values = np.zeros((0, 0))
         self.ahead: Position | None = agreed(self._load())
 
     def count(self, window: Sequence[Op]) -> None:
-        """Take note of the next window."""
+        """Count the next window and add it to the digest."""
         self.windows += 1
         self.digest = _digest_with(self.digest, window, self.world)
 
     def run(self, window: Sequence[Op]) -> bool:
-        """Execute what the checkpoint lacks of the next window; False if it lacks nothing. Raises NotRepeated."""
+        """Execute the part of the next window that the checkpoint does not cover.
+
+        Returns:
+            False if the checkpoint covers the whole window, so that nothing was executed.
+
+        Raises:
+            NotRepeated: If the replay differs from the run that saved the checkpoint.
+        """
         self.count(window)
-        found, begun_s = self.ahead, time.monotonic()
-        if found and self.windows < found.windows:
+        position, begun_s = self.ahead, time.monotonic()
+        if position and self.windows < position.windows:
             return False
-        if found and found.waves is None:
-            self._restore(found, rows_in_use(self.world))
+        if position and position.waves is None:
+            self._restore(position, rows_in_use(self.world))
             return False
         if self.is_quick:
             self.plane.run(window, rows_in_use(self.world))
         else:
-            self._run_in_parts(window, found)
-        self.is_quick = self.agreed(not found and time.monotonic() - begun_s < self.look_s)
+            self._run_in_parts(window, position)
+        self.is_quick = self.agreed(not position and time.monotonic() - begun_s < self.chunk_s)
         return True
 
-    def _run_in_parts(self, window: Sequence[Op], found: Position | None) -> None:
-        """Execute as many waves at a time as take `look_s`. The first part, with a single gradient each, shows that."""
+    def _run_in_parts(self, window: Sequence[Op], position: Position | None) -> None:
+        """Execute a window in chunks of waves that take about `chunk_s`. A small first chunk measures the speed."""
         from ..execute.window_waves import WindowWaves  # imports torch
 
         waves, afterwards = WindowWaves(window, len(self.world.program.rows)), rows_in_use(self.world)
-        done, count = (found and found.waves) or 0, 2
-        if found:
-            self._restore(found, waves.rows_needed(done, afterwards))
+        done, count = (position and position.waves) or 0, 2
+        if position:
+            self._restore(position, waves.rows_needed(done, afterwards))
         while done < waves.count:
             begun_s = time.monotonic()
             self.plane.run(waves.between(done, done + count), afterwards if done + count >= waves.count else None)
-            done, each_s = done + count, max(time.monotonic() - begun_s, 1e-6) / max(count - 1, 1)
-            count = self.agreed(math.ceil(min(self.look_s / each_s, waves.count)))
+            done, wave_s = done + count, max(time.monotonic() - begun_s, 1e-6) / max(count - 1, 1)
+            count = self.agreed(math.ceil(min(self.chunk_s / wave_s, waves.count)))
             if done < waves.count and self.is_due():
                 self.save(waves.rows_needed(done, afterwards), done)
 
@@ -120,7 +130,7 @@ class Checkpoints:
         return bool(self.agreed(time.monotonic() >= self.due_s))
 
     def save(self, rows: list[int], waves: int | None = None) -> None:
-        """Replace the last checkpoint. If the disk is full, it stays."""
+        """Replace the last checkpoint. If the disk is full, the previous one is kept."""
         begun_s, values, parts = time.monotonic(), self.plane.values(rows), self.record.parts
         if parts is not None:
             pieces, frames = self.record.probed()
@@ -140,21 +150,21 @@ class Checkpoints:
         with suppress(InputError, KeyError, TypeError, ValueError):
             about = json.loads(archive[ABOUT])
             rows, waves = list(about["rows"]), int(about.get("waves") or 0) or None
-            found = Position(int(about["windows"]), int(about["digest"]), rows, float(about["seconds"]), waves)
+            position = Position(int(about["windows"]), int(about["digest"]), rows, float(about["seconds"]), waves)
             self.values = np.load(io.BytesIO(archive["values.npy"]), allow_pickle=False)
             frames = frames_in(archive, PROBED)
             pieces = parts.pieces(record.place, record.arm, record.seed, int(about["pieces"]))
             if pieces is not None and len(self.values) == len(rows):
                 record.take_up(pieces, frames)
-                return found
+                return position
         return None
 
-    def _restore(self, found: Position, rows: list[int]) -> None:
-        if (self.digest, rows) != (found.digest, found.rows):
+    def _restore(self, position: Position, rows: list[int]) -> None:
+        if (self.digest, rows) != (position.digest, position.rows):
             raise NotRepeated
         self.plane.restore(rows, self.values)
-        self.ahead, self.values, self.begun_s = None, np.zeros((0, 0)), time.monotonic() - found.seconds
-        self.resumed(found.seconds)
+        self.ahead, self.values, self.begun_s = None, np.zeros((0, 0)), time.monotonic() - position.seconds
+        self.resumed(position.seconds)
 
 
 def _digest_with(digest: int, window: Sequence[Op], world: World) -> int:
@@ -166,12 +176,12 @@ def _digest_with(digest: int, window: Sequence[Op], world: World) -> int:
 
 
 def _as_numbers(value: Any) -> Any:
-    """Replace None and texts in tuples, because only numbers have the same hash in every process."""
+    """Replace None and strings in tuples by numbers, because only numbers have the same hash in every process."""
     if isinstance(value, tuple):
         return tuple(map(_as_numbers, value))
     return zlib.crc32(repr(value).encode()) if value is None or isinstance(value, (str, bytes)) else value
 
 
 def rows_in_use(world: World) -> list[int]:
-    """Return the rows of the bank that will still be read."""
+    """Return the rows of the parameter buffer that will still be read."""
     return list(itertools.compress(itertools.count(), world.program.rows.written))

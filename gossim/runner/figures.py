@@ -15,10 +15,10 @@ from .backends.processes import Pool
 
 
 def draw_run(results: Results, directory: RunDirectory, jobs: int = 1) -> None:
-    """Write the figures of a run, `jobs` at a time, unless its manifest says that they exist. Afterwards it does.
+    """Write the figures of a run, `jobs` at a time, and record that in its manifest. Does nothing if they exist.
 
     Raises:
-        FiguresFailed: If they cannot be written. If possible, the manifest then says that the run failed, and why.
+        FiguresFailed: If they cannot be written. If possible, the manifest records the failure and its cause.
     """
     manifest = results.manifest
     if manifest.get("figures_drawn", any(directory.figures.glob("*.png"))):  # earlier versions do not record it
@@ -39,7 +39,7 @@ def draw_run(results: Results, directory: RunDirectory, jobs: int = 1) -> None:
 
 
 def _draw_all(results: Results, directory: RunDirectory, jobs: int) -> None:
-    """Draw in copies of this process, which need no imports and use no torch. If one dies, this process draws."""
+    """Draw in forked processes, which need no imports and do not use torch. If one dies, draw in this process."""
     from ..plots import FIGURES
 
     if min(jobs, len(FIGURES)) > 1 and sys.platform == "linux":

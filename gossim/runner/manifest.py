@@ -1,4 +1,4 @@
-"""The manifest: how a run was made, and what that says about continuing it."""
+"""Create a run's manifest, and decide from a stored one whether the run is finished, resumable or different."""
 
 from __future__ import annotations
 
@@ -53,24 +53,26 @@ def new_manifest(scenario: Scenario, identity: Identity, device_name: str) -> di
 
 
 def carried_over(before: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what the manifest of a resumed run keeps, such as the versions on which `stored_digest` depends."""
+    """Return the manifest keys that a resumed run carries over, such as the versions that `stored_digest` needs."""
     later = {*before.get("continued_by", []), versions()["gossim"]} - {before["versions"].get("gossim")}
-    same = {key: before[key] for key in ("started", "versions") if before.get(key)}
-    same["resumed"] = [*before.get("resumed", []), timestamp()]
-    return same | ({"continued_by": sorted(later)} if later else {})
+    kept = {key: before[key] for key in ("started", "versions") if before.get(key)}
+    kept["resumed"] = [*before.get("resumed", []), timestamp()]
+    return kept | ({"continued_by": sorted(later)} if later else {})
 
 
 def stored_state(
     directory: RunDirectory, scenario: Scenario, identity: Identity
 ) -> Literal["none", "unfinished", "finished"]:
-    """Return how much of this run is in a directory. Raises InputError if another run is there, and would be lost."""
+    """Return the state of this run in a directory. Raises InputError if a different run there would be lost."""
     if (manifest := directory.begun) is None:
         return "none"
     finished = is_finished(manifest, scenario)
-    asked = identity._replace(device=None) if finished else identity
-    changes = asked.changes(Identity.stored(directory, manifest)) or stale_weights(directory.path, manifest, scenario)
+    requested = identity._replace(device=None) if finished else identity
+    changes = requested.changes(Identity.stored(directory, manifest)) or stale_weights(
+        directory.path, manifest, scenario
+    )
     if changes:
-        reject_overwrite(directory, f"; what you ask for differs: {list_changes(changes)}")
+        reject_overwrite(directory, f"; the requested run differs: {list_changes(changes)}")
         return "none"
     warn_of_another_gossim(directory.path, manifest)
     return "finished" if finished else "unfinished"
@@ -91,7 +93,7 @@ def stale_weights(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -
 
 
 def reject_overwrite(directory: RunDirectory, why: str = "") -> None:
-    """Raise InputError if the directory has a run of which any task has finished, or can continue."""
+    """Raise InputError if the directory holds a run with a finished or resumable task."""
     if (manifest := directory.begun) is None:
         return
     if any(entry["status"] in ("complete", "interrupted") for entry in manifest["runs"]) or directory.parts("").any():
@@ -100,7 +102,7 @@ def reject_overwrite(directory: RunDirectory, why: str = "") -> None:
 
 
 def is_finished(manifest: Mapping[str, Any], scenario: Scenario) -> bool:
-    """Return whether every task is in the tables and has ended, if only with an error that would occur again."""
+    """Return whether every task is in the tables and has finished, possibly with an error that would recur."""
     ended = sum(entry["status"] in ("complete", "diverged") or bool(entry.get("error")) for entry in manifest["runs"])
     tasks = len(scenario.arms) * scenario.repeats
     return manifest["status"] != "running" and manifest.get("recorded", ended) == ended == tasks

@@ -1,4 +1,4 @@
-"""Join the parts of a sweep that ran separately, such as the jobs of a cluster."""
+"""Merge the parts of a sweep that ran separately, such as the jobs of a cluster."""
 
 from __future__ import annotations
 
@@ -16,23 +16,23 @@ from .sweep_directory import SweepDirectory, require_same_inputs
 
 
 def merge(directories: Sequence[str | Path], out: str | Path, imports: bool = False) -> SweepResults:
-    """Join the sweep directories of `gossim sweep --part` into one. They are left unchanged.
+    """Merge the directories written by `gossim sweep --part` into one. The originals are not modified.
 
     The table and the figures are the same as those of a single sweep of all points. If several directories have the
-    same point, the first one counts.
+    same point, the first one is used.
 
     Args:
         directories: The sweep directories of all parts.
         out: The sweep directory to write.
-        imports: Whether your own algorithms and models may be imported, which runs their code. This is necessary if the
-            sweep names some.
+        imports: Whether custom algorithms and models may be imported, which runs their code. This is required if the
+            sweep names any.
 
     Returns:
         The table of the whole sweep, and the errors of its points.
 
     Raises:
-        InputError: If a directory holds no sweep or another one, if a point is missing, or if the parts ran with
-            different versions or files. Nothing is written then.
+        InputError: If a directory holds no sweep or a different one, if a point is missing, or if the parts ran with
+            different versions or files. Nothing is written in that case.
         RunError: If the figures cannot be written. The table is complete.
     """
     stores = [SweepDirectory(Path(directory)) for directory in directories]
@@ -43,61 +43,63 @@ def merge(directories: Sequence[str | Path], out: str | Path, imports: bool = Fa
         if target.path.exists() and store.path.exists() and target.path.samefile(store.path):
             raise InputError(f"--out {target.path}: is one of the directories to be merged")
     with trusting(Trust(imports=imports, files=False)):
-        described = _common(stores)
-        if not imports and (own := sorted({name for point in described.points for name in point.scenario.own_code()})):
-            raise InputError(f"{stores[0].path}: names {', '.join(own)}, which has not been imported: {ASK}")
-        found = _found(described, stores)
-    require_same_inputs(found)
-    with target.begin(described):
-        for point, (store, _) in zip(described.points, found, strict=True):
+        definition = _common_sweep(stores)
+        if not imports and (
+            modules := sorted({name for point in definition.points for name in point.scenario.own_code()})
+        ):
+            raise InputError(f"{stores[0].path}: names {', '.join(modules)}, which has not been imported: {ASK}")
+        located = _locate_points(definition, stores)
+    require_same_inputs(located)
+    with target.begin(definition):
+        for point, (store, _) in zip(definition.points, located, strict=True):
             _copy(store.run_directory(point).path, target.run_directory(point).path)
             target.add(point, target.run_directory(point).read())
-        results = target.write(described)
+        results = target.write(definition)
         target.draw(results)
     return results
 
 
-def _common(stores: Sequence[SweepDirectory]) -> Sweep:
+def _common_sweep(stores: Sequence[SweepDirectory]) -> Sweep:
     """Return the sweep to which all directories belong."""
     first, *others = [(store, store.sweep()) for store in stores]
     for store, sweep in others:
         differing = [key for key in {**first[1].data, **sweep.data} if first[1].data.get(key) != sweep.data.get(key)]
         if differing:
-            rule = f"holds another sweep than {first[0].path}: they differ in {', '.join(differing)}"
+            rule = f"holds a different sweep than {first[0].path}: they differ in {', '.join(differing)}"
             raise InputError(f"{store.path}: {rule}")
     return first[1]
 
 
-def _found(described: Sweep, stores: Sequence[SweepDirectory]) -> list[tuple[SweepDirectory, dict[str, Any]]]:
-    """Return for each point the directory in which it has ended, and its manifest."""
-    found: list[tuple[SweepDirectory, dict[str, Any]]] = []
+def _locate_points(definition: Sweep, stores: Sequence[SweepDirectory]) -> list[tuple[SweepDirectory, dict[str, Any]]]:
+    """Return, for each point, the directory in which it finished and its manifest."""
+    located: list[tuple[SweepDirectory, dict[str, Any]]] = []
     missing: list[Point] = []
-    for point in described.points:
+    for point in definition.points:
         ended = ((store, manifest) for store in stores if (manifest := store.ended(point)) is not None)
-        there = next(ended, None)
-        if there is None:
+        location = next(ended, None)
+        if location is None:
             missing.append(point)
         else:
-            found.append(there)
+            located.append(location)
     if missing:
         more = f" and {len(missing) - 1} more" if len(missing) > 1 else ""
         raise InputError(
-            f"{len(missing)} of {len(described.points)} points are not done in any of these directories: "
-            f"{missing[0]}{more}; run the missing parts, or the same commands again"
+            f"{len(missing)} of {len(definition.points)} points are not done in any of these directories: "
+            f"{missing[0]}{more}; run the missing parts, or repeat the commands of the unfinished ones"
         )
-    return found
+    return located
 
 
 def _copy(source: Path, target: Path) -> None:
-    """Copy a run directory without its links, and replace what is there."""
-    draft = target.with_name(f".{target.name}.merging")
-    shutil.rmtree(draft, ignore_errors=True)
+    """Copy a run directory without its symbolic links, replacing the target."""
+    temporary = target.with_name(f".{target.name}.merging")
+    shutil.rmtree(temporary, ignore_errors=True)
     try:
-        shutil.copytree(source, draft, ignore=_links)
+        shutil.copytree(source, temporary, ignore=_links)
         shutil.rmtree(target, ignore_errors=True)
-        draft.rename(target)
+        temporary.rename(target)
     except (OSError, shutil.Error) as error:
-        shutil.rmtree(draft, ignore_errors=True)
+        shutil.rmtree(temporary, ignore_errors=True)
         raise InputError(f"{source}: cannot be copied to {target}: {short(str(error))}") from None
 
 

@@ -1,4 +1,4 @@
-"""The progress of a run or a sweep, for whatever displays it."""
+"""Interfaces through which runs and sweeps report their progress."""
 
 from __future__ import annotations
 
@@ -11,34 +11,32 @@ from ..scenario.warnings import log_warnings
 
 
 class Progress(Protocol):
-    """The calls that a run makes as it proceeds."""
+    """Callbacks that a run invokes as it proceeds."""
 
     def arm(self, name: str, seed: int, settings: Arm, gradient_steps: int | None) -> None:
-        """Report that arm `name` begins with `seed`. It ends after `gradient_steps`, if known.
+        """Report that arm `name` starts with `seed`. `gradient_steps` is its step limit, or None if unknown.
 
-        If several run at the same time, this is called whenever the following calls refer to another one.
+        If several tasks run concurrently, this is called again whenever the following calls refer to a different task.
         """
 
     def kept(self, name: str, seed: int) -> None:
-        """Report that arm `name` with `seed` had ended before an unfinished run was continued."""
+        """Report that arm `name` with `seed` had already finished when the run was resumed."""
 
     def resumed(self, time_s: float, gradient_steps: int, seconds: float) -> None:
-        """Report that the current arm continues from there. It had taken `seconds` of wall time to get there before it
-        was interrupted.
-        """
+        """Report that the current task resumes from a checkpoint, which had taken `seconds` of wall time to reach."""
 
     def advance(self, time_s: float, gradient_steps: int) -> None:
-        """Report that the current arm has reached `time_s` simulated seconds, and `gradient_steps` of all workers."""
+        """Report that the current task has reached `time_s` simulated seconds and `gradient_steps` in total."""
 
     def done(self, message: str | None) -> None:
-        """Report that the current arm has ended with the current seed. `message` is its error, if any."""
+        """Report that the current task has finished. `message` is its error, if any."""
 
     def warn(self, message: str) -> None:
-        """Report a warning about an arm with a seed that has ended."""
+        """Report a warning about the run or a finished task."""
 
 
 class NoProgress:
-    """Shows nothing of a run."""
+    """Displays no progress for a run."""
 
     def arm(self, name: str, seed: int, settings: Arm, gradient_steps: int | None) -> None: ...
     def kept(self, name: str, seed: int) -> None: ...
@@ -52,22 +50,22 @@ class NoProgress:
 
 
 class SweepProgress(Protocol):
-    """The calls that a sweep makes as it proceeds."""
+    """Callbacks that a sweep invokes as it proceeds."""
 
     def begin(self, points: int, done: int) -> None:
-        """Report that the sweep has `points`, of which `done` were run before."""
+        """Report that the sweep has `points`, of which `done` had already finished."""
 
     def point(self, point: Point, error: str | None) -> None:
-        """Report that a point has ended, well or with an error."""
+        """Report that a point has finished. `error` is None if it succeeded."""
 
 
 class NoSweepProgress:
-    """Shows nothing of a sweep."""
+    """Displays no progress for a sweep."""
 
     def begin(self, points: int, done: int) -> None: ...
     def point(self, point: Point, error: str | None) -> None: ...
 
 
 def announce(progress: Progress, name: str, seed: int, arm: Arm) -> None:
-    """Let the following calls of `progress` refer to this arm and seed."""
+    """Make the following calls to `progress` refer to this arm and seed."""
     progress.arm(name, seed, arm, steps_limit(arm))

@@ -1,4 +1,4 @@
-"""The progress that the terminal shows during a run or a sweep."""
+"""Progress bars for runs and sweeps in a terminal."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point
 
-MANY = 10_000
-"""From this number of arms and seeds, it takes noticeable time to check them all before the first one runs."""
+MANY_TASKS = 10_000
+"""From this number of tasks on, checking them all noticeably delays the start, so a notice is printed."""
 
 SHOWN_EVERY_S = 0.1
 """Seconds of wall time between updates of the bars."""
@@ -40,7 +40,7 @@ class _Bars:
 
 
 class LiveProgress(_Bars):
-    """A bar per arm with simulated time and gradient steps, and one with the time left.
+    """One bar per arm with its simulated time and gradient steps, and one overall bar with the remaining time.
 
     If the output is not a terminal, it prints one line per finished task instead.
 
@@ -67,15 +67,15 @@ class LiveProgress(_Bars):
         self.bars = Progress(*columns, console=console, disable=not console.is_terminal, transient=True)
         self.tasks = {name: self.bars.add_task(name, total=self.repeats, text="") for name in scenario.arms}
         self.all = self.bars.add_task("all", total=runs, text="preparing")
-        self.finished, self.before = Counter[str](), 0.0  # the second: how much was done before this command
-        self.under_way: dict[tuple[str, int], _UnderWay] = {}
+        self.finished, self.before = Counter[str](), 0.0  # `before` counts tasks done by earlier commands
+        self.running: dict[tuple[str, int], _RunningTask] = {}
         self.has_begun, self.begun_s, self.due_s = False, time.perf_counter(), 0.0
-        if runs >= MANY:
+        if runs >= MANY_TASKS:
             console.print(f"preparing {runs:,} runs: every arm with every seed", highlight=False)
 
     def arm(self, name: str, seed: int, settings: Arm, gradient_steps: int | None) -> None:
         self.has_begun = True
-        self.now = self.under_way.setdefault((name, seed), _UnderWay(name, seed, settings, gradient_steps))
+        self.now = self.running.setdefault((name, seed), _RunningTask(name, seed, settings, gradient_steps))
 
     def kept(self, name: str, seed: int) -> None:
         self.has_begun = True
@@ -95,7 +95,7 @@ class LiveProgress(_Bars):
             self._show()
 
     def done(self, message: str | None) -> None:
-        now = self.under_way.pop((self.now.name, self.now.seed))
+        now = self.running.pop((self.now.name, self.now.seed))
         self.finished[now.name] += 1
         left = self._show()
         if message:
@@ -108,12 +108,12 @@ class LiveProgress(_Bars):
         self.console.print(f"warning: {message}", style="yellow", highlight=False, markup=False, soft_wrap=True)
 
     def _show(self) -> str:
-        """Update the bars of the current arm and of all. Returns the time left, if the rest goes as what has run."""
+        """Update the current arm's bar and the overall bar. Returns the remaining time at the average speed so far."""
         now, self.due_s = self.now, time.perf_counter() + SHOWN_EVERY_S
-        share = sum(each.share for each in self.under_way.values() if each.name == now.name)
+        share = sum(task.share for task in self.running.values() if task.name == now.name)
         text = f"{now.time_s:8.1f} {self.unit} {now.steps:9,d} steps"
         self.bars.update(self.tasks[now.name], completed=self.finished[now.name] + share, text=text)
-        done = self.finished.total() + sum(each.share for each in self.under_way.values())
+        done = self.finished.total() + sum(task.share for task in self.running.values())
         rest, ran = len(self.tasks) * self.repeats - done, done - self.before
         left_s = min((time.perf_counter() - self.begun_s) * rest / ran, 1e9) if ran > 0 else 0
         left = f"about {timedelta(seconds=round(left_s))} left in total" if left_s else ""
@@ -122,33 +122,37 @@ class LiveProgress(_Bars):
 
 
 class StageProgress(LiveProgress):
-    """One bar for a stage with many trials, of which some are expected to diverge. Elsewhere, a line now and then."""
+    """A single bar for many trials, some of which may diverge. Without a terminal, it prints a line every 20 s."""
 
     def __init__(self, scenario: Scenario, console: Console):
         super().__init__(scenario, console)
-        self.console, self.lines, self.said_s = Console(quiet=True, force_terminal=True), console, time.perf_counter()
+        self.console, self.lines, self.printed_s = (
+            Console(quiet=True, force_terminal=True),
+            console,
+            time.perf_counter(),
+        )
         for task in self.tasks.values():
             self.bars.update(task, visible=False)
 
     def _show(self) -> str:
         left = super()._show()
-        if left and not self.lines.is_terminal and time.perf_counter() > self.said_s + 20:
-            self.said_s = time.perf_counter()
+        if left and not self.lines.is_terminal and time.perf_counter() > self.printed_s + 20:
+            self.printed_s = time.perf_counter()
             self.lines.print(f"  {left.removesuffix(' in total')} of this stage", highlight=False)
         return left
 
 
-class _UnderWay:
-    """An arm with a seed that is running."""
+class _RunningTask:
+    """The progress of a running task."""
 
-    def __init__(self, name: str, seed: int, settings: Arm, limit: int | None):
-        self.name, self.seed, self.settings, self.limit = name, seed, settings, limit
+    def __init__(self, name: str, seed: int, arm: Arm, limit: int | None):
+        self.name, self.seed, self.arm, self.limit = name, seed, arm, limit
         self.time_s, self.steps = 0.0, 0
 
     @property
     def share(self) -> float:
-        """The share that is done, from 0 to 1."""
-        until = min(self.settings.until.time_s or math.inf, self.settings.budget_s())
+        """The fraction that is done, from 0 to 1."""
+        until = min(self.arm.until.time_s or math.inf, self.arm.budget_s())
         return min(1.0, max(self.time_s / until, self.steps / self.limit if self.limit else 0.0))
 
 
@@ -177,5 +181,5 @@ class SweepBar(_Bars):
         self.done += 1
         self.bars.update(self.task, completed=self.done)
         if error or not self.console.is_terminal:
-            line = f"{self.done} of {self.points}: {point}" + (": broke down" if error else "")
+            line = f"{self.done} of {self.points}: {point}" + (": failed" if error else "")
             self.console.print(line, style="bold red" if error else None, highlight=False, markup=False)

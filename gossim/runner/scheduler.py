@@ -1,4 +1,4 @@
-"""The one loop: give the tasks that are still to do to an backend, and their outcomes to their stores."""
+"""The scheduling loop: submit the remaining tasks to a backend, and pass their outcomes to their stores."""
 
 from __future__ import annotations
 
@@ -22,15 +22,16 @@ from .progress import Progress, announce
 from .task import Outcome, OutOfMemory, Task
 from .task_store import TaskStore
 
-HEARTBEAT_S = 0.05
-"""Seconds between two looks at the tasks under way."""
+POLL_S = 0.05
+"""Seconds between polls of the running tasks."""
 
-DIED = (
-    "a process died, and all with it: memory may be short; in a script, call gossim under `if __name__ == '__main__':`"
+PROCESS_DIED = (
+    "a process died, which stopped all others. Memory may be short: try fewer --jobs. A script must call gossim under "
+    "`if __name__ == '__main__':`"
 )
 
-AHEAD = 200
-"""The most tasks that wait for others with which they can be computed."""
+MAX_HELD_BACK = 200
+"""The maximum number of tasks held back while looking for others with which they can be batched."""
 
 Stored = tuple[TaskStore, Task]
 
@@ -38,24 +39,24 @@ AnyCluster = str | Cluster | Backend | None
 
 
 def check_backend(cluster: AnyCluster, jobs: int | None) -> None:
-    """Raise InputError if this cluster or this number of processes cannot be used, before anything is connected."""
+    """Raise InputError if this cluster or number of processes cannot be used. This opens no connection."""
     if jobs is not None and (type(jobs) is not int or jobs < 1):
-        raise InputError(f"jobs = {jobs!r}: must be a whole number >= 1")
+        raise InputError(f"jobs = {jobs!r}: must be an integer >= 1")
     if cluster is not None and jobs not in (None, 1):
-        where = "torchrun, which has its processes" if under_torchrun() else "a cluster, which has its cores"
-        raise InputError(f"jobs = {jobs}: not with {where}")
+        where = "torchrun" if under_torchrun() else "a cluster"
+        raise InputError(f"jobs = {jobs}: cannot be combined with {where}, which determines the number of processes")
     if not isinstance(cluster, str):
         return
     if cluster != "auto" and not re.fullmatch(r"[\w.-]+:\d{1,5}", cluster):
         raise InputError(f"cluster = {cluster}: must be auto, or HOST:PORT of a Ray cluster, as in 192.0.2.1:6379")
     if find_spec("ray") is None:
-        raise InputError(f"cluster = {cluster}: needs the package 'ray', which `pip install ray` brings")
+        raise InputError(f"cluster = {cluster}: needs the package 'ray'; install it with `pip install ray`")
     if under_torchrun():
-        raise InputError(f"cluster = {cluster}: not under torchrun, whose processes share the work; use one of them")
+        raise InputError(f"cluster = {cluster}: cannot be combined with torchrun; use one or the other")
 
 
 def open_backend(cluster: AnyCluster, jobs: int, on_gpu: bool) -> AbstractContextManager[Backend]:
-    """Return the backend for a `with` block. One that is open already stays open. Raises InputError."""
+    """Return the backend as a context manager, which does not close an already open one. Raises InputError."""
     if cluster is None:
         if jobs > 1 and on_gpu:
             release_memory()  # what the start-up checks left cached on the first GPU
@@ -70,21 +71,21 @@ def open_backend(cluster: AnyCluster, jobs: int, on_gpu: bool) -> AbstractContex
 def collect(
     stores: Iterable[TaskStore], backend: Backend, progress: Progress, ended: Callable[[TaskStore], None]
 ) -> None:
-    """Run the tasks of the stores. Whatever is raised, each store that was begun has its tables and says how it ended.
+    """Run the tasks of the stores. Even after an exception, each started store has written its tables and status.
 
     Args:
-        stores: One for each run. The next is taken when the backend has room for its tasks.
+        stores: One store per run. The next one is consumed when the backend has capacity for its tasks.
         backend: Where the tasks run.
-        progress: Called while they do.
-        ended: Called with each store once all its tasks have ended, or one has raised an exception.
+        progress: Receives the progress of the tasks.
+        ended: Called with each store once all its tasks have finished, or one of them has raised an exception.
     """
     loop = _Loop(backend, progress, ended)
     try:
         try:
             loop.run(stores)
         except BrokenExecutor:
-            raise ProcessLost(DIED) from None
-        except MemoryError as error:  # while results were transferred or stored; `simulate` handles that of a task
+            raise ProcessLost(PROCESS_DIED) from None
+        except MemoryError as error:  # while results were transferred or stored; `simulate` handles it within a task
             raise OutOfMemory.caused_by(error) from None
     except BaseException as error:
         loop.stop(error)
@@ -92,7 +93,7 @@ def collect(
 
 
 class _Loop:
-    """The stores that are `begun` and have not ended, and the tasks that are `running`."""
+    """The scheduler's state: the stores that have `begun` but not finished, and the `running` tasks."""
 
     def __init__(self, backend: Backend, progress: Progress, ended: Callable[[TaskStore], None]):
         self.backend, self.progress, self.ended = backend, progress, ended
@@ -110,12 +111,12 @@ class _Loop:
             if done.empty():
                 self.backend.poll()
             with suppress(Empty):
-                self._take(done.get(timeout=HEARTBEAT_S))
+                self._take(done.get(timeout=POLL_S))
             for store in self.begun:
                 store.write_if_due()
 
     def _start(self, clocks: list[list[Stored]]) -> Future[Any]:
-        group = [each for lanes in clocks for each in lanes]
+        group = [stored for lanes in clocks for stored in lanes]
         jobs, backend = [(task, store.resources) for store, task in group], self.backend
         future: Future[Any] = (
             backend.start(*jobs[0], self.progress)
@@ -126,16 +127,16 @@ class _Loop:
         return future
 
     def _grouped(self, todo: Iterator[Stored]) -> Iterator[list[list[Stored]]]:
-        """Yield groups of clocks, each with the tasks of its lanes. A task that shares nothing comes at once."""
+        """Yield groups of timing planes, each a list of tasks, one per lane. Unbatchable tasks are not held back."""
         waiting: list[tuple[Stored, BatchingKey]] = []
         for store, task in todo:
-            if not (self.backend.processes and (kin := _batching_key(store, task))):
+            if not (self.backend.processes and (key := _batching_key(store, task))):
                 yield [[(store, task)]]
                 continue
-            if len(waiting) == AHEAD:
+            if len(waiting) == MAX_HELD_BACK:
                 yield from self._groups(waiting)
                 waiting = []
-            waiting.append(((store, task), kin))
+            waiting.append(((store, task), key))
         yield from self._groups(waiting)
 
     def _groups(self, waiting: list[tuple[Stored, BatchingKey]]) -> Iterator[list[list[Stored]]]:
@@ -161,12 +162,12 @@ class _Loop:
                 raise outcome.raised
         for _, task, outcome in kept:
             self._report(task, outcome, is_announced=len(kept) == 1 and isinstance(self.backend, ThisProcess))
-        for store, _, outcome in sorted(kept, key=lambda each: each[2].raised is None):
+        for store, _, outcome in sorted(kept, key=lambda item: item[2].raised is None):
             if store in self.begun and (outcome.raised or not store.left):
                 self._end(store, outcome.raised)
 
     def _keep(self, group: list[Stored], future: Future[Any]) -> list[tuple[TaskStore, Task, Outcome]]:
-        """Give outcomes to their stores, unless these have ended because another task raised an exception."""
+        """Pass outcomes to their stores, except to stores that stopped because another task raised an exception."""
         pairs = zip(group, future.result() if len(group) > 1 else [future.result()], strict=True)
         kept = [(store, task, outcome) for (store, task), outcome in pairs if outcome and store in self.begun]
         for store, task, outcome in kept:
@@ -189,7 +190,7 @@ class _Loop:
         self.ended(store)
 
     def stop(self, error: BaseException) -> None:
-        """End the tasks under way, keep those that have ended meanwhile, and end all stores, even if one fails."""
+        """Cancel the running tasks, keep those that just finished, and finalize every store even if one fails."""
         with signals_deferred(), ExitStack() as ends:
             for store in self.begun:
                 ends.callback(store.end, error)

@@ -1,4 +1,4 @@
-"""Run tasks through both planes, in this process: one alone, or a group in one bank."""
+"""Run tasks through the timing and numeric planes in this process, alone or as a group that shares a buffer."""
 
 from __future__ import annotations
 
@@ -26,15 +26,15 @@ from .checkpoint import Checkpoints, NotRepeated, rows_in_use
 from .progress import Progress
 from .task import Outcome, OutOfMemory, Resources, Task
 
-BEGUN_AGAIN = (
-    "began again, because the clock does not repeat the run of its checkpoint; gossim or other code has changed since, "
-    "and --force runs every arm with the present one"
+RESTARTED = (
+    "restarted from the beginning, because replaying its timing does not reproduce its checkpoint; gossim or other "
+    "code has changed, and --force reruns every arm with the current code"
 )
-"""The warning about an arm that could not continue."""
+"""The warning about a task that could not resume."""
 
 
 class Job(NamedTuple):
-    """A task, with what it may use and where its progress goes."""
+    """A task, with its resources and the receiver of its progress."""
 
     task: Task
     resources: Resources
@@ -44,9 +44,9 @@ class Job(NamedTuple):
 def simulate(
     task: Task, resources: Resources, progress: Progress, planes: Callable[..., None] | None = None
 ) -> Outcome:
-    """Run a task from its last checkpoint. However that ends, the outcome has what was recorded until then.
+    """Run a task from its last checkpoint. Even if it fails, the outcome holds everything recorded so far.
 
-    A real run has other `planes`.
+    A real run passes `planes`, a function that replaces the simulation.
     """
     entry: dict[str, Any] = {"arm": task.name, "seed": task.seed, "status": "failed"}
     record = Recording(task.name, task.seed, resources.parts, task.place)
@@ -58,7 +58,7 @@ def simulate(
         if resources.parts:
             resources.parts.checkpoint(task.place, task.seed).unlink()
         again = simulate(task, resources, progress)
-        again.entry.setdefault("warnings", []).insert(0, BEGUN_AGAIN)
+        again.entry.setdefault("warnings", []).insert(0, RESTARTED)
         return again
     except Diverged as error:
         entry |= _diverged(task, error)
@@ -105,7 +105,7 @@ def _run_windows(
     def resumed(seconds: float) -> None:
         progress.resumed(world.clock.now_s, world.gradient_steps, seconds)
 
-    # Without gradients a checkpoint would save nothing, because the clock has to run again anyway.
+    # Without gradients a checkpoint would save nothing, because the timing plane is replayed anyway.
     if task.with_gradients and (resources.parts or exchange):
         saved = Checkpoints(world, plane, record, resources.checkpoint_every_s, agreed, resumed)
     size = window_size(task.arm.workers, parameter_bytes(task.arm) if task.with_gradients else 1)
@@ -126,19 +126,19 @@ def _run_windows(
 
 
 def simulate_group(jobs: Sequence[Job], lanes: int) -> list[Outcome | None]:
-    """Run tasks in one bank. Each `lanes` of them in a row differ only in their learning rate.
+    """Run tasks in one shared parameter buffer. Each `lanes` consecutive tasks differ only in their learning rate.
 
-    If anything is raised, those that have not ended run alone, which shows whose error it was. After Ctrl-C, a task
-    that has not begun has no outcome.
+    After an exception, the unfinished tasks run one at a time, which shows which of them caused it and needs less
+    memory. After Ctrl-C, a task that has not started has no outcome.
     """
     members = [_Member(job) for job in jobs]
     try:
         with collector_resting():
             _run_together([members[first : first + lanes] for first in range(0, len(members), lanes)])
     except KeyboardInterrupt as error:
-        return [each.outcome or each.end({"status": "interrupted"}, error) for each in members]
+        return [member.outcome or member.end({"status": "interrupted"}, error) for member in members]
     except Exception:  # a user's code may raise anything
-        logging.getLogger("gossim").debug("tasks of a group run alone", exc_info=True)
+        logging.getLogger("gossim").debug("a group failed; its tasks now run one at a time", exc_info=True)
     outcomes = [member.outcome for member in members]
     if not all(outcomes):
         del members  # they reference the shared buffer, whose memory the tasks need to run alone
@@ -151,7 +151,7 @@ def simulate_group(jobs: Sequence[Job], lanes: int) -> list[Outcome | None]:
 
 
 class _Member:
-    """A task of a group. Its windows and checkpoints are those that it would have alone, and so it can resume alone."""
+    """A task in a group. It has the same windows and checkpoints as when run alone, so it can also resume alone."""
 
     outcome: Outcome | None = None
     world: World | None = None
@@ -178,7 +178,7 @@ class _Member:
             self.saved.count(ops_in_lane(window, self.lane.lane) if self.lane.buffer.lanes > 1 else window)
 
     def save_if_due(self) -> None:
-        """Save a checkpoint or, once, the outcome, which the store gets only when the whole group has ended."""
+        """Save a checkpoint, or the outcome of a finished task, which the store receives only after the whole group."""
         if not (self.saved and self.saved.is_due() and self.record.parts):
             return
         if self.outcome is None:
@@ -187,8 +187,8 @@ class _Member:
             self.record.parts.save(self.task.place, Part(self.outcome.entry, self.outcome.recorded))
         self.saved = None
 
-    def end(self, how: dict[str, Any], raised: BaseException | None = None) -> Outcome:
-        entry = {"arm": self.task.name, "seed": self.task.seed, **how}
+    def end(self, status: dict[str, Any], raised: BaseException | None = None) -> Outcome:
+        entry = {"arm": self.task.name, "seed": self.task.seed, **status}
         if self.world:
             add_totals(self.world, entry)
             self.record.end(self.world)
@@ -202,31 +202,36 @@ def _run_together(clocks: list[list[_Member]]) -> None:
     task, resources, _ = clocks[0][0].job
     watch, row_bytes = resources.stopwatch or Unwatched(), parameter_bytes(task.arm)
     with watch.share("preparing"):
-        described = [(own[0].task.arm, own[0].task.seed, [each.record.observed for each in own]) for own in clocks]
-        buffer = SharedBuffer(described, resources.stopwatch)
-        worlds = [new_world(own[0].task, _with_rates([each.task.arm for each in own])) for own in clocks]
-        for own, world, lanes in zip(clocks, worlds, buffer.lanes, strict=True):
-            for each, lane in zip(own, lanes, strict=True):
-                each.begin(world, lane)
+        specifications = [
+            (members[0].task.arm, members[0].task.seed, [member.record.observed for member in members])
+            for members in clocks
+        ]
+        buffer = SharedBuffer(specifications, resources.stopwatch)
+        worlds = [
+            new_world(members[0].task, _with_rates([member.task.arm for member in members])) for members in clocks
+        ]
+        for members, world, lanes in zip(clocks, worlds, buffer.lanes, strict=True):
+            for member, lane in zip(members, lanes, strict=True):
+                member.begin(world, lane)
     ahead = [world.windows(*window_size(len(world.workers), row_bytes)) for world in worlds]
-    while going := [clock for clock, own in enumerate(clocks) if not all(each.outcome for each in own)]:
+    while active := [clock for clock, members in enumerate(clocks) if not all(member.outcome for member in members)]:
         with buffer.tuned(), _threads(task, resources.threads):
             with watch.share("events"):
-                windows = {clock: window for clock in going if (window := next(ahead[clock], None)) is not None}
+                windows = {clock: window for clock in active if (window := next(ahead[clock], None)) is not None}
             with watch.share("combining"):
                 buffer.run((clock, window, rows_in_use(worlds[clock])) for clock, window in windows.items())
         with watch.share("writing"):
-            for clock, own in enumerate(clocks):
-                for each in own:
+            for clock, members in enumerate(clocks):
+                for member in members:
                     if clock in windows:
-                        each.after(windows[clock], worlds[clock])
-                    elif not each.outcome:
-                        each.end({"status": "complete"})
-                    each.save_if_due()
+                        member.after(windows[clock], worlds[clock])
+                    elif not member.outcome:
+                        member.end({"status": "complete"})
+                    member.save_if_due()
 
 
 def _with_rates(arms: list[Arm]) -> Arm:
-    """Return the first arm with the learning rates of all."""
+    """Return a copy of the first arm that has one learning rate per lane."""
     first, rates = arms[0], tuple([arm.optimizer.learning_rate for arm in arms if arm.optimizer])
     if first.optimizer is None or len(set(rates)) == 1:
         return first
@@ -252,7 +257,7 @@ def _diverged(task: Task, error: Diverged) -> dict[str, Any]:
 
 
 def _threads(task: Task, threads: int | None) -> AbstractContextManager[None]:
-    """Set torch's threads. A single worker has one, because rounding would depend on how convolutions are divided."""
+    """Set torch's thread count. A single worker gets one: rounding depends on how threads split a convolution."""
     count = 1 if task.arm.workers == 1 else threads
     if not task.with_gradients or count is None:
         return nullcontext()
@@ -262,7 +267,7 @@ def _threads(task: Task, threads: int | None) -> AbstractContextManager[None]:
 
 
 def add_totals(world: World, entry: dict[str, Any]) -> None:
-    """Add what the clock knows at the end to the manifest's `entry`."""
+    """Add the final statistics of the timing plane to the manifest's `entry`."""
     entry["staleness_steps"], entry["staleness_s"] = world.staleness()
     entry["messages_lost"] = world.network.messages_lost
     steps = world.gradient_steps

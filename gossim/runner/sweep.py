@@ -1,4 +1,4 @@
-"""Run the points of a sweep that are not done yet, on all cores."""
+"""Run the unfinished points of a sweep, in parallel."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from .progress import NoProgress, NoSweepProgress, SweepProgress
 from .scheduler import AnyCluster, check_backend, collect, open_backend
 from .sweep_directory import SweepDirectory
 from .task import Identity, Resources
-from .task_store import WRITING, TaskStore, check_arms
+from .task_store import WRITE_PAUSE_FACTOR, TaskStore, check_arms
 
 
 @one_call()
@@ -43,46 +43,48 @@ def sweep(
     part: tuple[int, int] | None = None,
     cluster: AnyCluster = None,
 ) -> SweepResults:
-    """Run a scenario at every point of its `sweep:`, or of the grid `over`.
+    """Run a scenario at every point of a sweep.
 
-    Points that are already done in `out` are not run again, unless a file that the scenario names, one of your modules
-    or a version has changed. After Ctrl-C, finished points are kept.
+    Points that have already finished in `out` are not run again, unless a file that the scenario names, a custom module
+    or a package version has changed. After Ctrl-C, finished points are kept.
 
     Args:
-        scenario: A sweep, a scenario, or the path of a file.
-        over: The values to try for each dotted key, instead of the scenario's `sweep:`.
-        out: The sweep directory. If None, nothing is kept.
-        jobs: The number of processes; by default one per core.
+        scenario: A `Sweep`, or anything that `gossim.run` accepts as a scenario.
+        over: The values to try for each dotted key. Replaces the scenario's `sweep:`.
+        out: The sweep directory to write. If None, nothing is kept.
+        jobs: The number of processes. None means one per core or, on a GPU, one per visible GPU (one for a short
+            sweep). With several processes, a script must call gossim under `if __name__ == "__main__":`.
         force: Whether to run all points again.
-        progress: Called during the sweep.
-        limits: Whether to refuse points that need more memory than this machine has, or more than some 10¹⁰ events.
-        part: `(i, n)` runs part i of n of the points, numbered from 1, without figures. `gossim.runner.merge` joins the
-            parts.
-        cluster: `auto`, the address of a Ray cluster, or your own `Cluster`, instead of processes here.
+        progress: An object with the methods of `gossim.runner.progress.SweepProgress`, called during the sweep.
+        limits: Whether to reject points that need more memory than this machine has, or more than about 10¹⁰ events.
+        part: `(i, n)` runs only part i of n of the points, counting from 1, and draws no figures. `gossim merge`
+            combines the parts.
+        cluster: Where to run instead of on local processes: `auto`, the address of a Ray cluster, or a custom
+            `Cluster`.
 
     Returns:
-        The table, and in `errors` the error of each failed point by its `name`.
+        The `table`, with one row per point, arm and seed, and in `errors` the error of each failed point by its `name`.
 
     Raises:
-        ScenarioError: If a point is not a valid scenario. Nothing has run then.
-        InputError: If `out` or an option cannot be used. Nothing has run then.
+        ScenarioError: If a point is not a valid scenario. Nothing runs in that case.
+        InputError: If `out` or an option cannot be used. Nothing runs in that case.
         RunError: If the figures cannot be written. The table is complete.
     """
-    described = scenario if isinstance(scenario, Sweep) else _sweep_of(scenario, over)
+    definition = scenario if isinstance(scenario, Sweep) else _sweep_of(scenario, over)
     check_backend(cluster, jobs)
-    points = _points(described, part, limits)
+    points = _points(definition, part, limits)
     count = 1 if cluster else _start_jobs(points, jobs)
     on_gpu = any(likely_device(point.scenario) == "cuda" for point in points)
     with nullcontext(out) if out is not None else TemporaryDirectory(prefix="gossim-") as folder:
         directory = SweepDirectory(Path(folder))
-        with open_backend(cluster, count, on_gpu) as backend, directory.begin(described):
-            table = _Table(described, directory, progress or NoSweepProgress())
+        with open_backend(cluster, count, on_gpu) as backend, directory.begin(definition):
+            table = _Table(definition, directory, progress or NoSweepProgress())
             todo = table.begin(points, force)
             try:
                 collect(table.stores(todo, force, limits, cluster is not None), backend, NoProgress(), table.add)
             finally:
                 with signals_deferred():
-                    results = directory.write(described)
+                    results = directory.write(definition)
             if out is not None and part is None:
                 directory.draw(results)
     return results
@@ -93,15 +95,15 @@ def _sweep_of(scenario: Scenario | Mapping[str, Any] | str | Path, over: Mapping
         data, source = read_scenario(scenario), str(scenario)
     else:
         data, source = scenario.written() if isinstance(scenario, Scenario) else dict(scenario), "scenario"
-    described = Sweep.parse(data if over is None else {**data, "sweep": dict(over)}, source)
-    log_warnings(described.warnings)
-    return described
+    definition = Sweep.parse(data if over is None else {**data, "sweep": dict(over)}, source)
+    log_warnings(definition.warnings)
+    return definition
 
 
-def _points(described: Sweep, part: tuple[int, int] | None, limits: bool) -> Sequence[Point]:
-    if part is not None and not (all(type(each) is int for each in part) and 1 <= part[0] <= part[1]):
-        raise InputError(f"part = {part}: must be two whole numbers (i, n) with 1 <= i <= n")
-    points = described.points if part is None else described.part(*part)
+def _points(definition: Sweep, part: tuple[int, int] | None, limits: bool) -> Sequence[Point]:
+    if part is not None and not (all(type(number) is int for number in part) and 1 <= part[0] <= part[1]):
+        raise InputError(f"part = {part}: must be two integers (i, n) with 1 <= i <= n")
+    points = definition.points if part is None else definition.part(*part)
     if limits:
         require_feasible_points(points)
     return points
@@ -127,11 +129,11 @@ def _start_jobs(points: Sequence[Point], jobs: int | None) -> int:
 
 
 class _Table:
-    """The table of a sweep as it grows. It is written again and again, in at most a tenth of the time."""
+    """The growing table of a sweep. It is rewritten as points finish, using at most a tenth of the wall time."""
 
     def __init__(self, sweep: Sweep, directory: SweepDirectory, progress: SweepProgress):
         self.sweep, self.directory, self.progress = sweep, directory, progress
-        self.under_way: dict[TaskStore, Point] = {}
+        self.running: dict[TaskStore, Point] = {}
         self.due_s = 0.0
 
     def begin(self, points: Sequence[Point], force: bool) -> list[Point]:
@@ -147,7 +149,7 @@ class _Table:
         return todo
 
     def stores(self, points: Sequence[Point], force: bool, limits: bool, remote: bool) -> Iterator[TaskStore]:
-        """Yield the store of each point that can start. What was in its folder is deleted, unless that can continue."""
+        """Yield the store of each point that can start. Its folder is cleared unless the run in it can resume."""
         for point in points:
             folder, scenario = self.directory.run_directory(point), point.scenario.trusted()
             resumes = False
@@ -165,11 +167,11 @@ class _Table:
             if not store.resumes:
                 shutil.rmtree(folder.path, ignore_errors=True)
                 folder.path.mkdir(exist_ok=True)
-            self.under_way[store] = point
+            self.running[store] = point
             yield store
 
     def add(self, store: TaskStore) -> None:
-        self._ended(self.under_way.pop(store), store, store.error)
+        self._ended(self.running.pop(store), store, store.error)
 
     def _ended(self, point: Point, store: TaskStore | None, raised: BaseException | None) -> None:
         error = (
@@ -179,4 +181,4 @@ class _Table:
         self.progress.point(point, error)
         if (begun_s := time.monotonic()) >= self.due_s:
             self.directory.write(self.sweep)
-            self.due_s = time.monotonic() + WRITING * (time.monotonic() - begun_s)
+            self.due_s = time.monotonic() + WRITE_PAUSE_FACTOR * (time.monotonic() - begun_s)

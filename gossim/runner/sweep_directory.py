@@ -33,7 +33,7 @@ from .manifest import stale_weights
 from .task import package_versions, versions, warn_of_another_gossim
 
 ENDED = ("complete", "failed")
-"""The status of a finished run in its manifest."""
+"""The values of `status` in the manifest of a finished run."""
 
 
 class SweepDirectory:
@@ -41,21 +41,21 @@ class SweepDirectory:
 
     def __init__(self, path: Path):
         self.path = path
-        self._folders: dict[str, str] = {}  # of points whose folder has another name
+        self._folders: dict[str, str] = {}  # for points stored under an earlier name
         self._rows: dict[str, list[dict[str, Any]]] = {}
         self._errors: dict[str, str] = {}
 
     def begin(self, sweep: Sweep) -> AbstractContextManager[Any]:
         """Prepare the directory, and reserve it for this process until the returned object is closed.
 
-        If there is another sweep, its finished points are used and its figures deleted. Raises InputError, also if a
-        sweep is running here.
+        If it holds an earlier sweep, the finished points are reused and the figures deleted. Raises InputError if the
+        directory cannot be used, or if a sweep is running in it.
         """
         require_writable(self.path)
         try:
-            left = {draft.name for draft in drafts(self.path)} if self.path.is_dir() else set()
-            there = {file.name for file in self.path.iterdir()} if self.path.is_dir() else set()
-            if there - {LOCK} - left and "sweep.yaml" not in there:
+            temporary = {temporary_file.name for temporary_file in drafts(self.path)} if self.path.is_dir() else set()
+            names = {file.name for file in self.path.iterdir()} if self.path.is_dir() else set()
+            if names - {LOCK} - temporary and "sweep.yaml" not in names:
                 raise InputError(f"{self.path}: holds other files and no sweep; choose another directory with --out")
             points = self.path / "points"
             self._find(sweep)
@@ -63,16 +63,16 @@ class SweepDirectory:
             self.path.mkdir(parents=True, exist_ok=True)
             held = FileLock(self.path / LOCK).acquire(timeout=0)
             for folder in (self.path, self.figures):
-                for draft in drafts(folder) if folder.is_dir() else ():
-                    draft.unlink()
+                for temporary_file in drafts(folder) if folder.is_dir() else ():
+                    temporary_file.unlink()
             for figure in [*self.figures.glob("*.png"), *self.figures.glob("*.svg")]:
                 figure.unlink()
             write_text(self.path / "sweep.yaml", yaml12.write(dict(sweep.data)))
             if sweep.tasks:
                 write_text(self.path / "tasks.json", json.dumps(sweep.tasks))
-            points.mkdir(exist_ok=True)  # after the file by which a sweep is known
+            points.mkdir(exist_ok=True)  # after sweep.yaml, which marks the directory as a sweep
         except Timeout:
-            rule = "a sweep is under way here; wait for its end or choose another directory with --out"
+            rule = "a sweep is running here; wait until it finishes or choose another directory with --out"
             raise InputError(f"{self.path}: {rule}") from None
         except OSError as error:
             raise InputError(f"{self.path}: cannot be used: {error.strerror}") from None
@@ -80,7 +80,7 @@ class SweepDirectory:
 
     @one_call()
     def sweep(self) -> Sweep:
-        """Read the sweep in the directory. `tasks.json` stands in for data that may not be opened.
+        """Read the sweep in the directory. `tasks.json` replaces data sets that must not be opened.
 
         Raises:
             InputError: If the directory holds no sweep.
@@ -92,22 +92,24 @@ class SweepDirectory:
             try:
                 found_tasks().update(TypeAdapter(dict[str, Tasks]).validate_json(tasks.read_bytes()))
             except (OSError, ValueError):
-                raise InputError(f"{tasks}: cannot be read; the same `gossim sweep` writes it again") from None
+                raise InputError(f"{tasks}: cannot be read; repeat the `gossim sweep` command to rewrite it") from None
         sweep = Sweep.load(path)
         self._find(sweep)
         return sweep
 
     def _find(self, sweep: Sweep) -> None:
-        """Find the folders of points to which an earlier version of gossim gave another name.
+        """Find the folders of points that an earlier version of gossim named differently.
 
-        A name depends on every key of the resolved scenario, and a later version has more keys. So the scenario in the
-        folder, resolved again, says which point it is.
+        A name depends on every key of the resolved scenario, and a later version has more keys. The scenario in such a
+        folder is therefore resolved again to identify its point.
         """
         points, names = self.path / "points", {point.name for point in sweep.points}
         with path_errors(points):
-            there = {path.name for path in points.iterdir()} if points.is_dir() and not points.is_symlink() else set()
-        missing = names - there
-        for name in sorted(there - names) if missing else ():
+            existing = (
+                {path.name for path in points.iterdir()} if points.is_dir() and not points.is_symlink() else set()
+            )
+        missing = names - existing
+        for name in sorted(existing - names) if missing else ():
             with suppress(InputError), trusting(Trust(imports=False, files=False)):
                 present = Point({}, load(RunDirectory(points / name).own("scenario.yaml"))).name
                 if present in missing:
@@ -121,7 +123,7 @@ class SweepDirectory:
         return RunDirectory(self.path / "points" / self._folders.get(point.name, point.name), lasting=False)
 
     def ended(self, point: Point) -> dict[str, Any] | None:
-        """Return the manifest of a point, or None if it has not ended."""
+        """Return the manifest of a point, or None if it has not finished."""
         directory, tasks = self.run_directory(point), len(point.scenario.arms) * point.scenario.repeats
         with suppress(InputError):
             manifest = directory.manifest()
@@ -134,8 +136,8 @@ class SweepDirectory:
         manifest = self.ended(point)
         if manifest is None or {entry["status"] for entry in manifest["runs"]} - {"complete", "diverged"}:
             return False
-        depended = manifest.get("inputs"), package_versions(manifest.get("versions") or {})
-        if depended != (inputs(point.scenario), package_versions(versions())):
+        dependencies = manifest.get("inputs"), package_versions(manifest.get("versions") or {})
+        if dependencies != (inputs(point.scenario), package_versions(versions())):
             return False
         if stale_weights(self.path, manifest, point.scenario):
             return False
@@ -143,7 +145,7 @@ class SweepDirectory:
         return True
 
     def add(self, point: Point, results: RunData | None, error: str | None = None) -> None:
-        """Keep the rows of a point for the table. Without `results` it could not start, and all rows are `failed`."""
+        """Add a point's rows to the table. If it could not start, `results` is None and all its rows are `failed`."""
         tasks = [(arm, seed) for arm in point.scenario.arms for seed in point.scenario.seeds]
         rows = pd.DataFrame(tasks, columns=["arm", "seed"])
         if results is None:
@@ -158,8 +160,8 @@ class SweepDirectory:
     def write(self, sweep: Sweep) -> SweepResults:
         """Write the table of the points that were added, in the sweep's order."""
         table = sweep_table(sweep, self._rows)
-        with atomic_path(self.path / "sweep.parquet") as draft:
-            table.to_parquet(draft, engine="pyarrow", index=False)
+        with atomic_path(self.path / "sweep.parquet") as temporary_file:
+            table.to_parquet(temporary_file, engine="pyarrow", index=False)
         return SweepResults(sweep, table, self._errors)
 
     def draw(self, results: SweepResults) -> None:
@@ -173,9 +175,9 @@ class SweepDirectory:
 
 
 def sweep_table(sweep: Sweep, rows: dict[str, list[dict[str, Any]]]) -> pd.DataFrame:
-    """Return the table of a sweep, from the rows of its points by their names."""
+    """Return the table of a sweep, given the rows of each point by its name."""
     cells = zip(*(sweep.cells(key) for key in sweep.keys), strict=True)
-    values = [dict(zip(sweep.keys, each, strict=True)) for each in cells]
+    values = [dict(zip(sweep.keys, row, strict=True)) for row in cells]
     table = pd.DataFrame(
         [{**at, **row} for at, point in zip(values, sweep.points, strict=True) for row in rows.get(point.name, ())],
         columns=[*sweep.keys, "arm", "seed", "status", *_measures(sweep)],
@@ -191,12 +193,12 @@ def _measures(sweep: Sweep) -> list[str]:
 
 
 def points_together(directory: Path) -> tuple[RunData, list[str]]:
-    """Return all points of the sweep in `directory` that recorded anything, as one run, and why others are missing.
+    """Combine the recorded points of the sweep in `directory` into one run. Also returns why others are missing.
 
     Its arms have names such as `gosgd_push (workers=4)`. This imports and opens nothing that the scenarios name.
 
     Raises:
-        InputError: If it is not a sweep, or has no such point.
+        InputError: If it is not a sweep, or no point has recorded anything.
     """
     store = SweepDirectory(directory)
     with trusting(Trust(imports=False, files=False)):
@@ -212,20 +214,25 @@ def points_together(directory: Path) -> tuple[RunData, list[str]]:
     return combine_runs(runs), missing
 
 
-def require_same_inputs(found: Iterable[tuple[SweepDirectory, dict[str, Any]]]) -> None:
+def require_same_inputs(located: Iterable[tuple[SweepDirectory, dict[str, Any]]]) -> None:
     """Raise InputError unless all points ran with the same packages, file contents and initial weights."""
     seen: dict[tuple[str, str], tuple[str, Path]] = {}
     weights: dict[str, str] = {}
-    for store, manifest in found:
+    for store, manifest in located:
         warn_of_another_gossim(store.path, manifest)
-        stated = {"versions": package_versions(manifest.get("versions") or {}), "inputs": manifest.get("inputs") or {}}
-        for what, values in stated.items():
+        recorded = {
+            "versions": package_versions(manifest.get("versions") or {}),
+            "inputs": manifest.get("inputs") or {},
+        }
+        for what, values in recorded.items():
             for name, value in values.items():
                 before, where = seen.setdefault((what, name), (value, store.path))
                 if before != value:
-                    told = f"{name} {value}" if what == "versions" else f"another content of {name}"
-                    other = f"{before}" if what == "versions" else "the first"
-                    raise InputError(f"{store.path}: ran with {told}, and {where} with {other}: run one of them again")
+                    difference = f"{name} {value}" if what == "versions" else f"a different version of {name}"
+                    other = f"{before}" if what == "versions" else "the original"
+                    raise InputError(
+                        f"{store.path}: ran with {difference}, and {where} with {other}: run one of them again"
+                    )
         if changes := changed_weights(weights, stored := manifest.get("initial_weights") or {}):
             raise InputError(f"{store.path}: {changes[0]} between points of the sweep: run the outdated part again")
         weights |= stored

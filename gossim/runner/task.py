@@ -1,4 +1,4 @@
-"""A task, which is an arm with a seed, and what decides its numbers."""
+"""Tasks (one arm with one seed), and the identity that determines their results."""
 
 from __future__ import annotations
 
@@ -37,19 +37,25 @@ REAL = "real"
 PACKAGES = ("torch", "numpy", "scipy", "simpy", "pandas", "pyarrow", "scikit-learn", "pydantic")
 """The packages, besides gossim, whose version can change a number in the tables."""
 
-MANY = 5
-"""The most changes that are listed individually."""
+MAX_LISTED_CHANGES = 5
+"""The maximum number of changes that are listed individually."""
 
 
 class Identity(NamedTuple):
     """Two runs with the same identity have the same tables.
 
-    `scenario` is the resolved scenario, `inputs` has the digests of the files that it names, and `versions` those of
-    the packages. `with_gradients` says whether gradients are computed, and `executor` names their executor. The kind of
-    `device` is None until it is known. The number of processes and of checkpoints does not matter.
+    The number of processes and the checkpoint interval are not part of it, because they do not affect the tables.
 
-    `weights` has the fingerprints of user-defined models for the first seed, which other machines of a run verify.
-    The manifest has those of all seeds.
+    Attributes:
+        scenario: The resolved scenario.
+        inputs: The digests of the files and code that the scenario names.
+        versions: The versions of Python, gossim and `PACKAGES`.
+        with_gradients: Whether gradients are computed.
+        executor: The name of the executor that computes them, `batched` or `reference`.
+        device: The device type; None until it is known, and `none` without gradients.
+        weights: The fingerprints of custom models' initial weights for the first seed, which the other machines of a
+            run verify. The manifest has those of all seeds.
+        real: Whether the workers are real processes instead of being simulated.
     """
 
     scenario: Mapping[str, Any]
@@ -89,31 +95,31 @@ class Identity(NamedTuple):
         return REAL if self.real else self.executor
 
     def digest(self) -> str:
-        """Return a text that differs for every other identity, apart from its `weights`.
+        """Return a hash of all fields except `weights`.
 
-        The files of unfinished runs state it, so it must stay the same in every later version: see `stored_digest`.
+        The files of unfinished runs contain it, so it must stay the same in every later version: see `stored_digest`.
         """
         fields = self.scenario, self.inputs, self.versions, self.with_gradients, self.stored_executor, self.device
         return hashlib.sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()
 
     def changes(self, before: Identity) -> list[str]:
         """Describe the differences from an earlier identity, key by key. The version of gossim does not count."""
-        found = [*_differences(before.scenario, self.scenario)]
+        changes = [*_differences(before.scenario, self.scenario)]
         if before.with_gradients != self.with_gradients:
-            found.append(f"there are {'gradients' if self.with_gradients else 'no gradients'} now")
+            changes.append(f"gradients are now {'enabled' if self.with_gradients else 'disabled'}")
         if before.stored_executor != self.stored_executor:
-            found.append(f"executor was {before.stored_executor} and is {self.stored_executor}")
-        found += _changed_inputs(before.inputs, self.inputs)
-        found += changed_weights(before.weights or {}, self.weights or {})
+            changes.append(f"executor was {before.stored_executor} and is {self.stored_executor}")
+        changes += _changed_inputs(before.inputs, self.inputs)
+        changes += changed_weights(before.weights or {}, self.weights or {})
         packages = package_versions(before.versions), package_versions(self.versions)
-        found += [f"version of {change}" for change in _differences(*packages)]
+        changes += [f"version of {change}" for change in _differences(*packages)]
         if before.with_gradients and self.with_gradients and self.device not in (None, before.device):
-            found.append(f"device was {before.device} and is {self.device}")
-        return found
+            changes.append(f"device was {before.device} and is {self.device}")
+        return changes
 
 
 class Task(NamedTuple):
-    """The arm `name` of a scenario, with a seed. Its numbers depend on nothing but these and the `identity`."""
+    """The arm `name` of a scenario, with a seed. Its results depend only on these and the `identity`."""
 
     scenario: Scenario
     identity: Identity
@@ -131,7 +137,7 @@ class Task(NamedTuple):
 
     @property
     def with_gradients(self) -> bool:
-        """Whether it has gradients. Otherwise only the clock runs."""
+        """Whether it computes gradients. Otherwise it is a timing-only simulation."""
         return self.identity.with_gradients and self.arm.problem is not None
 
     @property
@@ -143,13 +149,13 @@ class Task(NamedTuple):
 
 
 class Resources(NamedTuple):
-    """What a task may use. None of it changes a number.
+    """The resources available to a task. None of them affects its results.
 
     Attributes:
         parts: The folder for its checkpoints and long tables.
         checkpoint_every_s: The wall time between two checkpoints.
         stopwatch: Measures where the wall time goes.
-        threads: The number of torch's threads; None leaves it alone.
+        threads: The number of torch's threads; None leaves it unchanged.
         exchange: The connection with other processes, if they run the task together with this one.
     """
 
@@ -163,8 +169,8 @@ class Resources(NamedTuple):
 class Outcome(NamedTuple):
     """What a task has recorded, and its `entry` in the manifest.
 
-    `raised` is what cut it short, such as Ctrl-C or an exception of your own code. Without it the task has ended, even
-    if it diverged, and is never run again.
+    `raised` is the exception that stopped it early, such as Ctrl-C, `OutOfMemory` or an error in user code. If it is
+    None, the task has finished, even if it diverged, and is never run again.
     """
 
     entry: dict[str, Any]
@@ -201,33 +207,33 @@ def _versions() -> dict[str, str]:
 
 
 def versions() -> dict[str, str]:
-    """Return the installed versions of Python and of PACKAGES."""
+    """Return the installed versions of Python, gossim and `PACKAGES`."""
     return dict(_versions())
 
 
-def package_versions(stated: Mapping[str, str]) -> dict[str, str]:
-    """Return these versions without that of gossim, because every later gossim goes on with what an earlier one began.
+def package_versions(recorded: Mapping[str, str]) -> dict[str, str]:
+    """Return these versions without gossim's, because a later gossim resumes the runs of an earlier one.
 
-    The changelog says which numbers another gossim gives. Nobody says so of other packages.
+    gossim's changelog lists the results that change between its versions. Other packages offer no such guarantee.
     """
-    return {name: version for name, version in stated.items() if name != "gossim"}
+    return {name: version for name, version in recorded.items() if name != "gossim"}
 
 
 def warn_of_another_gossim(path: Path, manifest: Mapping[str, Any]) -> None:
-    """Log a warning if another version of gossim began the run in `path`. In one call it is logged once."""
-    was, own = (manifest.get("versions") or {}).get("gossim"), versions().get("gossim")
-    if was != own and ("gossim", was) not in call_cache():
-        call_cache()["gossim", was] = own
-        rule = "the changelog says which numbers have changed since, and --force computes them again"
-        log_warnings([f"{path}: was begun by gossim {was}, and this is gossim {own}: {rule}"])
+    """Log a warning if another version of gossim started the run in `path`, at most once per call."""
+    was, current = (manifest.get("versions") or {}).get("gossim"), versions().get("gossim")
+    if was != current and ("gossim", was) not in call_cache():
+        call_cache()["gossim", was] = current
+        rule = "the changelog lists the results that have changed, and --force recomputes them"
+        log_warnings([f"{path}: was begun by gossim {was}, and this is gossim {current}: {rule}"])
 
 
 def stored_digest(store: RunDirectory, manifest: Mapping[str, Any]) -> str:
-    """Return the digest that the files of the unfinished run in `store` state. Raises InputError.
+    """Return the digest contained in the files of the unfinished run in `store`. Raises InputError.
 
-    It is that of the scenario as it is written there, with the keys and defaults of the version that began the run. A
-    later version may have more keys. Whether it would compute the same is for `changes` to say: a new key has its
-    default in both scenarios, and a default that has changed is a difference.
+    It is computed from the scenario exactly as stored, with the keys and defaults of the version that started the run,
+    because a later version may have more keys. `Identity.changes` decides whether that version computes the same run: a
+    new key has its default in both scenarios, whereas a changed default counts as a difference.
     """
     with trusting(Trust(imports=False, files=False)):
         written = Identity.stored(store, manifest)._replace(scenario=read_scenario(store.own("scenario.yaml")))
@@ -236,33 +242,33 @@ def stored_digest(store: RunDirectory, manifest: Mapping[str, Any]) -> str:
 
 def _changed_inputs(before: Mapping[str, str], now: Mapping[str, str]) -> list[str]:
     """Describe the differences between two results of `inputs`."""
-    found = []
+    changes = []
     for name in sorted(name for name in {*before, *now} if before.get(name) != now.get(name)):
         both = f"{before.get(name)} {now.get(name)}"
         if EDITED in both:
-            found.append(f"the file {name} was edited after its import, so start Python again or use importlib.reload")
+            changes.append(f"the file {name} was edited after its import, so restart Python or use importlib.reload")
         elif IN_NO_FILE in both:
-            found.append(f"the code in {name} may be another, which nobody can check because it is in no file")
+            changes.append(f"the code in {name} may have changed, which cannot be checked because it is not in a file")
         else:
-            found.append(f"what {name} returns is another" if name.endswith(")") else f"the file {name} is another")
-    return found
+            changes.append(f"what {name} returns has changed" if name.endswith(")") else f"the file {name} has changed")
+    return changes
 
 
 def list_changes(changes: list[str]) -> str:
     """Return the first changes on one line, and how many more there are."""
-    more = f"; and {len(changes) - MANY} more" if len(changes) > MANY else ""
-    return "; ".join(changes[:MANY]) + more
+    more = f"; and {len(changes) - MAX_LISTED_CHANGES} more" if len(changes) > MAX_LISTED_CHANGES else ""
+    return "; ".join(changes[:MAX_LISTED_CHANGES]) + more
 
 
 def _differences(before: Any, now: Any, path: str = "") -> Iterator[str]:
-    """Return each key below which two values differ, with both values."""
+    """Yield a description of each dotted key at which two nested values differ."""
     if isinstance(before, Mapping) and isinstance(now, Mapping):
         for key in dict.fromkeys([*before, *now]):
             inner = f"{path}.{key}" if path else str(key)
             if key not in now:
-                yield f"{inner} was {short(before[key])} and is gone"
+                yield f"{inner} was {short(before[key])} and has been removed"
             elif key not in before:
-                yield f"{inner} is {short(now[key])} and was not there"
+                yield f"{inner} is {short(now[key])} and was not set before"
             else:
                 yield from _differences(before[key], now[key], inner)
     elif json.dumps(before) != json.dumps(now):  # .nan equals itself

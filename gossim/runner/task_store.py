@@ -1,4 +1,4 @@
-"""The tasks of one run: which are still to do, what the others have recorded, and the tables that this makes."""
+"""Track the tasks of one run, and assemble the run's tables from the outcomes of the finished ones."""
 
 from __future__ import annotations
 
@@ -27,21 +27,21 @@ from .manifest import carried_over, is_finished, new_manifest, task_errors, time
 from .task import Identity, Outcome, OutOfMemory, Resources, Task, stored_digest
 
 IN_MEMORY_ROWS = 4 * PIECE_ROWS
-"""The most rows of ended tasks that stay in memory although they are also on the disk."""
+"""The maximum number of table rows of finished tasks that stay in memory although they are also on disk."""
 
-WRITING = 9
-"""After writing the tables, wait at least this many times as long before they are written again."""
+WRITE_PAUSE_FACTOR = 9
+"""The minimum pause between two writes of the tables, as a multiple of the time that the last write took."""
 
 SHORT_S = 5.0
-"""In a run of fewer seconds, the last task needs no file of its own, because the tables follow at once."""
+"""In a run shorter than this, the last task is not saved separately, because the tables are written right after."""
 
 
 class TaskStore:
     """Keeps the outcomes of a scenario's tasks, in a `directory` or in memory. Nothing is written before `begin`.
 
     Attributes:
-        resumes: Whether to continue the unfinished run in the directory, instead of replacing what is there.
-        error: What the run has ended with, unless all went well.
+        resumes: Whether to resume the unfinished run in the directory, instead of replacing it.
+        error: The exception with which the run stopped, or None if it succeeded.
     """
 
     def __init__(
@@ -57,7 +57,7 @@ class TaskStore:
         self.manifest = new_manifest(scenario, self.identity, device[1])
         self.resumes = False
         self.error: BaseException | None = None
-        self._recorded: dict[tuple[int, int], RecordedTables] = {}  # by the place of the arm, and the seed
+        self._recorded: dict[tuple[int, int], RecordedTables] = {}  # by the arm's index and the seed
         self._class_counts: dict[tuple[int, int], pd.DataFrame] = {}
         self._rows, self._due_s, self._begun_s = 0, 0.0, time.monotonic()
 
@@ -67,13 +67,13 @@ class TaskStore:
         return len(self.scenario.arms) * self.scenario.repeats - len(self._recorded)
 
     def todo(self) -> Iterator[Task]:
-        """Yield the tasks without an outcome, seed by seed, until the run has ended."""
+        """Yield the tasks without an outcome, seed by seed, until the run stops."""
         for seed, (place, name) in itertools.product(self.scenario.seeds, enumerate(self.scenario.arms)):
             if (place, seed) not in self._recorded and self.manifest["status"] == "running":
                 yield Task(self.scenario, self.identity, name, seed)
 
     def begin(self) -> None:
-        """Prepare the directory, and take over the tasks that have ended there. Raises InputError."""
+        """Prepare the directory, and load the tasks that have already finished there. Raises InputError."""
         if (directory := self.directory) is None:
             return
         before = directory.begun if self.resumes else None
@@ -89,7 +89,7 @@ class TaskStore:
             directory.go_on(self.manifest, self._pieces())
 
     def add(self, task: Task, outcome: Outcome) -> None:
-        """Keep an outcome, and save it if the task has ended. Raises RunError if that is impossible."""
+        """Keep an outcome, and save it if the task has finished. Raises RunError if it cannot be saved."""
         part, is_saved = Part(outcome.entry, outcome.recorded), False
         is_short = self.left == 1 and time.monotonic() - self._begun_s < SHORT_S
         try:
@@ -116,13 +116,13 @@ class TaskStore:
         self.manifest["runs"].append(entry)
 
     def write_if_due(self) -> None:
-        """Write the tables if they lack a task that has ended, in at most a tenth of the time."""
+        """Rewrite the tables if a finished task is missing from them, using at most a tenth of the wall time."""
         if len(self._recorded) > self.manifest["recorded"] and (begun_s := time.monotonic()) >= self._due_s:
             self._write()
-            self._due_s = time.monotonic() + WRITING * (time.monotonic() - begun_s)
+            self._due_s = time.monotonic() + WRITE_PAUSE_FACTOR * (time.monotonic() - begun_s)
 
     def end(self, raised: BaseException | None) -> None:
-        """Write the tables, and how the run ended. If they are complete, the files of the tasks are deleted."""
+        """Write the tables and the final status. If the tables are complete, delete the per-task files."""
         errors = task_errors(self.manifest)
         self.error = raised or (RunError(errors) if errors else None)
         self.manifest |= {"status": "interrupted" if self.error else "complete", "ended": timestamp()}
@@ -153,9 +153,9 @@ class TaskStore:
                 yield with_metrics(frame, metrics[name], name) if name in metrics else frame
 
         used = {"own_models": is_scored, "times": self.identity.real}
-        found = {name: pieces(name) for name in TABLES if name not in OPTIONAL or used.get(name)}
+        tables = {name: pieces(name) for name in TABLES if name not in OPTIONAL or used.get(name)}
         counts = [self._class_counts[key] for key in sorted(self._class_counts)]
-        return found | ({"class_counts": iter(counts)} if counts else {})
+        return tables | ({"class_counts": iter(counts)} if counts else {})
 
     def _write(self) -> None:
         counted = {"recorded": len(self._recorded)}
@@ -181,26 +181,26 @@ class TaskStore:
 
 
 def check_arms(scenario: Scenario, identity: Identity, limits: bool, stored: bool, remote: bool) -> tuple[str, str]:
-    """Build and try the problem of each arm, and return the kind and the name of the device. Raises InputError.
+    """Build and check each arm's problem, and return the type and name of the device. Raises InputError.
 
     Args:
-        scenario: What is to run.
-        identity: How it is to run.
-        limits: Whether to refuse models that turn out too large for this machine.
-        stored: Whether long tables go to the disk.
+        scenario: The scenario to run.
+        identity: The identity of the run.
+        limits: Whether to reject models that turn out too large for this machine.
+        stored: Whether long tables are written to disk.
         remote: Whether tasks run on a cluster. This machine then needs no GPU, even if they do.
     """
-    learning = {name: arm for name, arm in scenario.arms.items() if identity.with_gradients and arm.problem}
-    on_gpus = {name: arm for name, arm in learning.items() if remote and arm.device == "cuda"}
+    training = {name: arm for name, arm in scenario.arms.items() if identity.with_gradients and arm.problem}
+    on_gpus = {name: arm for name, arm in training.items() if remote and arm.device == "cuda"}
     for name, arm in on_gpus.items():
-        learning[name] = arm.model_copy(update={"device": "auto", "dtype": f"float{arm.number_bits}"})
-    planes, dims = Gradients(learning, identity.executor) if learning else Nothing(), {}
+        training[name] = arm.model_copy(update={"device": "auto", "dtype": f"float{arm.number_bits}"})
+    planes, dims = Gradients(training, identity.executor) if training else Nothing(), {}
     for name, arm in scenario.arms.items():
         try:
-            if name in learning:
-                planes.check(learning[name], scenario.seeds)
+            if name in training:
+                planes.check(training[name], scenario.seeds)
                 dims[name] = parameter_bytes(arm) * 8 // arm.number_bits
-            if arm.compute.time_s == "measured" and not (arm.times_of or (identity.real and name in learning)):
+            if arm.compute.time_s == "measured" and not (arm.times_of or (identity.real and name in training)):
                 raise InputError("compute.time_s = measured: needs --real with gradients, or --times-of")
             arm.work_s(0)
             arm.algorithm.check_size(arm, message_bytes(arm))
@@ -209,6 +209,6 @@ def check_arms(scenario: Scenario, identity: Identity, limits: bool, stored: boo
         except (MemoryError, RuntimeError) as error:
             cause = OutOfMemory.caused_by(error) if is_out_of_memory(error) else error_line(error)
             raise ScenarioRejected(f"arm '{name}': problem: cannot be set up: {cause}") from None
-    if limits and any(arm.problem and arm.problem.parameters() is None for arm in learning.values()):
+    if limits and any(arm.problem and arm.problem.parameters() is None for arm in training.values()):
         require_feasible(scenario, identity.with_gradients, stored, dims)
     return ("cuda", "a GPU of the cluster") if on_gpus else (planes.device, planes.device_name)

@@ -1,6 +1,4 @@
-"""Choose the best values of each arm, such as its learning rate, on separate seeds, and run them on the scenario's
-seeds.
-"""
+"""Tune each arm's hyperparameters on separate trial seeds, then run the best values on the scenario's seeds."""
 
 from __future__ import annotations
 
@@ -35,8 +33,8 @@ from .task import Identity
 
 Bars = Callable[[Scenario], AbstractContextManager[Progress]]
 
-MOST_ROUNDS = 8
-"""The most times that a grid is widened. A value beyond that is a sign of another problem."""
+MAX_ROUNDS = 8
+"""The maximum number of times that a grid is widened. An optimum beyond that suggests a different problem."""
 
 
 @dataclass(frozen=True)
@@ -47,9 +45,9 @@ class Tuned:
         results: The results of the chosen arms, on the scenario's seeds.
         trials: One row for each arm, combination of values and trial seed, with `arm`, the values by key, `seed`,
             `status`, the columns of `per_seed`, and whether it was `chosen`.
-        chosen: The chosen values of each arm that has some of the keys.
-        warnings: What to check, one sentence each.
-        criterion: What the values were chosen by, in words.
+        chosen: The chosen values by arm, for the arms that have at least one of the tuned keys.
+        warnings: Warnings about the choice, one sentence each.
+        criterion: A description of the criterion by which the values were chosen.
     """
 
     results: Results
@@ -77,98 +75,116 @@ def tune(
     figures: bool = True,
     strict: bool = True,
 ) -> Tuned:
-    """Run every arm with each combination of values on trial seeds, and each arm's best on the scenario's seeds.
+    """Find the best hyperparameters for each arm, and run the scenario with them.
 
-    Trial seeds follow the scenario's own, so no arm is judged by the runs that chose its values. Only values whose
-    trials all end count, and the best mean decides. If the metric is the time to the target, values that reach it in
-    more seeds come first. An arm without any of the keys runs once, on the scenario's seeds.
+    Every arm runs with each combination of values on trial seeds, and then with its best combination on the scenario's
+    seeds. The trial seeds come after the scenario's, so no arm is evaluated on the runs that selected its values. A
+    combination is eligible only if all its trials complete, and the best mean wins. If the metric is the time to the
+    target, combinations that reach the target with more seeds rank first. An arm that has none of the keys runs only on
+    the scenario's seeds.
 
     Args:
-        scenario: The scenario, or the path of its file.
-        over: The values of each dotted key, `{"optimizer.learning_rate": [0.1, 0.3, 1.0]}`.
-        out: The run directory. It gets the run of the chosen arms, `trials.parquet`, and the runs of the trials.
+        scenario: Anything that `gossim.run` accepts as a scenario.
+        over: The values to try for each dotted key, such as `{"optimizer.learning_rate": [0.1, 0.3, 1.0]}`.
+        out: The run directory, which receives the final run, `trials.parquet` and the trial runs. If None, nothing is
+            written.
         seeds: The number of trial seeds.
-        metric: A column of the summary; by default the time to the target if there is one, otherwise `train_loss`.
-            With validation data, it is `validation_loss`, and trials meet a target for test data on those instead.
-        widen: Whether to try values beyond the edge of the grid while the best one is at the edge.
-        force: Whether to start again, whatever run is in `out`.
-        progress: Returns, for each scenario that runs, an object that is called during its run.
-        limits: Whether to refuse a run that needs more memory than this machine has, or more than some 10¹⁰ events.
-        jobs: How many arms and seeds run at the same time, in processes.
-        quiet: Whether not to log the scenario's warnings, because they have been shown.
-        cluster: `auto` or the address of a Ray cluster on which arms and seeds run, instead of processes here.
-        figures: Whether `out` gets figures.
-        strict: Whether to raise RunError if a final run diverges or fails.
+        metric: The column of the summary to optimize. The default is the time to the target if the scenario has one,
+            otherwise `train_loss`, or `validation_loss` if there is validation data. With validation data, trials
+            evaluate a target for test data on the validation data instead.
+        widen: Whether to extend the grid as long as the best value lies at its edge.
+        force: Whether to start over, replacing any run in `out`.
+        progress: A function that takes each scenario about to run, and returns a context manager that yields its
+            `gossim.runner.progress.Progress`. By default, progress is shown on standard error unless `quiet` is set.
+        limits: Whether to reject a run that needs more memory than this machine has, or more than about 10¹⁰ events.
+        jobs: The number of processes, as in `gossim.run`.
+        quiet: Whether to suppress warnings and the default progress display.
+        cluster: Where to run instead of on local processes, as in `gossim.run`.
+        figures: Whether to write figures to `out`.
+        strict: Whether to raise RunError if a task of the final run diverges or fails.
+
+    Returns:
+        The `chosen` values, the `results` obtained with them, and all `trials`.
+
+    Raises:
+        InputError: If the scenario, `over`, `out` or an option is invalid.
+        RunError: If a run cannot finish or, with `strict`, a task of the final run diverges or fails.
     """
     base = scenario if isinstance(scenario, Scenario) else load(scenario)
     log_warnings([] if quiet else base.warnings)
     check_backend(cluster, jobs)
     search = Search(base, over, seeds, metric)
     if limits:
-        _refuse_impossible_trials(search)
-    home = usable_directory(out)
+        _require_feasible_trials(search)
+    directory = usable_directory(out)
     if progress is None and not quiet:
         console = new_console(stderr=True, force_jupyter=False, force_terminal=sys.stderr.isatty())
         progress = partial(LiveProgress, console=console)
-    with open_backend(cluster, 1, likely_device(base) == "cuda") if cluster else nullcontext() as joined:
-        running = partial(run, force=force, limits=limits, jobs=jobs, cluster=joined, figures=False, quiet=True)
-        recorded = partial(_recorded, running, progress, home, force)
-        trials, best = _tried(search, widen, lambda arms, name: recorded(search.trial(arms), name))
+    with open_backend(cluster, 1, likely_device(base) == "cuda") if cluster else nullcontext() as backend:
+        running = partial(run, force=force, limits=limits, jobs=jobs, cluster=backend, figures=False, quiet=True)
+        recorded = partial(_run_stage, running, progress, directory, force)
+        trials, best = _run_trials(search, widen, lambda arms, name: recorded(search.trial(arms), name))
         final = recorded(search.final(best), None)
-    trials["chosen"] = trials.pop("name").isin({each.name for each in best.values()})
-    if home:
-        _write(home, trials, final, figures)
+    trials["chosen"] = trials.pop("name").isin({variant.name for variant in best.values()})
+    if directory:
+        _write(directory, trials, final, figures)
     if strict and (errors := task_errors(final.manifest)):
         raise RunError(errors, final)
-    chosen = {arm: each.values for arm, each in best.items()}
+    chosen = {arm: variant.values for arm, variant in best.items()}
     warnings = search.warnings(best, trials)
     show_warnings(list(warnings), quiet)
     return Tuned(final, trials, chosen, warnings, search.criterion)
 
 
-def _write(home: RunDirectory, trials: pd.DataFrame, final: Results, figures: bool) -> None:
-    with atomic_path(home.path / "trials.parquet") as draft:
-        trials.to_parquet(draft, engine="pyarrow", index=False)
+def _write(directory: RunDirectory, trials: pd.DataFrame, final: Results, figures: bool) -> None:
+    with atomic_path(directory.path / "trials.parquet") as temporary:
+        trials.to_parquet(temporary, engine="pyarrow", index=False)
     if figures:
-        draw_run(final, home)
+        draw_run(final, directory)
 
 
-def _recorded(
+def _run_stage(
     running: Callable[..., Results],
     progress: Bars | None,
-    home: RunDirectory | None,
+    directory: RunDirectory | None,
     force: bool,
-    settings: Scenario,
+    scenario: Scenario,
     trial: str | None,
 ) -> Results:
-    """Return the results of a round of trials, or of the final run. Errors of tasks are in the manifest."""
-    folder = RunDirectory(home.path / TRIALS / trial) if home and trial else home
-    if home and folder and trial and not force and stored_state(folder, settings, Identity.of(settings)) != "finished":
-        reject_overwrite(home)  # before the trials, because their outcome might not be the run that is there
+    """Return the results of a round of trials, or of the final run. Errors of tasks are recorded in the manifest."""
+    folder = RunDirectory(directory.path / TRIALS / trial) if directory and trial else directory
+    if (
+        directory
+        and folder
+        and trial
+        and not force
+        and stored_state(folder, scenario, Identity.of(scenario)) != "finished"
+    ):
+        reject_overwrite(directory)  # now, because new trials may choose other values than the stored run has
     try:
-        with progress(settings) if progress else nullcontext() as bar:
-            return running(settings, folder and folder.path, progress=bar)
+        with progress(scenario) if progress else nullcontext() as bar:
+            return running(scenario, folder and folder.path, progress=bar)
     except RunError as error:
-        if error.results is None or not is_finished(error.results.manifest, settings):
+        if error.results is None or not is_finished(error.results.manifest, scenario):
             raise
         return error.results
 
 
-def _refuse_impossible_trials(search: Search) -> None:
+def _require_feasible_trials(search: Search) -> None:
     try:
         require_feasible(search.trial(search.first))
     except InputError as error:
         raise InputError(f"the trials, with seeds = {search.seeds}: {error}") from None
 
 
-def _tried(
-    search: Search, widen: bool, tried: Callable[[Sequence[Variant], str], Results]
+def _run_trials(
+    search: Search, widen: bool, run_round: Callable[[Sequence[Variant], str], Results]
 ) -> tuple[pd.DataFrame, dict[str, Variant]]:
     """Run all trials, and return them with the best values of each arm. Rounds of trials are numbered."""
     trials, todo, best = pd.DataFrame(), search.first, {}
-    for number in range(1 + MOST_ROUNDS * widen):
+    for number in range(1 + MAX_ROUNDS * widen):
         if todo:
-            trials = pd.concat([trials, search.rows(tried(todo, str(number + 1)))], ignore_index=True)
+            trials = pd.concat([trials, search.rows(run_round(todo, str(number + 1)))], ignore_index=True)
         best = search.best(trials)
         todo = search.beyond(best) if widen else []
         if not todo:

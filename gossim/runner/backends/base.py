@@ -1,4 +1,4 @@
-"""Where tasks run, behind the interface of `concurrent.futures`, and what another process is sent to run one."""
+"""The backend interface, based on `concurrent.futures`, and the serializable form in which tasks are sent."""
 
 from __future__ import annotations
 
@@ -21,37 +21,37 @@ from ..task import Identity, Outcome, OutOfMemory, Resources, Task, list_changes
 
 
 class Backend(Executor):
-    """Runs tasks, of which `slots` may be under way at a time. By default, `submit` takes them to another machine."""
+    """Runs up to `slots` tasks at a time. By default, `start` sends a task to another machine through `submit`."""
 
     slots = 1
     processes = 0
-    """The number of processes that take groups of tasks; 0 if it takes single ones only."""
+    """The number of processes that accept groups of tasks; 0 if the backend accepts only single tasks."""
 
     def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
-        """Begin a task. An exception in the future means that no further task can run."""
+        """Start a task. An exception in the future means that no further task can run."""
         return self.submit(simulate_remotely, Order.of(task))
 
     def start_group(
         self, jobs: Sequence[tuple[Task, Resources]], lanes: int, progress: Progress
     ) -> Future[list[Outcome | None]]:
-        """Begin tasks that are computed together; see `simulate_group`."""
+        """Start tasks that are computed together; see `simulate_group`."""
         raise NotImplementedError
 
     def poll(self) -> None:
-        """Bring futures and progress up to date."""
+        """Update the futures and the progress."""
 
     def cancel(self) -> None:
-        """End the tasks that are under way."""
+        """Stop the running tasks."""
 
 
 class ThisProcess(Backend):
-    """Runs each task here, before `start` returns."""
+    """Runs each task in this process, before `start` returns."""
 
     processes = 1
 
-    def submit(self, work: Callable[..., Any], /, *arguments: Any, **named: Any) -> Future[Any]:
+    def submit(self, work: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Future[Any]:
         future: Future[Any] = Future()
-        future.set_result(work(*arguments, **named))
+        future.set_result(work(*arguments, **keywords))
         return future
 
     def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
@@ -61,11 +61,13 @@ class ThisProcess(Backend):
     def start_group(
         self, jobs: Sequence[tuple[Task, Resources]], lanes: int, progress: Progress
     ) -> Future[list[Outcome | None]]:
-        return self.submit(simulate_group, [Job(task, own, _OfTask(task, progress)) for task, own in jobs], lanes)
+        return self.submit(
+            simulate_group, [Job(task, resources, _TaskProgress(task, progress)) for task, resources in jobs], lanes
+        )
 
 
-class _OfTask(NoProgress):
-    """The progress of one of several tasks that are under way."""
+class _TaskProgress(NoProgress):
+    """Forwards the progress of one of several concurrent tasks."""
 
     def __init__(self, task: Task, progress: Progress):
         self.task, self.progress = task, progress
@@ -76,18 +78,21 @@ class _OfTask(NoProgress):
 
 
 class Cluster(Protocol):
-    """Your own way to other machines, which run `slots` tasks at a time."""
+    """The interface of a user-defined cluster, which runs `slots` tasks at a time."""
 
     slots: int
 
     def ended(
         self, work: Callable[[Any], Any], given: Mapping[Any, Any], on_gpu: bool
     ) -> Generator[dict[Any, Any], None, None]:
-        """Call `work` with each of `given`, on a core and perhaps a GPU, and yield what has returned, by its key."""
+        """Call `work` with each value of `given`, and yield dictionaries of the finished calls' results, by key.
+
+        Each call needs one core and, if `on_gpu`, one GPU.
+        """
 
 
 class CustomCluster(Backend):
-    """Gives all tasks to your own `Cluster` at once."""
+    """Submits all tasks to a user-defined `Cluster` at once."""
 
     slots = sys.maxsize
 
@@ -106,7 +111,7 @@ class CustomCluster(Backend):
             on_gpu = any(order.identity.device == "cuda" for order in self.orders)
             self.batches = self.cluster.ended(simulate_remotely, dict(enumerate(self.orders)), on_gpu)
         if (batch := next(self.batches, None)) is None:
-            raise RunError("cluster: has ended without the results of some tasks")
+            raise RunError("cluster: finished without returning the results of some tasks")
         for number, outcome in batch.items():
             self.futures.pop(number).set_result(outcome)
         if not self.futures:
@@ -119,7 +124,7 @@ class CustomCluster(Backend):
 
 
 class Order(NamedTuple):
-    """A task as plain data, with the working directory and the path of modules of the process that sends it."""
+    """A task as plain data, with the working directory and the module search path of the sending process."""
 
     identity: Identity
     name: str
@@ -132,7 +137,7 @@ class Order(NamedTuple):
         return cls(task.identity, task.name, task.seed, os.getcwd(), [folder or os.getcwd() for folder in sys.path])
 
     def task(self) -> Task:
-        """Return the task as this process finds it, with its own files, code and versions."""
+        """Rebuild the task from this process's files, code and package versions."""
         if os.path.isdir(self.directory):
             os.chdir(self.directory)
         sys.path += [folder for folder in self.path if folder not in sys.path and os.path.exists(folder)]
@@ -141,13 +146,13 @@ class Order(NamedTuple):
         return Task(scenario, identity, self.name, self.seed)
 
     def same_task(self) -> Task:
-        """Return the task on another machine. Raises InputError if its results would be others here."""
+        """Rebuild the task on a remote machine. Raises InputError if its results would differ there."""
         task = self.task()
-        learning = {name: arm for name, arm in task.scenario.arms.items() if arm.problem}
-        device = Gradients(learning, task.identity.executor).device if task.with_gradients else None
+        training = {name: arm for name, arm in task.scenario.arms.items() if arm.problem}
+        device = Gradients(training, task.identity.executor).device if task.with_gradients else None
         changes = task.identity._replace(device=device).changes(self.identity)
-        if (own := task.identity.versions["gossim"]) != (first := self.identity.versions["gossim"]):
-            changes.append(f"version of gossim was {first} and is {own}")
+        if (local := task.identity.versions["gossim"]) != (first := self.identity.versions["gossim"]):
+            changes.append(f"version of gossim was {first} and is {local}")
         if changes:
             raise InputError(f"{platform.node()} differs from the machine of the command: {list_changes(changes)}")
         return task
@@ -155,7 +160,7 @@ class Order(NamedTuple):
 
 @one_call()
 def simulate_remotely(order: Order) -> Outcome:
-    """Run a task on a machine without the run directory. What it raises comes back as one of gossim's errors."""
+    """Run a task on a machine without the run directory. Exceptions are returned as gossim's error types."""
     try:
         outcome = simulate(order.same_task(), Resources(threads=1), NoProgress())
     except Exception as error:  # a user's module may raise anything

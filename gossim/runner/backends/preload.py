@@ -1,6 +1,4 @@
-"""The imports of every process that computes gradients. They are loaded once, in the process from which the others are
-forked.
-"""
+"""The modules needed to compute gradients. The fork server imports them once for all the processes that it forks."""
 
 # ruff: noqa: E402
 
@@ -8,7 +6,7 @@ from __future__ import annotations
 
 from ...process.gc_control import collect_seldom
 
-collect_seldom()  # before the imports, for which it counts; the others inherit it
+collect_seldom()  # first, because it speeds up the imports; forked processes inherit the setting
 
 from ...execute import batched, recorder, reference, runtime
 from ...problems import build

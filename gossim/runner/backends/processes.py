@@ -1,4 +1,4 @@
-"""Processes of this machine, which end with the process that started them."""
+"""Run tasks in a pool of local processes, which exit when their parent does."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ from ..task import Outcome, Resources, Task, list_changes
 from .base import Backend, Order
 
 FIELDS = 3
-"""The numbers that a task shares: its simulated time, its steps, and the wall time before its checkpoint."""
+"""Counters per task in shared memory: its simulated time, its steps, and the wall time up to its checkpoint."""
 
-NOT_BEGUN = (-1.0, 0.0, 0.0)
+NOT_STARTED = (-1.0, 0.0, 0.0)
 
 
 class Pool(ProcessPoolExecutor):
@@ -47,25 +47,25 @@ class Pool(ProcessPoolExecutor):
         with starting_processes():
             super().__init__(jobs, context, begin_process, (path, shared, context.Value("i", 0)))
 
-    def submit(self, work: Callable[..., Any], /, *arguments: Any, **named: Any) -> Future[Any]:
+    def submit(self, work: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Future[Any]:
         try:
             with starting_processes():
-                return super().submit(work, *arguments, **named)
-        except (EOFError, ConnectionError) as error:  # a process died as it began
+                return super().submit(work, *arguments, **keywords)
+        except (EOFError, ConnectionError) as error:  # a process died during start-up
             raise BrokenProcessPool from error
 
     def cancel(self) -> None:
         with signals_deferred():  # a second Ctrl-C must not leave a process behind, because this one would wait for it
             for process in list((self._processes or {}).values()):
                 process.kill()
-            # One may have been killed in the middle of its result, for the rest of which the pool would wait forever.
+            # A process may have been killed while sending its result, and the pool would wait forever for the rest.
             if self._result_queue:
                 self._result_queue._writer.close()  # type: ignore[attr-defined]
             self.shutdown(cancel_futures=True)
 
 
 class Processes(Pool, Backend):
-    """Runs `jobs` tasks at a time. As many more wait, so that no process is idle while results are written."""
+    """Runs `jobs` tasks at a time. Another `jobs` are queued, so that no process idles while results are written."""
 
     def __init__(self, jobs: int):
         self.processes, self.slots, self.threads = jobs, 2 * jobs, max(1, cores() // jobs)
@@ -89,7 +89,7 @@ class Processes(Pool, Backend):
         free = [slot for slot in range(len(self.counters)) if slot not in self.started or self.started[slot][0].done()]
         sent = []
         for (task, resources), slot in zip(jobs, free, strict=False):
-            self.counters[slot][:] = NOT_BEGUN
+            self.counters[slot][:] = NOT_STARTED
             if self.code[0] is not task.scenario:
                 self.code = task.scenario, packed_code(task.identity.scenario)
             sent.append((Order.of(task), self.code[1], resources._replace(stopwatch=None, threads=self.threads), slot))
@@ -129,7 +129,9 @@ def _simulate(sent: tuple[Any, ...]) -> Outcome:
 
 
 def _simulate_group(lanes: int, *sent: tuple[Any, ...]) -> list[Outcome | None]:
-    return [outcome and _portable(outcome) for outcome in simulate_group([_job(*each) for each in sent], lanes)]
+    return [
+        outcome and _portable(outcome) for outcome in simulate_group([_job(*arguments) for arguments in sent], lanes)
+    ]
 
 
 def _job(order: Order, code: bytes, resources: Resources, slot: int) -> Job:
@@ -154,25 +156,26 @@ def _portable(outcome: Outcome) -> Outcome:
 
 
 def same_task_here(order: Order) -> Task:
-    """Return the task. Raises InputError if code of yours does not do here what it does in the first process."""
-    task, typed = order.task(), {"__main__": ""}  # such code has no digest, but was sent here
-    own, first = (task.identity._replace(inputs={**each.identity.inputs, **typed}) for each in (task, order))
-    if changes := own.changes(first):
+    """Rebuild the task in a child process. Raises InputError if user code behaves differently than in the parent."""
+    task, typed = order.task(), {"__main__": ""}  # code from a script or notebook has no digest, but was sent along
+    local, parent = (task.identity._replace(inputs={**side.identity.inputs, **typed}) for side in (task, order))
+    if changes := local.changes(parent):
         raise InputError(
-            f"not the same in every process: {list_changes(changes)}; each process imports your modules itself, and "
-            "not what was changed in them in Python: write that into their files or the scenario, or use jobs=1"
+            f"not the same in every process: {list_changes(changes)}; each process imports your modules from "
+            "their files, so it does not see changes made at run time: put those into the files or the scenario, "
+            "or use jobs=1"
         )
     return task
 
 
 def process_context() -> BaseContext:
-    """Return how processes start: if possible, they are forked from one that has only loaded the packages."""
+    """Return the multiprocessing context: if possible, a fork server that has only imported the packages."""
     methods = multiprocessing.get_all_start_methods()
     return multiprocessing.get_context("forkserver" if "forkserver" in methods else "spawn")
 
 
 def preload_packages(with_gradients: bool) -> None:
-    """Start the process from which others are forked. It loads the packages while this one continues."""
+    """Start the fork server, which imports the packages in the background."""
     chosen = process_context()
     if chosen.get_start_method() != "forkserver":
         return
@@ -213,7 +216,7 @@ def select_gpu() -> None:
 
 
 def _end_with_parent() -> None:
-    """End this process when its parent does: its results would be lost, and another run might start there."""
+    """Exit when the parent does: the results would be lost, and another run might start in the same directory."""
     if parent := multiprocessing.parent_process():
         parent.join()
         os._exit(1)
@@ -221,9 +224,9 @@ def _end_with_parent() -> None:
 
 @contextmanager
 def starting_processes() -> Iterator[None]:
-    """Start processes within a `with` block.
+    """Set up the environment and signals for processes started within a `with` block.
 
-    Each computes on one thread, because together they use all cores. Ctrl-C reaches only this process, which ends the
+    Each computes on one thread, because together they use all cores. Ctrl-C reaches only this process, which stops the
     others.
     """
     with signals_deferred():

@@ -1,4 +1,4 @@
-"""A Ray cluster."""
+"""Run tasks on a Ray cluster."""
 
 from __future__ import annotations
 
@@ -25,16 +25,16 @@ from ...scenario.warnings import log_warnings
 from .base import Backend
 
 RETRIES = 3
-"""How often a task is repeated if its process or machine is lost, or it is killed for its memory."""
+"""How many times a task is retried if its process or machine is lost, or if Ray kills it for lack of memory."""
 
-AHEAD = 16
-"""Tasks that are submitted for each core. Those that wait let a cluster with an autoscaler grow."""
+TASKS_PER_CORE = 16
+"""The number of tasks submitted per core. Queued tasks make an autoscaling cluster grow."""
 
-ANSWER_S = 10.0
+CONNECT_TIMEOUT_S = 10.0
 """How long to wait for an answer from an address, in seconds."""
 
 STORE_BYTES = 100_000_000
-"""Shared memory of a cluster that is started here. Results of tasks are small."""
+"""The size of the object store of a cluster that gossim starts. Task results are small."""
 
 LOOPBACK = "127.0.0.1"
 HOME = "USERPROFILE" if os.name == "nt" else "HOME"
@@ -42,10 +42,10 @@ QUIET: dict[str, Any] = {"log_to_driver": False, "logging_level": "error"}
 
 
 class RayCluster(Backend):
-    """Joins the cluster at an address. `auto` joins the one on this machine, or starts one that ends with `shutdown`.
+    """Joins the cluster at an address. `auto` joins the one on this machine, or starts one until `shutdown`.
 
     Raises:
-        InputError: If there is no such cluster, or it lacks cores, or a GPU although tasks run `on_gpu`.
+        InputError: If there is no such cluster, if it has no cores, or if it has no GPU although `on_gpu` is set.
     """
 
     def __init__(self, address: str, on_gpu: bool):
@@ -56,20 +56,20 @@ class RayCluster(Backend):
                 cleanup.callback(ray.shutdown)
                 self._cleanup = cleanup.pop_all()
         finally:
-            for number, handler in handlers.items():  # Ray replaces that of SIGTERM
+            for number, handler in handlers.items():  # Ray replaces the SIGTERM handler
                 signal.signal(number, handler)
-        has = ray.cluster_resources()
-        self.slots, self.on_gpu = AHEAD * int(has.get("CPU", 0)), on_gpu
+        resources = ray.cluster_resources()
+        self.slots, self.on_gpu = TASKS_PER_CORE * int(resources.get("CPU", 0)), on_gpu
         self.running: dict[Any, tuple[Future[Any], Callable[[], Any], int]] = {}
-        if not self.slots or (on_gpu and not has.get("GPU")):
+        if not self.slots or (on_gpu and not resources.get("GPU")):
             self.shutdown()
             no_gpu = "device = cuda: the cluster has no GPU; use --device cpu"
-            raise InputError(no_gpu if self.slots else "cluster: has no core on which anything could run")
+            raise InputError(no_gpu if self.slots else "cluster: has no CPU cores available for tasks")
 
-    def submit(self, work: Callable[..., Any], /, *arguments: Any, **named: Any) -> Future[Any]:
-        # With any retries of its own, Ray repeats without end a task that it has killed for its memory.
+    def submit(self, work: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Future[Any]:
+        # With max_retries > 0, Ray endlessly retries a task that it has killed for lack of memory.
         remote = ray.remote(work).options(num_cpus=1, num_gpus=int(self.on_gpu), max_retries=0)
-        call, future = partial(remote.remote, *arguments, **named), Future[Any]()
+        call, future = partial(remote.remote, *arguments, **keywords), Future[Any]()
         self.running[call()] = future, call, 0
         return future
 
@@ -93,7 +93,7 @@ class RayCluster(Backend):
 
 
 def _connect(cluster: str, cleanup: ExitStack) -> None:
-    """Join or start a cluster. `cleanup` gets what must be undone after Ray has shut down."""
+    """Join or start a cluster. `cleanup` collects the actions to run after Ray has shut down."""
     try:
         if cluster != "auto":
             _require_listener(cluster)
@@ -112,7 +112,7 @@ def _connect(cluster: str, cleanup: ExitStack) -> None:
 def _require_listener(address: str) -> None:
     """Raise OSError if nothing listens at HOST:PORT. Ray itself would retry for minutes."""
     host, _, port = address.rpartition(":")
-    socket.create_connection((host.strip("[]"), int(port)), ANSWER_S).close()
+    socket.create_connection((host.strip("[]"), int(port)), CONNECT_TIMEOUT_S).close()
 
 
 def _running_cluster() -> str | None:

@@ -1,4 +1,4 @@
-"""Tasks on real processes, one after the other; see `gossim.real`."""
+"""Run tasks one after the other, with one real process per worker; see `gossim.real`."""
 
 from __future__ import annotations
 
@@ -43,8 +43,8 @@ from ..task import Identity, Outcome, Resources, Task
 from .base import Order, ThisProcess
 from .processes import begin_process, preload_packages, process_context, same_task_here, starting_processes
 
-MOST_HERE = 64
-"""The most members on a machine with fewer cores. Each has two threads and three connections for every other."""
+MAX_LOCAL_MEMBERS = 64
+"""The maximum number of members on a machine with fewer cores. Each has two threads and three connections per peer."""
 
 
 class RealProcesses(ThisProcess):
@@ -67,12 +67,12 @@ class RealProcesses(ThisProcess):
         )
         if self.launched and self.launched.size != arm.processes + 1:
             raise InputError(f"--real needs {needs}; {self.launched.size} were started")
-        if not self.launched and arm.processes > max(MOST_HERE, cores()):
+        if not self.launched and arm.processes > max(MAX_LOCAL_MEMBERS, cores()):
             raise InputError(f"--real needs {needs}, too many for this machine; use torchrun or srun on several")
         if self.verifies and not with_gradients:
             raise InputError("--verify: compares parameters, and this run has no gradients")
         if any(arm.times_of for arm in scenario.arms.values()):
-            raise InputError("times_of: is for a simulation, and a real run has its own times")
+            raise InputError("times_of: applies only to simulations; a real run measures its times")
         reject_redefined_classes(scenario)
 
     def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
@@ -84,7 +84,7 @@ class RealProcesses(ThisProcess):
     ) -> None:
         problem, folder, controller = _problem(task), resources.parts.folder.parent if resources.parts else None, None
         recorder = Recorder.of(problem, record.observed, task.arm, task.seed) if problem else None
-        _rehearse(task)
+        _warm_up(task)
         with closing(Journal(folder, problem.initial() if problem else torch.zeros(1))) as journal:
             try:
                 with self._controller(task, journal) as controller:
@@ -93,7 +93,7 @@ class RealProcesses(ThisProcess):
                 raise ProcessLost(f"{task}: {error.args[0]}") from None
             finally:
                 if controller and hasattr(controller, "world"):
-                    _add_clock(controller, record, entry)
+                    _add_timing(controller, record, entry)
                     with _computing(task, journal.like.device):
                         _add_probes(controller, record, recorder)
             if self.verifies and recorder:
@@ -108,21 +108,21 @@ class RealProcesses(ThisProcess):
             else partial(on_this_machine, partial(start_member, code=packed_code(task.identity.scenario)))
         )
         with ExitStack() as ends:
-            meeting, gradient_s = ends.enter_context(members(Order.of(task), task.arm.processes, self.patience_s))
+            rendezvous, gradient_s = ends.enter_context(members(Order.of(task), task.arm.processes, self.patience_s))
             try:
-                contacts = ends.enter_context(closing(Contacts(meeting, meeting.open_store(), journal.keep)))
+                contacts = ends.enter_context(closing(Contacts(rendezvous, rendezvous.open_store(), journal.keep)))
             except (RuntimeError, OSError) as error:
                 hint = "GLOO_SOCKET_IFNAME names the interface on which they reach each other"
                 raise ProcessLost(f"the processes cannot connect: {error_line(error)}; {hint}") from None
             ends.callback(sys.setswitchinterval, sys.getswitchinterval())
             ends.callback(gc.unfreeze)
             sys.setswitchinterval(SWITCH_S)
-            gc.freeze()  # a collection of all that is imported would stop the controller for many steps
+            gc.freeze()  # garbage-collecting all imported objects would stall the controller for many steps
             yield Controller(task.arm, contacts, journal, self.verifies and task.with_gradients, gradient_s)
 
 
-def _rehearse(task: Task) -> None:
-    """Simulate the first events, so that what they import is not loaded while the clock runs."""
+def _warm_up(task: Task) -> None:
+    """Simulate the first events, so that lazy imports do not happen while time is being measured."""
     world = new_world(task, task.arm)
     with suppress(RunError):
         for _ in range(200 * task.arm.workers):
@@ -142,8 +142,8 @@ def _computing(task: Task, device: torch.device) -> Iterator[None]:
         yield
 
 
-def _add_clock(controller: Controller, record: Recording, entry: dict[str, Any]) -> None:
-    """Record what needs no parameters."""
+def _add_timing(controller: Controller, record: Recording, entry: dict[str, Any]) -> None:
+    """Record the tables and warnings that do not depend on parameter values."""
     world, warnings = controller.world, [*controller.lost.values(), *controller.unended()[:1]]
     add_totals(world, entry)
     record.end(world)
@@ -152,15 +152,16 @@ def _add_clock(controller: Controller, record: Recording, entry: dict[str, Any])
         dict(zip(names, (record.arm, record.seed, *row), strict=True)) for _, *row in controller.journal.read("time")
     )
     pieces = iter(lambda: list(islice(rows, PIECE_ROWS)), [])
-    record.ended["times"] = concat_tables("times", [table("times", []), *(table("times", each) for each in pieces)])
+    record.ended["times"] = concat_tables("times", [table("times", []), *(table("times", piece) for piece in pieces)])
     if (surplus := sum(controller.contacts.surplus_bytes)) > 0.05 * world.network.bytes_sent:
         warnings.append(
             f"about {readable_bytes(surplus)} were sent beyond the {readable_bytes(world.network.bytes_sent)} that the "
-            "tables count: real messages leave out zeros, but have all bits of every other number"
+            "tables count: real messages omit zeros, but send every other value at full precision"
         )
     if (share := controller.control_s / (len(world.workers) * world.clock.now_s or 1)) > 0.05:
         warnings.append(
-            f"workers waited {share:.0%} of the time for the controller: gradients are too short, or cores too few"
+            f"workers waited {share:.0%} of the time for the controller: "
+            "gradient steps are too short, or there are too few cores"
         )
     if controller.crowded[True] > controller.crowded[False]:
         warnings.append("snapshots were due faster than they could be sent, which slowed the run: raise probe.every_s")
@@ -173,19 +174,19 @@ def _add_probes(controller: Controller, record: Recording, recorder: Recorder | 
         record.spill()
 
 
-def start_member(order: Any, meeting: RendezvousInfo, node: int, code: bytes | None = None) -> BaseProcess:
+def start_member(order: Any, rendezvous: RendezvousInfo, node: int, code: bytes | None = None) -> BaseProcess:
     """Start the process of a node. A child of the controller also gets the `code` of your script or notebook."""
     preload_packages(with_gradients=True)
     context: Any = process_context()
-    process: BaseProcess = context.Process(target=_be_member, args=(order, meeting, node, code), daemon=True)
+    process: BaseProcess = context.Process(target=_run_member, args=(order, rendezvous, node, code), daemon=True)
     with starting_processes():
         process.start()
     return process
 
 
-def _be_member(plain: Any, meeting: RendezvousInfo, node: int, code: bytes | None) -> None:
+def _run_member(plain: Any, rendezvous: RendezvousInfo, node: int, code: bytes | None) -> None:
     begin_process(list(sys.path), None)
-    order, store = Order(Identity(*plain[0]), *plain[1:]), meeting.open_store()
+    order, store = Order(Identity(*plain[0]), *plain[1:]), rendezvous.open_store()
     torch.set_num_threads(1)
     try:
         if order.identity.device == "cuda":
@@ -199,10 +200,10 @@ def _be_member(plain: Any, meeting: RendezvousInfo, node: int, code: bytes | Non
     with repeatable(problem.device if problem else torch.device("cpu"), task.arm.dtype):
         begun_s = time.monotonic()
         if problem and node < task.arm.workers:
-            problem.gradient(problem.initial(), node, 0)  # the first one loads code
+            problem.gradient(problem.initial(), node, 0)  # warm-up: the first gradient triggers lazy imports
         say_ready(store, node, time.monotonic() - begun_s)
         try:
-            member = Member(node, task.arm.workers, problem, meeting, store)
-        except RuntimeError:  # the controller says that they cannot connect
+            member = Member(node, task.arm.workers, problem, rendezvous, store)
+        except RuntimeError:  # the controller reports the failed connection
             os._exit(1)
         member.run()

@@ -1,4 +1,4 @@
-"""The processes of torchrun, which divide the tasks of one command, or run each together. Rank 0 gets all results."""
+"""Run tasks on torchrun's ranks, which either share out the tasks or split each one. Rank 0 collects the results."""
 
 from __future__ import annotations
 
@@ -22,16 +22,16 @@ from .base import Backend, Order, ThisProcess
 from .processes import Pool, process_context
 
 PIECE_BYTES = 2**22
-"""The size of the pieces of a message. torchrun's store refuses values above 8 MiB."""
+"""The size of the chunks of a message. torchrun's store rejects values above 8 MiB."""
 
 PAUSE_S = 0.05
-"""Seconds between two looks for work."""
+"""Seconds between polls for work."""
 
 
 class Ranks(Backend):
-    """The `slots` processes of torchrun, of which this one is `rank`. They talk through torchrun's key-value store.
+    """torchrun's `slots` processes, of which this one is `rank`. They communicate through its key-value store.
 
-    Rank 0 leaves its own tasks to a child, so that it can save each result as soon as it arrives.
+    Rank 0 runs its tasks in a child process, so that it can save each result as soon as it arrives.
     """
 
     def __init__(self, store: dist.Store, rank: int, slots: int):
@@ -50,19 +50,19 @@ class Ranks(Backend):
 
     @cached_property
     def group(self) -> ProcessGroup:
-        """The connection for rows. All processes must ask for it."""
+        """The process group for exchanging rows. Creating it is a collective call, which all ranks must make."""
         with _connected():
             return ProcessGroup(self.store, self.rank, self.slots)
 
-    def submit(self, work: Callable[..., Any], /, *arguments: Any, **named: Any) -> Future[Any]:
-        """Give work to a process that has none."""
+    def submit(self, work: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Future[Any]:
+        """Assign work to an idle rank."""
         rank = max(rank for rank in range(self.slots) if rank not in self.futures or self.futures[rank].done())
         if rank:
-            self.send(f"to/{rank}", partial(work, *arguments, **named))
+            self.send(f"to/{rank}", partial(work, *arguments, **keywords))
             self.futures[rank] = Future()
         else:
             self.child = self.child or Pool(1, process_context())
-            self.futures[rank] = self.child.submit(work, *arguments, **named)
+            self.futures[rank] = self.child.submit(work, *arguments, **keywords)
         return self.futures[rank]
 
     def poll(self) -> None:
@@ -76,7 +76,7 @@ class Ranks(Backend):
         self.send("end", None)
 
     def follow(self) -> None:
-        """Do what rank 0 asks, until it shuts down. An order by itself is for all processes together."""
+        """Run the work that rank 0 sends, until it shuts down. A bare `Order` is a task split among all ranks."""
         while not self._has("end"):
             if not self._has(f"to/{self.rank}"):
                 time.sleep(PAUSE_S)
@@ -86,7 +86,7 @@ class Ranks(Backend):
                 self.send(f"from/{self.rank}", work())
 
     def send(self, key: str, message: Any) -> None:
-        """Put a message into the store: its pieces, and then their number."""
+        """Put a message into the store: its chunks, then the number of chunks."""
         content = pickle.dumps(message)
         starts = range(0, len(content), PIECE_BYTES)
         with _connected():
@@ -108,7 +108,7 @@ class Ranks(Backend):
 
 
 class Split(ThisProcess):
-    """Runs each task in all processes together: each runs the whole clock, and the gradients of its own workers."""
+    """Splits each task among all ranks: each runs the whole timing plane, but only its local workers' gradients."""
 
     processes = 0
 
@@ -119,14 +119,14 @@ class Split(ThisProcess):
         if task.with_gradients and task.arm.workers > 1:
             for rank in range(1, self.ranks.slots):
                 self.ranks.send(f"to/{rank}", Order.of(task))
-            if refusal := next(filter(None, self.ranks.group.all(None)), None):
-                raise InputError(refusal)
+            if rejection := next(filter(None, self.ranks.group.all(None)), None):
+                raise InputError(rejection)
             resources = resources._replace(threads=1, exchange=self.ranks.group)
         return super().start(task, resources, progress)
 
 
 def _take_part(order: Order, group: ProcessGroup) -> None:
-    """Run this process's part of a task, unless one of the processes refuses it. Rank 0 records and reports."""
+    """Run this process's part of a task, unless one of the processes rejects it. Rank 0 records and reports."""
     try:
         task = order.same_task()
     except Exception as error:  # a user's module may raise anything
@@ -147,7 +147,7 @@ class ProcessGroup:
 
     def __init__(self, store: dist.Store, rank: int, ranks: int):
         self.rank, self.ranks = rank, ranks
-        self._under_way: list[tuple[dist.Work, torch.Tensor]] = []
+        self._pending: list[tuple[dist.Work, torch.Tensor]] = []
         dist.init_process_group("gloo", store=dist.PrefixStore("gossim/rows", store), rank=rank, world_size=ranks)
 
     def send(self, rank: int, rows: torch.Tensor) -> None:
@@ -156,25 +156,25 @@ class ProcessGroup:
             rows = rows.cpu().contiguous()
             work = dist.isend(rows, rank)
         assert work is not None
-        self._under_way.append((work, rows))
+        self._pending.append((work, rows))
 
     def receive(self, rank: int, rows: torch.Tensor) -> None:
         """Wait for rows of another process, and write them into `rows`. They arrive in the order of sending."""
-        room = rows if rows.device.type == "cpu" else torch.empty_like(rows, device="cpu")
+        buffer = rows if rows.device.type == "cpu" else torch.empty_like(rows, device="cpu")
         with _connected():
-            dist.recv(room, rank)
-        if room is not rows:
-            rows.copy_(room)
+            dist.recv(buffer, rank)
+        if buffer is not rows:
+            rows.copy_(buffer)
 
-    def all(self, mine: Any) -> list[Any]:
+    def all(self, local: Any) -> list[Any]:
         """Exchange one object per process. Returns the objects of all processes, in the order of their ranks."""
-        given = [None] * self.ranks
+        gathered = [None] * self.ranks
         with _connected():
-            for work, _ in self._under_way:
+            for work, _ in self._pending:
                 work.wait()
-            self._under_way = []
-            dist.all_gather_object(given, mine)
-        return given
+            self._pending = []
+            dist.all_gather_object(gathered, local)
+        return gathered
 
 
 @contextmanager

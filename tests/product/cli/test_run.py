@@ -68,7 +68,7 @@ def test_a_users_model_in_the_working_directory_is_found(small: Path) -> None:
     assert gossim.Results.open(small.parent / "mine").probes["test_loss"].iloc[0] == pytest.approx(2.3, abs=0.3)
 
 
-def test_what_is_set_is_in_the_name_of_the_run_directory(small: Path) -> None:
+def test_overrides_appear_in_the_name_of_the_run_directory(small: Path) -> None:
     done = gossim_command("run", small, "--set", "seed=3", "--set", "until={time_s: 0.5}", "--quiet", cwd=small.parent)
     assert done.returncode == 0, done.stderr
     (out,) = (small.parent / "runs").iterdir()

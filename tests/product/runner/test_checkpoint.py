@@ -101,7 +101,7 @@ def test_another_process_continues_an_algorithm_that_sends_fragments(tmp_path, p
     code = "import gossim; print(gossim.run('s.yaml', 'cut', figures=False).manifest['runs'])"
     done = ran([sys.executable, "-c", code], tmp_path, ENVIRONMENT)
     assert done.returncode == 0, done.stderr
-    assert "began again" not in done.stdout + done.stderr
+    assert "restarted from the beginning" not in done.stdout + done.stderr
 
 
 def test_a_network_with_faults_and_losses_continues_from_a_checkpoint(tmp_path: Path) -> None:
@@ -122,7 +122,7 @@ def test_a_resumed_arm_does_not_repeat_gradients(tmp_path, pretend):
     assert 400 <= sum(counts) < 1.2 * 400
 
 
-def test_an_arm_begins_again_if_its_clock_does_not_repeat(tmp_path, pretend):
+def test_a_task_restarts_if_the_replay_differs_from_its_checkpoint(tmp_path, pretend):
     """Another gossim may give other events. What had ended is kept."""
 
     cut_off(asked(), tmp_path / "cut", 2.0)
@@ -130,7 +130,9 @@ def test_an_arm_begins_again_if_its_clock_does_not_repeat(tmp_path, pretend):
     (entry,) = gossim.run(asked(), out=tmp_path / "cut").manifest["runs"]
     gossim.run(asked(), out=tmp_path / "whole")
     assert table_bytes(tmp_path / "cut") == table_bytes(tmp_path / "whole")
-    assert entry["warnings"][0].startswith("began again, because the clock does not repeat the run of its checkpoint")
+    assert entry["warnings"][0].startswith(
+        "restarted from the beginning, because replaying its timing does not reproduce its checkpoint"
+    )
 
 
 @pytest.mark.sample("gone")

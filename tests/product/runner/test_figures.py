@@ -12,7 +12,7 @@ from support.scenarios import scenario
 
 
 @pytest.mark.slow
-def test_several_processes_draw_the_pixels_of_one_or_say_why_not(tmp_path):
+def test_parallel_drawing_gives_the_same_pixels_or_a_clear_error(tmp_path):
     (tmp_path / "s.yaml").write_text(scenario().to_yaml())
     gossim.run(tmp_path / "s.yaml", tmp_path / "2", figures=False)
     in_the_way = tmp_path / "2" / "figures" / "loss.png"

@@ -64,7 +64,7 @@ def test_the_hashes_include_every_kind_of_file_that_a_scenario_names(
 
 
 @pytest.mark.parametrize(("files", "sections"), FILES, ids=[next(iter(files)) for files, _ in FILES])
-def test_a_pipe_is_refused_at_once(files: dict[str, str], sections: Any, folder: Path) -> None:
+def test_a_pipe_is_rejected_at_once(files: dict[str, str], sections: Any, folder: Path) -> None:
     for name in files:
         os.mkfifo(folder / name)
     with pytest.raises(ScenarioError, match="is not a regular file"):
@@ -108,24 +108,26 @@ def test_the_hashes_include_users_modules_and_their_local_imports(folder: Path) 
     assert hashes_of(scenario(algorithm=algorithm)) == package
 
 
-def test_each_file_in_a_folder_counts_that_your_own_model_gets(folder: Path) -> None:
+def test_every_file_in_a_folder_passed_to_a_custom_model_is_hashed(folder: Path) -> None:
     digests = written(folder, {"mine.py": MODEL, "weights/first.npy": "1", "weights/deep/more.txt": "2"})
     model = {"name": "mine:net", "directory": "weights"}
     assert hashes_of(scenario(problem={"model": model, "data": DIGITS, "batch_size": 4})) == digests
 
 
-def test_code_in_no_file_never_counts_as_the_same(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_code_without_a_source_file_is_never_considered_unchanged(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     cells = ModuleType("cells")  # like those of a notebook
     cells.Mine = type("Mine", (ALGORITHMS["gosgd_push"],), {"__module__": "cells"})
     monkeypatch.setitem(sys.modules, "cells", cells)
     described = scenario(algorithm={"name": "cells:Mine", "push_probability": 0.5})
     gossim.run(described, out="run")
-    with pytest.raises(InputError, match="holds a complete run; replace it with --force.* in cells may be another"):
+    with pytest.raises(InputError, match="holds a complete run; replace it with --force.* in cells may have changed"):
         gossim.run(described, out="run")
     gossim.run(described, out="run", force=True)
 
 
-def test_an_edited_module_counts_as_another_and_as_the_new_one_once_it_is_reloaded(folder: Path) -> None:
+def test_an_edited_module_is_detected_before_and_after_reloading(folder: Path) -> None:
     was = written(folder, {"mine.py": MODEL, "layers.py": LAYERS})
     described = scenario(problem={"model": {"name": "mine:net"}, "data": DIGITS, "batch_size": 4})
     importlib.import_module("mine")

@@ -77,7 +77,7 @@ def test_jobs_in_python_give_the_same_tables_with_and_without_a_directory(tmp_pa
 
 
 @pytest.mark.system
-def test_a_process_with_another_network_is_refused(folder, pretend):
+def test_a_process_that_builds_a_different_model_is_rejected(folder, pretend):
     """As when a script sets `mine.WIDTH`, which a process that imports the file does not see."""
     written(folder, {"mine.py": OWN_WIDTH})
     mine = importlib.import_module("mine")
@@ -86,15 +86,15 @@ def test_a_process_with_another_network_is_refused(folder, pretend):
 
     mine.WIDTH = 3
     pretend.processes_are_forked(then=lambda: importlib.reload(mine))
-    with pytest.raises(InputError, match=r"what mine:net\(\) returns is another.* or use jobs=1"):
+    with pytest.raises(InputError, match=r"what mine:net\(\) returns has changed.* or use jobs=1"):
         gossim.run(described.override({"repeats": 2}), jobs=2)
-    with pytest.raises(InputError, match=r"what mine:net\(\) returns is another.* or use jobs=1"):
+    with pytest.raises(InputError, match=r"what mine:net\(\) returns has changed.* or use jobs=1"):
         gossim.sweep(described, {"workers": [1, 2]}, jobs=2)
 
 
-def test_a_number_of_jobs_that_cannot_be_is_refused() -> None:
+def test_an_invalid_number_of_jobs_is_rejected() -> None:
     for wrong in (0, 1.5, True):
-        with pytest.raises(InputError, match=f"jobs = {wrong}: must be a whole number >= 1"):
+        with pytest.raises(InputError, match=f"jobs = {wrong}: must be an integer >= 1"):
             gossim.run(scenario(), jobs=wrong)
 
 

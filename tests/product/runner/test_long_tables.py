@@ -37,7 +37,7 @@ def require_the_same(results: gossim.Results, other: gossim.Results) -> None:
 
 
 @pytest.mark.system
-def test_long_tables_stay_on_the_disk_and_hold_the_same(tmp_path: Path, pretend) -> None:
+def test_long_tables_stay_on_disk_with_the_same_content(tmp_path: Path, pretend) -> None:
     run = gossim.run(asked(), out=tmp_path / "run")
     assert is_on_the_disk(run, "workers")
     opened = Results.open(tmp_path / "run")
@@ -57,7 +57,7 @@ def test_long_tables_stay_on_the_disk_and_hold_the_same(tmp_path: Path, pretend)
 
 
 @pytest.mark.system
-def test_a_run_that_is_cut_off_ends_in_the_same_bytes(tmp_path: Path) -> None:
+def test_an_interrupted_run_resumes_to_identical_tables(tmp_path: Path) -> None:
     gossim.run(asked(), out=tmp_path / "whole")
     out, found = tmp_path / "cut", []
     for ended, time_s in ((0, 0.5), (0, 1.1), (0, 2.0), (1, 1.5)):  # ended: since it was begun again
@@ -74,7 +74,7 @@ def test_a_run_that_is_cut_off_ends_in_the_same_bytes(tmp_path: Path) -> None:
 @pytest.mark.system
 @pytest.mark.sample("under way")
 @pytest.mark.parametrize("of", ["under way", "ended"])
-def test_a_piece_that_is_gone_is_made_again(of: str, tmp_path: Path) -> None:
+def test_a_missing_piece_is_recomputed(of: str, tmp_path: Path) -> None:
     gossim.run(asked(), out=tmp_path / "whole")
     out = tmp_path / "cut"
     with pytest.raises(KeyboardInterrupt):
@@ -86,7 +86,7 @@ def test_a_piece_that_is_gone_is_made_again(of: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.system
-def test_results_are_of_the_run_that_was_opened(tmp_path: Path) -> None:
+def test_results_belong_to_the_run_that_was_opened(tmp_path: Path) -> None:
     gossim.run(asked(), out=tmp_path)
     opened, before = Results.open(tmp_path), Results.open(tmp_path).workers
     gossim.run(asked(seed=7), out=tmp_path, force=True)
@@ -95,7 +95,7 @@ def test_results_are_of_the_run_that_was_opened(tmp_path: Path) -> None:
 
 
 @pytest.mark.system
-def test_a_long_table_with_a_row_twice_is_refused(tmp_path: Path) -> None:
+def test_a_long_table_with_a_row_twice_is_rejected(tmp_path: Path) -> None:
     gossim.run(asked(), out=tmp_path)
     path = tmp_path / "workers.parquet"
     workers = pd.read_parquet(path)

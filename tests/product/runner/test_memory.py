@@ -30,7 +30,7 @@ LONG: dict[str, Any] = {
 LEARNING = {"problem": {"model": {"name": "noise", "dim": 4}}, "optimizer": {"learning_rate": 0.1}}
 
 
-def test_an_arm_without_enough_memory_fails_in_words(pretend):
+def test_a_failed_cpu_allocation_gives_a_clear_error(pretend):
     """torch's CPU allocator raises a plain RuntimeError."""
     pretend.arithmetic_is(lambda: torch.empty(2**60, dtype=torch.uint8))
     with pytest.raises(gossim.RunError, match="arm 'arm', seed 0: out of memory .*allocate"):

@@ -38,7 +38,7 @@ def test_parts_have_each_point_once() -> None:
 
 
 @pytest.mark.draws
-def test_the_merged_table_is_that_of_one_sweep_to_the_byte(swept, parts, tmp_path):
+def test_the_merged_table_is_byte_identical_to_a_single_sweep(swept, parts, tmp_path):
     whole, directory = swept
     results = merge(parts[::-1], tmp_path / "all")
     assert results.table.equals(whole.table)
@@ -62,20 +62,20 @@ def test_merged_points_are_not_run_again(parts: list[Path], tmp_path: Path) -> N
     assert watched.begun == (4, 4)
 
 
-def test_a_missing_part_is_refused_and_nothing_is_written(parts: list[Path], tmp_path: Path) -> None:
+def test_a_missing_part_is_rejected_and_nothing_is_written(parts: list[Path], tmp_path: Path) -> None:
     with pytest.raises(InputError, match=r"2 of 4 points are not done in any of these .*: workers = 2, .* and 1"):
         merge(parts[1:], tmp_path / "all")
     assert not (tmp_path / "all").exists()
 
 
-def test_parts_of_different_sweeps_are_refused(parts: list[Path], tmp_path: Path) -> None:
+def test_parts_of_different_sweeps_are_rejected(parts: list[Path], tmp_path: Path) -> None:
     with pytest.raises(InputError, match=r"holds no sweep: it has no sweep\.yaml"):
         merge([*parts, tmp_path], tmp_path / "all")
     other = shutil.copytree(parts[0], tmp_path / "other")
     data = yaml.safe_load((other / "sweep.yaml").read_text())
     (other / "sweep.yaml").write_text(yaml.safe_dump({**data, "seed": 7}))
     with pytest.raises(
-        InputError, match=rf"other: holds another sweep than {re.escape(str(parts[0]))}: .* differ in seed"
+        InputError, match=rf"other: holds a different sweep than {re.escape(str(parts[0]))}: .* differ in seed"
     ):
         merge([*parts, other], tmp_path / "all")
     with pytest.raises(InputError, match="is one of the directories to be merged"):
@@ -83,7 +83,7 @@ def test_parts_of_different_sweeps_are_refused(parts: list[Path], tmp_path: Path
 
 
 @pytest.mark.parametrize(("key", "name"), [("versions", "torch"), ("inputs", "trace.csv")])
-def test_parts_of_different_versions_or_files_are_refused(
+def test_parts_of_different_versions_or_files_are_rejected(
     parts: list[Path], tmp_path: Path, key: str, name: str
 ) -> None:
     folders = [shutil.copytree(part, tmp_path / part.name) for part in parts]
@@ -106,11 +106,11 @@ def test_links_in_a_part_are_not_followed(parts: list[Path], tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("part", ["0/3", "4/3", "3", "1/0", "a/b", "1/3/5", "-1/3", "1.5/3"])
-def test_a_part_outside_1_to_n_is_refused(part: str, tmp_path: Path) -> None:
+def test_a_part_outside_1_to_n_is_rejected(part: str, tmp_path: Path) -> None:
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(SWEPT))
     done = gossim_command("sweep", tmp_path / "s.yaml", f"--part={part}", cwd=tmp_path)
     assert done.returncode == 2
-    assert f"--part {part}: must read I/N with 1 <= I <= N" in done.stderr
+    assert f"--part {part}: must be I/N with 1 <= I <= N" in done.stderr
     assert not (tmp_path / "runs").exists()
 
 

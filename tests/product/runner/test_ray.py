@@ -70,7 +70,7 @@ def test_points_come_back_with_all_their_files(tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("own_place")
-def test_a_machine_with_another_version_or_device_is_refused(tmp_path, pretend):
+def test_a_machine_with_another_version_or_device_is_rejected(tmp_path, pretend):
     described = scenario()
 
     pretend.the_cluster_was_called_from("cuda", numpy="0.1")
@@ -89,12 +89,12 @@ def test_a_machine_with_another_version_or_device_is_refused(tmp_path, pretend):
 
 
 @pytest.mark.parametrize(("options", "expected"), [
-    (["--cluster", "auto"], "cluster = auto: needs the package 'ray', which `pip install ray` brings"),
+    (["--cluster", "auto"], "cluster = auto: needs the package 'ray'; install it with `pip install ray`"),
     (["--cluster", "nearby"], "cluster = nearby: must be auto, or HOST:PORT of a Ray cluster"),
     (["--cluster", "auto", "--jobs", "2"], "jobs = 2: not with a cluster"),
 ])  # fmt: skip
 @pytest.mark.parametrize("command", ["run", "sweep", "tune"])
-def test_unusable_cluster_options_are_refused_before_anything_runs(command, options, expected, tmp_path, pretend):
+def test_unusable_cluster_options_are_rejected_before_anything_runs(command, options, expected, tmp_path, pretend):
     pretend.no_extras_are_installed()
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(SWEPT if command == "sweep" else BASE))
     more = ["--over", "optimizer.learning_rate=0.1"] if command == "tune" else []
@@ -190,7 +190,7 @@ def test_a_killed_task_is_run_again_and_the_bytes_are_the_same(nodes: Nodes, fol
 
 
 @pytest.mark.slow
-def test_a_sweep_on_a_cluster_is_that_of_one_machine(nodes: Nodes, tmp_path: Path) -> None:
+def test_a_sweep_on_a_cluster_equals_a_local_sweep(nodes: Nodes, tmp_path: Path) -> None:
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(SWEPT))
     gossim.sweep(tmp_path / "s.yaml", out=tmp_path / "one", jobs=1)
     command = [*GOSSIM, "sweep", "s.yaml", "--out", "two", "--cluster", nodes.address, "--quiet"]
@@ -216,7 +216,7 @@ def test_the_task_of_a_lost_node_runs_on_another(nodes: Nodes, folder: Path) -> 
 
 
 @pytest.mark.slow
-def test_ctrl_c_ends_the_tasks_and_the_run_goes_on_without_a_cluster(nodes: Nodes, folder: Path) -> None:
+def test_ctrl_c_stops_the_tasks_and_the_run_resumes_without_a_cluster(nodes: Nodes, folder: Path) -> None:
     (folder / "what").write_text("wait")
     command = [*GOSSIM, "run", "s.yaml", "--out", "two"]
     with started([*command, "--cluster", nodes.address], folder, DRIVER) as process:
@@ -237,7 +237,7 @@ def test_ctrl_c_ends_the_tasks_and_the_run_goes_on_without_a_cluster(nodes: Node
 
 
 @pytest.mark.slow
-def test_an_address_where_nothing_answers_is_refused(tmp_path: Path) -> None:
+def test_an_address_where_nothing_answers_is_rejected(tmp_path: Path) -> None:
     pytest.importorskip("ray")
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(BASE))
     done = gossim_command("run", "s.yaml", "--cluster", "127.0.0.1:1", cwd=tmp_path)

@@ -42,7 +42,7 @@ def cut_off(tmp_path: Path) -> Path:
     return tmp_path / "run"
 
 
-def test_an_unfinished_run_goes_on_to_the_same_bytes(cut_off: Path, whole: dict[str, bytes]) -> None:
+def test_an_unfinished_run_resumes_to_identical_tables(cut_off: Path, whole: dict[str, bytes]) -> None:
     again = Stopped(NEVER)
     results = gossim.run(asked(), out=cut_off, progress=again)
     assert again.before == [("allreduce", 0), ("dpsgd", 0)]
@@ -118,7 +118,7 @@ def test_a_diverged_run_is_not_run_again(tmp_path: Path) -> None:
         ({"workers": 3, "seed": 2, "repeats": 1}, "seed was 0 and is 2; repeats was 2 and is 1; "),
     ],
 )
-def test_an_edited_scenario_is_refused_with_its_keys(change: dict[str, Any], expected: str, cut_off: Path) -> None:
+def test_an_edited_scenario_is_rejected_with_its_keys(change: dict[str, Any], expected: str, cut_off: Path) -> None:
     before = table_bytes(cut_off)
     with pytest.raises(InputError, match=r"holds an unfinished run; replace it with --force") as refused:
         gossim.run(asked(**change), out=cut_off)
@@ -128,7 +128,7 @@ def test_an_edited_scenario_is_refused_with_its_keys(change: dict[str, Any], exp
     assert Results.open(cut_off).scenario == asked(**change)
 
 
-def test_gradients_and_executor_are_part_of_a_run(cut_off: Path) -> None:
+def test_gradients_and_executor_are_part_of_the_identity(cut_off: Path) -> None:
     for options, expected in (
         ({"gradients": False}, "there are no gradients now"),
         ({"executor": "reference"}, "executor was batched and is reference"),
@@ -145,7 +145,7 @@ def test_a_file_or_a_version_that_has_changed_is_named(folder, pretend):
     described = asked(workers=2, network=network)
     gossim.run(described, out="run")
     written(folder, {"latency.csv": "0,0.002\n0.002,0\n"})
-    with pytest.raises(InputError, match="holds a complete run.* the file latency.csv is another"):
+    with pytest.raises(InputError, match="holds a complete run.* the file latency.csv has changed"):
         gossim.run(described, out="run")
     written(folder, {"latency.csv": "0,0.001\n0.001,0\n"})
     gossim.run(described, out="run")
@@ -155,7 +155,7 @@ def test_a_file_or_a_version_that_has_changed_is_named(folder, pretend):
         gossim.run(described, out="run")
 
 
-def test_what_your_own_function_returns_is_part_of_a_run(folder: Path) -> None:
+def test_the_result_of_a_custom_function_is_part_of_the_identity(folder: Path) -> None:
     """The function reads a file that the scenario does not name."""
     function = "def data(folder):\n    return 2 * [(np.eye(4), np.load(f'{folder}/y.npy'))]\n"
     written(folder, {"mine.py": f"import numpy as np\n{function}", "files/other": ""})
@@ -165,7 +165,9 @@ def test_what_your_own_function_returns_is_part_of_a_run(folder: Path) -> None:
     before = gossim.run(described, out="run")
     pd.testing.assert_frame_equal(gossim.run(described, out="run").probes, before.probes)
     np.save("files/y.npy", [0, 0, 0, 1])
-    with pytest.raises(InputError, match=r"holds a complete run.* what mine:data\(folder='files'\) returns is another"):
+    with pytest.raises(
+        InputError, match=r"holds a complete run.* what mine:data\(folder='files'\) returns has changed"
+    ):
         gossim.run(described, out="run")
 
 

@@ -78,7 +78,7 @@ def test_finished_points_are_not_run_again(tmp_path: Path) -> None:
 
 
 @pytest.mark.system
-def test_over_several_processes_the_same_table(swept, pretend):
+def test_several_processes_give_the_same_table(swept, pretend):
     results, _ = swept
     pretend.processes_are_forked()
     before = dict(os.environ)
@@ -176,7 +176,7 @@ def test_nan_in_a_sweep_is_reported_like_any_other_value(more: dict[str, Any]) -
     assert caught.value.problems == ["optimizer.learning_rate = .nan: must be finite"]
 
 
-def test_sweeps_are_refused_where_they_are_missing_or_not_allowed(tmp_path: Path) -> None:
+def test_sweeps_are_rejected_where_they_are_missing_or_not_allowed(tmp_path: Path) -> None:
     with pytest.raises(ScenarioError, match="sweep: is required, as in `sweep: {workers: "):
         sweep_of(BASE)
     with pytest.raises(ScenarioError, match="sweep: describes many runs; use `gossim sweep`"):
@@ -215,7 +215,7 @@ def test_in_python_the_grid_may_be_given(tmp_path: Path) -> None:
     assert np.isnan(nulls.table["network.bandwidth_bytes_per_s"].iloc[0])
 
 
-def test_numbers_and_arrays_of_numpy_are_numbers() -> None:
+def test_numpy_scalars_and_arrays_are_accepted_as_values() -> None:
     grid = {"workers": list(np.arange(2, 4)), "optimizer.learning_rate": np.linspace(0.1, 0.2, 2)}
     described = sweep_of({**scenario().written(), "sweep": grid})
     assert [tuple(point.values.values()) for point in described.points] == [(2, 0.1), (2, 0.2), (3, 0.1), (3, 0.2)]
@@ -254,7 +254,7 @@ def test_gossim_sweep_runs_every_point_and_draws_figures(file: Path) -> None:
 
 
 @pytest.mark.slow
-def test_ctrl_c_leaves_what_is_done(file: Path) -> None:
+def test_ctrl_c_keeps_finished_points(file: Path) -> None:
     """The whole group gets the signal, as from a terminal."""
     file.write_text(yaml.safe_dump({**SWEPT, "sweep": {"until": [{"time_s": 1.0}, {"time_s": 1e6}, {"time_s": 2e6}]}}))
     command = [*GOSSIM, "sweep", str(file), "--out", "out", "--jobs", "2"]

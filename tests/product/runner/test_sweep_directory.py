@@ -87,7 +87,7 @@ def test_one_sweep_in_a_directory_at_a_time(tmp_path: Path) -> None:
 
     def another(*_):
         with pytest.raises(
-            InputError, match="a sweep is under way here; wait for its end or choose another"
+            InputError, match="a sweep is running here; wait until it finishes or choose another"
         ) as refused:
             gossim.sweep(described, out=tmp_path, jobs=1)
         refusals.append(refused)

@@ -47,7 +47,7 @@ def outcome(problem: dict[str, Any], seed: int) -> bytes:
 
 @pytest.mark.system
 @pytest.mark.parametrize("seeds", [[1], pytest.param([0, 1, 2], marks=pytest.mark.slow)])
-def test_threads_at_once_are_one_after_the_other(seeds: list[int], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_concurrent_threads_match_sequential_runs(seeds: list[int], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(DATA, "tiny", Tiny)
     jobs = [(problem, seed) for seed in seeds for problem in PROBLEMS]
     serial = [outcome(*job) for job in jobs]

@@ -30,7 +30,7 @@ def under(monkeypatch: pytest.MonkeyPatch, **more: str) -> None:
         monkeypatch.setenv(name, value)
 
 
-def test_other_commands_and_options_are_refused(tmp_path, monkeypatch, pretend):
+def test_other_commands_and_options_are_rejected(tmp_path, monkeypatch, pretend):
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(RUNNING))
     under(monkeypatch)
     done = gossim_command("validate", "s.yaml", cwd=tmp_path)
@@ -40,21 +40,21 @@ def test_other_commands_and_options_are_refused(tmp_path, monkeypatch, pretend):
     assert (done.returncode, "jobs = 2: not with torchrun" in done.stderr) == (2, True), done.stderr
     pretend.memory(2e6)
     done = gossim_command("run", "s.yaml", cwd=tmp_path)
-    assert (done.returncode, "torchrun --nproc-per-node 2: there is memory for 1" in done.stderr) == (2, True)
+    assert (done.returncode, "torchrun --nproc-per-node 2: there is memory for only 1" in done.stderr) == (2, True)
     under(monkeypatch, RANK="1")
     done = gossim_command("validate", "s.yaml", cwd=tmp_path)
     assert (done.returncode, done.stdout, done.stderr) == (2, "", "")  # once is enough
     assert [path.name for path in tmp_path.iterdir()] == ["s.yaml"]
 
 
-def test_one_process_of_torchrun_is_as_any_other(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_single_torchrun_process_behaves_like_a_plain_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(RUNNING))
     under(monkeypatch, WORLD_SIZE="1", LOCAL_WORLD_SIZE="1")
     assert "valid" in gossim_command("validate", "s.yaml", cwd=tmp_path).stdout
 
 
 @pytest.mark.system
-def test_two_processes_write_the_bytes_of_one(tmp_path: Path) -> None:
+def test_two_processes_write_the_same_bytes_as_one(tmp_path: Path) -> None:
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(RUNNING))
     assert gossim_command("run", "s.yaml", "--out", "one", "--quiet", "--jobs", "1", cwd=tmp_path).returncode == 0
     done = ran([*TORCHRUN, "run", "s.yaml", "--out", "two"], tmp_path)
@@ -119,7 +119,7 @@ def test_finished_runs_are_kept_if_a_process_is_lost(whom: str, tmp_path: Path) 
             os.killpg(process.pid, signal.SIGINT)
         _, errors = process.communicate(timeout=LONGEST_S)
         assert process.returncode != 0
-        assert "interrupted; what was recorded is in two, and the same command continues from there" in " ".join(
+        assert "interrupted; partial results are in two, and the same command continues from there" in " ".join(
             errors.split()
         )
         with pytest.raises(ProcessLookupError):
@@ -153,7 +153,7 @@ def net():
 @pytest.mark.parametrize(
     ("whom", "goes_on"), [("rank0", 1), ("rank1", 1), ("rank1, reported late", 1), ("torchrun", 3)]
 )
-def test_a_simulation_split_among_processes_goes_on_with_any_number(whom: str, goes_on: int, tmp_path: Path) -> None:
+def test_a_split_simulation_resumes_with_any_number_of_processes(whom: str, goes_on: int, tmp_path: Path) -> None:
     """From the last checkpoint, when a process was lost, or after Ctrl-C; to the bytes of one process."""
     (tmp_path / "own.py").write_text(SLOW)
     problem = {"model": {"name": "own:net"}, "data": {"name": "digits"}, "batch_size": 8}

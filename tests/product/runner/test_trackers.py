@@ -50,7 +50,7 @@ def test_tensorboard_reads_each_scalar_at_its_simulated_time(tmp_path: Path) -> 
         assert [event.step for event in events] == own["gradient_steps"].tolist()
 
 
-def test_csv_is_the_table_of_the_probes_and_what_was_there_goes(tmp_path: Path) -> None:
+def test_csv_holds_the_probes_and_replaces_earlier_logs(tmp_path: Path) -> None:
     results = run(tmp_path / "run", "csv")
     path = tmp_path / "run" / "logs" / "csv" / "scalars.csv"
     assert np.allclose(pd.read_csv(path)["train_loss"], results.probes["train_loss"])
@@ -122,7 +122,7 @@ def test_a_package_that_is_missing_is_named_before_anything_runs(tmp_path, prete
     assert not (tmp_path / "run").exists()
 
 
-def test_python_needs_a_directory() -> None:
+def test_logging_from_python_needs_a_run_directory() -> None:
     with pytest.raises(InputError, match="needs `out`"):
         gossim.run(gossim.Scenario.parse(SMALL), log=["csv"])
 

@@ -47,7 +47,7 @@ def loss_after(rate: float, until_s: float = 2.0) -> float:
     return float(gossim.run(own).summary().loc["push", "train_loss"])
 
 
-def test_the_best_is_that_of_runs_with_each_value_on_the_trial_seeds() -> None:
+def test_the_chosen_value_matches_separate_runs_on_the_trial_seeds() -> None:
     rates = [0.01, 0.03, 0.1]
     found = tune(scenario(), {RATE: rates}, seeds=2)
     losses = [loss_after(rate) for rate in rates]
@@ -57,7 +57,7 @@ def test_the_best_is_that_of_runs_with_each_value_on_the_trial_seeds() -> None:
     assert found.trials["chosen"].sum() == 2
 
 
-def test_the_winners_run_on_the_scenario_s_seeds_and_others_once_as_they_are() -> None:
+def test_tuned_and_untuned_arms_run_on_the_scenario_seeds() -> None:
     found = tune(scenario(), {RATE: [0.01, 0.1]}, seeds=1)
     won = found.chosen["push"][RATE]
     expected = gossim.run(scenario().override({RATE: won}))
@@ -104,7 +104,7 @@ def test_time_to_the_target_counts_by_default_and_values_that_reach_it_come_firs
     assert any("reached the target at no value" in warning for warning in never.warnings)
 
 
-def test_the_directory_holds_the_run_and_all_trials_and_the_same_again_is_stored(tmp_path: Path) -> None:
+def test_the_directory_holds_the_run_and_trials_and_is_reused(tmp_path: Path) -> None:
     out = tmp_path / "tuned"
     first = tune(scenario(), {RATE: [0.03, 0.1]}, out, seeds=1)
     pd.testing.assert_frame_equal(pd.read_parquet(out / "trials.parquet"), first.trials)
@@ -115,7 +115,7 @@ def test_the_directory_holds_the_run_and_all_trials_and_the_same_again_is_stored
     pd.testing.assert_frame_equal(again.trials, first.trials)
 
 
-def test_a_run_in_the_directory_is_refused_before_the_first_trial(tmp_path: Path) -> None:
+def test_a_run_in_the_directory_is_rejected_before_the_first_trial(tmp_path: Path) -> None:
     gossim.run(scenario(), out=tmp_path)
     before = sorted(tmp_path.iterdir())
     with pytest.raises(InputError, match=f"{tmp_path}: holds a complete run"):
@@ -139,7 +139,7 @@ def test_a_run_in_the_directory_is_refused_before_the_first_trial(tmp_path: Path
         ({RATE: [0.1, 0.2]}, {"metric": "time_to_target_s"}, "is not measured in this scenario"),
     ],
 )
-def test_keys_that_cannot_be_tuned_are_refused(over: Any, options: Any, message: str, tmp_path: Path) -> None:
+def test_keys_that_cannot_be_tuned_are_rejected(over: Any, options: Any, message: str, tmp_path: Path) -> None:
     with pytest.raises((InputError, ScenarioError), match=message):
         tune(scenario(), over, tmp_path / "out", **options)
     assert not (tmp_path / "out").exists()
@@ -172,7 +172,7 @@ def test_the_command_says_what_it_chose(tmp_path: Path) -> None:
     assert f"{tmp_path / 's.yaml'}: 1 problem" in shared.stderr
 
 
-def test_a_list_and_a_number_are_one_column_of_texts(tmp_path: Path) -> None:
+def test_mixed_lists_and_numbers_become_a_string_column(tmp_path: Path) -> None:
     own = scenario(repeats=1, arms={"push": DATA["arms"]["push"]})
     found = tune(own, {RATE: [[0.1, 0.0], 0.1]}, seeds=1, out=tmp_path / "out")
     assert sorted(found.trials[RATE]) == ["0.1", "[0.1, 0.0]"]

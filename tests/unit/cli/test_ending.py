@@ -26,7 +26,7 @@ def test_a_command_ends_even_if_something_swallows_the_exception(number: int, tm
     )
     done = ran([sys.executable, "-c", code], tmp_path)
     assert (done.returncode, done.stdout) == (130, "")
-    assert "the same command continues from what is on the disk" in done.stderr
+    assert "the same command continues from the saved state" in done.stderr
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])

@@ -49,7 +49,7 @@ def test_steps_of_workers_that_never_wait_are_estimated_within_a_factor_of_two(c
     assert steps / 2 < cost(described.arms["arm"]).steps < 2 * steps
 
 
-def test_a_run_whose_pace_the_network_sets_is_not_refused():
+def test_a_run_whose_pace_the_network_sets_is_not_rejected():
     described = scenario(algorithm={"name": "allreduce"}, compute={"time_s": 1e-9}, until={"time_s": 100})
     assert require_feasible(described) is None
 
@@ -62,7 +62,7 @@ def test_attention_takes_memory_by_the_square_of_the_context() -> None:
         require_feasible(scenario(workers=2, problem={"model": model, "data": data, "batch_size": 10}))
 
 
-def test_parameters_of_your_own_algorithm_may_mean_anything() -> None:
+def test_parameters_of_a_custom_algorithm_are_not_interpreted() -> None:
     """Before it is imported, a command knows only their names, which built-in algorithms may have too."""
     words = ("compression", "timeout_s", "peers", "push_probability", "batch_gradients", "fragments", "group_size")
     own = {"name": "somewhere:Own"} | dict.fromkeys(words, "a text")
@@ -81,7 +81,7 @@ def test_parameters_of_your_own_algorithm_may_mean_anything() -> None:
 
 
 @pytest.mark.parametrize("factor", [0.02, 0.5, 20.0])
-def test_spells_change_the_number_of_steps_by_the_time_that_they_last(factor: float) -> None:
+def test_slow_intervals_change_the_step_count_by_their_duration(factor: float) -> None:
     """Workers are faster, or slower, for a third of the time."""
     intervals = {"name": "bursty", "mean_between_s": 2.0, "mean_length_s": 1.0, "factor": factor}
     compute = {"time_s": 0.1, "stragglers": [intervals]}
@@ -92,13 +92,13 @@ def test_spells_change_the_number_of_steps_by_the_time_that_they_last(factor: fl
     assert world.gradient_steps / 2 < cost(arm).steps < 2 * world.gradient_steps
 
 
-def test_spells_without_end_to_their_steps_are_refused() -> None:
+def test_intervals_with_unbounded_steps_are_rejected() -> None:
     intervals = {"name": "bursty", "mean_between_s": 4.5, "mean_length_s": 0.5, "factor": 6e-9}
     with pytest.raises(InputError, match="would take about .* events"):
         require_feasible(scenario(compute={"time_s": 0.1, "stragglers": [intervals]}, until={"time_s": 40}))
 
 
-def test_failures_and_spells_are_counted() -> None:
+def test_failures_and_slow_intervals_are_counted() -> None:
     faults = [{"name": "churn", "workers": [0, 1], "mean_up_s": 1.0, "mean_down_s": 0.5, "parameters": "kept"}]
     bursty = [{"name": "bursty", "mean_between_s": 2.0, "mean_length_s": 1.0, "factor": 2}]
     compute = {"time_s": 0.1, "stragglers": bursty}
@@ -140,7 +140,7 @@ LARGE: dict[str, dict[str, Any]] = {
 
 
 @pytest.mark.parametrize("key", LARGE)
-def test_impossible_runs_are_refused_within_a_second_with_the_key(key: str) -> None:
+def test_impossible_runs_are_rejected_within_a_second_with_the_key(key: str) -> None:
     settings = scenario(**{"until": {"time_s": 30}, "probe": {"every_s": 1.0}, **LARGE[key]})
     begun_s = time.process_time()
     with pytest.raises(InputError, match=r"--no-limits") as refused:
@@ -150,7 +150,7 @@ def test_impossible_runs_are_refused_within_a_second_with_the_key(key: str) -> N
         assert key in str(refused.value)
 
 
-def test_a_machine_with_less_memory_refuses_more(pretend):
+def test_a_machine_with_less_memory_rejects_more_runs(pretend):
     settings = scenario(workers=1000)
     require_feasible(settings)
     pretend.memory(4e8)
@@ -181,7 +181,7 @@ def test_a_rule_counts_for_the_workers_that_it_chooses() -> None:
         require_feasible(scenario(workers=3, compute=frozen))
 
 
-def test_a_point_of_a_sweep_is_refused_by_its_name() -> None:
+def test_a_point_of_a_sweep_is_rejected_by_its_name() -> None:
     with pytest.raises(InputError, match=r"workers = 1000000000: arm 'arm': would take"):
         gossim.sweep(scenario(), over={"workers": [2, 10**9]})
 
@@ -246,7 +246,7 @@ def test_memory_is_estimated_within_a_factor_of_three(kind: str, tmp_path: Path)
     assert (told[4_000] - told[2]) / 3 < taken[4_000] - taken[2] < 3 * (told[4_000] - told[2])
 
 
-def test_minibatches_take_what_is_said() -> None:
+def test_minibatch_memory_matches_the_estimate() -> None:
     settings = {"model": {"name": "logistic"}, "data": {"name": "digits"}, "batch_size": 50}
     arm = only_arm(problem=settings, workers=100)
     problem: Any = gradients_of(arm, workers=100, dtype="float32")

@@ -26,7 +26,7 @@ def test_processes_started_while_ctrl_c_is_deferred_do_not_receive_it() -> None:
     assert child.wait(LONGEST_S) == -signal.SIGTERM
 
 
-def test_forked_processes_end_when_nobody_listens_any_more() -> None:
+def test_cancelling_a_pool_stops_its_forked_processes() -> None:
     """They begin with the handlers of `signals_deferred`, which defer what ends them."""
     begun_s = time.monotonic()
     pool = Pool(2, multiprocessing.get_context("fork"))
