@@ -91,7 +91,7 @@ def test_a_machine_with_another_version_or_device_is_rejected(tmp_path, pretend)
 @pytest.mark.parametrize(("options", "expected"), [
     (["--cluster", "auto"], "cluster = auto: needs the package 'ray'; install it with `pip install ray`"),
     (["--cluster", "nearby"], "cluster = nearby: must be auto, or HOST:PORT of a Ray cluster"),
-    (["--cluster", "auto", "--jobs", "2"], "jobs = 2: not with a cluster"),
+    (["--cluster", "auto", "--jobs", "2"], "jobs = 2: cannot be combined with a cluster"),
 ])  # fmt: skip
 @pytest.mark.parametrize("command", ["run", "sweep", "tune"])
 def test_unusable_cluster_options_are_rejected_before_anything_runs(command, options, expected, tmp_path, pretend):

@@ -130,7 +130,7 @@ def test_an_edited_scenario_is_rejected_with_its_keys(change: dict[str, Any], ex
 
 def test_gradients_and_executor_are_part_of_the_identity(cut_off: Path) -> None:
     for options, expected in (
-        ({"gradients": False}, "there are no gradients now"),
+        ({"gradients": False}, "gradients are now disabled"),
         ({"executor": "reference"}, "executor was batched and is reference"),
         ({"device": "auto"}, "device was cpu and is auto"),
     ):

@@ -189,7 +189,7 @@ def test_sweeps_are_rejected_where_they_are_missing_or_not_allowed(tmp_path: Pat
     with pytest.raises(ScenarioError, match="compute = .*: the sweep sets compute.time_s, one of which contains"):
         with_settings(parts, {"compute": {"time_s": 2}}, "file.yaml")
     assert with_settings(parts, {"network_": 1}, "file.yaml")["network_"] == 1  # a longer name is no part
-    with pytest.raises(InputError, match="jobs = 0: must be a whole number >= 1"):
+    with pytest.raises(InputError, match="jobs = 0: must be an integer >= 1"):
         gossim.sweep(sweep_of(SWEPT), jobs=0)
     (tmp_path / "thesis.tex").write_text("")
     with pytest.raises(InputError, match="holds other files and no sweep"):

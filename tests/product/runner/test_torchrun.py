@@ -37,7 +37,7 @@ def test_other_commands_and_options_are_rejected(tmp_path, monkeypatch, pretend)
     assert (done.returncode, done.stderr) == (2, "error: gossim validate uses one process; call it without torchrun\n")
     pretend.torchrun_has_started(2)
     done = gossim_command("run", "s.yaml", "--jobs", "2", cwd=tmp_path)
-    assert (done.returncode, "jobs = 2: not with torchrun" in done.stderr) == (2, True), done.stderr
+    assert (done.returncode, "jobs = 2: cannot be combined with torchrun" in done.stderr) == (2, True), done.stderr
     pretend.memory(2e6)
     done = gossim_command("run", "s.yaml", cwd=tmp_path)
     assert (done.returncode, "torchrun --nproc-per-node 2: there is memory for only 1" in done.stderr) == (2, True)
