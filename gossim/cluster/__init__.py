@@ -1,1 +1,6 @@
-"""The parts of a cluster, as settings and probability distributions: compute times, faults, links, topologies."""
+"""Models of the simulated cluster: compute times, stragglers, faults, links, collectives, topologies and prices.
+
+Most classes here are immutable sections of a scenario. They validate the user's input and provide durations, rates and
+graphs, either from formulas, from seeded random streams or from measurement files. This package does not run the
+simulation: `gossim.sim` uses these models to decide when each event happens.
+"""

@@ -1,4 +1,4 @@
-"""The bytes per second that each worker can send and receive."""
+"""Per-worker upload and download bandwidth."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from .step_function import StepFunction, constant
 
 
 class Rates(NamedTuple):
-    """Bytes per second that a worker can send, `up`, and receive, `down`; infinite if unlimited."""
+    """The upload (`up`) and download (`down`) rates of a worker in bytes per second; infinite if unlimited."""
 
     up: float
     down: float
@@ -45,17 +45,17 @@ Rate = Annotated[
 
 
 class UpDown(Frozen):
-    """Different bandwidths to send (`up`) and to receive (`down`), in bytes per second.
+    """Separate upload (`up`) and download (`down`) bandwidths, in bytes per second.
 
-    Each is a number for all workers, a list with one number per worker, a distribution from which each worker draws
-    once, measurements over time (`{replay: wan.csv, column: bytes_per_s}`), or null for unlimited.
+    Each is one number for all workers, a list with one number per worker, a distribution that is sampled once per
+    worker, measurements over time (`{replay: wan.csv, column: bytes_per_s}`), or null for unlimited bandwidth.
     """
 
     up: Rate
     down: Rate
 
     def beyond(self, workers: int) -> str | None:
-        """Return which setting names a worker outside 0 … workers − 1, in words, or None."""
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         return too_many(self, workers)
 
     def unfit(self, workers: int) -> str | None:
@@ -63,7 +63,7 @@ class UpDown(Frozen):
 
 
 class HasEnds(Protocol):
-    """A section that says how much each worker can send and receive."""
+    """A scenario section with upload and download rates."""
 
     @property
     def up(self) -> Any: ...
@@ -73,7 +73,7 @@ class HasEnds(Protocol):
 
 
 def too_many(ends: HasEnds, workers: int) -> str | None:
-    """Return which list has more numbers than there are workers, in words, or None."""
+    """Describe an `up` or `down` setting that has entries for more than `workers` workers, or return None."""
     for name, rate in (("up", ends.up), ("down", ends.down)):
         if isinstance(rate, tuple) and len(rate) > workers:
             return f"{name} has {len(rate)} numbers"
@@ -83,7 +83,7 @@ def too_many(ends: HasEnds, workers: int) -> str | None:
 
 
 def too_few(ends: HasEnds, workers: int) -> str | None:
-    """Return which list has fewer numbers than there are workers, in words, or None."""
+    """Describe an `up` or `down` setting that lacks entries for some of the workers, or return None."""
     for name, rate in (("up", ends.up), ("down", ends.down)):
         if isinstance(rate, tuple) and len(rate) < workers:
             return f"{name} has {len(rate)} numbers, and there are {workers} workers"
@@ -93,13 +93,14 @@ def too_few(ends: HasEnds, workers: int) -> str | None:
 
 
 def rates_of(bandwidth: float | UpDown | str | None, seed: int, devices: tuple[Device, ...]) -> Callable[[int], Rates]:
-    """Return a function from the number of a worker to its rates. `devices` are those of the trace, if `bandwidth` uses
-    it.
+    """Return a function that maps a worker's index to its rates.
+
+    `devices` are the rows of the device trace. They are used only if `bandwidth` is `trace`.
     """
     if isinstance(bandwidth, str):
         return lambda worker: Rates(devices[worker].upload_bytes_per_s, devices[worker].download_bytes_per_s)
     if isinstance(bandwidth, UpDown):
-        both: Any = bandwidth  # none of its rates changes: see `measured_rates`
+        both: Any = bandwidth  # its rates are constant; time-varying rates are handled by `measured_rates`
         return cache(lambda worker: Rates(rate_of(both.up, seed, worker, 0), rate_of(both.down, seed, worker, 1)))
     same = Rates(bandwidth or math.inf, bandwidth or math.inf)
     return lambda worker: same
@@ -108,9 +109,9 @@ def rates_of(bandwidth: float | UpDown | str | None, seed: int, devices: tuple[D
 def measured_rates(
     bandwidth: Any, seed: int, efficiency: float
 ) -> Callable[[int], tuple[StepFunction, StepFunction]] | None:
-    """Return a function from a worker's number to its rates of payload over time, or None if no rate changes.
+    """Return a function that maps a worker's index to its time-varying rates, or None if all rates are constant.
 
-    It returns the bytes per second that the worker can send and receive.
+    The function returns the upload and the download rate, in payload bytes per second.
     """
     both = (bandwidth.up, bandwidth.down) if isinstance(bandwidth, UpDown) else (bandwidth, bandwidth)
     if not any(isinstance(rate, RateOverTime) for rate in both):
@@ -125,7 +126,7 @@ def measured_rates(
 
 
 def payload_rates(rates: Callable[[int], Rates], efficiency: float) -> Callable[[int], Rates]:
-    """Return the part of these `rates` that is available for payload, which is `efficiency` of all bytes."""
+    """Scale `rates` by `efficiency`, the fraction of the bandwidth that is available for payload."""
     if efficiency == 1:
         return rates
     return cache(lambda worker: Rates(*(rate * efficiency for rate in rates(worker))))
@@ -135,10 +136,10 @@ def rate_of(rate: Any, seed: int, worker: int, way: int) -> float:
     """Return the rate of one worker, or infinity if it is unlimited.
 
     Args:
-        rate: A rate that does not change: a number, one per worker, a distribution, or None.
-        seed: The seed for rates that are drawn.
-        worker: The number of the worker.
-        way: 0 to send, 1 to receive.
+        rate: A constant rate: a number, a tuple with one number per worker, a distribution, or None.
+        seed: The seed for sampling from a distribution.
+        worker: The index of the worker.
+        direction: 0 for upload, 1 for download.
     """
     if isinstance(rate, Distribution):
         return next(rate.draws(seed, Purpose.BANDWIDTH, worker, way))

@@ -1,4 +1,4 @@
-"""Buckets: the parts of a vector that are averaged as soon as the backward pass has computed them."""
+"""Gradient buckets: chunks of the gradient that are all-reduced as soon as the backward pass has computed them."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ DDP_FIRST_BYTES, DDP_BYTES = 2**20, 25 * 2**20
 NumberOrBytes = Annotated[
     int | float,
     must(
-        "a whole number from 1 to 10,000, of buckets, or the bytes of one, > 0, with a point or an exponent (25e6)",
+        "a bucket count (an integer from 1 to 10,000) or a bucket size in bytes (a positive float such as 25e6)",
         lambda value: 1 <= value <= MOST_BUCKETS if isinstance(value, int) else value > 0,
     ),
     WithJsonSchema(
@@ -31,7 +31,7 @@ NumberOrBytes = Annotated[
         }
     ),
 ]
-"""A whole number is the number of buckets. A number with a point or an exponent is the size of a bucket, in bytes."""
+"""An integer is the number of buckets. A float (with a decimal point or an exponent) is the bucket size in bytes."""
 
 
 Buckets = Annotated[
@@ -41,27 +41,28 @@ Buckets = Annotated[
 
 
 class Bucket(NamedTuple):
-    """One bucket. `ready_at` is the share of the gradient's time after which it is ready."""
+    """One bucket. `ready_at` is the fraction of the gradient's compute time after which the bucket is ready."""
 
     size_bytes: int
     ready_at: float
 
 
 class Overlap(NamedTuple):
-    """How an average overlaps with the backward pass, which is the last `backward_share` of a gradient's time.
+    """How an all-reduce overlaps with the backward pass, which takes the last `backward_share` of the compute time.
 
-    Gradients become ready at an even pace and fill the buckets in this order. If the number of buckets is given, all
-    have the same size. If their size is given, the last one has the rest. `ddp` cuts as torch does.
+    Gradients become ready at a constant rate and fill the buckets in that order. If `buckets` is a count, all buckets
+    have the same size. If it is a size, the last bucket holds the remainder. With `ddp`, the gradient is split as in
+    PyTorch's DistributedDataParallel.
     """
 
     buckets: int | float | str
     backward_share: float
 
     def parts(self, size_bytes: int, tensors: Callable[[], Sequence[int]] = tuple) -> list[Bucket]:
-        """Return the buckets of a vector of `size_bytes`, in order. `tensors` returns the bytes of its tensors.
+        """Split a vector of `size_bytes` into buckets. `tensors` returns the size of each of its tensors in bytes.
 
         Raises:
-            InputError: If there are more than 10,000 of them, or more than bytes.
+            InputError: If there would be more than 10,000 buckets, or more buckets than bytes.
         """
         if isinstance(self.buckets, str):
             ends = _ends_by_ddp(size_bytes, tensors())
@@ -76,8 +77,8 @@ class Overlap(NamedTuple):
             ]
         if count > min(MOST_BUCKETS, size_bytes):
             raise InputError(
-                f"algorithm.buckets = {short(self.buckets)}: {count:,} buckets of {size_bytes:,} bytes are more than "
-                f"{min(MOST_BUCKETS, size_bytes):,}"
+                f"algorithm.buckets = {short(self.buckets)}: would split {size_bytes:,} bytes into {count:,} buckets; "
+                f"the limit is {min(MOST_BUCKETS, size_bytes):,}"
             )
         begins = [0, *ends[:-1]]
         forward = 1 - self.backward_share
@@ -88,10 +89,11 @@ class Overlap(NamedTuple):
 
 
 def _ends_by_ddp(size_bytes: int, tensors: Sequence[int]) -> list[int]:
-    """Return where the buckets of DistributedDataParallel end, from its second step on.
+    """Return the end offsets of the buckets that DistributedDataParallel uses from its second step on.
 
-    Whole tensors fill a bucket until it has at least 1 MiB, if it is the first, and otherwise 25 MiB. Their gradients
-    are taken to be ready from the last to the first. Without tensors, the cuts are at exactly these sizes.
+    Whole tensors are added to a bucket until it holds at least 1 MiB (the first bucket) or 25 MiB (all others).
+    Gradients are assumed to become ready from the last tensor to the first. If `tensors` is empty, the vector is split
+    at exactly these sizes.
     """
     if not tensors:
         return [*range(DDP_FIRST_BYTES, size_bytes, DDP_BYTES), size_bytes]

@@ -1,8 +1,9 @@
 """Fit the `network` section to measured times of messages and all-reduces.
 
-The model has a latency a, an overhead o, b seconds per byte, i after idle, and g seconds per byte added up. A request
-takes a + nb, a message with parameters a + o + nb, and i more after idle. An all-reduce takes what its formula gives
-for a latency of a + o, b and g.
+The cost model has five parameters: the latency a, the per-message overhead o, the transfer time per byte b, the extra
+delay i on an idle connection, and the reduction time per byte g. A request of n bytes takes a + nb. A message with
+model parameters takes a + o + nb, plus i if the connection was idle. The time of an all-reduce is given by the
+collective's formula, evaluated with the latency a + o and with b and g.
 """
 
 from __future__ import annotations
@@ -17,18 +18,18 @@ from ..readers.message_times import MeasuredCase
 from .collectives import Collective, Link, RingCollective
 
 ROUNDING = 1e-9
-"""A number is 0 if its part of the measured times is below this share. Measurements are never that exact."""
+"""A fitted parameter is set to 0 if it explains less than this fraction of the measured times (rounding error)."""
 
 
 class Fit(NamedTuple):
-    """The fitted numbers; None for those that the measurements do not determine.
+    """The fitted parameters. Those that the measurements do not determine are None.
 
     Attributes:
-        latency_s: a.
-        overhead_s: o.
-        s_per_byte: b.
-        after_idle_s: i.
-        reduction_s_per_byte: g.
+        latency_s: The latency a.
+        overhead_s: The per-message overhead o.
+        s_per_byte: The transfer time per byte, b.
+        after_idle_s: The extra delay i on an idle connection.
+        reduction_s_per_byte: The reduction time per byte, g.
     """
 
     latency_s: float
@@ -39,19 +40,21 @@ class Fit(NamedTuple):
 
 
 def fit(times: dict[MeasuredCase, float], collective: Collective | None = None, file: str = "the file") -> Fit:
-    """Fit by least squares of the relative differences. No fitted number is below 0.
+    """Fit the cost model by non-negative least squares on the relative errors.
 
-    Without requests, all of a + o becomes the latency. Unless there are both messages and all-reduces, all of b and g
-    becomes b.
+    Without `request` measurements, a and o cannot be separated, so the latency includes the overhead. Likewise, b
+    includes g unless there are both point-to-point and all-reduce measurements.
 
     Raises:
-        InputError: If there are fewer than two sizes of messages or all-reduces, which determine no bandwidth.
+        InputError: If there are fewer than two message or all-reduce sizes, so that the bandwidth is undetermined.
     """
     collective, cases = collective or RingCollective(), list(times)
     present = {case.operation for case in cases}
     sizes = {case.size_bytes for case in cases if case.operation in ("point_to_point", "allreduce")}
     if len(sizes) < 2:
-        raise InputError(f"{file}: has {len(sizes)} sizes of point_to_point and allreduce, and a fit needs two")
+        raise InputError(
+            f"{file}: a fit needs at least two sizes of point_to_point or allreduce, but found {len(sizes)}"
+        )
     measured = np.array([times[case] for case in cases])
     both = {"point_to_point", "allreduce"} <= present
     free = [True, "request" in present, True, "after_idle" in present, both]
@@ -75,10 +78,11 @@ def fit(times: dict[MeasuredCase, float], collective: Collective | None = None, 
 
 
 def _fits_from(start: np.ndarray, ratios: Callable[[np.ndarray], np.ndarray]) -> list[np.ndarray]:
-    """Return numbers >= 0 near `start` for which the `ratios` are closest to 1.
+    """Return two candidate non-negative parameter vectors near `start` that bring the `ratios` closest to 1.
 
-    The formulas of gloo and NCCL are linear only piece by piece, so the piece has to be searched for. The first
-    answer is the exact one for that piece, in which a number can be exactly 0.
+    The gloo and NCCL formulas are only piecewise linear, so a nonlinear search first locates the right piece. The first
+    candidate is the exact solution on that piece, in which a parameter can be exactly 0. The second is the result of
+    the search.
     """
     from scipy.optimize import least_squares, nnls
 
@@ -102,16 +106,18 @@ def predicted_times(own: Fit, cases: Sequence[MeasuredCase], collective: Collect
 
 
 def network_section(own: Fit, nominal_bytes_per_s: float | None = None) -> dict[str, object]:
-    """Return the keys of a `network` section, with `efficiency` if the link's `nominal_bytes_per_s` is given.
+    """Return the `network` section for a fit. It includes `efficiency` if `nominal_bytes_per_s` is given.
 
     Raises:
-        InputError: If the measured rate is higher than the link allows.
+        InputError: If the times do not grow with the size, or the measured rate exceeds the link's nominal rate.
     """
     if not own.s_per_byte:
         raise InputError("the times do not grow with the size: no bandwidth can be fitted; measure larger messages")
     rate = 1 / own.s_per_byte
     if nominal_bytes_per_s is not None and rate > nominal_bytes_per_s:
-        raise InputError(f"{rate:.4g} bytes/s were measured, more than the {nominal_bytes_per_s:.4g} of the link")
+        raise InputError(
+            f"the measured rate, {rate:.4g} bytes/s, exceeds the link's nominal {nominal_bytes_per_s:.4g} bytes/s"
+        )
     section: dict[str, object] = {"latency_s": _rounded(own.latency_s)}
     section["bandwidth_bytes_per_s"] = _rounded(rate if nominal_bytes_per_s is None else nominal_bytes_per_s)
     if nominal_bytes_per_s is not None:

@@ -1,4 +1,4 @@
-"""What every collective has: a cost, and, if they are known, the messages that it sends."""
+"""Base classes of collectives: all-reduce implementations with a cost and, optionally, a message schedule."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .message_rounds import Load, Round, loads
 
 
 class Link(NamedTuple):
-    """`latency_s` a, `s_per_byte` b, `reduction_s_per_byte` g."""
+    """The parameters of the cost formulas: latency a, transfer time per byte b, and reduction time per byte g."""
 
     latency_s: float
     s_per_byte: float
@@ -21,14 +21,14 @@ class Link(NamedTuple):
 
 
 class CollectiveCost(NamedTuple):
-    """The cost of one all-reduce over all workers together."""
+    """The duration of one all-reduce, and its messages and bytes summed over all workers."""
 
     seconds: float
     messages: int
     size_bytes: int
 
     def __add__(self, other: Any) -> CollectiveCost:
-        """Return the cost of both operations, one after the other."""
+        """Return the cost of running both operations in sequence."""
         return CollectiveCost(*(mine + theirs for mine, theirs in zip(self, other, strict=True)))
 
 
@@ -36,7 +36,10 @@ NOTHING = CollectiveCost(0.0, 0, 0)
 
 
 class Collective(Frozen):
-    """A way to give every worker the sum of all vectors."""
+    """An all-reduce implementation, which gives every worker the sum of all workers' vectors.
+
+    In the methods, p is the number of participating workers (members) and n is the vector size in bytes.
+    """
 
     name: str
 
@@ -48,13 +51,14 @@ class Collective(Frozen):
         raise NotImplementedError
 
     def latency_s(self, ring: Sequence[float]) -> float:
-        """Return the latency a of the formula, given that from each member to the next: their mean, because everything
-        passes all of them.
+        """Return the latency a for the formula, given the latency from each member of the ring to the next.
+
+        This is the mean, because the data passes over every link of the ring.
         """
         return sum(ring) / len(ring)
 
     def connections(self, p: int) -> int:
-        """Return how many connections are used for the first time, one after the other. Each may have been idle."""
+        """Return how many connections are first used in sequence. Each can add the delay of an idle connection."""
         return 1
 
     def rounds(self, p: int, n: int) -> list[Round] | None:
@@ -62,14 +66,12 @@ class Collective(Frozen):
         return None
 
     def loads(self, p: int, n: int) -> list[Load]:
-        """Return the bytes that each of p members sends and receives. If the messages are unknown, these are those of a
-        ring.
-        """
+        """Return the bytes that each of p members sends and receives. The default is the traffic of a ring."""
         return [Load(2 * (p - 1) / p * n, 2 * (p - 1) / p * n)] * p
 
     @property
     def depends_on_links(self) -> bool:
-        """Whether the bandwidth of the network limits it."""
+        """Whether the network bandwidth limits the collective."""
         return True
 
     @property
@@ -79,24 +81,24 @@ class Collective(Frozen):
 
     @property
     def in_front(self) -> bool:
-        """Whether it has a barrier, so that it begins for all workers when the last one has arrived."""
+        """Whether the collective starts with a barrier, that is, for all workers when the last one arrives."""
         return True
 
     @property
     def at_once(self) -> int:
-        """How many of these operations, on different buckets, a worker can take part in at the same time."""
+        """The number of all-reduces, on different buckets, that a worker can run concurrently."""
         return 1
 
     @property
     def servers(self) -> int:
-        """The number of additional nodes to which it sends. Their numbers follow those of the workers."""
+        """The number of server nodes that the collective needs. They are numbered after the workers."""
         return 0
 
 
 class MessageCollective(Collective):
-    """A collective that can send its messages over the simulated links, together with all others (`events: true`).
+    """A collective whose messages can share the simulated links with all other traffic (`events: true`).
 
-    Without the `barrier`, each worker then begins when it arrives and continues when it has the sum.
+    If `barrier` is also false, each worker starts as soon as it arrives and continues as soon as it has the sum.
     """
 
     events: bool = False
@@ -105,7 +107,9 @@ class MessageCollective(Collective):
     @model_validator(mode="after")
     def _only_messages_go_ahead(self) -> MessageCollective:
         if not self.barrier and not self.events:
-            raise broken_at(("barrier",), False, "needs `events: true`: a formula begins for all at once")
+            raise broken_at(
+                ("barrier",), False, "needs `events: true`: a cost formula assumes that all workers start together"
+            )
         return self
 
     def loads(self, p: int, n: int) -> list[Load]:

@@ -1,4 +1,4 @@
-"""gloo's all-reduce, and measured ones. These are formulas; the single messages are not known."""
+"""Collectives with a cost but no message schedule: gloo's all-reduce, and all-reduces with measured times."""
 
 from __future__ import annotations
 
@@ -16,15 +16,16 @@ from .collective import Collective, CollectiveCost, Link, ring_cost
 
 
 class Gloo(Collective):
-    """torch.distributed's gloo, for CPUs: 2 max(2a + msb, ⌈m/2⌉(2a + sb) + [m even] sb) + ((p−1)/p)ng.
+    """The gloo backend of torch.distributed, for CPUs: 2 max(2a + msb, ⌈m/2⌉(2a + sb) + [m even] sb) + ((p−1)/p)ng.
 
-    It is a ring whose reduce-scatter and gather each pass on m messages of s bytes. Two messages are in flight at a
-    time: each is sent when its receiver has given notice, which takes a after the message two before it was received.
-    The vector is cut into pk segments of s = n/pk bytes, with the least k ≥ 2 for which s is at most 1 MiB, and m =
-    (p−1)k. So it sends the bytes of `ring`, in more messages.
+    gloo uses a ring in which the reduce-scatter and the all-gather each forward m messages of s bytes. Two messages are
+    in flight at a time: each is sent once the receiver has signalled that it is ready, and this signal arrives a time a
+    after the message two positions earlier was received. The vector is split into pk segments of s = n/pk bytes, where
+    k ≥ 2 is the smallest integer for which s is at most 1 MiB, and m = (p−1)k. gloo therefore sends as many bytes as
+    `ring`, but in more messages.
 
-    With buckets, torch runs `threads` operations at once (two per device, `ProcessGroupGloo.cpp`). One that begins
-    while k others are running gets a (k+1)-th of the bandwidth.
+    With buckets, torch runs `threads` operations concurrently (two per device, see `ProcessGroupGloo.cpp`). An
+    operation that starts while k others are running gets 1/(k+1) of the bandwidth.
     Source: gloo's `allreduce.cc` (commit 70dc360). docs/validation.md compares the formula with real processes.
     """
 
@@ -50,15 +51,15 @@ GLOO_LONGEST = 2**20
 
 
 class Measured(Collective, FromFile):
-    """Measured all-reduces, from a CSV file with the columns `size_bytes` and `seconds`.
+    """Measured all-reduce times, from a CSV file with the columns `size_bytes` and `seconds`.
 
-    `python -m gossim.measure` writes such a file. It may also have the columns `workers` and `operation`; then only the
-    rows for p workers and for `allreduce` count. Columns `time` and `size` are in the units that their names, or `unit`
-    and `size_unit`, state.
+    `python -m gossim.measure` writes such a file. If the file also has the columns `workers` and `operation`, only the
+    `allreduce` rows for p workers are used. Columns named `time` and `size` are also accepted, with their units given
+    in the column names or by `unit` and `size_unit`.
 
-    The time for a size is the median of its rows, with linear interpolation between sizes. A vector smaller than all
-    sizes takes as long as the smallest; one larger than all is refused. Bytes and messages are counted as those of a
-    ring. The latency and bandwidth of the network have no effect.
+    The time for a measured size is the median of its rows, and times between sizes are interpolated linearly. A vector
+    below the smallest measured size takes as long as that size; a vector above the largest is rejected. Bytes and
+    messages are counted as for a ring. The network's latency and bandwidth have no effect.
     """
 
     name: Literal["measured"] = "measured"
@@ -70,7 +71,7 @@ class Measured(Collective, FromFile):
         return read_times(self.file, self.unit, self.size_unit, False)
 
     def connections(self, p: int) -> int:
-        """Return 0: what an idle connection costs is part of the measured times."""
+        """Return 0, because the measured times already include any delay of idle connections."""
         return 0
 
     @property
@@ -78,19 +79,19 @@ class Measured(Collective, FromFile):
         return False
 
     def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
-        """Raise InputError if the file has no rows for p workers, or none as large as n."""
+        """Return the cost. Raises InputError if the file has no rows for p workers, or none of at least n bytes."""
         return ring_cost(p, n, link)._replace(seconds=self.seconds(p, n))
 
     def seconds(self, p: int, n: int) -> float:
-        """Return the time of p workers for n bytes, in seconds."""
+        """Return the duration in seconds of an all-reduce of n bytes among p workers."""
         cases = self.read().content
         times = {case.size_bytes: seconds for case, seconds in cases.items() if case.workers in (p, 0)}
         if not times:
             known = ", ".join(map(str, sorted({case.workers for case in cases})))
-            raise InputError(f"{self.file}: has no all-reduce of {p} workers, but of {known}")
+            raise InputError(f"{self.file}: has no all-reduce of {p} workers, only of {known}")
         sizes = list(times)
         if n > sizes[-1]:
-            raise InputError(f"{self.file}: has all-reduces of up to {sizes[-1]:,} bytes, and a vector has {n:,}")
+            raise InputError(f"{self.file}: has all-reduces of up to {sizes[-1]:,} bytes, but the vector has {n:,}")
         place = bisect_left(sizes, n)
         if place == 0:
             return times[sizes[0]]

@@ -1,10 +1,10 @@
-"""The time and the traffic of an all-reduce.
+"""The duration and traffic of all-reduce implementations.
 
-The formulas use the α–β–γ model: p workers, n bytes, latency a, b seconds per byte sent, g seconds per byte added up.
-If links differ, the time is instead that of the messages, round by round, over the links that they use
-(`gossim.cluster.message_rounds.duration_s`).
+The formulas use the α–β–γ cost model with p workers, n bytes, latency a, transfer time b per byte, and reduction time g
+per byte. If the links differ, the duration is instead computed from the individual messages, round by
+round, on the links that they use (`gossim.cluster.message_rounds.duration_s`).
 
-Source, unless another is named: Thakur, Rabenseifner, Gropp 2005 (doi:10.1177/1094342005051521).
+Source, unless stated otherwise: Thakur, Rabenseifner, Gropp 2005 (doi:10.1177/1094342005051521).
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ __all__ = [
 
 
 class RingCollective(MessageCollective):
-    """Ring: 2(p−1)a + 2((p−1)/p)nb + ((p−1)/p)ng.
+    """Ring all-reduce: 2(p−1)a + 2((p−1)/p)nb + ((p−1)/p)ng.
 
-    There are 2(p−1) rounds. In each, every worker passes on one p-th of the vector.
+    In each of the 2(p−1) rounds, every worker forwards 1/p of the vector.
     Source: Patarasuk and Yuan 2009 (doi:10.1016/j.jpdc.2008.09.002).
     """
 
@@ -48,14 +48,14 @@ class RingCollective(MessageCollective):
         return ring(range(p), n)
 
     def loads(self, p: int, n: int) -> list[Load]:
-        return Collective.loads(self, p, n)  # all members are alike, and there may be a million
+        return Collective.loads(self, p, n)  # equal for all members; avoids listing up to a million messages
 
 
 class RingGather(MessageCollective):
-    """Every vector goes to every worker: (p−1)(a + nb + ng).
+    """Ring all-gather, in which every worker receives every vector: (p−1)(a + nb + ng).
 
-    There are p−1 rounds. In each, every worker passes on a whole vector. `ring` does this for compressed vectors, which
-    cannot be added up on the way.
+    In each of the p−1 rounds, every worker forwards a whole vector. This replaces `ring` for compressed vectors, which
+    cannot be summed in transit.
     """
 
     name: Literal["ring_gather"] = "ring_gather"
@@ -73,10 +73,10 @@ class RingGather(MessageCollective):
 
 
 class RingEvents(Collective):
-    """A ring whose 2(p−1) rounds of messages are sent over the simulated links.
+    """A ring all-reduce whose 2(p−1) rounds of messages are sent over the simulated links.
 
-    On a uniform network it takes as long as `ring`. If links differ, a worker waits only for its neighbour. It adds up
-    at the end, while `ring` with `events: true` adds up after each round.
+    On a uniform network it takes as long as `ring`. If links differ, a worker waits only for its neighbour. The
+    reduction time is charged once at the end, whereas `ring` with `events: true` charges it after each round.
     """
 
     name: Literal["ring_events"] = "ring_events"
@@ -90,7 +90,7 @@ class RingEvents(Collective):
 
 
 class Tree(MessageCollective):
-    """A binomial tree, with a reduction and a broadcast: ⌈lg p⌉(2a + 2nb + ng)."""
+    """A reduction followed by a broadcast on a binomial tree: ⌈lg p⌉(2a + 2nb + ng)."""
 
     name: Literal["tree"] = "tree"
 
@@ -108,7 +108,8 @@ class Tree(MessageCollective):
 def _folded(p: int, n: int, link: Link) -> CollectiveCost:
     """Return the additional cost if p is not a power of two.
 
-    The workers beyond the last power of two p' send their vector to a partner, which adds it and returns the sum.
+    Each worker beyond the largest power of two sends its vector to a partner, which adds it to its local vector and
+    returns the final sum at the end.
     """
     surplus = p - 2 ** int(math.log2(p))
     if not surplus:
@@ -120,7 +121,7 @@ def _folded(p: int, n: int, link: Link) -> CollectiveCost:
 class RecursiveDoubling(MessageCollective):
     """Recursive doubling: lg p (a + nb + ng).
 
-    If p is not a power of two, it takes 2a + 2nb + ng more than for the next lower one.
+    If p is not a power of two, it takes 2a + 2nb + ng more than for the next lower power of two.
     """
 
     name: Literal["recursive_doubling"] = "recursive_doubling"
@@ -143,9 +144,9 @@ class RecursiveDoubling(MessageCollective):
 
 
 class Rabenseifner(MessageCollective):
-    """Reduce-scatter by halving, gather by doubling: 2 lg p a + 2((p−1)/p)nb + ((p−1)/p)ng.
+    """Reduce-scatter by recursive halving, all-gather by recursive doubling: 2 lg p a + 2((p−1)/p)nb + ((p−1)/p)ng.
 
-    If p is not a power of two, it takes 2a + 2nb + ng more than for the next lower one.
+    If p is not a power of two, it takes 2a + 2nb + ng more than for the next lower power of two.
     """
 
     name: Literal["rabenseifner"] = "rabenseifner"
@@ -173,8 +174,9 @@ class Rabenseifner(MessageCollective):
 class Direct(MessageCollective):
     """Direct exchange: 2a + 2((p−1)/p)nb + ((p−1)/p)ng.
 
-    Each worker gets one p-th of every vector, averages it, and sends it to all. A pair's connection carries only 2n/p,
-    so this is faster than a ring where single connections are slow.
+    Each worker receives a 1/p slice of every vector, averages the slices, and sends the result to all others. The
+    connection between two workers carries only 2n/p bytes, so this is faster than a ring if individual connections are
+    slow.
     Source: the butterfly all-reduce of hivemind; Ryabinin et al. 2021, arXiv:2103.03239.
     """
 
@@ -195,10 +197,11 @@ class Direct(MessageCollective):
 
 
 class ParameterServer(MessageCollective):
-    """A separate server, whose single link carries everything: 2a + 2pnb + png.
+    """A separate server whose single link carries all traffic: 2a + 2pnb + png.
 
-    Its messages go to the node after the last worker, so the network needs links for it.
-    Source: Li et al. 2014 ("Scaling distributed machine learning with the parameter server"), by counting.
+    The server is the node numbered after the last worker, so the network must define links for that node.
+    Source: Li et al. 2014 ("Scaling distributed machine learning with the parameter server"); the formula counts the
+    messages.
     """
 
     name: Literal["parameter_server"] = "parameter_server"
@@ -222,11 +225,11 @@ class ParameterServer(MessageCollective):
 
 
 class HierarchicalCollective(MessageCollective):
-    """A ring within each group of `group_size`, a ring of one worker per group, and a broadcast within the groups.
+    """A ring within each group of `group_size`, a ring over one worker per group, then a broadcast within each group.
 
-    The time is the sum of `ring` for the largest group, `ring` for the groups, and ⌈lg s⌉(a + nb) for s workers in a
-    group. It is faster than `ring` if links within groups are faster, which `bandwidth_bytes_per_s: {regions: …}` or a
-    matrix says.
+    The time is the sum of `ring` within the largest group, `ring` across the groups, and ⌈lg s⌉(a + nb) for the
+    broadcast to the s workers of a group. This is faster than `ring` if the links within groups are faster. Specify
+    such links with `bandwidth_bytes_per_s: {regions: …}` or with a matrix.
     """
 
     name: Literal["hierarchical"] = "hierarchical"

@@ -18,8 +18,8 @@ from .stragglers import AnyStraggler, Lengthen
 from .work_time import ByOperations, PerSample, WorkTime
 
 LEAST_S, MOST_S = 1 / PER_SECOND, 2**50 / PER_SECOND
-"""Gradients outside these limits are not planned ahead. Shorter ones are below a tick of the clock, and the sum of a
-block of longer ones (about twenty minutes) might not fit into the numbers of an array.
+"""Steps whose compute time is outside these limits are not planned ahead. Shorter times are below one clock tick, and
+the sum over a block of longer times (above about twenty minutes) could overflow a 64-bit tick count.
 """
 
 NO_RULES: Sequence[Lengthen] = ()
@@ -56,22 +56,24 @@ ComputeTime = Annotated[
 
 
 class ComputeSettings(Frozen):
-    """How long a gradient takes.
+    """The time that a worker needs to compute one gradient.
 
     Attributes:
-        time_s: Seconds per gradient: a constant, a distribution, the recorded times of each worker (`{replay:
-            steps.csv, worker: rank, column: seconds}`), `{fixed_s, per_sample_s}`, `{flops_per_s, efficiency}`,
-            `trace` for the times in the trace, or `measured` for what the machines of a real run take.
-        stragglers: Rules that make gradients slower, applied one after the other.
+        time_s: Seconds per gradient: a constant, a distribution, recorded times for each worker
+            (`{replay: steps.csv, worker: rank, column: seconds}`), `{fixed_s, per_sample_s}`,
+            `{flops_per_s, efficiency}`, `trace` to use the device trace, or `measured` to use the times that the
+            machines take in a real run.
+        stragglers: Rules that slow down gradient computations, applied in order.
     """
 
     time_s: ComputeTime
     stragglers: Annotated[tuple[AnyStraggler, ...], AS_TUPLE] = ()
 
     def pace(self, seed: int, worker: int, workers: int, work_s: float | None = None) -> Pace:
-        """Return the times of the gradients of `worker`. `work_s` is what the trace or its work says.
+        """Return the sequence of compute times of `worker`.
 
-        The draws for the k-th gradient are the same under every algorithm.
+        `work_s` is the time per gradient that follows from the device trace or from the workload, if either is used.
+        The random draws for the k-th gradient are the same under every algorithm.
         """
         rules: list[Lengthen] = []
         timeless = True
@@ -87,10 +89,12 @@ class ComputeSettings(Frozen):
 
 
 class Uneven(NamedTuple):
-    """A block of gradients whose times are not all known in advance.
+    """A block of compute times that are not all known in advance.
 
-    It has the time of each gradient as drawn, and as lengthened by the rules that do not depend on the clock. `undrawn`
-    has the places of the other gradients, in order.
+    Attributes:
+        work_s: The time of each gradient before straggler rules are applied.
+        seconds: The times with the straggler rules applied, if none of them depends on simulated time.
+        unplanned: The sorted indices of the gradients whose times are outside the limits for planning ahead.
     """
 
     work_s: np.ndarray
@@ -99,11 +103,12 @@ class Uneven(NamedTuple):
 
 
 class Pace(Blocks):
-    """The times of one worker's gradients, one after the other.
+    """The sequence of one worker's compute times.
 
-    Call it with the time at which a gradient begins, and it returns the seconds that it takes. If no rule depends on
-    that time (all are `timeless`), the next gradients are known `ahead`: `sums` has the cumulative ticks of a block,
-    and `place` is that of the next gradient. Raises RunError if a draw is not a duration.
+    Calling it with the start time of a gradient returns that gradient's duration in seconds, and raises RunError if the
+    sampled value is not a valid duration. If no straggler rule depends on the start time (`time_independent`), the next
+    durations are known in advance (see `ahead`): `sums` holds the cumulative ticks of the current block, and `place` is
+    the index of the next gradient in it.
     """
 
     __slots__ = ("_uneven", "distribution", "place", "rules", "sums", "timeless")
@@ -128,7 +133,7 @@ class Pace(Blocks):
         return float(self._uneven.seconds[place]) if self.timeless else self._lengthened(work_s, now_s)
 
     def ahead(self) -> int:
-        """Return how many of the next gradients have known times, possibly none. They are not consumed."""
+        """Return the number of upcoming gradients whose times are known, possibly 0, without consuming them."""
         if not self.timeless:
             return 0
         self._load()
@@ -140,11 +145,11 @@ class Pace(Blocks):
         return end - self.place
 
     def skip(self, count: int) -> None:
-        """Skip `count` of those `ahead`."""
+        """Consume `count` of the gradients that `ahead` reported."""
         self.place += count
 
     def _load(self) -> None:
-        """Draw the next block at the end of one."""
+        """Sample the next block if the current one is exhausted."""
         if self.place < len(self.sums):
             return
         self.place = 0
@@ -158,7 +163,7 @@ class Pace(Blocks):
         )
 
     def _lengthen(self, work_s: np.ndarray) -> None:
-        """Take these times as the block that comes next."""
+        """Apply the straggler rules to these times and make them the current block."""
         if not self.rules:
             self.sums, self._uneven = _drawn_ahead(work_s, work_s)
         elif self.timeless:
@@ -175,13 +180,13 @@ class Pace(Blocks):
 
 
 class RecordOver(Exception):
-    """Raised when a worker begins a gradient after all of its recorded times."""
+    """Raised when a worker starts a gradient after its recorded times are exhausted."""
 
 
 class ReplayedPace(Pace):
-    """The `recorded` times of one worker. The first `read` of them are already in blocks.
+    """Compute times replayed from one worker's `recorded` times, of which the first `read` have been loaded.
 
-    When there are no more, calling it raises RecordOver.
+    Calling it raises RecordOver if no times are left.
     """
 
     __slots__ = ("read", "recorded")
@@ -209,12 +214,12 @@ class ReplayedPace(Pace):
 
 @cache
 def _no_ticks() -> np.ndarray:
-    """Return a shared block of zero ticks."""
+    """Return a shared empty array of ticks."""
     return np.empty(0, dtype=np.int64)
 
 
 def _drawn_ahead(work_s: np.ndarray, seconds: np.ndarray) -> tuple[np.ndarray, Uneven | None]:
-    """Return the cumulative sums of a block, in which unknown durations count as 0, and the places of these."""
+    """Return the cumulative ticks of a block, and an `Uneven` if some times cannot be planned (these count as 0)."""
     # With few numbers, calling ufuncs is faster than calling the methods of an array.
     if np.minimum.reduce(seconds) >= LEAST_S and np.maximum.reduce(seconds) < MOST_S:
         return _sums(seconds), None

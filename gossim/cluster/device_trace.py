@@ -1,4 +1,4 @@
-"""Measured devices: how fast each computes, sends and receives."""
+"""Device traces: the measured compute speed, upload rate and download rate of each worker."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ..schema.unit_names import RATE, TIME
 
 
 class Device(NamedTuple):
-    """One row of a trace, in gossim's units."""
+    """One row of a device trace, converted to seconds and bytes per second."""
 
     s_per_sample: float
     upload_bytes_per_s: float
@@ -23,9 +23,9 @@ class Device(NamedTuple):
 
 
 class TraceUnits(Frozen):
-    """The units of a trace's columns, if their names do not state them.
+    """The units of a device trace's columns, if the column names do not state them.
 
-    One is a unit of time, such as `us`; two are rates, such as `Mbit/s` or `kB/s`.
+    `ms_per_sample` takes a unit of time, such as `us`. The other two take a rate, such as `Mbit/s` or `kB/s`.
     """
 
     ms_per_sample: Annotated[str, unit_validator(TIME)] | None = None
@@ -34,23 +34,23 @@ class TraceUnits(Frozen):
 
 
 COLUMNS = {"ms_per_sample": "ms", "upload_bits_per_s": "bit/s", "download_bits_per_s": "bit/s"}
-"""The keys that name a column, and the unit of each."""
+"""The scenario keys that select a column, each with the unit in its name."""
 
 
 class Trace(FromFile):
-    """A CSV file with a header and one row per worker, with the speed and bandwidths of each.
+    """A device trace: a CSV file with a header and one row per worker, giving its compute speed and bandwidths.
 
-    The units are those of published device traces: milliseconds per sample and bits per second. Row m, from 0, is
-    worker m; a column `worker` or `rank` must say the same. An arm with fewer workers uses the first rows. The trace
-    applies if `compute.time_s` or `network.bandwidth_bytes_per_s` is `trace`.
+    The default columns use the units of published device traces: milliseconds per sample and bits per second. Row m,
+    counted from 0, describes worker m; a column `worker` or `rank`, if present, must agree with this. An arm with fewer
+    workers uses the first rows. The trace is used if `compute.time_s` or `network.bandwidth_bytes_per_s` is `trace`.
 
     Attributes:
         file: The CSV file.
-        ms_per_sample: The name of the column with the compute times. The name must state the unit, unless `units` does;
-            this also holds for the next two columns.
-        upload_bits_per_s: The name of the column with the rates to send.
-        download_bits_per_s: The name of the column with the rates to receive.
-        units: The units of the columns in the file. The numbers are converted.
+        ms_per_sample: The name of the column with the compute times. Either the name or `units` must state the unit;
+            the same applies to the next two columns.
+        upload_bits_per_s: The name of the column with the upload rates.
+        download_bits_per_s: The name of the column with the download rates.
+        units: The units of the columns in the file. Values are converted from these units.
         samples_per_gradient: The number of samples per gradient; null means the problem's batch_size.
     """
 
@@ -77,10 +77,10 @@ class Trace(FromFile):
 
 
 STEMS = {"ms_per_sample": ("",), "upload_bits_per_s": ("upload",), "download_bits_per_s": ("download",)}
-"""The usual names of the columns without their units, so that `us_per_sample` and `upload (Mbit/s)` are found."""
+"""The default column names without their units, so that `us_per_sample` and `upload (Mbit/s)` are recognized too."""
 
 NUMBERS = ("worker", "rank")
-"""Names of columns with the numbers of the workers."""
+"""Names of columns that hold worker indices."""
 
 
 @cache_by_file

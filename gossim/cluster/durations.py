@@ -36,14 +36,14 @@ class Distribution(Frozen):
         raise NotImplementedError
 
     def quantile(self, share: float) -> float:
-        """Return the duration in seconds below which a `share` of the draws lies, for a share in (0, 1)."""
+        """Return the quantile in seconds for the probability `share`, which must be in (0, 1)."""
         raise NotImplementedError
 
     def draws(self, seed: int, purpose: Purpose, *index: int) -> Iterator[float]:
-        """Yield endless draws in seconds from the stream with this name.
+        """Yield an infinite sequence of samples, in seconds, from the random stream `(seed, purpose, *index)`.
 
-        Raises RunError if a draw is not a valid duration. Heavy tails may overflow, and if all times were 0, the clock
-        would never advance.
+        Raises RunError if a sample is not positive and finite. Heavy-tailed distributions can overflow, and simulated
+        time would never advance if all durations were 0.
         """
         for seconds in in_blocks(self.draw, seed, purpose, *index):
             yield self.duration(seconds)
@@ -56,9 +56,10 @@ class Distribution(Frozen):
 
 
 class ScipyDistribution(Distribution):
-    """Any continuous distribution of `scipy.stats` on the non-negative numbers, in seconds.
+    """Any continuous distribution of `scipy.stats` with non-negative support, in seconds.
 
-    `{distribution: lognorm, s: 0.25, scale: 0.1}` has scipy's name, its shape parameters, and `loc` and `scale`.
+    Give scipy's name of the distribution, its shape parameters, and optionally `loc` and `scale`, as in
+    `{distribution: lognorm, s: 0.25, scale: 0.1}`.
     """
 
     model_config = ConfigDict(extra="allow")
@@ -87,13 +88,13 @@ class ScipyDistribution(Distribution):
                 warnings.simplefilter("error")
                 low, _ = family.support(**given)
         except (Warning, ValueError) as error:
-            raise rule_error(f"scipy refuses these parameters of {self.distribution}: {error}") from None
+            raise rule_error(f"scipy rejects these parameters of {self.distribution}: {error}") from None
         if math.isnan(low) or given.get("scale", 1.0) <= 0:
-            raise rule_error(f"scipy refuses these parameters of {self.distribution}")
+            raise rule_error(f"scipy rejects these parameters of {self.distribution}")
         if low < 0:
             reach = "-infinity" if math.isinf(low) else f"{low:g}"
             advice = f"use {POSITIVE_INSTEAD}, or shift it with loc"
-            raise rule_error(f"{self.distribution} reaches down to {reach}, and a time cannot be negative; {advice}")
+            raise rule_error(f"{self.distribution} has values down to {reach}, but a time cannot be negative; {advice}")
         return self
 
     def quantile(self, share: float) -> float:
@@ -115,18 +116,17 @@ class ScipyDistribution(Distribution):
         if simple := SIMPLE_DRAWS.get(self.distribution):
             standard = simple(generator, count, *values)
         else:
-            # This is what scipy's rvs does, without its check of the parameters, which would take ten times as long as
-            # the few draws. They were checked when the scenario was read.
+            # Equivalent to scipy's rvs without its parameter check, which would take ten times as long as drawing
+            # these few samples. The parameters were validated when the scenario was read.
             family = continuous_distributions()[self.distribution]
             standard = family._rvs(*values, size=(count,), random_state=generator)
         return standard * given.get("scale", 1.0) + given.get("loc", 0.0)
 
 
 class ShiftedExponential(Distribution):
-    """X = Δ + Exp(μ): at least `shift_s`, plus an exponentially distributed time with rate `rate_per_s`. The mean is Δ
-    + 1/μ.
+    """X = Δ + Exp(μ): a minimum time `shift_s` plus an exponentially distributed time with rate `rate_per_s`.
 
-    This is the usual model of a worker with a fixed amount of work and a random delay.
+    The mean is Δ + 1/μ. This is the usual model of a worker with a fixed amount of work and a random delay.
     Source: Lee et al. 2018, "Speeding up distributed machine learning using codes", arXiv:1512.02673.
     """
 
@@ -142,19 +142,19 @@ class ShiftedExponential(Distribution):
 
 
 class Empirical(Distribution):
-    """Measured durations: the numbers in one column of a CSV file, drawn with replacement.
+    """Measured durations, sampled with replacement from one column of a CSV file.
 
-    They are in seconds (bandwidths in bytes per second), unless the name of the column or `unit` states another unit.
+    Values are in seconds (bandwidths in bytes per second), unless the column name or `unit` states another unit.
     """
 
     distribution: Literal["empirical"] = "empirical"
     file: FileName
     column: str
     unit: Annotated[str, unit_validator(TIME, RATE)] | None = None
-    _usual: str | None = PrivateAttr("s")  # the unit of its key, which `measured_in` sets
+    _usual: str | None = PrivateAttr("s")  # the unit of the scenario key, set by `measured_in`
 
     def read(self) -> Reading[tuple[float, ...]]:
-        """Return the numbers in the unit of its key. Raises InputError, which names file and line."""
+        """Return the values in the unit of the scenario key. Raises InputError with the file and line of an error."""
         return _column(self.file, self.column, self._usual, self.unit)
 
     def quantile(self, share: float) -> float:
@@ -183,7 +183,10 @@ DISTRIBUTIONS: dict[str, type[Distribution]] = {"shifted_exponential": ShiftedEx
 
 
 def measured_in(wanted: str | None) -> AfterValidator:
-    """Return the type of a distribution whose numbers from a file are in the unit `wanted`; None means pure numbers."""
+    """Return a validator that makes an empirical distribution convert its file to the unit `wanted`.
+
+    If `wanted` is None, the values are dimensionless, and a stated unit is an error.
+    """
 
     def check(distribution: Distribution) -> Distribution:
         if not isinstance(distribution, Empirical):
@@ -192,10 +195,10 @@ def measured_in(wanted: str | None) -> AfterValidator:
             raise broken_at(
                 ("unit" if distribution.unit else "column",),
                 distribution.column,
-                f"says {says}, in {distribution.file}, and a factor has no unit",
+                f"states the unit {says} for {distribution.file}, but a factor has no unit",
             )
         if wanted and distribution.unit and UNITS[distribution.unit].quantity != UNITS[wanted].quantity:
-            raise broken_at(("unit",), distribution.unit, f"is no unit of {UNITS[wanted].quantity}")
+            raise broken_at(("unit",), distribution.unit, f"is not a unit of {UNITS[wanted].quantity}")
         distribution._usual = wanted
         try_reading(distribution, distribution.read)
         return distribution

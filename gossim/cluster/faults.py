@@ -1,4 +1,4 @@
-"""Workers that fail: when each is down, and with which parameters it recovers."""
+"""Worker failures: when each worker is down, and with which parameters it recovers."""
 
 from __future__ import annotations
 
@@ -24,18 +24,18 @@ from ..schema.violations import rule_error
 from .selection import Chosen, from_one
 
 RETURNS = {
-    "kept": "with the parameters, the optimizer's state and the weight that it had",
-    "reset": "with the initial parameters, a fresh state of the optimizer, and the weight that it had",
-    "fetched": "with the parameters of a random worker that is up, for which it asks, and half of that one's weight; "
-    "its own weight is lost, and the state of its optimizer is fresh",
+    "kept": "with its previous parameters, optimizer state and weight",
+    "reset": "with the initial parameters, a fresh optimizer state, and its previous weight",
+    "fetched": "with the parameters and half the weight of a random running worker, from which it requests them; "
+    "its previous weight is lost, and its optimizer state is reset",
 }
-"""How a worker recovers."""
+"""The recovery modes: the state with which a worker resumes after an outage."""
 
-Returns = Annotated[str, named("way to come back", RETURNS)]
+Returns = Annotated[str, named("recovery mode", RETURNS)]
 
 
 class Outage(NamedTuple):
-    """A worker is down from `down_s` until `up_s` (infinite: for good), and recovers with these `parameters`."""
+    """A worker is down from `down_s` until `up_s` (infinite if permanent). `parameters` is its recovery mode."""
 
     down_s: float
     up_s: float
@@ -43,18 +43,18 @@ class Outage(NamedTuple):
 
 
 class Fault(Chosen):
-    """Which workers fail, and when.
+    """A rule that specifies which workers fail, and when.
 
-    A worker that goes down loses the gradient that it computes, the messages that it has received and not merged, and
-    those that it has not sent completely. Messages that reach it while it is down are lost too. The other workers do
-    not notice.
+    A worker that goes down loses the gradient that it is computing, the messages that it has received but not yet
+    merged, and the messages that it has not finished sending. Messages that arrive while it is down are lost too. The
+    other workers are not notified.
     """
 
     purpose: ClassVar[Purpose] = Purpose.FAULTS
     name: str
 
     def outages(self, seed: int, number: int, worker: int) -> Iterator[Outage]:
-        """Yield the outages of one of the chosen workers, in order."""
+        """Yield the outages of a selected worker in time order. `number` is the index of this rule in `faults`."""
         raise NotImplementedError
 
 
@@ -79,10 +79,10 @@ class Crash(Fault):
 
 
 class Churn(Fault):
-    """Workers go down and recover in turn, after exponentially distributed times. They are down for a share D/(U + D)
-    of the time.
+    """Workers alternate between up and down, for exponentially distributed times.
 
-    All workers are up at the start.
+    With U = `mean_up_s` and D = `mean_down_s`, a worker is down for a fraction D/(U + D) of the time. All workers are
+    up at the start.
     """
 
     name: Literal["churn"] = "churn"
@@ -101,7 +101,7 @@ class Churn(Fault):
 class Failures(Fault):
     """Each machine fails after an exponentially distributed time, and is replaced `repair_s` later.
 
-    A worker is down if one of its `machines_per_worker` is.
+    A worker is down whenever one of its `machines_per_worker` machines is down.
     """
 
     name: Literal["failures"] = "failures"
@@ -118,12 +118,16 @@ class Failures(Fault):
 
 
 class Restart(Frozen):
-    """A synchronous job that loses a worker stops, waits for it, goes back to its last checkpoint, and repeats.
+    """Checkpoint and restart for a synchronous job.
+
+    When a worker fails, the job stops, waits for the worker to recover, loads its last checkpoint, and repeats the
+    steps since then.
 
     Attributes:
-        checkpoint_every_s: A checkpoint is written after the first round that ends this long after the last.
-        load_s: The time from when all workers are there to the first gradient.
-        save_s: How long a checkpoint holds up the job.
+        checkpoint_every_s: A checkpoint is saved after the first round that finishes at least this long after the
+            previous checkpoint.
+        load_s: The time from when all workers are up again until the first gradient starts.
+        save_s: The time for which saving a checkpoint pauses the job.
     """
 
     checkpoint_every_s: Lasting
@@ -132,8 +136,10 @@ class Restart(Frozen):
 
 
 class Availability(Fault, FromFile):
-    """Outages from a CSV file with the columns `worker`, `down_s` and `up_s`, one per row. An empty `up_s` means for
-    good, and must be the worker's last. The names may state another unit, as `down_ms` does, or leave it to `unit`.
+    """Outages from a CSV file with one row per outage and the columns `worker`, `down_s` and `up_s`.
+
+    An empty `up_s` means that the outage is permanent, so it must be the worker's last. For another unit of time, state
+    it in the column names, as in `down_ms`, or with `unit`.
     """
 
     name: Literal["availability"] = "availability"
@@ -152,7 +158,7 @@ class Availability(Fault, FromFile):
         return f"{self.file}, line {row.line}: worker = {row.worker}{from_one({row.worker for row in rows}, workers)}"
 
     def first_s(self, workers: int) -> float:
-        """Return when the first of the chosen workers goes down, of `workers` workers; infinity if none does."""
+        """Return the time of the first outage of any selected worker, or infinity if they have no outages."""
         chosen = range(workers) if self.workers is None else self.workers
         return min((row.down_s for row in self.read().content if row.worker in chosen), default=math.inf)
 
@@ -173,7 +179,7 @@ def read_outages(file: str, unit: str | None) -> dict[int, list[tuple[float, flo
     """Return the outages `(down_s, up_s)` of each worker in a file.
 
     Raises:
-        InputError: If a row is not an outage. The message names file and line.
+        InputError: If a row is not a valid outage. The message names the file and the line.
     """
     outages: dict[int, list[tuple[float, float]]] = {}
     for row in _rows(file, unit).content:
@@ -202,13 +208,13 @@ def _rows(file: str, unit: str | None) -> Reading[tuple[_Row, ...]]:
 
 
 def _refuse_after_the_last(file: str, rows: Sequence[_Row]) -> None:
-    """Raise InputError for an outage of a worker that is already down for good."""
+    """Raise InputError if a worker has another outage after a permanent one."""
     lost: dict[int, _Row] = {}
     for row in sorted(rows, key=lambda row: (row.down_s, -row.up_s)):
         last = lost.get(row.worker)
         if last:
             raise InputError(
-                f"{file}, line {row.line}: down_s = {row.down_s:g}: worker {row.worker} is down for good since "
+                f"{file}, line {row.line}: down_s = {row.down_s:g}: worker {row.worker} is permanently down from "
                 f"{last.down_s:g} s (line {last.line}, without up_s)"
             )
         if row.up_s == math.inf:
@@ -216,7 +222,7 @@ def _refuse_after_the_last(file: str, rows: Sequence[_Row]) -> None:
 
 
 MOST_JOINED = 10_000
-"""The largest number of overlapping outages in a row."""
+"""The maximum number of consecutive overlapping outages that are merged into one."""
 
 FAULTS: dict[str, type[Fault]] = {"crash": Crash, "churn": Churn, "failures": Failures, "availability": Availability}
 
@@ -224,12 +230,12 @@ FAULTS: dict[str, type[Fault]] = {"crash": Crash, "churn": Churn, "failures": Fa
 def outages_of(
     faults: Sequence[Fault], seed: int, worker: int, workers: int, end_s: float | None = None
 ) -> Iterator[Outage]:
-    """Yield all outages of a worker, in order. Outages that overlap or touch are joined.
+    """Yield all outages of a worker in time order. Outages that overlap or touch are merged.
 
-    Outages that begin after `end_s` are left out.
+    Outages that start after `end_s` are omitted.
 
     Raises:
-        RunError: If more than 10,000 outages in a row overlap.
+        RunError: If more than 10,000 consecutive outages overlap.
     """
     each = [
         fault.outages(seed, number, worker)
@@ -244,7 +250,7 @@ def outages_of(
             last = max(present, following, key=lambda outage: outage.up_s)
             present, joined = Outage(present.down_s, last.up_s, last.parameters), joined + 1
             if joined > MOST_JOINED:
-                raise RunError(f"worker {worker}: its outages overlap without end, so it never recovers")
+                raise RunError(f"worker {worker}: its outages keep overlapping, so it never recovers")
         else:
             yield present
             present, joined = following, 0

@@ -21,10 +21,10 @@ from .places import PlaceLatency
 
 
 class LatencyMatrix(FromFile):
-    """Latencies from a CSV file: row s, column r has the time from worker s to worker r, one way.
+    """Latencies from a CSV file, in which row s, column r is the one-way latency from worker s to worker r.
 
-    It is in seconds, unless `unit` or the heading of the file names another unit. The diagonal is ignored.
-    An arm with fewer workers uses the first rows and columns.
+    Values are in seconds, unless `unit` or the file's heading states another unit. The diagonal is ignored. An arm with
+    fewer workers uses the first rows and columns.
     """
 
     matrix: FileName
@@ -37,7 +37,7 @@ class LatencyMatrix(FromFile):
         return self.read().content.values[sender][receiver]
 
     def beyond(self, workers: int) -> str | None:
-        """Return which setting names a worker outside 0 … workers − 1, in words, or None."""
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         rows = self.read().content.lines
         return f"{self.matrix}, line {rows[workers]}: is a row of worker {workers}" if len(rows) > workers else None
 
@@ -47,9 +47,9 @@ class LatencyMatrix(FromFile):
 
 
 class Regions(Frozen):
-    """Groups of workers, with the latency `within_s` within a group and `between_s` between groups.
+    """Workers grouped into regions, with the latency `within_s` inside a region and `between_s` between regions.
 
-    Every worker is in one region. An arm with fewer workers uses the first of them.
+    Every worker must be in exactly one region. An arm with fewer workers ignores the workers that it does not have.
     """
 
     regions: Annotated[tuple[Indices, ...], AS_TUPLE]
@@ -66,7 +66,7 @@ class Regions(Frozen):
         return self.within_s if together else self.between_s
 
     def beyond(self, workers: int) -> str | None:
-        """Return which setting names a worker outside 0 … workers − 1, in words, or None."""
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         return beyond_regions(self.regions, workers)
 
     def unfit(self, workers: int) -> str | None:
@@ -74,7 +74,7 @@ class Regions(Frozen):
 
 
 def check_regions(regions: Sequence[Sequence[int]]) -> None:
-    """Raise pydantic's error if a region is empty, or a worker is in two regions."""
+    """Raise a validation error if a region is empty or a worker is in two regions."""
     if not all(regions):
         raise rule_error("a region has no worker")
     counts = Counter(worker for region in regions for worker in region)
@@ -84,13 +84,13 @@ def check_regions(regions: Sequence[Sequence[int]]) -> None:
 
 
 def beyond_regions(regions: Sequence[Sequence[int]], workers: int) -> str | None:
-    """Return a member of a region outside 0 … workers − 1, in words, or None."""
+    """Describe the first member of a region that is outside 0 … workers − 1, or return None."""
     first = next((worker for region in regions for worker in region if worker >= workers), None)
     return None if first is None else f"regions has {first}"
 
 
 def in_no_region(regions: Sequence[Sequence[int]], workers: int) -> str | None:
-    """Return a worker that is in no region, in words, or None."""
+    """Describe the first worker that is not in any region, or return None."""
     members = {worker for region in regions for worker in region}
     missing = next((worker for worker in range(workers) if worker not in members), None)
     return None if missing is None else f"worker {missing} is in no region"
@@ -99,7 +99,7 @@ def in_no_region(regions: Sequence[Sequence[int]], workers: int) -> str | None:
 def latency_s(
     model: float | Distribution | LatencyMatrix | Regions | PlaceLatency, sender: int, receiver: int, seed: int
 ) -> float:
-    """Return the latency of a link. With a distribution, each link draws its own latency once."""
+    """Return the latency of a directed link. A distribution is sampled once per link."""
     if isinstance(model, LatencyMatrix | Regions | PlaceLatency):
         return model.between(sender, receiver, seed)
     if isinstance(model, Distribution):

@@ -1,4 +1,4 @@
-"""The limits on a transfer: those of its sender, its receiver, their pair, and their regions."""
+"""The bandwidth limits on a transfer: those of the sender, the receiver, the pair, and their regions."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ from .pair_rates import FASTEST, BandwidthMatrix, PlaceBandwidth, RegionBandwidt
 from .step_function import StepFunction, bytes_carried, constant, transfer_pieces
 
 End = tuple[str, Any]
-"""An end that transfers share: `("up", worker)`, `("down", worker)`, `("pair", (sender, receiver))`, `("out", region)`
-or `("in", region)`.
+"""A link end, that is, a capacity that concurrent transfers share: `("up", worker)`, `("down", worker)`,
+`("pair", (sender, receiver))`, `("out", region)` or `("in", region)`.
 """
 
 PAIRED = (BandwidthMatrix, PlaceBandwidth, RegionBandwidth)
-"""Sections with a rate for each ordered pair."""
+"""The bandwidth settings that define a rate for each ordered pair of workers."""
 
 
 def _kind(value: Any) -> str:
@@ -55,14 +55,14 @@ Bandwidth = Annotated[
 
 
 class LinkRates:
-    """Bytes of payload per second that each link can carry.
+    """The payload rate of each link, in bytes per second.
 
     Args:
-        bandwidth: The section of the scenario.
-        seed: The seed for rates that are drawn.
-        devices: The devices of the trace, if `bandwidth` uses it.
-        efficiency: The share of the bandwidth that is payload.
-        now: The present tick, for rates that change.
+        bandwidth: The value of `network.bandwidth_bytes_per_s`.
+        seed: The seed for sampling rates from a distribution.
+        devices: The rows of the device trace, if `bandwidth` is `trace`.
+        efficiency: The fraction of the bandwidth that is available for payload.
+        now: A function that returns the current tick, for time-varying rates.
     """
 
     def __init__(
@@ -79,9 +79,9 @@ class LinkRates:
         self._efficiency = efficiency
         self._region = bandwidth.region_of() if isinstance(bandwidth, RegionBandwidth) else {}
         self.measured = measured_rates(bandwidth, seed, efficiency)
-        """The rates of each worker over time, if they change."""
+        """Maps a worker to its time-varying rates; None if all rates are constant."""
         self.worker: Callable[[int], Rates]
-        """What a worker sends and receives altogether, at present."""
+        """Maps a worker to its current total upload and download rates."""
         if self.measured is not None:
             changing = self.measured
             self.worker = lambda worker: Rates(*(rate.at(now()) for rate in changing(worker)))
@@ -91,7 +91,7 @@ class LinkRates:
         self._uplinks = self.paired and getattr(bandwidth, "uplink", None) is not None
 
     def pair(self, sender: int, receiver: int) -> float:
-        """Return the rate of an ordered pair, or infinity if pairs have no rates of their own."""
+        """Return the rate of an ordered pair, or infinity if there are no per-pair limits."""
         pairs = self._pairs
         if not self.paired:
             return math.inf
@@ -101,13 +101,13 @@ class LinkRates:
         return float(pairs.between(sender, receiver)) * self._efficiency
 
     def uplinks(self, sender: int, receiver: int) -> tuple[End, ...]:
-        """Return the ends that transfers of this pair share with those of other workers in their regions."""
+        """Return the region uplinks that a transfer between these workers shares with the rest of their regions."""
         if not self._uplinks or self._region[sender] == self._region[receiver]:
             return ()
         return ("out", self._region[sender]), ("in", self._region[receiver])
 
     def capacity(self, end: End) -> float:
-        """Return the total rate of an end."""
+        """Return the total rate of a link end."""
         way, which = end
         if way == "up":
             return self.worker(which).up
@@ -119,13 +119,13 @@ class LinkRates:
         return math.inf if uplink is None else uplink * self._efficiency
 
     def over_time(self, way: str, worker: int) -> StepFunction:
-        """Return the rate at which a worker sends (`up`) or receives (`down`) over time."""
+        """Return a worker's upload (`up`) or download (`down`) rate as a function of time."""
         if self.measured is not None:
             return self.measured(worker)[way == "down"]
         return constant(getattr(self.worker(worker), way))
 
     def mean(self, sender: int, receiver: int, until: int) -> float:
-        """Return the mean rate of a single transfer between two workers, from the beginning to a tick."""
+        """Return the mean rate available to a single transfer between two workers, from tick 0 to `until`."""
         if self.measured is None or not until:
             return self.one(sender, receiver)
         return (
@@ -133,15 +133,16 @@ class LinkRates:
         )
 
     def mean_worker(self, worker: int, until: int) -> Rates:
-        """Return the mean rates of a worker from the beginning to a tick."""
+        """Return the mean rates of a worker from tick 0 to `until`."""
         if self.measured is None or not until:
             return self.worker(worker)
         return Rates(*(bytes_carried([rate], until) / until * PER_SECOND for rate in self.measured(worker)))
 
     def one(self, sender: int, receiver: int, received: bool = True) -> float:
-        """Return the rate of a transfer of that pair that shares nothing with others, at present.
+        """Return the current rate of a transfer between two workers if there is no other traffic.
 
-        If it is not `received`, because it is lost before, the ends of the receiver and its region do not limit it.
+        If `received` is false, the message is lost in transit, so the download limits of the receiver and of its region
+        do not apply.
         """
         widest = min(self.worker(sender).up, self.worker(receiver).down if received else math.inf)
         if not self.paired:
@@ -150,9 +151,7 @@ class LinkRates:
         return min(widest, self.pair(sender, receiver), *map(self.capacity, uplinks))
 
     def takes_s(self, sender: int, receiver: int, size_bytes: float, after_s: float = 0.0) -> float:
-        """Return the seconds that a transfer of that pair takes from first to last byte if it shares nothing with
-        others and begins `after_s` from now.
-        """
+        """Return the seconds from first to last byte of a transfer that starts `after_s` from now, on idle links."""
         if self.measured is None or not size_bytes:
             return size_bytes / self.one(sender, receiver)
         begins = self._now() + ticks(after_s)
@@ -161,7 +160,7 @@ class LinkRates:
 
 
 def only_workers(rates: Callable[[int], Rates]) -> LinkRates:
-    """Return the rates of a network in which only the workers' own links limit transfers."""
+    """Return the rates of a network whose only limits are the workers' upload and download rates."""
     links = LinkRates(None)
     links.worker = rates
     return links

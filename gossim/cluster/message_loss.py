@@ -1,4 +1,4 @@
-"""Lost messages: probability models of loss on a directed link, and groups that cannot reach each other."""
+"""Message loss: random loss models for directed links, and network partitions."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from ..schema.violations import broken_at, rule_error
 
 
 class MessageLoss(Frozen):
-    """A model of loss. Each directed link has its own state and its own random numbers."""
+    """A message loss model. Each directed link has a separate state and random stream."""
 
     name: str
 
     def losses(self, seed: int, sender: int, receiver: int) -> Iterator[bool]:
-        """Yield endlessly, for each message on the link, whether it is lost."""
+        """Yield, for each successive message on the link, whether it is lost. The sequence is infinite."""
         raise NotImplementedError
 
     @property
     def share_lost(self) -> float:
-        """The share of all messages that is lost in the long run."""
+        """The long-run fraction of messages that are lost."""
         raise NotImplementedError
 
     @staticmethod
@@ -47,11 +47,11 @@ class Independent(MessageLoss):
 
 
 class GilbertElliott(MessageLoss):
-    """Losses in bursts: each link is either good or bad, and starts in the stationary state.
+    """Bursty loss: each link alternates between a good and a bad state, starting from the stationary distribution.
 
-    After each message, good turns bad with probability `good_to_bad`, and bad turns good with `bad_to_good`. A message
-    is lost with the probability of the current state, `loss_good` or `loss_bad`. In the long run, the share π_B ·
-    loss_bad + (1 − π_B) · loss_good is lost, with π_B = g/(g + b), where g and b are the two transition probabilities.
+    After each message, a good link turns bad with probability g = `good_to_bad`, and a bad link turns good with
+    probability b = `bad_to_good`. A message is lost with probability `loss_good` or `loss_bad`, depending on the
+    current state. The long-run loss rate is π_B · loss_bad + (1 − π_B) · loss_good, where π_B = g/(g + b).
     Source: Gilbert 1960 (doi:10.1002/j.1538-7305.1960.tb03959.x); Elliott 1963.
     """
 
@@ -87,8 +87,8 @@ LOSSES: dict[str, type[MessageLoss]] = {"independent": Independent, "gilbert_ell
 class NetworkPartition(Frozen):
     """From `from_s` until `until_s`, workers in different `groups` cannot reach each other.
 
-    A message that is sent or would arrive in that time is lost. A worker that is in no group reaches all others. An arm
-    with fewer workers uses the first of them.
+    A message between groups is lost if it is sent, or would arrive, during that time. A worker that is not in any group
+    can reach all others. An arm with fewer workers ignores the workers that it does not have.
     """
 
     from_s: Quantity
@@ -100,7 +100,7 @@ class NetworkPartition(Frozen):
         if self.until_s <= self.from_s:
             raise broken_at(("until_s",), self.until_s, f"must be above from_s, {self.from_s:g}")
         if sum(map(bool, self.groups)) < 2:
-            raise rule_error("must have at least two groups with somebody in them")
+            raise rule_error("must have at least two non-empty groups")
         members = [worker for group in self.groups for worker in group]
         twice = sorted({worker for worker in members if members.count(worker) > 1})
         if twice:
@@ -108,7 +108,7 @@ class NetworkPartition(Frozen):
         return self
 
     def beyond(self, workers: int) -> str | None:
-        """Return which setting names a worker outside 0 … workers − 1, in words, or None."""
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         first = next((worker for group in self.groups for worker in group if worker >= workers), None)
         return None if first is None else f"groups has {first}"
 

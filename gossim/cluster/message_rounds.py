@@ -1,4 +1,4 @@
-"""The messages of a collective, round by round, and how long they take if nothing else is sent."""
+"""Message schedules of collectives, round by round, and their duration on an otherwise idle network."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from .link_rates import LinkRates
 
 
 class Sending(NamedTuple):
-    """A message from one member to another, which are given by their places from 0.
+    """A message between two members of a collective, which are identified by their positions, counted from 0.
 
-    If it `adds`, the receiver adds it to its own vector. An `early` message is sent as soon as its sender reaches the
-    round. Any other waits until the receiver has reached the same round, like the rendezvous with which MPI sends large
-    messages.
+    If `adds` is true, the receiver adds the payload to its local vector. An `early` message is sent as soon as the
+    sender reaches the round. Any other message waits until the receiver has reached that round too, as in MPI's
+    rendezvous protocol for large messages.
     """
 
     sender: int
@@ -29,13 +29,13 @@ class Sending(NamedTuple):
 
 
 Round = Sequence[Sending]
-"""Messages that do not depend on each other. A member reaches its next round when it has sent its messages of this one,
-and has received and added those for it.
+"""A set of mutually independent messages. A member moves to the next round once it has sent its messages of this round
+and has received and reduced those addressed to it.
 """
 
 
 def ring(places: Sequence[int], size_bytes: float) -> list[Round]:
-    """Return 2(p−1) rounds, in each of which every member passes one p-th of the vector on to the next."""
+    """Return the 2(p−1) rounds of a ring, in each of which every member forwards 1/p of the vector to the next."""
     count = len(places)
     following = (*places[1:], places[0])
     adding, passing = (
@@ -47,7 +47,7 @@ def ring(places: Sequence[int], size_bytes: float) -> list[Round]:
 
 
 def reduction(places: Sequence[int], size_bytes: float) -> list[Round]:
-    """Return the rounds of a binomial tree that adds up at the first place."""
+    """Return the rounds of a binomial-tree reduction to the first member."""
     reach = [2**number for number in range(_doublings(len(places)))]
     return [
         [Sending(places[first + step], places[first], size_bytes, True) for first in _roots(len(places), step)]
@@ -56,7 +56,7 @@ def reduction(places: Sequence[int], size_bytes: float) -> list[Round]:
 
 
 def broadcast(places: Sequence[int], size_bytes: float) -> list[Round]:
-    """Return the rounds of a binomial tree that gives all members the vector of the first."""
+    """Return the rounds of a binomial-tree broadcast from the first member."""
     return [
         [Sending(s.receiver, s.sender, size_bytes, False) for s in each]
         for each in reversed(reduction(places, size_bytes))
@@ -72,9 +72,10 @@ def _roots(count: int, step: int) -> range:
 
 
 def fold_members(count: int, size_bytes: float, inside: Callable[[int], list[Round]]) -> list[Round]:
-    """Return rounds for any number of members, given the rounds `inside` for a power of two.
+    """Extend a schedule for a power of two, which `inside` returns, to any number of members.
 
-    The members beyond the power of two first send their vectors to others, which add them, and get the sum at the end.
+    Each member beyond the largest power of two first sends its vector to a partner, which adds it to its local vector.
+    At the end, the partner sends back the sum.
     """
     power = 2 ** int(math.log2(count))
     before = [Sending(place, place - power, size_bytes, True) for place in range(power, count)]
@@ -83,12 +84,12 @@ def fold_members(count: int, size_bytes: float, inside: Callable[[int], list[Rou
 
 
 def exchange(power: int, distance: int, size_bytes: float, adds: bool) -> Round:
-    """Return the round in which members whose numbers differ in one binary digit send to each other."""
+    """Return the round in which each member exchanges with the member whose position differs in the bit `distance`."""
     return [Sending(place, place ^ distance, size_bytes, adds) for place in range(power)]
 
 
 def side_by_side(groups: Iterable[list[Round]]) -> list[Round]:
-    """Return the rounds of independent groups, all at the same time."""
+    """Merge the schedules of independent groups, so that their k-th rounds run concurrently."""
     known: dict[tuple[int, ...], Round] = {}  # rings repeat their rounds
     rounds, lists = [], list(groups)
     for each in zip_longest(*lists, fillvalue=()):
@@ -100,8 +101,9 @@ def side_by_side(groups: Iterable[list[Round]]) -> list[Round]:
 
 
 def bytes_by_place(rounds: Sequence[Round]) -> dict[tuple[int, int], float]:
-    """Return the bytes that are sent in these rounds from each place to each other. Rounds that are the same object,
-    as in a ring, are looked at once.
+    """Return the total bytes that each (sender, receiver) pair of positions transfers in these rounds.
+
+    A round object that occurs repeatedly, as in a ring, is scanned only once.
     """
     by_number = {id(each): each for each in rounds}
     found: dict[tuple[int, int], float] = defaultdict(float)
@@ -119,7 +121,7 @@ class Load(NamedTuple):
 
 
 def loads(rounds: Sequence[Round], count: int) -> list[Load]:
-    """Return the bytes that each of the first `count` places sends and receives in these rounds."""
+    """Return the bytes that each of the first `count` members sends and receives in these rounds."""
     up, down = defaultdict[int, float](float), defaultdict[int, float](float)
     for (sender, receiver), size_bytes in bytes_by_place(rounds).items():
         up[sender] += size_bytes
@@ -128,12 +130,12 @@ def loads(rounds: Sequence[Round], count: int) -> list[Load]:
 
 
 class Links(NamedTuple):
-    """The network between the members.
+    """The network between the members of a collective.
 
     Attributes:
-        latency_s: The latency of a pair, including the overhead per message.
+        latency_s: Maps a sender and a receiver to their latency, including the per-message overhead.
         rates: The rates of the links.
-        reduction_s_per_byte: The time to add up a byte.
+        reduction_s_per_byte: The reduction time per byte.
     """
 
     latency_s: Callable[[int, int], float]
@@ -142,17 +144,17 @@ class Links(NamedTuple):
 
 
 def duration_s(rounds: Sequence[Round], nodes: Sequence[int], links: Links) -> float:
-    """Return how long these rounds take over the links that they use, if all members begin at once.
+    """Return the duration of these rounds on the links that they use, if all members start at the same time.
 
     Messages of the same round share links equally. Messages of different rounds do not slow each other down.
 
     Args:
         rounds: The rounds of the collective.
-        nodes: The number of the node at each place.
-        links: The network between them.
+        nodes: The node index of the member at each position.
+        links: The network between the members.
     """
     ready = np.zeros(len(nodes))
-    known: dict[int, _Timed] = {}  # a ring has many rounds, but only two different ones
+    known: dict[int, _Timed] = {}  # a ring has many rounds, but only two distinct ones
     for each in rounds:
         if id(each) not in known:
             known[id(each)] = _timed(each, nodes, links)
@@ -165,7 +167,7 @@ def duration_s(rounds: Sequence[Round], nodes: Sequence[int], links: Links) -> f
 
 
 class _Timed(NamedTuple):
-    """The messages of a round, with the seconds until each has been sent, has arrived, and has been added."""
+    """The messages of a round as arrays, with the transmission time, latency and reduction time of each."""
 
     senders: np.ndarray
     receivers: np.ndarray

@@ -1,6 +1,6 @@
-"""NCCL's ring, by the model with which NCCL itself chooses a protocol.
+"""NCCL's ring all-reduce, timed with the cost model that NCCL uses to select a protocol.
 
-Source of all numbers: `src/graph/tuning.cc` of NCCL 2.30.7 (commit 5067397).
+Source of all constants: `src/graph/tuning.cc` of NCCL 2.30.7 (commit 5067397).
 """
 
 from __future__ import annotations
@@ -13,16 +13,16 @@ from .collective import Collective, CollectiveCost, Link, ring_cost
 
 
 class Protocol(NamedTuple):
-    """A protocol of NCCL.
+    """The cost parameters of an NCCL protocol.
 
     Attributes:
-        base_s: The start of a ring.
-        inside_s: A step over NVLink.
-        alone_s: A step over the network, with one worker per node.
-        between_s: The same with several.
-        latencies: How often the network's latency counts in such a step.
-        overheads: How often the processor's overhead for the network counts in a step inside a node.
-        payload: The share of the bandwidth that is payload.
+        base_s: The fixed start-up latency of a ring.
+        inside_s: The latency of a step within a node, over NVLink.
+        alone_s: The latency of a step between nodes, with one worker per node.
+        between_s: The latency of a step between nodes, with several workers per node.
+        latencies: The multiple of the network latency that is added to a step between nodes.
+        overheads: The multiple of the CPU's network overhead that a step within a node takes at least.
+        payload: The fraction of the bandwidth that is available for payload.
     """
 
     base_s: float
@@ -40,7 +40,13 @@ SIMPLE = Protocol(8.4e-6, 3.4e-6, 14.0e-6, 14.0e-6, 2, 3, 1.0)
 
 
 class Generation(NamedTuple):
-    """GPUs of one kind: the factor of Simple's latency, the highest rates of LL in a node and LL128 in a channel."""
+    """The constants of a GPU generation.
+
+    Attributes:
+        plateau: The factor on the latency of the Simple protocol for large vectors.
+        ll_bytes_per_s: The maximum rate of the LL protocol within a node.
+        ll128_bytes_per_s: The maximum rate of the LL128 protocol per channel.
+    """
 
     plateau: float
     ll_bytes_per_s: float
@@ -56,33 +62,34 @@ GENERATIONS = {
 
 OVERHEAD_S = {"intel": 1e-6, "amd": 2e-6}
 LL_BYTES_PER_S = {"intel": (39e9, 20.4e9), "amd": (22.5e9, 19e9)}
-"""The highest rate of LL between two nodes, and among more."""
+"""The maximum rate of the LL protocol with two nodes, and with more than two."""
 
 PLATEAU_BYTES = 64
-"""Bytes per channel and worker from which Simple's latency has its factor."""
+"""The size per channel and worker from which the `plateau` factor applies."""
 
 
 class Nccl(Collective):
     """NCCL's ring, for GPUs: f (base + 2(p−k)·inside + 2(k−1)·between) + 2((p−1)/p)nb / payload + ((p−1)/p)ng.
 
-    This is the model with which NCCL itself chooses. The fastest of its three protocols counts. There are k nodes with
-    `workers_per_node` workers each, which NVLink connects.
+    This is the cost model that NCCL uses to select a protocol, and the fastest of its three protocols is used. There
+    are k nodes, each with `workers_per_node` workers connected by NVLink.
 
     | | LL | LL128 | Simple |
     |---|---|---|---|
     | base [µs] | 6.6 | 14 | 8.4 |
-    | inside, a step within a node [µs] | 0.6 | 1.9 | 3.4 |
-    | with several nodes, at least | o | o | 3o |
-    | between, a step between nodes [µs] | 2.7 + a | 4.0 + a | 14 + 2a |
-    | the same with one worker per node [µs] | 5.0 + a | 8.5 + a | 14 + 2a |
+    | inside: a step within a node [µs] | 0.6 | 1.9 | 3.4 |
+    | minimum of inside, with several nodes | o | o | 3o |
+    | between: a step between nodes [µs] | 2.7 + a | 4.0 + a | 14 + 2a |
+    | between, with one worker per node [µs] | 5.0 + a | 8.5 + a | 14 + 2a |
     | payload | 0.5 | 0.92 | 1 |
 
-    Here, a is the latency between nodes plus `message_overhead_s`, and o is 1 µs if the `cpu` is `intel` (or
-    Arm), and 2 µs if it is `amd`. f is 1, except for Simple among several nodes, from 64 bytes for each worker and each
-    of the `channels`: then it is 1.9 if the `gpu` is `volta` (or any before Ampere), and else 1.4. The payload of LL is
-    at most 19 to 282 GB/s, and that of LL128 20 to 40 GB/s per channel, depending on `gpu`, `cpu` and k.
+    Here, a is the latency between nodes plus `message_overhead_s`. The overhead o is 1 µs if `cpu` is `intel` (also use
+    this for Arm), and 2 µs if it is `amd`. The factor f is 1, except for the Simple protocol on several nodes with at
+    least 64 bytes per worker and channel (see `channels`). In that case, f is 1.9 if `gpu` is `volta` (also use this
+    for other GPUs before Ampere), and 1.4 otherwise. Depending on `gpu`, `cpu` and k, the payload rate is capped at 19
+    to 282 GB/s for LL, and at 20 to 40 GB/s per channel for LL128.
 
-    NCCL's tree, which it uses for small vectors among many nodes, is not modelled.
+    NCCL's tree algorithm, which it uses for small vectors on many nodes, is not modelled.
     Source: `src/graph/tuning.cc` of NCCL 2.30.7 (commit 5067397).
     """
 
@@ -97,7 +104,7 @@ class Nccl(Collective):
         return ring_cost(p, n, link)._replace(seconds=seconds)
 
     def latency_s(self, ring: Sequence[float]) -> float:
-        """Return the mean latency between nodes. That within a node is part of `inside`."""
+        """Return the mean latency between nodes. The latency within a node is included in `inside_s`."""
         each = [place // self.workers_per_node for place in range(len(ring))]
         between = [s for s, own, following in zip(ring, each, (*each[1:], 0), strict=True) if own != following]
         return sum(between) / len(between) if between else 0.0

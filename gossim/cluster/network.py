@@ -26,28 +26,29 @@ from .pair_rates import BandwidthMatrix, RegionBandwidth
 from .places import ByPlace, Places
 
 SHARINGS = ("none", "fifo", "fair")
-"""How simultaneous transfers of a worker share its links; implemented in `gossim.sim.network.link_sharing`."""
+"""The modes in which concurrent transfers share a worker's links; see `gossim.sim.network.link_sharing`."""
 
 
 class NetworkSettings(Frozen):
     """The network between the workers.
 
     Attributes:
-        latency_s: Seconds, a distribution from which each directed link draws its latency once, a matrix from a file,
-            regions, or measurements over time.
-        jitter_s: A distribution of additional seconds per message.
-        bandwidth_bytes_per_s: What each worker can send and receive: a number, `up` and `down`, rates of pairs,
-            measurements over time, `trace`, or null for unlimited.
-        efficiency: The share of the bandwidth that is payload.
-        sharing: How simultaneous transfers share a link.
-        message_overhead_s: Additional seconds for each message with parameters, and for each round of a collective.
-        after_idle_s: Additional seconds if a connection has been idle for `resend_timeout_s`, as in TCP's slow start.
-        message_bytes: The size of one parameter vector; by default that of the model.
-        loss: The probability that a message is lost, or a model of losses.
-        partitions: Groups that cannot reach each other for a time.
-        resend: Whether lost messages are sent again until they arrive.
+        latency_s: The one-way latency: a number of seconds, a distribution that is sampled once per directed link, a
+            matrix from a file, regions, or measurements over time.
+        jitter_s: The distribution of an additional delay per message, in seconds.
+        bandwidth_bytes_per_s: The rate at which each worker can send and receive: a number, separate `up` and `down`
+            rates, per-pair rates, measurements over time, `trace`, or null for unlimited bandwidth.
+        efficiency: The fraction of the bandwidth that is available for payload.
+        sharing: How concurrent transfers share a link.
+        message_overhead_s: An additional delay for each message with parameters, and for each round of a collective.
+        after_idle_s: An additional delay if the connection has been idle for `resend_timeout_s`, as in TCP slow start.
+        message_bytes: The size of one parameter vector; by default, the size of the model's parameters.
+        loss: The probability that a message is lost, or a loss model.
+        partitions: Time intervals during which groups of workers cannot reach each other.
+        resend: Whether lost messages are retransmitted until they arrive.
         resend_timeout_s: The time between the expected arrival of a lost message and its retransmission.
-        places: The workers on each continent. Latency and bandwidth are then by default those measured between them.
+        places: The number of workers on each continent. Latency and bandwidth then default to published measurements
+            between these continents.
     """
 
     latency_s: Latency
@@ -92,7 +93,7 @@ class NetworkSettings(Frozen):
         return described
 
     def regions(self) -> dict[int, int]:
-        """Return the number of each node's place or region; empty if the network has none."""
+        """Return a mapping from each node to the index of its place or region; empty if neither is defined."""
         if self.places:
             return {node: self.places.of(node) for node in range(self.places.workers + 1)}
         for section in (self.bandwidth_bytes_per_s, self.latency_s):
@@ -120,7 +121,7 @@ class NetworkSettings(Frozen):
 
     @property
     def differs(self) -> bool:
-        """Whether links can have different latencies or bandwidths at the same time."""
+        """Whether the latency or bandwidth can differ between links at a given time."""
 
         def alike(value: Any) -> bool:
             return value is None or isinstance(value, int | float) or (isinstance(value, OverTime) and not value.worker)
@@ -129,26 +130,26 @@ class NetworkSettings(Frozen):
 
     @property
     def shared(self) -> str:
-        """How simultaneous transfers share links; `none` if no bandwidth is limited."""
+        """How concurrent transfers share links; `none` if `sharing` is not set."""
         return self.sharing or "none"
 
     @property
     def share_lost(self) -> float:
-        """The share of all messages that is lost in the long run, without partitions."""
+        """The long-run fraction of messages that are lost, not counting partitions."""
         return self.loss.share_lost if isinstance(self.loss, MessageLoss) else (self.loss or 0.0)
 
     @property
     def loses(self) -> bool:
-        """Whether a message can be lost for good."""
+        """Whether a message can be lost permanently."""
         return (self.share_lost > 0 or bool(self.partitions)) and not self.resend
 
     @property
     def uneven(self) -> bool:
-        """Whether messages of the same size can take different times on the same link, or be lost on the way."""
+        """Whether messages of the same size can take different times on the same link, or be lost in transit."""
         return self.jitter_s is not None or self.share_lost > 0 or bool(self.partitions)
 
     def unfit(self, workers: int) -> tuple[str, str] | None:
-        """Return the key that does not fit this number of workers, and why, or None if all fit."""
+        """Return the key that is incompatible with this number of workers and the reason, or None."""
         for key in ("latency_s", "bandwidth_bytes_per_s"):
             value = getattr(self, key)
             rule = (

@@ -1,4 +1,4 @@
-"""Bandwidth and latency that were measured over time, from a CSV file."""
+"""Time-varying bandwidth and latency, replayed from measurements in a CSV file."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from .step_function import StepFunction
 
 
 class OverTime(FromFile):
-    """A CSV file of measurements. Each row holds from its `time_s` until that of the next row.
+    """A CSV file of measurements over time. Each row applies from its `time_s` until the `time_s` of the next row.
 
     Attributes:
-        replay: The file.
-        column: The column with the measurements. Its name or `unit` states the unit.
-        time_unit: The unit of a column `time` in place of `time_s`, if its name states none.
-        worker: The column with the number of the worker, from 0. Without it, all rows apply to all workers.
-        repeat_every_s: The time after which the file starts again. If null, the last row holds until the run ends.
+        replay: The CSV file.
+        column: The column with the measurements. The column name or `unit` must state the unit.
+        time_unit: The unit of the time column, if its name does not state one (`time` instead of `time_s`).
+        worker: The column with the worker index, counted from 0. If null, every row applies to all workers.
+        repeat_every_s: The period with which the measurements repeat. If null, the last row applies until the run ends.
     """
 
     wanted: ClassVar[str]
@@ -54,19 +54,19 @@ class OverTime(FromFile):
         return _read(self.replay, self)
 
     def of_worker(self, worker: int) -> StepFunction:
-        """Return the measurements for a worker, in gossim's unit."""
+        """Return the measurements of a worker, in seconds or bytes per second."""
         rows = self._rows()
         found = rows[worker if self.worker else None]
         period = None if self.repeat_every_s is None else ticks(self.repeat_every_s)
         return StepFunction(found.since, found.values, period)
 
     def rows(self, workers: int) -> list[float]:
-        """Return all values for the first `workers` workers, without their times, in gossim's unit."""
+        """Return all values of the first `workers` workers without their times, in seconds or bytes per second."""
         ranks = [rank for rank in self._rows() if rank is None or rank < workers]
         return [value for rank in ranks for value in self._rows()[rank].values]
 
     def unfit(self, workers: int) -> str | None:
-        """Return why the file does not fit this number of workers, or None if it does."""
+        """Return the reason why the file is incompatible with this number of workers, or None."""
         rows = self._rows()
         missing = next((worker for worker in range(workers) if worker not in rows), None) if self.worker else None
         if missing is None:
@@ -76,7 +76,7 @@ class OverTime(FromFile):
         )
 
     def beyond(self, workers: int) -> str | None:
-        """Return a row for a worker outside 0 … workers − 1, in words, or None."""
+        """Describe a row that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         rows = self._rows()
         rank = min((rank for rank in rows if rank is not None and rank >= workers), default=None)
         if rank is None:
@@ -91,12 +91,12 @@ class OverTime(FromFile):
 
 
 class LatencyOverTime(OverTime):
-    """Latency over time, from a CSV file with a column `time_s`: `{replay: wan.csv, column: latency_ms}`.
+    """Time-varying latency, from a CSV file with a column `time_s`: `{replay: wan.csv, column: latency_ms}`.
 
-    Each row applies to messages that are sent from its `time_s` until that of the next row. `column` has the latency,
-    in the unit that its name or `unit` states. `worker` is the column with the number of the sender, from 0; without
-    it, all rows apply to all workers. After `repeat_every_s`, the file starts again; if null, the last row holds until
-    the run ends.
+    Each row applies to messages that are sent between its `time_s` and that of the next row. `column` names the latency
+    column; the column name or `unit` must state the unit. `worker` names the column with the sender's index, counted
+    from 0; without it, every row applies to all workers. The measurements repeat with the period `repeat_every_s`; if
+    that is null, the last row applies until the run ends.
     """
 
     wanted: ClassVar[str] = "s"
@@ -105,11 +105,12 @@ class LatencyOverTime(OverTime):
 
 
 class RateOverTime(OverTime):
-    """Bandwidth over time, from a CSV file with a column `time_s`: `{replay: wan.csv, column: Mbps}`.
+    """Time-varying bandwidth, from a CSV file with a column `time_s`: `{replay: wan.csv, column: Mbps}`.
 
-    Each row holds from its `time_s` until that of the next row. `column` has the bandwidth, in the unit that its name
-    or `unit` states. `worker` is the column with the number of the worker, from 0; without it, all rows apply
-    to all workers. After `repeat_every_s`, the file starts again; if null, the last row holds until the run ends.
+    Each row applies from its `time_s` until that of the next row. `column` names the bandwidth column; the column name
+    or `unit` must state the unit. `worker` names the column with the worker index, counted from 0; without it, every
+    row applies to all workers. The measurements repeat with the period `repeat_every_s`; if that is null, the last row
+    applies until the run ends.
     """
 
     wanted: ClassVar[str] = "B/s"
@@ -118,7 +119,7 @@ class RateOverTime(OverTime):
 
 
 class _Rows(NamedTuple):
-    """The rows of one worker, and the line of the first."""
+    """The start ticks and values of one worker's rows, and the line number of its first row."""
 
     line: int
     since: tuple[int, ...]

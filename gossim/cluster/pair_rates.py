@@ -1,4 +1,4 @@
-"""Bandwidth of ordered pairs of workers, by regions or from a matrix."""
+"""Bandwidth between ordered pairs of workers, from a matrix, by region or by place."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from .latency import LatencyMatrix, beyond_regions, check_regions, in_no_region
 from .places import GBIT_PER_S, ByPlace
 
 FASTEST = "fastest"
-"""The value of `up` and `down` that means the rate of the worker's fastest pair."""
+"""The value of `up` or `down` that sets the limit to the worker's highest rate to or from any peer."""
 
 
 def _kind(value: Any) -> str:
@@ -45,12 +45,12 @@ Uplink = Annotated[
 
 
 class BandwidthMatrix(FromFile):
-    """Bandwidths from a CSV file: row s, column r has the rate from worker s to worker r.
+    """Bandwidths from a CSV file, in which row s, column r is the rate from worker s to worker r.
 
-    It is in bytes per second, unless `unit` or the heading of the file names another unit. The diagonal is ignored. If
-    the latency is a matrix too, the two are matched by their labels, and workers are in the order of the latencies. An
-    arm with fewer workers uses the first rows and columns. `up` and `down` limit what a worker can send and receive in
-    total; `fastest` is the highest rate in its row or column of the file.
+    Values are in bytes per second, unless `unit` or the file's heading states another unit. The diagonal is ignored. If
+    the latency is also a matrix, the two are matched by their labels, and workers are numbered in the order of the
+    latency matrix. An arm with fewer workers uses the first rows and columns. `up` and `down` limit a worker's total
+    upload and download rates; `fastest` means the highest rate in its row or column.
     """
 
     matrix: FileName
@@ -65,7 +65,7 @@ class BandwidthMatrix(FromFile):
         return _read_aligned(self.matrix, self.unit, latency.read().content.machines, latency.matrix)
 
     def aligned_with(self, latency: LatencyMatrix | None) -> BandwidthMatrix:
-        """Return a copy with the machines in the order of a latency matrix. Raises pydantic's error if they differ."""
+        """Return a copy ordered like the `latency` matrix. Raises a validation error if their labels conflict."""
         aligned = self.model_copy()
         aligned._latency = latency
         try_reading(aligned, aligned.read)
@@ -76,14 +76,14 @@ class BandwidthMatrix(FromFile):
         return self.read().content.values[sender][receiver]
 
     def fastest(self, worker: int) -> tuple[float, float]:
-        """Return the highest rates at which a worker sends to, and receives from, any other."""
+        """Return a worker's highest rate to any peer and its highest rate from any peer."""
         rows = self.read().content.values
         others = [other for other in range(len(rows)) if other != worker]
         own = rows[worker]
         return max((own[o] for o in others), default=0.0), max((rows[o][worker] for o in others), default=0.0)
 
     def beyond(self, workers: int) -> str | None:
-        """Return which setting names a worker outside 0 … workers − 1, in words, or None."""
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         rows = self.read().content.lines
         if len(rows) > workers:
             return f"{self.matrix}, line {rows[workers]}: is a row of worker {workers}"
@@ -102,12 +102,11 @@ def _read_aligned(file: str, unit: str | None, machines: tuple[str, ...], other_
 
 
 class RegionBandwidth(Frozen):
-    """Groups of workers. Each ordered pair has the bandwidth `within` if both are in the same group, and `between`
-    otherwise.
+    """Workers grouped into regions, with the per-pair bandwidth `within` inside a region and `between` across regions.
 
-    Every worker is in one region. `uplink` is what all workers of a region together can send to other regions, and
-    receive from them: one number, a list with one per region, or null for unlimited. `up` and `down` limit what a
-    worker can send and receive in total; `fastest` is the highest rate of its pairs.
+    Every worker must be in exactly one region. `uplink` limits the total rate at which a region can send to other
+    regions, and likewise receive from them: one number, a list with one number per region, or null for unlimited. `up`
+    and `down` limit a worker's total upload and download rates; `fastest` means its highest rate to any peer.
     """
 
     regions: Annotated[tuple[Indices, ...], AS_TUPLE]
@@ -126,15 +125,15 @@ class RegionBandwidth(Frozen):
         return self
 
     def region_of(self) -> dict[int, int]:
-        """Return the number of each worker's region."""
+        """Return a mapping from each worker to the index of its region."""
         return {worker: number for number, region in enumerate(self.regions) for worker in region}
 
     def uplink_of(self, region: int) -> float | None:
-        """Return what a region can send to others, in bytes per second, or None if it is unlimited."""
+        """Return the uplink rate of a region in bytes per second, or None if it is unlimited."""
         return self.uplink[region] if isinstance(self.uplink, tuple) else self.uplink
 
     def beyond(self, workers: int) -> str | None:
-        """Return which setting names a worker outside 0 … workers − 1, in words, or None."""
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         return beyond_regions(self.regions, workers) or too_many(self, workers)
 
     def unfit(self, workers: int) -> str | None:
@@ -142,8 +141,9 @@ class RegionBandwidth(Frozen):
 
 
 class PlaceBandwidth(ByPlace):
-    """The measured rate for each pair. `up` and `down` limit what a worker can send and receive in total; `fastest` is
-    the rate inside a place.
+    """Per-pair bandwidth from published measurements between the workers' places.
+
+    `up` and `down` limit a worker's total upload and download rates; `fastest` means the rate within a place.
     """
 
     up: OwnRate = "fastest"

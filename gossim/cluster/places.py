@@ -1,4 +1,4 @@
-"""Workers on four continents, with what was measured between them.
+"""Measured latency and bandwidth between data centres on four continents, called places.
 
 Source: Erben, Mayer, Jacobsen, arXiv:2306.03163: single TCP connections and pings between the zones of Google Cloud in
 Iowa, Belgium, Taiwan and Sydney, in 2023.
@@ -26,7 +26,10 @@ ROUND_TRIP_MS = (
 
 
 class Places(Frozen):
-    """The number of workers in each place. They are numbered in this order, and a server stands with worker 0."""
+    """The number of workers on each continent.
+
+    Workers are numbered in the order of these fields. A server is in the same place as worker 0.
+    """
 
     us: Index = 0
     europe: Index = 0
@@ -38,12 +41,12 @@ class Places(Frozen):
         return self.us + self.europe + self.asia + self.australia
 
     def of(self, node: int) -> int:
-        """Return the number of a node's place."""
+        """Return the index of a node's place."""
         return bisect_right([*accumulate((self.us, self.europe, self.asia))], node % self.workers)
 
 
 class ByPlace(Frozen):
-    """Links whose numbers follow from the `places` of their ends."""
+    """Links whose properties depend on the `places` of the sender and the receiver."""
 
     places: Places
 
@@ -52,13 +55,12 @@ class ByPlace(Frozen):
 
     def unfit(self, workers: int) -> str | None:
         count = self.places.workers
-        return (
-            f"places has {count} of {workers} workers" if count < max(1, workers - 1) else None
-        )  # one may be a server
+        # One of the nodes may be a server, which `places` does not count.
+        return f"places has {count} of {workers} workers" if count < max(1, workers - 1) else None
 
 
 class PlaceLatency(ByPlace):
-    """Half of the measured round trip."""
+    """Latency between places: half of the measured round-trip time."""
 
     def between(self, sender: int, receiver: int, seed: int) -> float:
         return ROUND_TRIP_MS[self.places.of(sender)][self.places.of(receiver)] / 2000

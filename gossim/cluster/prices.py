@@ -1,4 +1,4 @@
-"""What a cluster costs. All prices are the user's own."""
+"""The prices of running a cluster. The user supplies all prices; gossim has no built-in ones."""
 
 from __future__ import annotations
 
@@ -10,18 +10,21 @@ PerWorker: Any = one_or_each(Quantity)
 
 
 def of_all(per_worker: float | tuple[float, ...], workers: int) -> float:
-    """Return the sum over the first `workers` of a number that all have, or each its own."""
+    """Return the total over the first `workers` workers, given one shared value or one value per worker."""
     return sum(per_worker[:workers]) if isinstance(per_worker, tuple) else per_worker * workers
 
 
 class Prices(Frozen):
-    """Workers are paid for all the time, also while they wait or are down. A server is not paid for.
+    """The prices of workers and traffic. Workers are billed for the whole run, even while waiting or down.
+
+    Servers are not billed.
 
     Attributes:
-        worker_per_hour: One number, or a list with one for each worker.
-        sent_per_gb: The price of 10⁹ bytes sent.
-        between_regions_per_gb: The price, in its place, of those that go to another region or place.
-        currency: Its name, for tables and figures.
+        worker_per_hour: The hourly price of a worker: one number, or a list with one number per worker.
+        sent_per_gb: The price per 10⁹ bytes sent.
+        between_regions_per_gb: The price per 10⁹ bytes sent to another region or place. It replaces `sent_per_gb` for
+            that traffic.
+        currency: The name of the currency, shown in tables and figures.
     """
 
     worker_per_hour: PerWorker

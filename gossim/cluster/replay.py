@@ -1,4 +1,4 @@
-"""Recorded compute times, for each worker in their order."""
+"""Replay of each worker's recorded compute times, in their original order."""
 
 from __future__ import annotations
 
@@ -19,23 +19,23 @@ AT_END = ("wrap", "stop")
 
 
 class Recorded(NamedTuple):
-    """The recorded times of one worker in `seconds`, one per gradient, and whether they are repeated at the end."""
+    """One worker's recorded times in `seconds`, one per gradient, and whether the replay wraps around at the end."""
 
     seconds: np.ndarray
     wraps: bool
 
 
 class Replay(FromFile):
-    """Recorded step times: worker m's gradients take the times of rank m, in the order of a CSV file.
+    """Recorded step times from a CSV file: worker m replays the times of rank m, in file order.
 
-    An arm with fewer workers ignores the other ranks.
+    An arm with fewer workers ignores the remaining ranks.
 
     Attributes:
         replay: The CSV file, with one step per row.
-        worker: The column with the rank, from 0.
-        column: The column with the time, in seconds unless its name or `unit` states another unit.
-        at_end: What happens after a worker's last time. `wrap`: it begins again with the first. `stop`: the run ends
-            when the worker would begin another gradient.
+        worker: The column with the rank, counted from 0.
+        column: The column with the step time, in seconds unless the column name or `unit` states another unit.
+        at_end: What happens after a worker's last recorded time. With `wrap`, the worker starts again from its first
+            time. With `stop`, the run stops when the worker would start another gradient.
     """
 
     replay: FileName
@@ -46,7 +46,7 @@ class Replay(FromFile):
 
     @property
     def file(self) -> str:
-        """The file, under the name that other sections use."""
+        """An alias of `replay`, because other sections call their file `file`."""
         return self.replay
 
     def read(self) -> Reading[dict[int, _Rows]]:
@@ -57,11 +57,11 @@ class Replay(FromFile):
         return {rank: rows.times for rank, rows in self.read().content.items()}
 
     def of_worker(self, worker: int) -> Recorded:
-        """Return the times of a worker that is in the file."""
+        """Return the times of a worker, which must occur in the file."""
         return Recorded(self.recorded()[worker], self.at_end == "wrap")
 
     def unfit(self, workers: int) -> str | None:
-        """Return why the file does not fit this number of workers, or None if it does."""
+        """Return the reason why the file is incompatible with this number of workers, or None."""
         ranks = self.recorded()
         missing = next((worker for worker in range(workers) if worker not in ranks), None)
         if missing is None:
@@ -70,7 +70,7 @@ class Replay(FromFile):
         return f"{self.file} has no times of worker {missing}, and there are {workers} workers{hint}"
 
     def beyond(self, workers: int) -> str | None:
-        """Return a row for a worker outside 0 … workers − 1, in words, or None."""
+        """Describe a row that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         ranks = self.read().content
         rank = min((rank for rank in ranks if rank >= workers), default=None)
         if rank is None:
@@ -79,7 +79,7 @@ class Replay(FromFile):
 
 
 class _Rows(NamedTuple):
-    """The times of one rank, and the line of the first."""
+    """The times of one rank, and the line number of its first row."""
 
     line: int
     times: np.ndarray

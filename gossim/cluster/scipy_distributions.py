@@ -1,4 +1,4 @@
-"""The distributions of `scipy.stats`. The usual ones can be checked without importing scipy, which is slow."""
+"""Access to the distributions of `scipy.stats`, with fast paths for common ones that avoid the slow scipy import."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ SIMPLE_SHAPES: dict[str, tuple[str, ...]] = {
     "uniform": (),
     "weibull_min": ("c",),
 }
-"""Distributions on the non-negative numbers whose only condition is that all shape parameters (in scipy's order) are
-positive.
+"""The shape parameters, in scipy's order, of distributions with non-negative support whose only constraint is that
+these parameters are positive.
 """
 
 _NORMAL = NormalDist()
@@ -51,7 +51,7 @@ SIMPLE_QUANTILES: dict[str, Callable[..., float]] = {
     "uniform": lambda p: p,
     "weibull_min": lambda p, c: (-math.log1p(-p)) ** (1 / c),
 }
-"""The quantiles of some of these with scale 1, for estimates that should not import scipy."""
+"""Quantile functions for scale 1, so that estimates do not need to import scipy."""
 
 SIMPLE_DRAWS: dict[str, Callable[..., np.ndarray]] = {
     "expon": lambda generator, count: generator.standard_exponential(count),
@@ -60,14 +60,14 @@ SIMPLE_DRAWS: dict[str, Callable[..., np.ndarray]] = {
     "lognorm": lambda generator, count, s: np.exp(s * generator.standard_normal(count)),
     "uniform": lambda generator, count: generator.uniform(0.0, 1.0, count),
 }
-"""Draw exactly scipy's numbers from some of them, with scale 1, without importing it."""
+"""Samplers for scale 1 that return exactly the same values as scipy, without importing it."""
 
 LARGE = 1e100
-"""From this size on, the end of a distribution may overflow, and scipy has to check it."""
+"""With parameters of this size or larger, the support bounds may overflow, so scipy must validate them."""
 
 
 def surely_valid(name: str, given: Mapping[str, float]) -> bool:
-    """Return whether these parameters are certainly valid, without importing scipy, which takes half a second."""
+    """Return True if the parameters are known to be valid without importing scipy, which takes half a second."""
     shapes = SIMPLE_SHAPES.get(name)
     if shapes is None or not set(shapes) <= set(given) <= {*shapes, "loc", "scale"}:
         return False

@@ -1,4 +1,4 @@
-"""Which workers a rule of the scenario applies to."""
+"""Selection of the workers to which a straggler or fault rule applies."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ from ..schema.violations import broken_at, rule_error
 
 
 class Chosen(Frozen):
-    """`workers` by their numbers, or a random `fraction` of the arm's workers for each seed. Without either, all
-    workers.
+    """A selection of workers: either `workers`, a list of indices, or a random `fraction` of the arm's workers.
 
-    A fraction of M workers is ⌊fraction · M + ½⌋ workers, so halves round up.
+    The random selection differs between seeds. Of M workers, it has ⌊fraction · M + ½⌋, so halves round up. If neither
+    key is given, all workers are selected.
     """
 
     workers: Indices | None = None
     fraction: Probability | None = None
     everyone: ClassVar[bool] = True
-    """Whether all workers are chosen if neither is given. Otherwise one of the two is required."""
+    """Whether all workers are selected by default. If false, `workers` or `fraction` is required."""
     purpose: ClassVar[Purpose]
-    """Name of the stream from which a fraction is drawn."""
+    """The random stream that is used to select a `fraction` of the workers."""
 
     @model_validator(mode="after")
     def _who(self) -> Chosen:
@@ -42,24 +42,22 @@ class Chosen(Frozen):
         return self
 
     def count(self, workers: int) -> int:
-        """Return how many of `workers` workers are chosen."""
+        """Return how many of `workers` workers are selected."""
         if self.workers is not None:
             return sum(worker < workers for worker in self.workers)
         return workers if self.fraction is None else share(self.fraction, workers)
 
     def chooses_nobody(self, workers: int) -> bool:
-        """Return whether none of `workers` workers is chosen, and no `fraction: 0` says so."""
+        """Return whether the selection is empty, unless `fraction: 0` explicitly requests that."""
         return self.fraction != 0 and not self.count(workers)
 
     def beyond(self, workers: int) -> str | None:
-        """Return which setting names a worker outside 0 … workers − 1, in words, or None."""
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         first = next((worker for worker in self.workers or () if worker >= workers), None)
         return None if first is None else f"workers has {first}"
 
     def concerns(self, worker: int, workers: int, seed: int, number: int) -> bool:
-        """Return whether the rule applies to `worker`, of `workers` workers. `number` is the place of the rule in the
-        scenario.
-        """
+        """Return whether the rule applies to `worker`. `number` is the index of the rule in its list of rules."""
         if self.workers is not None:
             return worker in self.workers
         if self.fraction is None:
@@ -79,6 +77,6 @@ def share(fraction: float, workers: int) -> int:
 
 
 def from_one(numbers: Collection[int], workers: int) -> str:
-    """Return a hint that a file seems to number the workers from 1, or an empty text."""
+    """Return a hint if a file seems to number the workers from 1, and an empty string otherwise."""
     looks_so = 0 not in numbers and max(numbers, default=0) == workers
     return " (are they numbered from 1 here?)" if looks_so else ""

@@ -1,4 +1,4 @@
-"""A quantity that changes with time in steps."""
+"""Piecewise-constant functions of time, and transfers at piecewise-constant rates."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from ..units import PER_SECOND, ticks
 
 
 class StepFunction(NamedTuple):
-    """`values[k]` holds from tick `since[k]` until the next step; `since[0]` is 0.
+    """A function whose value is `values[k]` from tick `since[k]` until the next step. `since[0]` is 0.
 
-    After `period` ticks, the steps start again. If it is None, the last value stays.
+    The function repeats every `period` ticks. If `period` is None, the last value applies forever.
     """
 
     since: tuple[int, ...]
@@ -26,7 +26,7 @@ class StepFunction(NamedTuple):
         return self.values[bisect_right(self.since, tick % self.period if self.period else tick) - 1]
 
     def until(self, tick: int) -> int | None:
-        """Return the tick of the next step, or None if there are no more."""
+        """Return the tick of the first step after `tick`, or None if there are no more steps."""
         within = tick % self.period if self.period else tick
         place = bisect_right(self.since, within)
         if place < len(self.since):
@@ -39,7 +39,7 @@ class StepFunction(NamedTuple):
 
 
 def constant(value: float) -> StepFunction:
-    """Return a function that never changes."""
+    """Return a constant function."""
     return StepFunction((0,), (value,))
 
 
@@ -49,7 +49,7 @@ def next_step(functions: Sequence[StepFunction], tick: int) -> int | None:
 
 
 def bytes_carried(rates: Sequence[StepFunction], end: int) -> float:
-    """Return how much is carried from tick 0 to `end` at the smallest of these rates per second."""
+    """Return the bytes transferred from tick 0 to `end` at the pointwise minimum of `rates`, in bytes per second."""
     steps = [_steps(rate, end) for rate in rates]
     since = np.unique(np.concatenate([own for own, _ in steps]))
     since = since[since < end]
@@ -58,7 +58,7 @@ def bytes_carried(rates: Sequence[StepFunction], end: int) -> float:
 
 
 def _steps(function: StepFunction, end: int) -> tuple[np.ndarray, np.ndarray]:
-    """Yield the tick at which each step begins, and its value, at least until `end`."""
+    """Return the start tick and the value of each step, up to at least `end`."""
     since, values = np.array(function.since, dtype=float), np.array(function.values)
     if function.period is None:
         return since, values
@@ -67,7 +67,7 @@ def _steps(function: StepFunction, end: int) -> tuple[np.ndarray, np.ndarray]:
 
 
 class Piece(NamedTuple):
-    """A part of a transfer, from one tick to another, with a rate in bytes per tick."""
+    """An interval of a transfer, from tick `begins` to tick `ends`, with a constant `rate` in bytes per tick."""
 
     begins: int
     ends: int
@@ -75,7 +75,10 @@ class Piece(NamedTuple):
 
 
 def transfer_pieces(rates: Sequence[StepFunction], begins: int, size_bytes: float) -> list[Piece]:
-    """Return the pieces in which `size_bytes` bytes pass, from a tick on, at the smallest of these rates per second."""
+    """Split a transfer that starts at tick `begins` into intervals of constant rate.
+
+    The transfer runs at the pointwise minimum of `rates`, which are in bytes per second.
+    """
     found: list[Piece] = []
     now, left = begins, size_bytes
     while True:

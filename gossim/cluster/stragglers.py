@@ -1,4 +1,4 @@
-"""Stragglers: rules that make the gradients of chosen workers slower."""
+"""Stragglers: rules that slow down the gradient computations of selected workers."""
 
 from __future__ import annotations
 
@@ -15,24 +15,24 @@ from .durations import NumberDistribution
 from .selection import Chosen
 
 Lengthen = Callable[[float, float], float]
-"""Returns the seconds that a gradient takes, given its seconds of work and the time at which it begins."""
+"""Maps the undisturbed compute time and the start time of a gradient to its actual duration, all in seconds."""
 
 
 class Straggler(Chosen):
-    """Which workers are slow, and how."""
+    """A rule that specifies which workers are slow, and how."""
 
     purpose: ClassVar[Purpose] = Purpose.STRAGGLERS
     timeless: ClassVar[bool] = True
-    """Whether the result does not depend on the time at which a gradient begins."""
+    """Whether the slowdown is independent of the time at which a gradient starts."""
     name: str
 
     def lengthen(self, seed: int, number: int, worker: int) -> Lengthen:
-        """Return the rule for one of the chosen workers."""
+        """Return the slowdown function of a selected worker. `number` is the index of this rule in `stragglers`."""
         raise NotImplementedError
 
 
 class Persistent(Straggler):
-    """Every gradient of the chosen workers takes `factor` times as long."""
+    """Every gradient of the selected workers takes `factor` times as long."""
 
     everyone: ClassVar[bool] = False
     name: Literal["persistent"] = "persistent"
@@ -43,7 +43,7 @@ class Persistent(Straggler):
 
 
 class RandomSlowdown(Straggler):
-    """Each gradient takes `factor` times as long with probability `probability`, independently of all others.
+    """Each gradient independently takes f = `factor` times as long with probability q = `probability`.
 
     On average, gradients take 1 + q(f − 1) times as long.
     Source: Luo et al. 2019 (Hop), arXiv:1902.01064.
@@ -59,15 +59,16 @@ class RandomSlowdown(Straggler):
 
 
 MAX_INTERVALS = 300_000
-"""Slow spells, and times between them, that one gradient may pass through."""
+"""The maximum number of slow and normal intervals that one gradient computation may span."""
 
 
 class Bursty(Straggler):
-    """Workers are slow now and then for a while: during a slow spell, work takes `factor` times as long.
+    """Workers alternate between normal and slow intervals; in a slow interval, work takes `factor` times as long.
 
-    Spells last exponentially distributed times with mean L = `mean_length_s`, and so do the times between them, with
-    mean B = `mean_between_s`. This is a two-state Markov process that starts in its stationary state. A worker is slow
-    for a share L/(L + B) of the time. Spells follow simulated time, whatever is computed in them.
+    Interval lengths are exponentially distributed, with mean L = `mean_length_s` for slow intervals and mean
+    B = `mean_between_s` for normal ones. This is a two-state Markov process that starts from its stationary
+    distribution, so a worker is slow for a fraction L/(L + B) of the time. The intervals are fixed in simulated time
+    and do not depend on what the worker computes.
     """
 
     timeless: ClassVar[bool] = False
@@ -78,7 +79,7 @@ class Bursty(Straggler):
 
     def lengthen(self, seed: int, number: int, worker: int) -> Lengthen:
         intervals = self.intervals(seed, number, worker)
-        # Spells that end after the latest beginning of a gradient. A dropped gradient may begin again at the same time.
+        # Intervals that end after the latest gradient start. They are kept because a dropped gradient may restart.
         ahead: deque[tuple[bool, float]] = deque()
 
         def finish(work_s: float, now_s: float) -> float:
@@ -98,15 +99,15 @@ class Bursty(Straggler):
                 at_s = end_s
                 if place >= MAX_INTERVALS:
                     raise RunError(
-                        f"a gradient that begins at {now_s:g} s passes through more than {MAX_INTERVALS:,} spells of a "
-                        f"bursty straggler, and {work_s:g} s of work are left: its compute time is too long for them"
+                        f"a gradient that starts at {now_s:g} s spans more than {MAX_INTERVALS:,} intervals of a "
+                        f"bursty straggler, with {work_s:g} s of work left: they are too short for this compute time"
                     )
             return at_s + work_s * pace - now_s
 
         return finish
 
     def intervals(self, seed: int, number: int, worker: int) -> Iterator[tuple[bool, float]]:
-        """Yield endless spells in turn: whether the worker is slow, and until when, in seconds."""
+        """Yield an infinite sequence of intervals: whether the worker is slow, and the end time in seconds."""
         random = stream(seed, Purpose.STRAGGLERS, number, worker)
         slow = random.random() < self.mean_length_s / (self.mean_length_s + self.mean_between_s)
         end_s = 0.0
@@ -117,7 +118,7 @@ class Bursty(Straggler):
 
 
 class Heterogeneous(Straggler):
-    """Each worker has its own factor, drawn once from the distribution `factor`, whose values are pure numbers."""
+    """Each worker has a constant slowdown factor, sampled once from the dimensionless distribution `factor`."""
 
     name: Literal["heterogeneous"] = "heterogeneous"
     factor: NumberDistribution

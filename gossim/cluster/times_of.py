@@ -1,4 +1,4 @@
-"""The times that a real run has measured, in place of `compute` and of the latency and bandwidth of `network`."""
+"""Replay of the times measured in a real run. They replace `compute` and the network's latency and bandwidth."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from ..readers.from_file import FromFile, Reading, cache_by_file
 from ..schema.fields import FileName
 
 NEAR = 1.25
-"""The factor by which a size may be outside of those that were measured."""
+"""The factor by which a message size may lie outside the range of measured sizes."""
 
 
 class Kind(NamedTuple):
-    """Columns of the table `times`, with -1 where they are empty."""
+    """The columns of the `times` table that identify a kind of measurement. Empty cells are represented by -1."""
 
     activity: str
     worker: int
@@ -25,7 +25,10 @@ class Kind(NamedTuple):
 
 
 class TimesOf(FromFile):
-    """The times of one `arm` in the `file` times.parquet of a real run. Seeds that it lacks take its seeds in turn."""
+    """The measured times of one `arm` of a real run. `file` is the times.parquet of that run.
+
+    Seeds that the real run does not have reuse the times of its seeds cyclically.
+    """
 
     file: FileName
     arm: str
@@ -40,7 +43,14 @@ class TimesOf(FromFile):
         return None
 
     def seconds(self, seed: int, kind: Kind) -> np.ndarray:
-        """Return the times of a kind in order, or else the mean of those like it, by size. Raises RunError."""
+        """Return the measured times of `kind` in order, or an estimate if this kind was not measured.
+
+        The estimate uses the measurements of the same activity with the closest number of members, and interpolates
+        their mean times by size.
+
+        Raises:
+            RunError: If the activity was not measured at a similar size.
+        """
         seeds = self.read().content
         own = seeds.get(seed) or list(seeds.values())[seed % len(seeds)]
         if kind in own:
@@ -52,7 +62,7 @@ class TimesOf(FromFile):
             if abs(other.members - kind.members) == nearest:
                 by_size.setdefault(other.size_bytes, []).extend(times)
         if not by_size or not min(by_size) / NEAR <= kind.size_bytes <= max(by_size) * NEAR:
-            raise RunError(f"times_of: the real run has measured no {kind.activity} of about {kind.size_bytes:,} bytes")
+            raise RunError(f"times_of: the real run measured no {kind.activity} of about {kind.size_bytes:,} bytes")
         return np.interp([kind.size_bytes], list(by_size), [np.mean(times) for times in by_size.values()])
 
 

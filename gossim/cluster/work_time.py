@@ -1,4 +1,4 @@
-"""Compute times that follow from the work in a gradient."""
+"""Compute times derived from the workload of a gradient: its samples or its floating-point operations."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from ..schema.violations import rule_error
 
 
 class WorkTime(Frozen):
-    """A gradient has `samples_per_gradient` samples; by default the worker's `batch_size`."""
+    """A compute time that depends on `samples_per_gradient`, which defaults to the worker's `batch_size`."""
 
     samples_per_gradient: Count | None = None
 
 
 class PerSample(WorkTime):
-    """A gradient takes `fixed_s` + `per_sample_s` · samples."""
+    """A gradient takes `fixed_s` + `per_sample_s` · samples seconds."""
 
     fixed_s: Quantity = 0.0
     per_sample_s: Quantity
@@ -28,9 +28,9 @@ class PerSample(WorkTime):
 
 
 class ByOperations(WorkTime):
-    """A gradient takes its floating-point operations divided by `flops_per_s` · `efficiency`.
+    """The compute time is a gradient's number of floating-point operations divided by `flops_per_s` · `efficiency`.
 
-    `flops_per_sample`, forward and backward together, is by default what torch counts in the model.
+    `flops_per_sample` covers the forward and the backward pass. By default, torch counts it for the model.
     """
 
     flops_per_s: PositiveQuantity

@@ -1,6 +1,8 @@
-"""Closed forms that the simulator is tested against, each with its source.
+"""Closed-form results that the simulator is tested against, each with its source.
 
-There is one file per subject. Import every name from `gossim.theory`.
+The functions predict consensus distances, eigenvalues of mixing matrices, throughput, waiting times and loss rates
+without running a simulation. Use them to check a result or to draw a reference curve. Each module covers one subject;
+import all names from `gossim.theory`.
 """
 
 from .averaging import contact_consensus_after, mixing_consensus, mixing_consensus_after

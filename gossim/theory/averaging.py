@@ -1,7 +1,7 @@
-"""Consensus distance of workers that average with their neighbours in a graph: E‖x_m − x̄‖², mean over the M workers.
+"""Consensus distance E‖x_m − x̄‖², averaged over the M workers, for neighbour averaging on a graph.
 
-As in `consensus`, every step adds independent noise of variance σ² (`step_variance`) to its worker's x, and all
-workers start at the same x. P = I − J with J = (1/M) 11ᵀ projects onto the differences from the mean.
+As in `consensus`, every step adds independent noise of variance σ² (`step_variance`) to the worker's parameters x, and
+all workers start from the same x. P = I − J with J = (1/M) 11ᵀ projects onto the deviations from the mean.
 """
 
 from __future__ import annotations
@@ -10,15 +10,15 @@ import numpy as np
 
 
 def mixing_consensus(eigenvalues: np.ndarray, step_variance: float, step_first: bool = False) -> float:
-    """Return the stationary E‖x_m − x̄‖² of x ← Wx − ηz in rounds.
+    """Return the stationary E‖x_m − x̄‖² for synchronous rounds of x ← Wx − ηz.
 
-    With D = Px and Cov(D) = C, a round gives C ← WCW + σ²P. The variance along each eigenvector i ≥ 2 of W follows c_i
-    ← λ_i² c_i + σ², so (1/M) Σ_{i≥2} c_i = (σ²/M) Σ_{i≥2} 1/(1 − λ_i²). If the step comes first, c_i ← λ_i² (c_i + σ²):
-    every term is multiplied by λ_i².
+    With D = Px and Cov(D) = C, one round gives C ← WCW + σ²P. The variance along each eigenvector i ≥ 2 of W follows
+    c_i ← λ_i² c_i + σ², so (1/M) Σ_{i≥2} c_i = (σ²/M) Σ_{i≥2} 1/(1 − λ_i²). If the gradient step comes first,
+    c_i ← λ_i² (c_i + σ²), which multiplies every term by λ_i².
 
     Args:
-        eigenvalues: All M eigenvalues of a symmetric W, `(M,)`. The rows of W sum to 1, so λ₁ = 1 belongs to the mean.
-            The modulus of the others is below 1 if the graph is connected and W has a positive diagonal.
+        eigenvalues: All M eigenvalues of a symmetric W, `(M,)`. The rows of W sum to 1, so λ₁ = 1 corresponds to the
+            mean. The modulus of the others is below 1 if the graph is connected and W has a positive diagonal.
         step_variance: σ², in the unit of ‖x‖².
         step_first: Whether the round is x ← W(x − ηz).
 
@@ -30,8 +30,9 @@ def mixing_consensus(eigenvalues: np.ndarray, step_variance: float, step_first: 
 def mixing_consensus_after(
     eigenvalues: np.ndarray, step_variance: float, rounds: np.ndarray, step_first: bool = False
 ) -> np.ndarray:
-    """Return E‖x_m − x̄‖² of `mixing_consensus` after a number of rounds from equal x: c_i = σ² (1 − λ_i^{2t})/(1 −
-    λ_i²).
+    """Return E‖x_m − x̄‖² for the process of `mixing_consensus` after t rounds, starting from equal x.
+
+    The variance along eigenvector i is then c_i = σ² (1 − λ_i^{2t})/(1 − λ_i²).
 
     Args:
         eigenvalues: All M eigenvalues of a symmetric W, `(M,)`.
@@ -40,7 +41,7 @@ def mixing_consensus_after(
         step_first: Whether the round is x ← W(x − ηz).
 
     Returns:
-        An array of the shape of `rounds`.
+        An array with the same shape as `rounds`.
     """
     squares = np.sort(eigenvalues)[:-1] ** 2  # without λ₁
     added = step_variance * (squares if step_first else np.ones_like(squares))
@@ -49,20 +50,21 @@ def mixing_consensus_after(
 
 
 def contact_consensus_after(contact: np.ndarray, step_variance: float, steps: np.ndarray) -> np.ndarray:
-    """Return E‖x_m − x̄‖² of averaging in pairs on a graph, from equal x.
+    """Return E‖x_m − x̄‖² for pairwise averaging on a graph, starting from equal x.
 
-    For a matrix W_ij that averages i and j, Cov(Px) = C goes to E[W_ij (C + σ² P e_i e_iᵀ P) W_ij], where i is any
-    worker with probability 1/M: a linear map A on C, plus σ² B. Steps are a Poisson process, so dC/dn = (A − I) C +
-    σ² B. A is symmetric, as every W_ij is, and its eigenvectors solve the equation. A has M⁴ numbers, which limits M
-    to about 32. Exact for exponential compute times without latency.
+    Let W_ij be the matrix that averages workers i and j. One step maps C = Cov(Px) to E[W_ij (C + σ² P e_i e_iᵀ P)
+    W_ij], where i is uniform over the M workers. This is a linear map A applied to C, plus a constant σ² B. Steps form
+    a Poisson process, so dC/dn = (A − I) C + σ² B. Like every W_ij, A is symmetric, and the equation is solved in its
+    eigenbasis. A has M⁴ entries, which limits M to about 32. The result is exact for exponential compute times and zero
+    latency.
 
     Args:
-        contact: P_ij, `(M, M)`: the probability that i chooses j after a step. Both then take (x_i + x_j)/2 at once.
+        contact: P_ij, `(M, M)`: the probability that i chooses j after a step. Both then instantly hold (x_i + x_j)/2.
         step_variance: σ², in the unit of ‖x‖².
-        steps: Expected numbers of steps of all workers together, of any shape; `np.inf` is the stationary state.
+        steps: Expected step counts summed over all workers, of any shape; `np.inf` is the stationary state.
 
     Returns:
-        An array of the shape of `steps`.
+        An array with the same shape as `steps`.
 
     Source: Boyd, Ghosh, Prabhakar, Shah 2006, "Randomized gossip algorithms", for E[W ⊗ W].
     """
@@ -76,7 +78,7 @@ def contact_consensus_after(contact: np.ndarray, step_variance: float, steps: np
         change += contact[i, j] / workers * both
         noise += contact[i, j] / workers * both @ np.kron(centred[i], centred[i])
     lost, modes = np.linalg.eigh(np.eye(workers**2) - change)
-    decaying = lost > 1e-12  # the rest is the mean, which the noise B does not touch
+    decaying = lost > 1e-12  # the other modes involve the mean, which the noise B does not affect
     lost, modes = lost[decaying], modes[:, decaying]
     grown = -np.expm1(-np.multiply.outer(np.asarray(steps, dtype=float), lost)) / lost
     return step_variance * grown @ ((modes.T @ noise) * (modes.T @ np.eye(workers).ravel())) / workers

@@ -1,4 +1,4 @@
-"""Slow spells, lost messages and failures: random processes with two states."""
+"""Two-state random processes: bursty stragglers, message loss and worker churn."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import math
 
 
 def slow_share(mean_between_s: float, mean_length_s: float) -> float:
-    """Return the long-run share of time in a slow spell: L/(L + B), the mean length of a spell over that of a cycle.
+    """Return the long-run fraction of time that a bursty straggler is slow: L/(L + B).
 
     Args:
-        mean_between_s: B, mean time between two spells.
-        mean_length_s: L, mean length of a spell.
+        mean_between_s: B, mean time between two slow intervals.
+        mean_length_s: L, mean length of a slow interval.
 
     Source: alternating renewal processes, Cox 1962, Renewal Theory.
     """
@@ -18,14 +18,14 @@ def slow_share(mean_between_s: float, mean_length_s: float) -> float:
 
 
 def slow_share_deviation(mean_between_s: float, mean_length_s: float, time_s: float) -> float:
-    """Return the standard deviation of the share of a long time that is slow: √(2 B² L² / ((B + L)³ T)).
+    """Return the standard deviation of the fraction of a long time T spent slow: √(2 B² L² / ((B + L)³ T)).
 
-    It follows from the autocovariance π(1 − π) exp(−t(1/B + 1/L)) of the state, integrated twice.
+    It follows from integrating the autocovariance of the state, π(1 − π) exp(−t(1/B + 1/L)), twice.
 
     Args:
-        mean_between_s: B, mean time between two spells.
-        mean_length_s: L, mean length of a spell.
-        time_s: T, much longer than both.
+        mean_between_s: B, mean time between two slow intervals.
+        mean_length_s: L, mean length of a slow interval.
+        time_s: T, which must be much longer than B and L.
 
     Source: Cox 1962, Renewal Theory.
     """
@@ -34,21 +34,21 @@ def slow_share_deviation(mean_between_s: float, mean_length_s: float, time_s: fl
 
 
 def down_share(mean_up_s: float, mean_down_s: float) -> float:
-    """Return the share of time that a worker under churn is down: D/(U + D), as `slow_share` says of spells.
+    """Return the long-run fraction of time that a worker under churn is down: D/(U + D), as in `slow_share`.
 
     Args:
-        mean_up_s: U, mean time up.
-        mean_down_s: D, mean time down.
+        mean_up_s: U, mean uptime.
+        mean_down_s: D, mean downtime.
     """
     return slow_share(mean_up_s, mean_down_s)
 
 
 def gilbert_elliott_loss(good_to_bad: float, bad_to_good: float, loss_good: float, loss_bad: float) -> float:
-    """Return the share of messages lost: π_B h_B + (1 − π_B) h_G with π_B = g/(g + b).
+    """Return the long-run fraction of lost messages: π_B h_B + (1 − π_B) h_G with π_B = g/(g + b).
 
     Args:
         good_to_bad: g, probability per message of going from the good state to the bad one.
-        bad_to_good: b, probability per message of going back.
+        bad_to_good: b, probability per message of going from the bad state to the good one.
         loss_good: h_G, probability of a loss in the good state.
         loss_bad: h_B, probability of a loss in the bad state.
 
@@ -59,11 +59,11 @@ def gilbert_elliott_loss(good_to_bad: float, bad_to_good: float, loss_good: floa
 
 
 def gilbert_elliott_loss_spread(good_to_bad: float, bad_to_good: float, loss_good: float, loss_bad: float) -> float:
-    """Return σ², where σ²/n is the variance of the share lost of n messages, for large n.
+    """Return σ², where σ²/n is the variance of the lost fraction of n messages, for large n.
 
-    It is the variance p(1 − p) of one loss, plus twice the sum over k ≥ 1 of the autocovariances π_B π_G (h_B −
-    h_G)² λ^k, where λ = 1 − g − b is the chain's second eigenvalue. The arguments are those of
-    `gilbert_elliott_loss`.
+    σ² is the variance p(1 − p) of a single loss indicator, plus twice the sum over k ≥ 1 of the autocovariances π_B π_G
+    (h_B − h_G)² λ^k, where λ = 1 − g − b is the second eigenvalue of the Markov chain. The arguments are the same as
+    for `gilbert_elliott_loss`.
 
     Source: Kemeny, Snell 1960, Finite Markov Chains, for the variance.
     """

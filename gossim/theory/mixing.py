@@ -8,7 +8,9 @@ import numpy as np
 
 
 def ring_second_eigenvalue(workers: int) -> float:
-    """Return |λ₂| = 1/3 + 2/3 cos(2π/M) of Metropolis–Hastings on a ring, M ≥ 3: a circulant matrix with weights 1/3.
+    """Return |λ₂| = 1/3 + 2/3 cos(2π/M) for Metropolis–Hastings weights on a ring with M ≥ 3.
+
+    The mixing matrix is circulant, with weights 1/3.
 
     Source: Davis 1979, Circulant matrices; Boyd, Ghosh, Prabhakar, Shah 2006 for the order 1/M² of the gap.
     """
@@ -16,9 +18,10 @@ def ring_second_eigenvalue(workers: int) -> float:
 
 
 def torus_second_eigenvalue(rows: int, columns: int) -> float:
-    """Return |λ₂| = (3 + 2 cos(2π/c))/5 of Metropolis–Hastings on a torus with both sides ≥ 3, c the longer one.
+    """Return |λ₂| = (3 + 2 cos(2π/c))/5 for Metropolis–Hastings weights on a torus whose longer side is c.
 
-    The eigenvalues of the product of two rings add: (1 + 2 cos(2πa/r) + 2 cos(2πb/c))/5.
+    Both sides must be at least 3. A torus is the product of two rings, whose eigenvalues add, so its eigenvalues are
+    (1 + 2 cos(2πa/r) + 2 cos(2πb/c))/5.
 
     Source: Chung 1997, Spectral graph theory.
     """
@@ -26,7 +29,9 @@ def torus_second_eigenvalue(rows: int, columns: int) -> float:
 
 
 def star_second_eigenvalue(workers: int) -> float:
-    """Return λ₂ = 1 − 1/M of Metropolis–Hastings on a star, M ≥ 3: W = I − L/M, and L has the eigenvalues 0, 1 and M.
+    """Return λ₂ = 1 − 1/M for Metropolis–Hastings weights on a star with M ≥ 3.
+
+    The mixing matrix is W = I − L/M, and the Laplacian L has the eigenvalues 0, 1 and M.
 
     Source: Chung 1997, Spectral graph theory, for the eigenvalues of L.
     """
@@ -34,10 +39,11 @@ def star_second_eigenvalue(workers: int) -> float:
 
 
 def hypercube_second_eigenvalue(dimension: int) -> float:
-    """Return |λ₂| = (d − 1)/(d + 1) of Metropolis–Hastings on the d-cube. The eigenvalues are 1 − 2k/(d + 1), k = 0 …
-    d.
+    """Return |λ₂| = (d − 1)/(d + 1) for Metropolis–Hastings weights on the d-dimensional hypercube.
 
-    Source: Chung 1997, Spectral graph theory, for the eigenvalues 2k of L.
+    The eigenvalues are 1 − 2k/(d + 1) for k = 0 … d.
+
+    Source: Chung 1997, Spectral graph theory, for the eigenvalues 2k of the Laplacian.
     """
     return (dimension - 1) / (dimension + 1)
 
@@ -52,8 +58,9 @@ def exponential_second_eigenvalue(workers: int) -> float:
 
 
 def random_regular_second_eigenvalue(degree: int) -> float:
-    """Return the limit of |λ₂| of Metropolis–Hastings on a random d-regular graph, d ≥ 3, as M grows: (1 + 2√(d −
-    1))/(d + 1).
+    """Return the large-M limit of |λ₂| for Metropolis–Hastings weights on a random d-regular graph with d ≥ 3.
+
+    The limit is (1 + 2√(d − 1))/(d + 1).
 
     Source: Friedman 2008, "A proof of Alon's second eigenvalue conjecture".
     """
@@ -61,13 +68,13 @@ def random_regular_second_eigenvalue(degree: int) -> float:
 
 
 def pairwise_averaging(contact: np.ndarray) -> np.ndarray:
-    """Return E[W] = I − (D − (P + Pᵀ))/(2M) of random pairwise averaging, where D_ii = Σ_j (P_ij + P_ji).
+    """Return E[W] = I − (D − (P + Pᵀ))/(2M) for random pairwise averaging, where D_ii = Σ_j (P_ij + P_ji).
 
-    Such a W is a projection, so E[WᵀW] = E[W], and each contact multiplies E Σ ‖x_i − x̄‖² by at most λ₂(E[W]).
+    Each W is a projection, so E[WᵀW] = E[W], and each pairwise average multiplies E Σ ‖x_i − x̄‖² by at most λ₂(E[W]).
 
     Args:
-        contact: P_ij, `(M, M)`: the probability that i chooses j. The next worker to choose is any of the M with the
-            same probability; then both take (x_i + x_j)/2.
+        contact: P_ij, `(M, M)`: the probability that i chooses j. The initiating worker i is uniform over the M
+            workers. Afterwards, both workers hold (x_i + x_j)/2.
 
     Returns:
         E[W], `(M, M)`.
@@ -81,7 +88,7 @@ def pairwise_averaging(contact: np.ndarray) -> np.ndarray:
 def complete_pairwise_second_eigenvalue(workers: int) -> float:
     """Return λ₂ = 1 − 1/(M − 1) of random pairwise averaging on the complete graph, where P = (11ᵀ − I)/(M − 1).
 
-    All eigenvalues but the first are equal to it.
+    All eigenvalues but the first have this value.
 
     Source: Boyd, Ghosh, Prabhakar, Shah 2006, "Randomized gossip algorithms".
     """

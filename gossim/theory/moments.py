@@ -1,12 +1,14 @@
-"""Second moments of gossip: at each event a random matrix K multiplies the state, and E[yyᵀ] ← E[K yyᵀ Kᵀ].
+"""Second moments of gossip: at each event, a random matrix K multiplies the state y, and E[yyᵀ] ← E[K yyᵀ Kᵀ].
 
-The state y has 2M numbers in each dimension: what the M workers hold, and M that are in flight. With exponential
-compute times of one law and no latency, each gradient step is the next event, any of the M workers takes it with the
-same probability, and the K of different events are independent. Everything here is exact under that assumption.
+The state has 2M entries per dimension: the M values that the workers hold, and the M values in flight to them. Assume
+that all compute times have the same exponential distribution and that latency is zero. Then each gradient step is an
+event, all M workers are equally likely to take the next step, and the K of different events are independent. All
+results in this module are exact under that assumption.
 
-The columns of every K sum to 1, so the sum of y is constant; what decays is the part of y whose sum is 0. Source:
-Boyd, Ghosh, Prabhakar, Shah 2006, "Randomized gossip algorithms", for second moments of gossip; Iutzeler, Ciblat,
-Hachem 2013, "Analysis of sum-weight-like algorithms for averaging in wireless sensor networks", for E[K ⊗ K].
+The columns of every K sum to 1, so the sum of y is constant, and only the zero-sum component of y decays.
+
+Source: Boyd, Ghosh, Prabhakar, Shah 2006, "Randomized gossip algorithms", for second moments of gossip; Iutzeler,
+Ciblat, Hachem 2013, "Analysis of sum-weight-like algorithms for averaging in wireless sensor networks", for E[K ⊗ K].
 """
 
 from __future__ import annotations
@@ -18,14 +20,15 @@ import scipy.linalg
 import scipy.sparse
 
 EventMatrix = Callable[[int, int, int | None], np.ndarray]
-"""Returns K, `(2M, 2M)`, for M, the worker that takes the step, and its peer (None if it sends nothing)."""
+"""Maps M, the worker that takes the step, and its peer (None if it sends nothing) to K, `(2M, 2M)`."""
 
 
 def push_event(workers: int, sender: int, peer: int | None) -> np.ndarray:
-    """Return K of an event of `gosgd_push`. It acts on α or αx: first what workers hold, then what is in mailboxes.
+    """Return the matrix K for one event of `gosgd_push`.
 
-    The sender's h_s is halved, the other half goes to the peer's mailbox b_r, and the sender empties its own
-    mailbox: h_s ← h_s + b_s.
+    K acts on α or αx. The first M entries are the values h that the workers hold, and the last M are the contents b of
+    their mailboxes. The sender's value h_s is halved, and the other half goes to the peer's mailbox b_r. The sender
+    then empties its mailbox: h_s ← h_s + b_s.
 
     Args:
         workers: M.
@@ -45,9 +48,9 @@ def push_event(workers: int, sender: int, peer: int | None) -> np.ndarray:
 
 
 def pairwise_event(workers: int, first: int, peer: int | None) -> np.ndarray:
-    """Return K, `(2M, 2M)`, of a contact in which both workers take (x_i + x_j)/2 at once. Nothing is ever in flight.
+    """Return K, `(2M, 2M)`, for an event in which both workers instantly adopt (x_i + x_j)/2.
 
-    The arguments are those of `push_event`.
+    No message is ever in flight. The arguments correspond to those of `push_event`.
     """
     matrix = np.kron([[1.0, 1.0], [0.0, 0.0]], np.eye(workers))
     if peer is not None:
@@ -56,14 +59,14 @@ def pairwise_event(workers: int, first: int, peer: int | None) -> np.ndarray:
 
 
 def second_moment_map(kind: EventMatrix, workers: int, probability: float = 1.0) -> np.ndarray:
-    """Return E[K ⊗ K], the linear map of one event on E[y ⊗ y].
+    """Return E[K ⊗ K], the linear map that one event applies to E[y ⊗ y].
 
-    It has 16 M⁴ numbers, which limits M to about 8. `spectral_radius` gives the rate for any M.
+    It has 16 M⁴ entries, which limits M to about 8. `spectral_radius` gives the decay rate for any M.
 
     Args:
         kind: `push_event` or `pairwise_event`.
         workers: M ≥ 2.
-        probability: Probability of sending after a step, to any other worker alike.
+        probability: Probability of sending after a step. The peer is chosen uniformly at random.
 
     Returns:
         An array of shape `(4M², 4M²)`.
@@ -79,10 +82,10 @@ def second_moment_map(kind: EventMatrix, workers: int, probability: float = 1.0)
 
 
 def decaying_part(moment_map: np.ndarray) -> np.ndarray:
-    """Return a `second_moment_map` on the states whose sum is 0, in an orthonormal basis of them.
+    """Restrict a `second_moment_map` to the zero-sum states, expressed in an orthonormal basis.
 
     Args:
-        moment_map: As `second_moment_map` returns it, `(4M², 4M²)`.
+        moment_map: The result of `second_moment_map`, `(4M², 4M²)`.
 
     Returns:
         An array of shape `((2M − 1)², (2M − 1)²)`.
@@ -94,10 +97,10 @@ def decaying_part(moment_map: np.ndarray) -> np.ndarray:
 
 
 def kinds_of_pairs(workers: int) -> np.ndarray:
-    """Return the group, 0 to 5, to which the second moment of each pair of numbers of y belongs, `(2M, 2M)`.
+    """Return the group, from 0 to 5, of the second moment of each pair of entries of y, `(2M, 2M)`.
 
-    The groups are held × held, held × in flight, and in flight × in flight, of the same worker (0, 1, 2) and of two
-    workers (3, 4, 5).
+    The groups are held × held, held × in flight, and in flight × in flight, first for the same worker (0, 1, 2) and
+    then for two different workers (3, 4, 5).
     """
     way = np.repeat([0, 1], workers)
     worker = np.tile(np.arange(workers), 2)
@@ -105,15 +108,16 @@ def kinds_of_pairs(workers: int) -> np.ndarray:
 
 
 def symmetric_map(kind: EventMatrix, workers: int, probability: float = 1.0) -> np.ndarray:
-    """Return the map of one event on the sums of second moments over the groups of `kinds_of_pairs`, `(6, 6)`.
+    """Return the `(6, 6)` map that one event applies to the second moments, summed by group of `kinds_of_pairs`.
 
-    Workers are alike, so E[K ⊗ K] commutes with their permutations, and the map of the sums does not depend on the
-    state. It is therefore computed for moments that are equal within each group, with one event of each kind.
+    Workers are exchangeable, so E[K ⊗ K] commutes with permutations of the workers, and the new sums depend only on the
+    old sums. The map is therefore computed from moments that are constant within each group, using one event with a
+    message and one without.
 
     Args:
         kind: `push_event` or `pairwise_event`.
         workers: M ≥ 2.
-        probability: Probability of sending after a step, to any other worker alike.
+        probability: Probability of sending after a step. The peer is chosen uniformly at random.
     """
     kinds = kinds_of_pairs(workers)
     columns = []
@@ -127,13 +131,13 @@ def symmetric_map(kind: EventMatrix, workers: int, probability: float = 1.0) -> 
 
 
 def spectral_radius(kind: EventMatrix, workers: int, probability: float = 1.0) -> float:
-    """Return the factor by which second moments of a state of sum 0 shrink at each event in the long run, for any M ≥
-    2.
+    """Return the asymptotic factor by which one event shrinks the second moments of a zero-sum state, for any M ≥ 2.
 
-    The largest eigenvalue of a map that keeps moments positive belongs to a moment (Krein, Rutman 1948). The mean of
-    that moment over all permutations of workers belongs to it too, so the eigenvalue is among those of
-    `symmetric_map`. If the state sums to 0, so do the moments with all that is held together with those with all that
-    is in flight. The arguments are those of `symmetric_map`.
+    The map preserves positive semidefinite matrices, so its largest eigenvalue has such a matrix as an eigenvector
+    (Krein, Rutman 1948). The mean of that matrix over all permutations of the workers has the same eigenvalue, which is
+    therefore an eigenvalue of `symmetric_map`. A zero-sum state imposes two constraints: the moments between the sum of
+    the state and all held values add up to 0, and so do those between the sum and all values in flight. The arguments
+    are the same as for `symmetric_map`.
     """
     basis = scipy.linalg.null_space(np.array([[1, 0.5, 0, 1, 0.5, 0], [0, 0.5, 1, 0, 0.5, 1]]))
     return float(np.abs(scipy.linalg.eigvals(basis.T @ symmetric_map(kind, workers, probability) @ basis)).max())

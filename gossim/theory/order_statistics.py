@@ -1,4 +1,4 @@
-"""The largest and the k-th of several random times."""
+"""Order statistics of random times: the maximum and the k-th smallest."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def maximum_moments(distribution: Any, workers: int) -> tuple[float, float]:
     E[max] = ∫ (1 − F(t)^M) dt and E[max²] = ∫ 2t (1 − F(t)^M) dt.
 
     Args:
-        law: A frozen distribution of scipy.stats on [0, ∞).
+        law: A frozen distribution of scipy.stats with support in [0, ∞).
         workers: M.
 
     Source: David and Nagaraja 2003, Order Statistics.
@@ -55,11 +55,12 @@ def maximum_moments(distribution: Any, workers: int) -> tuple[float, float]:
 def slowest_moments(distribution: Any, factors: Sequence[float]) -> tuple[float, float]:
     """Return the mean and the standard deviation of max_m f_m T_m, with independent draws T_m from one distribution.
 
-    P(max ≤ t) = Π_m F(t/f_m), so E[max] = ∫ (1 − Π_m F(t/f_m)) dt, and with 2t for its square. If factors differ
-    widely, the quantiles of each worker tell the integration where the mass is.
+    P(max ≤ t) = Π_m F(t/f_m), so E[max] = ∫ (1 − Π_m F(t/f_m)) dt, and E[max²] is the same integral with an additional
+    factor 2t. Each worker's quantiles serve as breakpoints of the integration, which keeps it accurate if the factors
+    differ widely.
 
     Args:
-        law: A frozen distribution of scipy.stats on [0, ∞).
+        law: A frozen distribution of scipy.stats with support in [0, ∞).
         factors: f_m of each worker, `(M,)`.
 
     Source: David and Nagaraja 2003, Order Statistics.

@@ -1,8 +1,8 @@
-"""Consensus distance of `gosgd_push` with noise, as a mean over random paths: there is no closed form.
+"""Monte Carlo estimate of the consensus distance of `gosgd_push` with noise, which has no closed form.
 
-x_m = s_m/α_m is a ratio, and the moments of the sums s = αx and of α do not give those of s/α. Therefore many random
-orders of events are followed at once. This costs little, because a worker's steps between two messages count as one
-step with n times the variance.
+x_m = s_m/α_m is a ratio, and the moments of s = αx and of α do not determine those of s/α. This module therefore
+simulates many random event sequences (paths) in parallel. This is cheap, because a worker's n steps between two
+messages are equivalent to one step with n times the variance.
 """
 
 from __future__ import annotations
@@ -15,24 +15,25 @@ import numpy as np
 def push_consensus_paths(
     workers: int, probability: float, steps: np.ndarray, paths: int, generator: np.random.Generator, dim: int = 16
 ) -> np.ndarray:
-    """Return (1/M) Σ ‖x_m − x̄‖² per dimension of `gosgd_push` for σ² = 1, on random paths from equal x and α.
+    """Return (1/M) Σ ‖x_m − x̄‖² per dimension for `gosgd_push` with σ² = 1, on random paths from equal x and α.
 
-    The mean over paths estimates E‖x_m − x̄‖². Paths are independent, so their spread gives the error. Each is a
-    mean over `dim` dimensions that share its order of events. Assumes exponential times without latency: events are
-    then a Poisson process, each worker takes a step with the same probability, and sends with `probability`.
+    The mean over paths estimates E‖x_m − x̄‖². The paths are independent, so their spread gives the standard error.
+    Each path is averaged over `dim` dimensions that share its event sequence. The model assumes exponential compute
+    times and zero latency: events then form a Poisson process, all workers are equally likely to take the next step,
+    and a step is followed by a push with `probability`.
 
     Args:
         workers: M ≥ 2.
         probability: Probability of a push after a step.
-        steps: Expected numbers of steps of all workers together, `(n,)`, not decreasing.
-        paths: How many paths to draw.
+        steps: Expected step counts summed over all workers, `(n,)`, non-decreasing.
+        paths: Number of paths to sample.
         generator: Source of the random numbers.
         dim: Dimensions of x.
 
     Returns:
         An array of shape `(paths, n)`.
 
-    Source: Blot, Picard, Cord, Thome, arXiv:1804.01852, for the scheme and for its noise.
+    Source: Blot, Picard, Cord, Thome, arXiv:1804.01852, for the algorithm and the noise model.
     """
     followed = _Paths(workers, probability, paths, dim, generator)
     found = np.zeros((paths, len(steps)))
@@ -43,10 +44,14 @@ def push_consensus_paths(
 
 
 class _Paths:
-    """Sums α and αx, held and in flight, `(paths, M, 1 + dim)`, as of `seen`, `(paths, M)`, in steps of one worker.
+    """The state of all paths.
 
-    A worker's steps without a message are not applied yet. They are a Poisson process of rate 1 − p, independent of
-    the other workers; the first of them merges what is in flight to it.
+    `held` and `in_flight`, both `(paths, M, 1 + dim)`, contain α and αx of each worker and of the messages on their way
+    to it. `updated_at`, `(paths, M)`, is the time up to which each worker's steps have been applied. The unit of time
+    is the mean duration of one step.
+
+    Steps without a push are applied lazily. They form a Poisson process of rate 1 − p, independent of the other
+    workers, and the first of them merges the messages that are in flight to the worker.
     """
 
     def __init__(self, workers: int, probability: float, paths: int, dim: int, generator: np.random.Generator):
@@ -58,7 +63,7 @@ class _Paths:
         self.now = 0.0
 
     def advance(self, time: float) -> None:
-        """Go to `time`, handling the k-th message of all paths together."""
+        """Advance all paths to `time`, processing the k-th message of every path in one vectorized operation."""
         rate = self.workers * self.probability
         counts = self.generator.poisson(rate * (time - self.now), size=len(self.held))
         sent = self.generator.uniform(self.now, time, (len(counts), counts.max()))
@@ -75,9 +80,7 @@ class _Paths:
         return x.var(axis=1).mean(axis=-1)
 
     def _push(self, each: np.ndarray, times: np.ndarray) -> None:
-        """In each of these paths, let a random worker take a step, merge what it has received, and send half to
-        another.
-        """
+        """In each of these paths, let a random worker take a step, push half of its α and αx, and merge its mailbox."""
         sender = self.generator.integers(self.workers, size=len(each))
         peer = (sender + self.generator.integers(1, self.workers, size=len(each))) % self.workers
         self._see((each, sender), times)
@@ -88,7 +91,7 @@ class _Paths:
         self.way[each, sender] = 0
 
     def _see(self, who: tuple[Any, Any], times: np.ndarray) -> None:
-        """Apply the steps without a message that these workers have taken until then."""
+        """Apply the steps without a push that these workers have taken up to `times`."""
         count = self.generator.poisson((1 - self.probability) * (times - self.seen[who]))
         first = np.minimum(count, 1)
         held = self._noisy(self.held[who], first) + first[..., None] * self.way[who]

@@ -1,4 +1,4 @@
-"""Gradient steps per second of all workers together."""
+"""Throughput: gradient steps per second, summed over all workers."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from .order_statistics import slowest_moments
 
 
 def ring_allreduce_s(workers: int, size_bytes: float, latency_s: float, bandwidth_bytes_per_s: float) -> float:
-    """Return the seconds of a ring all-reduce: 2(M−1)·latency + 2(M−1)/M · bytes/bandwidth.
+    """Return the duration of a ring all-reduce in seconds: 2(M−1)·latency + 2(M−1)/M · bytes/bandwidth.
 
     Source: Patarasuk and Yuan 2009, "Bandwidth optimal all-reduce algorithms for clusters of workstations".
     """
@@ -19,13 +19,14 @@ def ring_allreduce_s(workers: int, size_bytes: float, latency_s: float, bandwidt
 
 
 def synchronous_steps_per_s(distribution: Any, factors: Sequence[float], collective_s: float) -> float:
-    """Return M/(E[max of M compute times] + `collective_s`). Exact in the long run, because rounds are independent and
-    identically distributed.
+    """Return the throughput of synchronous SGD: M/(E[max of M compute times] + `collective_s`).
+
+    This is exact in the long run, because rounds are independent and identically distributed.
 
     Args:
-        law: A frozen distribution of scipy.stats, of compute times in seconds.
+        law: The distribution of compute times in seconds, as a frozen distribution of scipy.stats.
         factors: Factor by which each worker's times are multiplied, `(M,)`.
-        collective_s: Time of the collective.
+        collective_s: Duration of the collective.
 
     Source: the renewal theorem; `slowest_moments`.
     """
@@ -34,8 +35,9 @@ def synchronous_steps_per_s(distribution: Any, factors: Sequence[float], collect
 
 
 def push_steps_per_s(mean_compute_s: np.ndarray) -> float:
-    """Return Σ_m 1/E[T_m] of workers that never wait, as in `gosgd_push`. Exact in the long run, whatever the network
-    does.
+    """Return the throughput of workers that never wait, as in `gosgd_push`: Σ_m 1/E[T_m].
+
+    This is exact in the long run, for any network.
 
     Args:
         mean_compute_s: E[T_m], mean compute times in seconds, `(M,)`.
@@ -46,16 +48,16 @@ def push_steps_per_s(mean_compute_s: np.ndarray) -> float:
 
 
 def pull_steps_per_s(mean_compute_s: np.ndarray, probability: float, latency_s: float, transfer_s: float) -> float:
-    """Return Σ_m 1/(E[T_m] + p (2 latency + transfer)) of `gosgd_pull`: a request, and an answer that carries
-    parameters.
+    """Return the throughput of `gosgd_pull`: Σ_m 1/(E[T_m] + p (2 latency + transfer)).
 
-    Exact in the long run if all links are alike, transfers do not share bandwidth, and no message is lost.
+    A pull consists of a request and a reply that carries the parameters. The result is exact in the long run if all
+    links are identical, transfers do not share bandwidth, and no message is lost.
 
     Args:
         mean_compute_s: E[T_m], mean compute times in seconds, `(M,)`.
         probability: p, the probability of a pull before a step.
-        latency_s: Latency of the request, and of the answer.
-        transfer_s: Time to transfer the answer.
+        latency_s: One-way latency of the request and of the reply.
+        transfer_s: Time to transfer the reply.
 
     Source: the renewal theorem, Cox 1962, Renewal Theory.
     """

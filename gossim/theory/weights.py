@@ -6,14 +6,15 @@ import numpy as np
 
 
 def push_weights(mean_compute_s: np.ndarray) -> np.ndarray:
-    """Return the share of α that each worker holds in the long run under `gosgd_push`: τ_m/Σ τ. A slow worker holds
-    more.
+    """Return the long-run share of the weight α that each worker holds under `gosgd_push`: τ_m/Σ τ.
 
-    In the long run each worker gives away as much as it receives. It gives half of what it holds, at the rate p/τ_m
-    of its pushes, and each of the M − 1 others receives it with the same probability: p E[α_m]/(2τ_m) = Σ_{n≠m} p
-    E[α_n]/(2τ_n)/(M − 1). So E[α_m]/τ_m is the same for all. Exact for independent times of any law, if no message is
-    lost and every worker may send to every other: α_m changes only between two gradients, so it is independent of the
-    gradient under way, and its mean over time is its mean over steps.
+    Slower workers hold more weight. In the long run, each worker sends as much weight as it receives. It sends half of
+    its weight at its push rate p/τ_m, and each of the other M − 1 workers is equally likely to receive it: p
+    E[α_m]/(2τ_m) = Σ_{n≠m} p E[α_n]/(2τ_n)/(M − 1). Hence E[α_m]/τ_m is the same for all workers.
+
+    The result is exact for independent compute times with any distribution, if no message is lost and the topology is
+    complete. This is because α_m changes only between gradients: it is independent of the duration of the current
+    gradient, so its time average equals its average over steps.
 
     Args:
         mean_compute_s: τ_m, mean compute times in seconds, `(M,)`.

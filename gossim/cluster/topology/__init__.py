@@ -1,4 +1,9 @@
-"""Topologies: which workers may send to each other, and with which weights neighbours are averaged."""
+"""Communication topologies: which workers may send to each other, and with which weights neighbours are averaged.
+
+Each topology has a settings class, which is the `topology` section of a scenario and is registered in `TOPOLOGIES`. Its
+`build` method returns a `Topology`, which provides the neighbours, the graph and the mixing matrix of every round, and
+the spectral gap. Throughout this package, M is the number of workers.
+"""
 
 from __future__ import annotations
 

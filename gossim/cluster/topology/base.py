@@ -1,4 +1,4 @@
-"""What a topology is: its settings in a scenario, and the graphs that they describe."""
+"""Base classes for topology settings and for the graphs that they describe."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ if TYPE_CHECKING:
 
 
 ROUNDS_KEPT = 64
-"""Rounds whose weights are remembered. Workers are rarely further apart."""
+"""The number of rounds whose weights are cached. Workers are rarely more rounds apart than this."""
 
 
 class TopologySettings(Frozen):
-    """Which workers may send to which, and with which weights neighbours are averaged."""
+    """A topology: which workers may send to each other, and with which weights neighbours are averaged."""
 
     example: ClassVar[dict[str, Any]] = {}
-    """Values for the parameters that have no default, to show and to test the kind with."""
+    """Example values for the required parameters, used by `gossim list` and by tests."""
     is_drawn: ClassVar[bool] = False
-    """Whether each seed has another graph."""
+    """Whether the graph is random, that is, depends on the seed."""
     name: str
 
     @property
@@ -42,50 +42,50 @@ class TopologySettings(Frozen):
         return True
 
     def unfit(self, workers: int) -> str | None:
-        """Return why M workers cannot have this topology, as a rule for the scenario, or None if they can.
+        """Return the reason why this topology is incompatible with the number of workers, or None.
 
-        A single worker, which has no peer, can have any topology.
+        Every topology is compatible with a single worker, which has no peers.
         """
         return self.unfit_several(workers) if workers > 1 else None
 
     def beyond(self, workers: int) -> str | None:
-        """Return which setting names a worker outside 0 … workers − 1, in words, or None."""
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         return None
 
     def unfit_several(self, workers: int) -> str | None:
         return None
 
     def unfit_to_average(self, undirected: bool = False) -> str | None:
-        """Return why x_i ← Σ_j W_ij x_j does not keep the mean of the workers, as a rule for the scenario, or None if
-        it does.
+        """Return the reason why x_i ← Σ_j W_ij x_j does not preserve the workers' mean, or None if it does.
 
-        It does if W is doubly stochastic. The workers then agree in the end, because every graph here is connected.
+        The mean is preserved if W is doubly stochastic. The workers then converge to consensus, because all topologies
+        are connected.
 
         Args:
-            undirected: Whether a worker must also be able to answer the workers that send to it.
+            undirected: Whether the algorithm also requires an undirected graph, so that workers can reply to senders.
         """
         if undirected and self.is_directed:
-            return f"the topology '{self.name}' is directed, but in this algorithm neighbours must answer each other"
+            return f"the topology '{self.name}' is directed, but this algorithm needs links in both directions"
         return None
 
     def links_each(self, workers: int) -> float:
-        """Return the mean number of neighbours of a worker, as far as it is known without drawing a graph."""
+        """Return the mean number of neighbours per worker, estimated without building the graph."""
         return workers - 1
 
     def build(self, workers: int, seed: int) -> Topology:
         """Return the topology of M workers.
 
         Raises:
-            RunError: If a drawn graph is not connected.
+            RunError: If a sampled random graph is not connected.
         """
         raise NotImplementedError
 
 
 class GraphSettings(TopologySettings):
-    """A single graph, with `mixing`, the rule that gives each link its weight."""
+    """A topology based on a single graph. `mixing` names the rule that assigns a weight to each link."""
 
     regular: ClassVar[bool] = False
-    """Whether all workers have the same number of links, for every M."""
+    """Whether all workers have the same degree, for every M."""
     mixing: Annotated[str, named("mixing", UNDIRECTED_MIXING)] = "metropolis_hastings"
 
     def unfit_to_average(self, undirected: bool = False) -> str | None:
@@ -95,8 +95,8 @@ class GraphSettings(TopologySettings):
         if self.mixing in ("uniform", "push_sum") and not self.regular:
             advice = "" if self.is_directed else "; use metropolis_hastings or lazy"
             return (
-                f"the mixing matrix is not doubly stochastic: under '{self.mixing}' it is only where all workers have "
-                f"as many links, and the topology '{self.name}' does not promise that{advice}"
+                f"the mixing matrix is not doubly stochastic: '{self.mixing}' needs all workers to have the same "
+                f"degree, which the topology '{self.name}' does not guarantee{advice}"
             )
         return None
 
@@ -104,7 +104,7 @@ class GraphSettings(TopologySettings):
         """Return a graph on the nodes 0 to M − 1. The same `seed` gives the same graph.
 
         Raises:
-            RunError: If it is not connected.
+            RunError: If the graph is not connected.
         """
         import networkx as nx
 
@@ -112,8 +112,8 @@ class GraphSettings(TopologySettings):
         count = parts(graph)
         if count > 1:
             raise RunError(
-                f"the topology '{self.name}' drawn with seed {seed} falls into {count} parts that no link joins; "
-                "more links or another seed may join them"
+                f"the topology '{self.name}' drawn with seed {seed} has {count} disconnected components; "
+                "more links or another seed may connect them"
             )
         return graph
 
@@ -125,13 +125,13 @@ class GraphSettings(TopologySettings):
 
 
 class Topology(ABC):
-    """The graph of M workers in each round.
+    """The communication graph of M workers in each round.
 
-    A round is one step of the worker that asks: worker i's t-th communication uses the graph of round t.
+    Each worker counts rounds separately: its t-th communication uses the graph of round t.
     """
 
     spectrum_of: ClassVar[str]
-    """The matrix whose gap `spectral_gap` is."""
+    """The name of the matrix to which `spectral_gap` refers, for display."""
 
     def __init__(self, settings: TopologySettings, workers: int, seed: int):
         self.settings = settings
@@ -149,18 +149,18 @@ class Topology(ABC):
 
     @abstractmethod
     def mixing(self, round: int = 0) -> csr_array:
-        """Return W of x_i ← Σ_j W_ij x_j in a round, `(M, M)`. Row i has the weights of the workers that send to i."""
+        """Return the `(M, M)` mixing matrix W of a round. Row i holds the weights in x_i ← Σ_j W_ij x_j."""
 
     @abstractmethod
     def spectral_gap(self) -> float:
-        """Return 1 − the factor by which a round shrinks disagreement in the long run."""
+        """Return 1 minus the asymptotic factor by which one round shrinks the consensus distance."""
 
     def weights(self, worker: int, round: int = 0) -> dict[int, float]:
         """Return row `worker` of W without the diagonal: the weight of each worker that sends to it."""
         return self._weights(round)[worker]
 
     def _weights(self, round: int) -> list[dict[int, float]]:
-        # Each worker asks for its own row, and workers are at most a round or two apart.
+        # Every worker requests one row, and workers are usually within a round or two, so cache all rows of a round.
         if round not in self._kept:
             matrix = self.mixing(round)
             ends, columns, values = matrix.indptr.tolist(), matrix.indices.tolist(), matrix.data.tolist()
@@ -174,11 +174,11 @@ class Topology(ABC):
         return self._kept[round]
 
     def random_peer(self, worker: int, uniform: float, round: int = 0) -> int | None:
-        """Return a random neighbour, each with the same probability, or None if there is no neighbour in this round.
+        """Return a uniformly random neighbour, or None if the worker has no neighbour in this round.
 
         Args:
-            worker: The worker that asks.
-            uniform: A uniform number in [0, 1), which decides.
+            worker: The worker that selects a peer.
+            uniform: A uniform random number in [0, 1) that determines the choice.
             round: The round.
         """
         neighbours = self.neighbours(worker, round)
@@ -186,7 +186,7 @@ class Topology(ABC):
 
 
 class Static(Topology):
-    """One graph, the same in every round."""
+    """A topology with the same graph in every round."""
 
     spectrum_of: ClassVar[str] = "W"
     settings: GraphSettings
@@ -219,7 +219,7 @@ class Static(Topology):
 
 
 def parts(graph: nx.Graph) -> int:
-    """Return the number of connected components; of a directed graph, of strongly connected ones."""
+    """Return the number of connected components (strongly connected components if the graph is directed)."""
     import networkx as nx
 
     return (nx.number_strongly_connected_components if graph.is_directed() else nx.number_connected_components)(graph)

@@ -1,7 +1,7 @@
 """The Base-(k + 1) graph: a sequence of sparse graphs that averages exactly in finitely many rounds, for any M.
 
-It was compared with the authors' public code (yukiTakezawa/BaseGraph): for M from 2 to 27 and k from 1 to 4, the number
-of rounds and the eigenvalues of each matrix are the same.
+For M from 2 to 27 and k from 1 to 4, the number of rounds and the eigenvalues of each matrix match those of the
+authors' public code (yukiTakezawa/BaseGraph).
 Source: Takezawa et al. 2023, arXiv:2305.11420, algorithms 1 to 3.
 """
 
@@ -29,13 +29,12 @@ WeightedEdges = list[WeightedEdge]
 
 
 class BaseK(TopologySettings):
-    """The Base-(k + 1) graph: a sequence of sparse graphs after which all workers hold the exact mean, for any number
-    M.
+    """The Base-(k + 1) graph: a sequence of sparse graphs that gives all workers the exact mean, for any M.
 
     In each round, a worker has at most k = `degree` links. A period is ⌈log_{k+1} M⌉ rounds if no prime factor of M is
-    larger than k + 1, and at most 2 log_{k+1} M + 2 rounds otherwise. `one_peer_exponential` averages exactly only for
-    powers of two; `degree: 1` does so for every M. The graph has its own weights, symmetric and doubly stochastic, so
-    it has no `mixing`.
+    larger than k + 1, and at most 2 log_{k+1} M + 2 rounds otherwise. `one_peer_exponential` averages exactly only if M
+    is a power of two; `degree: 1` does so for every M. The construction defines symmetric, doubly stochastic weights,
+    so there is no `mixing` parameter.
     """
 
     example: ClassVar[dict[str, Any]] = {"degree": 1}
@@ -59,7 +58,7 @@ class BaseK(TopologySettings):
 
 
 class InPeriods(Topology):
-    """Repeats the rounds of a period."""
+    """A topology that cycles through the rounds of a Base-(k + 1) graph."""
 
     spectrum_of: ClassVar[str] = "a whole period, W(τ−1)···W(0)"
     settings: BaseK
@@ -87,7 +86,7 @@ class InPeriods(Topology):
         return super().weights(worker, round % len(self.period))
 
     def spectral_gap(self) -> float:
-        """Return 1 − ‖W(τ−1)···W(0) − J‖₂ for a whole period of τ rounds: 1 but for rounding. Dense, O(M³)."""
+        """Return 1 − ‖W(τ−1)···W(0) − J‖₂ for a period of τ rounds, which is 1 up to rounding. Dense, O(M³)."""
         product = self.mixing(0)
         for round in range(1, len(self.period)):
             product = self.mixing(round) @ product
@@ -110,8 +109,8 @@ def _matrix(links: WeightedEdges, workers: int) -> csr_array:
 def base_graph(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
     """Return the rounds of the shorter of two sequences (algorithm 3).
 
-    One averages over all nodes at once. The other first averages within groups, whose number has no prime factor above
-    `degree` + 1, and then across them.
+    The first sequence averages over all nodes directly. The second averages within groups and then across them, where
+    the number of groups has no prime factor above `degree` + 1.
     """
     smooth = _smooth_part(len(nodes), degree)
     size = len(nodes) // smooth
@@ -123,8 +122,10 @@ def base_graph(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
 
 
 def hyper_hypercube(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
-    """Return one round for each factor f of the number of nodes, in which nodes that differ in one digit average
-    (algorithm 1).
+    """Return the rounds of the hyper-hypercube graph (algorithm 1).
+
+    The number of nodes is factorized, and node positions are written in the resulting mixed radix. There is one round
+    per factor, in which the nodes that differ only in that digit average.
     """
     factors, rest, stride = [], len(nodes), 1
     for factor in range(degree + 1, 1, -1):
@@ -142,10 +143,10 @@ def hyper_hypercube(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
 def simple_base_graph(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
     """Return the rounds of the Simple Base-(k + 1) graph (algorithm 2).
 
-    The nodes are cut into sets V_1, V_2, … of a_l (k + 1)^{p_l} nodes, with descending p_l. First, each set averages
-    within itself. Then each set in turn links with all later ones: a later node gets a_l links, one to each of the a_l
-    parts of the set. After that, the later nodes have the mean of all. So has each part, which averages within itself
-    until the end.
+    The nodes are split into sets V_1, V_2, … of a_l (k + 1)^{p_l} nodes, with descending p_l. First, each set averages
+    internally. Then each set in turn is linked to all later sets: every later node gets a_l links, one to each of the
+    a_l parts of the set. After that round, the mean of the later nodes equals the global mean. So does the mean of each
+    part, which averages internally in the remaining rounds.
     """
     if _smooth_part(len(nodes), degree) == len(nodes):
         return hyper_hypercube(nodes, degree)
@@ -167,7 +168,7 @@ def simple_base_graph(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
 
 
 def _links_to_later(parts: list[list[Sequence[int]]], sets: list[list[int]], place: int, degree: int) -> WeightedEdges:
-    """Return the links of a set with all later ones. Its nodes that are left over average in groups."""
+    """Return the links between set `place` and all later sets. The unmatched nodes of the set average in groups."""
     left = [list(part) for part in parts[place]]
     share = len(sets[place]) / sum(map(len, sets[place:])) / len(left)
     later = [node for own in sets[place + 1 :] for node in own]
@@ -177,7 +178,10 @@ def _links_to_later(parts: list[list[Sequence[int]]], sets: list[list[int]], pla
 
 
 def _parts(nodes: Sequence[int], base: int) -> list[list[Sequence[int]]]:
-    """Split the nodes by the digits of their number in base `base`, the highest first. A digit a gives a parts."""
+    """Split the nodes according to the digits of their count in base `base`, most significant digit first.
+
+    A digit a at position p gives a set of a parts, each with base^p nodes.
+    """
     found, begin, size = [], 0, 1
     while size * base <= len(nodes):
         size *= base
@@ -205,5 +209,5 @@ def _cliques(groups: Iterator[Sequence[int]]) -> WeightedEdges:
 
 
 def _together(sequences: Iterator[list[WeightedEdges]]) -> list[WeightedEdges]:
-    """Join sequences of the same length on different nodes into one."""
+    """Merge equally long sequences on disjoint nodes into one sequence, round by round."""
     return [[link for links in rounds for link in links] for rounds in zip(*sequences, strict=True)]

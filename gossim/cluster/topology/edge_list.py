@@ -1,4 +1,4 @@
-"""Graphs from a file."""
+"""Topologies read from an edge list file."""
 
 from __future__ import annotations
 
@@ -19,10 +19,11 @@ if TYPE_CHECKING:
 
 
 class EdgeList(GraphSettings, FromFile):
-    """The links in a file, one `i,j` or `i j` per line. A header, comments and weights are left out.
+    """A graph read from a file with one link per line, written as `i,j` or `i j`.
 
-    If `directed`, i sends to j but not back, and the mixing is uniform or push_sum. An arm with fewer workers uses the
-    links between its own workers, which must be connected. A link that is listed twice counts once.
+    A header, comments and edge weights are ignored, and a link that is listed twice counts once. If `directed` is true,
+    i sends to j but not the reverse, and `mixing` must be `uniform` or `push_sum`. An arm with fewer workers uses the
+    subgraph of its workers, which must be connected.
     """
 
     name: Literal["edge_list"] = "edge_list"
@@ -37,7 +38,7 @@ class EdgeList(GraphSettings, FromFile):
     @model_validator(mode="after")
     def _is_a_graph(self) -> EdgeList:
         if self.directed and self.mixing not in DIRECTED_MIXING:
-            raise broken_at(("mixing",), self.mixing, f"a directed graph has {' or '.join(DIRECTED_MIXING)}")
+            raise broken_at(("mixing",), self.mixing, f"a directed graph needs {' or '.join(DIRECTED_MIXING)}")
         return self
 
     def read(self) -> Reading[tuple[Edge, ...]]:
@@ -62,8 +63,8 @@ class EdgeList(GraphSettings, FromFile):
             hint = from_one({worker for _, *link in self.read().content for worker in link}, workers)
             return f"worker {alone} has no link to any other of the {workers} workers{hint}"
         count = parts(self.graph_of_several(workers, seed=0))
-        one_way = ", each of whom can reach all others of its part" if self.directed else ""
-        return f"the {workers} workers fall into {count} parts{one_way}" if count > 1 else None
+        kind = "strongly connected" if self.directed else "disconnected"
+        return f"the {workers} workers form {count} {kind} components" if count > 1 else None
 
     def links_each(self, workers: int) -> float:
         return 2 * len(self.read().content) / workers

@@ -1,4 +1,4 @@
-"""Exponential graphs: each worker sends 1, 2, 4, … places ahead, all at once or in turn.
+"""Exponential graphs: each worker sends to the workers 1, 2, 4, … positions ahead, either to all or one per round.
 
 Source: Assran et al. 2019, arXiv:1811.10792; Ying et al. 2021, arXiv:2110.13363.
 """
@@ -29,7 +29,7 @@ def circulant_graph(workers: int, hops: Sequence[int]) -> nx.DiGraph:
 
 
 def hops_of(workers: int) -> list[int]:
-    """Return 1, 2, 4, … below M: ⌈lg M⌉ numbers."""
+    """Return the ⌈lg M⌉ powers of two below M: 1, 2, 4, …."""
     return [2**k for k in range((workers - 1).bit_length())]
 
 
@@ -74,7 +74,7 @@ class OnePeerExponential(StaticExponential):
 
 
 class InTurn(Topology):
-    """Uses one hop in each round, and repeats them."""
+    """A topology that cycles through the hops of the exponential graph, one per round."""
 
     spectrum_of: ClassVar[str] = "a whole period, W(τ−1)···W(0)"
     settings: GraphSettings
@@ -104,5 +104,5 @@ class InTurn(Topology):
         return MIXING[self.settings.mixing](circulant_graph(self.workers, hops))
 
     def _hops(self, round: int) -> tuple[int, ...]:
-        """Return the hop of a round, or nothing if there is one worker."""
+        """Return a tuple with the hop of a round; it is empty if there is only one worker."""
         return (self.hops[round % len(self.hops)],) if self.hops else ()

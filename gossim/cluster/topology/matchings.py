@@ -1,4 +1,4 @@
-"""Graphs that use only some of their links in each round."""
+"""Topologies that activate a random subset of a graph's matchings in each round."""
 
 from __future__ import annotations
 
@@ -35,7 +35,10 @@ if TYPE_CHECKING:
 SYMMETRIC_MIXING = ("metropolis_hastings", "lazy")
 
 REMEMBERED = 4096
-"""Rounds whose draws are stored, because workers are in different rounds. Draws for older rounds are repeated."""
+"""The number of rounds whose active matchings are cached, as workers can be in different rounds.
+
+Rounds that have been evicted are sampled again, with the same result.
+"""
 
 GRAPHS: dict[str, type[GraphSettings]] = {
     "complete": Complete,
@@ -49,18 +52,18 @@ GRAPHS: dict[str, type[GraphSettings]] = {
     "small_world": SmallWorld,
     "edge_list": EdgeList,
 }
-"""The topologies that can have all links in both directions."""
+"""The static topologies that can be undirected, and can therefore be the `base` of `matchings`."""
 
 AnyGraph = Annotated[GraphSettings, ChosenBy("name", GRAPHS, alone=True)]
 
 
 class Matchings(TopologySettings):
-    """In each round, random links of the graph `base` are used: whole matchings, in which no worker has two links.
+    """Each round activates random matchings (sets of links with no common worker) of the graph `base`.
 
-    The links of `base` are split into matchings, at most twice as many as the largest degree. Each round uses each
-    matching with probability q = `activation_probability`, independently. A link that is used has the weight that it
-    has in the mixing matrix of `base`, and the diagonal gets the rest: W(t) = I − Σ_j B_j(t) L_j, where I − Σ_j L_j is
-    the matrix of `base` and B_j(t) is 1 with probability q, else 0.
+    The links of `base` are partitioned into matchings, at most twice as many as the maximum degree. Each round
+    activates each matching independently with probability q = `activation_probability`. An active link has its weight
+    from the mixing matrix of `base`, and the diagonal gets the remainder: W(t) = I − Σ_j B_j(t) L_j, where I − Σ_j L_j
+    is the mixing matrix of `base`, and B_j(t) is 1 with probability q and 0 otherwise.
     Source: Wang et al. 2019 (MATCHA), arXiv:1905.09435. MATCHA instead optimises one weight for all links and a
     probability for each matching.
     """
@@ -81,10 +84,10 @@ class Matchings(TopologySettings):
     def _base_is_symmetric(self) -> Matchings:
         if self.base.is_directed:
             raise broken_at(
-                ("base",), self.base.model_dump(mode="json"), "must not be directed: a matching is of pairs"
+                ("base",), self.base.model_dump(mode="json"), "must not be directed: matchings need undirected links"
             )
         if self.base.mixing not in SYMMETRIC_MIXING:
-            rule = f"must be {' or '.join(SYMMETRIC_MIXING)}, in which both ends of a link give it the same weight"
+            rule = f"must be {' or '.join(SYMMETRIC_MIXING)}, so that both ends of a link give it the same weight"
             raise broken_at(("base", "mixing"), self.base.mixing, rule)
         return self
 
@@ -100,7 +103,7 @@ class Matchings(TopologySettings):
 
 
 class ActiveMatchings(Topology):
-    """The matchings of each round. They depend only on the seed and the round."""
+    """The active matchings of each round. They depend only on the seed and the round."""
 
     spectrum_of: ClassVar[str] = "√E[WᵀW]"
     settings: Matchings
@@ -117,7 +120,7 @@ class ActiveMatchings(Topology):
         self.active = lru_cache(maxsize=REMEMBERED)(self._draw)
 
     def _draw(self, round: int) -> tuple[bool, ...]:
-        """Return for each matching whether a round uses it."""
+        """Return, for each matching, whether it is active in this round."""
         drawn = stream(self.seed, Purpose.TOPOLOGY, round).random(self.matchings)
         return tuple((drawn < self.settings.activation_probability).tolist())
 
@@ -143,10 +146,11 @@ class ActiveMatchings(Topology):
         return with_diagonal(self.workers, hearers, heard, self.settings.activation_probability * weights)
 
     def expected_square(self) -> csr_array:
-        """Return E[WᵀW] = E[W]² + q(1 − q) Σ_j L_j², because the matchings are independent.
+        """Return E[WᵀW] = E[W]² + q(1 − q) Σ_j L_j², which holds because the matchings are activated independently.
 
-        The links of a matching do not touch, so L_j² has 2w² on the diagonal at both ends of a link of weight w, and
-        −2w² beside it. If all links have the same weight this is MATCHA's I − 2α L̄ + α² (L̄² + 2 L̃).
+        The links of a matching share no worker. For a link (u, v) of weight w, L_j² therefore has 2w² at (u, u) and (v,
+        v), and −2w² at (u, v) and (v, u). If all links have the same weight, this is MATCHA's I − 2α L̄ + α² (L̄² + 2
+        L̃).
         """
         from scipy.sparse import csr_array, eye_array
 
@@ -164,7 +168,7 @@ class ActiveMatchings(Topology):
 
     @cached_property
     def _weighted_links(self) -> tuple[np.ndarray, np.ndarray, np.ndarray, np.ndarray]:
-        """Return each link once from each end: the receiver, the sender, the weight and the matching."""
+        """Return arrays of the receiver, sender, weight and matching of every link, once for each direction."""
         base = self.settings.base
         weights = MIXING[base.mixing](base.graph(self.workers, self.seed)).tocoo()
         between = weights.row != weights.col
@@ -174,7 +178,7 @@ class ActiveMatchings(Topology):
 
 
 def edge_matchings(graph: nx.Graph) -> dict[tuple[int, int], int]:
-    """Return the matching of each link (i, j), i < j, counted from 0: an edge colouring of the graph."""
+    """Return the index of the matching that contains each link (i, j), i < j. This is an edge colouring."""
     import networkx as nx
 
     colours = nx.greedy_color(nx.line_graph(graph), strategy="smallest_last")

@@ -1,6 +1,6 @@
-"""Mixing matrices: the weights W of x_i ← Σ_j W_ij x_j, `(workers, workers)`, sparse.
+"""Mixing matrices: the sparse `(workers, workers)` weight matrices W of x_i ← Σ_j W_ij x_j.
 
-W_ij is the weight that worker i gives to the parameters of worker j, which sends them along an edge j → i.
+W_ij is the weight that worker i gives to the parameters of worker j, which sends them along the edge j → i.
 """
 
 from __future__ import annotations
@@ -15,15 +15,14 @@ if TYPE_CHECKING:
     from scipy.sparse import csr_array
 
 ROUNDING = 1e-9
-"""How far a sum of weights may be from 1."""
+"""The tolerance for checking that a matrix is stochastic or symmetric."""
 
 
 def metropolis_hastings(graph: nx.Graph) -> csr_array:
-    """Return the Metropolis–Hastings matrix: W_ij = 1/(1 + max(d_i, d_j)) for neighbours of degrees d, and W_ii = 1 −
-    Σ_j W_ij.
+    """Return the Metropolis–Hastings matrix: W_ij = 1/(1 + max(d_i, d_j)) for neighbours with degrees d_i and d_j.
 
-    It is symmetric and doubly stochastic on any undirected graph, with a positive diagonal. A worker needs to know only
-    the degrees of its neighbours.
+    The diagonal is W_ii = 1 − Σ_{j≠i} W_ij. On any undirected graph, W is symmetric and doubly stochastic, with a
+    positive diagonal. Besides its degree, a worker needs to know only the degrees of its neighbours.
     Source: Xiao, Boyd, Lall 2005, "A scheme for robust distributed sensor fusion based on average consensus".
     """
     hearers, heard = edge_indices(graph)
@@ -50,10 +49,10 @@ def lazy(graph: nx.Graph) -> csr_array:
 
 
 def push_sum(graph: nx.Graph) -> csr_array:
-    """Return W_ij = 1/(d_j + 1) for j itself and the d_j workers to which j sends. Each column sums to 1, so the sum is
-    kept.
+    """Return W_ij = 1/(d_j + 1) for j itself and the d_j workers to which j sends.
 
-    Workers carry a weight that is mixed in the same way, and divide by it.
+    Each column sums to 1, so mixing preserves the sum over workers. Each worker also holds a scalar weight that is
+    mixed in the same way, and divides its parameters by that weight.
     Source: Kempe, Dobra, Gehrke 2003, "Gossip-based computation of aggregate information"; Assran et al. 2019,
     arXiv:1811.10792.
     """
@@ -80,7 +79,7 @@ def edge_indices(graph: nx.Graph) -> tuple[np.ndarray, np.ndarray]:
 
 
 def with_diagonal(workers: int, hearers: np.ndarray, heard: np.ndarray, weights: np.ndarray) -> csr_array:
-    """Return the matrix with these weights, and a diagonal that makes each row sum to 1."""
+    """Return the matrix with these off-diagonal weights, and a diagonal that makes each row sum to 1."""
     from scipy.sparse import csr_array
 
     everyone = np.arange(workers)
@@ -90,7 +89,7 @@ def with_diagonal(workers: int, hearers: np.ndarray, heard: np.ndarray, weights:
 
 
 def row_stochastic(matrix: csr_array) -> bool:
-    """Return whether no weight is negative and each row sums to 1, so that workers that agree keep agreeing."""
+    """Return whether no weight is negative and each row sums to 1, so that mixing preserves a consensus."""
     return bool(matrix.min() >= -ROUNDING and np.allclose(matrix.sum(axis=1), 1, rtol=0, atol=ROUNDING))
 
 

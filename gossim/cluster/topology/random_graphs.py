@@ -1,4 +1,4 @@
-"""Random graphs, drawn once for each seed, so that arms with the same seed have the same graph."""
+"""Random graphs. Each is sampled once per seed, so arms with the same seed use the same graph."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ if TYPE_CHECKING:
 class KRegular(GraphSettings):
     """A random graph in which every worker has `degree` links. All such graphs are about equally likely.
 
-    If degree² is much smaller than M, |λ₂| is near (1 + 2√(degree − 1))/(degree + 1), whatever M. With degree 2 the
-    graph consists of rings, mostly several.
+    If degree² is much smaller than M, |λ₂| is close to (1 + 2√(degree − 1))/(degree + 1), independently of M. With
+    degree 2, the graph usually consists of several disconnected rings.
     Source: Steger and Wormald 1999; Friedman 2008 for the eigenvalue.
     """
 
@@ -29,7 +29,7 @@ class KRegular(GraphSettings):
     degree: Count
 
     def unfit_several(self, workers: int) -> str | None:
-        pairs = "degree 1 makes pairs that are not connected" if self.degree == 1 and workers > 2 else None
+        pairs = "degree 1 gives disconnected pairs of workers" if self.degree == 1 and workers > 2 else None
         return unfit_degree(workers, self.degree) or pairs
 
     def links_each(self, workers: int) -> float:
@@ -40,7 +40,7 @@ class KRegular(GraphSettings):
 
 
 def unfit_degree(nodes: int, degree: int, called: str = "workers") -> str | None:
-    """Return why there is no graph in which each of that many nodes has `degree` links, or None if there is one."""
+    """Return the reason why no regular graph with this many nodes and this `degree` exists, or None if one does."""
     if degree >= nodes:
         return f"{nodes} {called} cannot have degree {degree}: each has only {nodes - 1} others"
     if nodes * degree % 2:
@@ -49,20 +49,21 @@ def unfit_degree(nodes: int, degree: int, called: str = "workers") -> str | None
 
 
 def regular_graph(nodes: int, degree: int, random: Any) -> nx.Graph:
-    """Draw a graph in which every node has `degree` links, with a generator of numpy or of Python."""
+    """Sample a graph in which every node has `degree` links. `random` is a NumPy or Python random generator."""
     import networkx as nx
 
     absent = nodes - 1 - degree
-    # The pairs that are not linked form a regular graph too. Drawing the one with fewer links is quick for any degree.
+    # The complement of a regular graph is regular too. Sampling the sparser of the two is fast for any degree.
     if absent < degree:
         return nx.complement(nx.random_regular_graph(absent, nodes, seed=random))
     return nx.random_regular_graph(degree, nodes, seed=random)
 
 
 class ErdosRenyi(GraphSettings):
-    """Each pair of workers is linked with `edge_probability`, independently of all others.
+    """Each pair of workers is linked independently with probability `edge_probability`.
 
-    The graph is almost surely connected if this is well above ln(M)/M. A run whose graph is not connected is refused.
+    The graph is almost surely connected if this probability is well above ln(M)/M. A run whose graph is not connected
+    stops with an error.
     Source: Erdős and Rényi 1960; Gilbert 1959.
     """
 
@@ -81,10 +82,10 @@ class ErdosRenyi(GraphSettings):
 
 
 class SmallWorld(GraphSettings):
-    """A ring in which each worker is linked to its nearest `neighbours`, and some links are then moved elsewhere.
+    """A ring in which each worker is linked to its `neighbours` nearest workers, with some links rewired at random.
 
-    Each link is moved with `rewiring_probability`. The graph is drawn again, from the same stream, until it is
-    connected.
+    Each link is rewired with probability `rewiring_probability`. The graph is resampled from the same random stream
+    until it is connected, at most 100 times.
     Source: Watts and Strogatz 1998.
     """
 
@@ -92,7 +93,7 @@ class SmallWorld(GraphSettings):
     is_drawn: ClassVar[bool] = True
     example: ClassVar[dict[str, Any]] = {"neighbours": 4, "rewiring_probability": 0.1}
     name: Literal["small_world"] = "small_world"
-    neighbours: Annotated[int, Bounds("an even number >= 2, half of it to each side", ge=2, multiple_of=2), AS_WHOLE]
+    neighbours: Annotated[int, Bounds("an even number >= 2 (half on each side)", ge=2, multiple_of=2), AS_WHOLE]
     rewiring_probability: Probability
 
     def unfit_several(self, workers: int) -> str | None:

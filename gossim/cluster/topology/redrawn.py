@@ -1,4 +1,4 @@
-"""A random regular graph that is drawn again in every round."""
+"""A random regular graph that is resampled in every round."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 class RedrawnRegular(TopologySettings):
     """A new random graph in each round, in which every worker has `degree` links.
 
-    With s = `degree`, a worker gives itself and each neighbour the weight 1/(s + 1), so there is no `mixing`. The graph
-    of one round need not be connected; with s = 1, it consists of pairs.
+    With s = `degree`, a worker gives itself and each neighbour the weight 1/(s + 1), so there is no `mixing` parameter.
+    The graph of a single round need not be connected; with s = 1, it consists of disjoint pairs.
     Source: De Vos et al. 2023, arXiv:2310.01972, EL-Oracle.
     """
 
@@ -77,6 +77,6 @@ def regular_neighbours(nodes: int, degree: int, seed: int, round: int) -> tuple[
     """Return the neighbours of each node in a round, in ascending order. A single node has none."""
     if nodes == 1:
         return ((),)
-    # Python's own generator, which networkx uses without a wrapper.
+    # networkx uses a generator from the standard library directly, without a wrapper.
     graph = regular_graph(nodes, degree, random.Random(key(seed, Purpose.TOPOLOGY, round)))  # noqa: S311
     return tuple(tuple(sorted(graph[node])) for node in range(nodes))

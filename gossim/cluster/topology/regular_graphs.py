@@ -29,7 +29,7 @@ class Complete(GraphSettings):
 
 
 class Everyone(Static):
-    """The complete graph without a list of its links, so that a hundred thousand workers need no memory for it."""
+    """The complete graph without an explicit edge list, which would not fit in memory for 100,000 workers."""
 
     def __init__(self, settings: GraphSettings, workers: int, seed: int):
         Topology.__init__(self, settings, workers, seed)
@@ -60,10 +60,10 @@ class Ring(GraphSettings):
 
 
 class Grid(GraphSettings):
-    """Rows × columns, where each worker is linked to those beside, above and below it.
+    """A two-dimensional grid, in which each worker is linked to its horizontal and vertical neighbours.
 
-    Worker i is in row ⌊i/columns⌋. Without `rows`, the grid is as close to a square as M allows; a prime M gives a
-    line.
+    Worker i is in row ⌊i/columns⌋. If `rows` is not given, the grid is as close to a square as M allows; a prime M
+    gives a line.
     """
 
     periodic: ClassVar[bool] = False
@@ -76,7 +76,7 @@ class Grid(GraphSettings):
         return None
 
     def shape(self, workers: int) -> tuple[int, int]:
-        """Return rows and columns."""
+        """Return the numbers of rows and columns."""
         rows = self.rows or max(rows for rows in range(1, math.isqrt(workers) + 1) if workers % rows == 0)
         return rows, workers // rows
 
@@ -122,7 +122,7 @@ class Star(GraphSettings):
 
 
 class Hypercube(GraphSettings):
-    """Workers whose numbers differ in one binary digit are linked: degree lg M, |λ₂| = (lg M − 1)/(lg M + 1)."""
+    """Workers whose indices differ in one bit are linked: degree lg M, |λ₂| = (lg M − 1)/(lg M + 1)."""
 
     regular: ClassVar[bool] = True
     name: Literal["hypercube"] = "hypercube"

@@ -1,4 +1,4 @@
-"""How fast a mixing matrix makes workers agree."""
+"""Spectral properties of mixing matrices, which determine how fast workers reach consensus."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ if TYPE_CHECKING:
     from scipy.sparse import csr_array
 
 DENSE = 1024
-"""Up to this number of workers, all eigenvalues are computed, which is exact and takes a second. Beyond it, ARPACK
-finds two.
+"""Up to this number of workers, a dense solver computes all eigenvalues, which is exact and takes about a second. For
+more workers, ARPACK computes only the eigenvalues that are needed.
 """
 
 
 class HasNeighbours(Protocol):
-    """The part of a topology that says which links there are."""
+    """The part of the `Topology` interface that lists each worker's neighbours."""
 
     workers: int
 
@@ -64,7 +64,7 @@ def smallest_eigenvalue(matrix: csr_array) -> float:
     workers = matrix.shape[0]
     if workers <= DENSE:
         return float(np.linalg.eigvalsh(matrix.toarray())[0])
-    start = np.cos(np.arange(workers) ** 2)  # by default, it would be random
+    start = np.cos(np.arange(workers) ** 2)  # the default start vector is random
     try:
         return float(eigsh(matrix, k=1, which="SA", v0=start, return_eigenvectors=False)[0])
     except ArpackNoConvergence:
@@ -75,15 +75,15 @@ def smallest_eigenvalue(matrix: csr_array) -> float:
 
 @lru_cache(maxsize=16)
 def acceleration(topology: HasNeighbours, exchanges: float) -> tuple[float, float]:
-    """Return η = 1/(2√(χ₁χ₂)) and α̃ = ½√(χ₁/χ₂) of A²CiD². Dense, O(M³).
+    """Return η = 1/(2√(χ₁χ₂)) and α̃ = ½√(χ₁/χ₂) for A²CiD². Dense, O(M³).
 
     χ₁ = 1/λ₂(L), and χ₂ is half the largest effective resistance of an edge. In the Laplacian L, edge (i, j) has the
-    weight e(1/d_i + 1/d_j), the rate of its exchanges.
+    weight e(1/d_i + 1/d_j), which is the rate of exchanges on that edge.
     Source: Nabli et al. 2023, arXiv:2306.08289, and its public code.
 
     Args:
         topology: An undirected graph, the same in every round.
-        exchanges: e, the number that each worker begins in a unit of time.
+        exchanges: e, the number of exchanges that each worker initiates per unit of time.
     """
     heard = [topology.neighbours(worker) for worker in range(topology.workers)]
     laplacian = np.zeros((len(heard), len(heard)))
@@ -99,12 +99,15 @@ def acceleration(topology: HasNeighbours, exchanges: float) -> tuple[float, floa
 
 
 def spectrum(matrix: csr_array | np.ndarray) -> np.ndarray:
-    """Return all eigenvalues of a symmetric mixing matrix, `(M,)`, ascending: the last is 1. Dense, O(M³)."""
+    """Return the M eigenvalues of a symmetric mixing matrix in ascending order; the last is 1. Dense, O(M³)."""
     if not symmetric(matrix):
         raise ValueError("the mixing matrix is not symmetric")
     return np.linalg.eigvalsh(matrix if isinstance(matrix, np.ndarray) else matrix.toarray())
 
 
 def worst_deviation(matrix: csr_array) -> float:
-    """Return ‖W − J‖₂ with J = (1/M) 11ᵀ: the largest share of disagreement that a round leaves. Dense, O(M³)."""
+    """Return ‖W − J‖₂ with J = (1/M) 11ᵀ, the worst-case contraction factor of the consensus distance.
+
+    Dense, O(M³).
+    """
     return float(np.linalg.norm(matrix.toarray() - 1 / matrix.shape[0], 2))
