@@ -56,13 +56,13 @@ class UpDown(Frozen):
 
     def beyond(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
-        return too_many(self, workers)
+        return surplus_rates(self, workers)
 
     def unfit(self, workers: int) -> str | None:
-        return too_few(self, workers)
+        return missing_rates(self, workers)
 
 
-class HasEnds(Protocol):
+class HasUpDown(Protocol):
     """A scenario section with upload and download rates."""
 
     @property
@@ -72,9 +72,9 @@ class HasEnds(Protocol):
     def down(self) -> Any: ...
 
 
-def too_many(ends: HasEnds, workers: int) -> str | None:
+def surplus_rates(section: HasUpDown, workers: int) -> str | None:
     """Describe an `up` or `down` setting that has entries for more than `workers` workers, or return None."""
-    for name, rate in (("up", ends.up), ("down", ends.down)):
+    for name, rate in (("up", section.up), ("down", section.down)):
         if isinstance(rate, tuple) and len(rate) > workers:
             return f"{name} has {len(rate)} numbers"
         if isinstance(rate, RateOverTime) and (row := rate.beyond(workers)):
@@ -82,9 +82,9 @@ def too_many(ends: HasEnds, workers: int) -> str | None:
     return None
 
 
-def too_few(ends: HasEnds, workers: int) -> str | None:
+def missing_rates(section: HasUpDown, workers: int) -> str | None:
     """Describe an `up` or `down` setting that lacks entries for some of the workers, or return None."""
-    for name, rate in (("up", ends.up), ("down", ends.down)):
+    for name, rate in (("up", section.up), ("down", section.down)):
         if isinstance(rate, tuple) and len(rate) < workers:
             return f"{name} has {len(rate)} numbers, and there are {workers} workers"
         if isinstance(rate, RateOverTime) and (rule := rate.unfit(workers)):
@@ -117,10 +117,14 @@ def measured_rates(
     if not any(isinstance(rate, RateOverTime) for rate in both):
         return None
 
-    def one(worker: int, way: int) -> StepFunction:
-        rate = both[way]
-        found = rate.of_worker(worker) if isinstance(rate, RateOverTime) else constant(rate_of(rate, seed, worker, way))
-        return found.times(efficiency)
+    def one(worker: int, direction: int) -> StepFunction:
+        rate = both[direction]
+        over_time = (
+            rate.of_worker(worker)
+            if isinstance(rate, RateOverTime)
+            else constant(rate_of(rate, seed, worker, direction))
+        )
+        return over_time.times(efficiency)
 
     return cache(lambda worker: (one(worker, 0), one(worker, 1)))
 
@@ -132,7 +136,7 @@ def payload_rates(rates: Callable[[int], Rates], efficiency: float) -> Callable[
     return cache(lambda worker: Rates(*(rate * efficiency for rate in rates(worker))))
 
 
-def rate_of(rate: Any, seed: int, worker: int, way: int) -> float:
+def rate_of(rate: Any, seed: int, worker: int, direction: int) -> float:
     """Return the rate of one worker, or infinity if it is unlimited.
 
     Args:
@@ -142,7 +146,7 @@ def rate_of(rate: Any, seed: int, worker: int, way: int) -> float:
         direction: 0 for upload, 1 for download.
     """
     if isinstance(rate, Distribution):
-        return next(rate.draws(seed, Purpose.BANDWIDTH, worker, way))
+        return next(rate.draws(seed, Purpose.BANDWIDTH, worker, direction))
     if isinstance(rate, tuple):
         return rate[worker]
     return rate or math.inf

@@ -59,8 +59,8 @@ def fit(times: dict[MeasuredCase, float], collective: Collective | None = None, 
     both = {"point_to_point", "allreduce"} <= present
     free = [True, "request" in present, True, "after_idle" in present, both]
     largest = max(cases, key=lambda case: case.size_bytes)
-    least_s, per_byte = measured.min(), times[largest] / largest.size_bytes
-    scale = np.array([least_s, least_s, per_byte, least_s, per_byte])
+    shortest_s, per_byte = measured.min(), times[largest] / largest.size_bytes
+    scale = np.array([shortest_s, shortest_s, per_byte, shortest_s, per_byte])
 
     def ratios(scaled: np.ndarray) -> np.ndarray:
         numbers = np.zeros(len(free))
@@ -68,12 +68,12 @@ def fit(times: dict[MeasuredCase, float], collective: Collective | None = None, 
         return predicted_times(Fit(*numbers.tolist()), cases, collective) / measured
 
     starts = [np.array([a, a, b, 1.0, b / 10])[free] for a in (1.0, 0.1, 0.01, 0.001) for b in (1.0, 0.3, 0.03)]
-    found = min(
-        (each for start in starts for each in _fits_from(start, ratios)),
-        key=lambda each: np.sum((ratios(each) - 1) ** 2),
+    best = min(
+        (candidate for start in starts for candidate in _fits_from(start, ratios)),
+        key=lambda candidate: np.sum((ratios(candidate) - 1) ** 2),
     )
-    found[found < ROUNDING] = 0
-    fitted = iter((found * scale[free]).tolist())
+    best[best < ROUNDING] = 0
+    fitted = iter((best * scale[free]).tolist())
     return Fit(*(next(fitted) if known else None for known in free))  # type: ignore[arg-type]
 
 
@@ -91,41 +91,41 @@ def _fits_from(start: np.ndarray, ratios: Callable[[np.ndarray], np.ndarray]) ->
     return [nnls(slopes, 1 - ratios(near) + slopes @ near)[0], near]
 
 
-def predicted_times(own: Fit, cases: Sequence[MeasuredCase], collective: Collective) -> np.ndarray:
+def predicted_times(fitted: Fit, cases: Sequence[MeasuredCase], collective: Collective) -> np.ndarray:
     """Return the predicted times of these cases in seconds, of shape `(cases,)`."""
-    round_s = own.latency_s + (own.overhead_s or 0.0)
-    link = Link(round_s, own.s_per_byte, own.reduction_s_per_byte or 0.0)
-    idle_s = own.after_idle_s or 0.0
+    round_s = fitted.latency_s + (fitted.overhead_s or 0.0)
+    link = Link(round_s, fitted.s_per_byte, fitted.reduction_s_per_byte or 0.0)
+    idle_s = fitted.after_idle_s or 0.0
     seconds = {
-        "request": lambda case: own.latency_s + case.size_bytes * own.s_per_byte,
-        "point_to_point": lambda case: round_s + case.size_bytes * own.s_per_byte,
-        "after_idle": lambda case: round_s + case.size_bytes * own.s_per_byte + idle_s,
+        "request": lambda case: fitted.latency_s + case.size_bytes * fitted.s_per_byte,
+        "point_to_point": lambda case: round_s + case.size_bytes * fitted.s_per_byte,
+        "after_idle": lambda case: round_s + case.size_bytes * fitted.s_per_byte + idle_s,
         "allreduce": lambda case: collective.cost(case.workers, case.size_bytes, link).seconds,
     }
     return np.array([seconds[case.operation](case) for case in cases])
 
 
-def network_section(own: Fit, nominal_bytes_per_s: float | None = None) -> dict[str, object]:
+def network_section(fitted: Fit, nominal_bytes_per_s: float | None = None) -> dict[str, object]:
     """Return the `network` section for a fit. It includes `efficiency` if `nominal_bytes_per_s` is given.
 
     Raises:
         InputError: If the times do not grow with the size, or the measured rate exceeds the link's nominal rate.
     """
-    if not own.s_per_byte:
+    if not fitted.s_per_byte:
         raise InputError("the times do not grow with the size: no bandwidth can be fitted; measure larger messages")
-    rate = 1 / own.s_per_byte
+    rate = 1 / fitted.s_per_byte
     if nominal_bytes_per_s is not None and rate > nominal_bytes_per_s:
         raise InputError(
             f"the measured rate, {rate:.4g} bytes/s, exceeds the link's nominal {nominal_bytes_per_s:.4g} bytes/s"
         )
-    section: dict[str, object] = {"latency_s": _rounded(own.latency_s)}
+    section: dict[str, object] = {"latency_s": _rounded(fitted.latency_s)}
     section["bandwidth_bytes_per_s"] = _rounded(rate if nominal_bytes_per_s is None else nominal_bytes_per_s)
     if nominal_bytes_per_s is not None:
         section["efficiency"] = _rounded(rate / nominal_bytes_per_s)
-    if own.overhead_s is not None:
-        section["message_overhead_s"] = _rounded(own.overhead_s)
-    if own.after_idle_s is not None:
-        section["after_idle_s"] = _rounded(own.after_idle_s)
+    if fitted.overhead_s is not None:
+        section["message_overhead_s"] = _rounded(fitted.overhead_s)
+    if fitted.after_idle_s is not None:
+        section["after_idle_s"] = _rounded(fitted.after_idle_s)
     return {**section, "sharing": "fair"}
 
 

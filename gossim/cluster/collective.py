@@ -45,9 +45,9 @@ class Collective(Frozen):
 
     def cost(self, workers: int, size_bytes: int, link: Link) -> CollectiveCost:
         """Return the cost of one operation on a vector of `size_bytes`. It is 0 for one worker."""
-        return self.among_several(workers, size_bytes, link) if workers > 1 else NOTHING
+        return self.multi_worker_cost(workers, size_bytes, link) if workers > 1 else NOTHING
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         raise NotImplementedError
 
     def latency_s(self, ring: Sequence[float]) -> float:
@@ -105,7 +105,7 @@ class MessageCollective(Collective):
     barrier: bool = True
 
     @model_validator(mode="after")
-    def _only_messages_go_ahead(self) -> MessageCollective:
+    def _require_events_without_barrier(self) -> MessageCollective:
         if not self.barrier and not self.events:
             raise broken_at(
                 ("barrier",), False, "needs `events: true`: a cost formula assumes that all workers start together"

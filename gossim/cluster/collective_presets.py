@@ -36,9 +36,9 @@ class Gloo(Collective):
     def at_once(self) -> int:
         return self.threads
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         a, b, g = link
-        per_worker = max(2, -(-n // (p * GLOO_LONGEST)))
+        per_worker = max(2, -(-n // (p * GLOO_MAX_MESSAGE_BYTES)))
         count, size_bytes = (p - 1) * per_worker, n / (p * per_worker)
         in_turn_s = ceil(count / 2) * (2 * a + size_bytes * b) + (size_bytes * b if count % 2 == 0 else 0.0)
         phase_s = max(2 * a + count * size_bytes * b, in_turn_s)
@@ -46,7 +46,7 @@ class Gloo(Collective):
         return CollectiveCost(2 * phase_s + (p - 1) / p * n * g, messages, 2 * (p - 1) * n)
 
 
-GLOO_LONGEST = 2**20
+GLOO_MAX_MESSAGE_BYTES = 2**20
 """The largest message that gloo sends, in bytes."""
 
 
@@ -78,7 +78,7 @@ class Measured(Collective, FromFile):
     def depends_on_links(self) -> bool:
         return False
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         """Return the cost. Raises InputError if the file has no rows for p workers, or none of at least n bytes."""
         return ring_cost(p, n, link)._replace(seconds=self.seconds(p, n))
 

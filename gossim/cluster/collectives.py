@@ -41,7 +41,7 @@ class RingCollective(MessageCollective):
 
     name: Literal["ring"] = "ring"
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         return ring_cost(p, n, link)
 
     def rounds(self, p: int, n: int) -> list[Round]:
@@ -60,7 +60,7 @@ class RingGather(MessageCollective):
 
     name: Literal["ring_gather"] = "ring_gather"
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         a, b, g = link
         return CollectiveCost((p - 1) * (a + n * (b + g)), p * (p - 1), p * (p - 1) * n)
 
@@ -81,7 +81,7 @@ class RingEvents(Collective):
 
     name: Literal["ring_events"] = "ring_events"
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         return ring_cost(p, n, link)
 
     @property
@@ -94,7 +94,7 @@ class Tree(MessageCollective):
 
     name: Literal["tree"] = "tree"
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         a, b, g = link
         return CollectiveCost(math.ceil(math.log2(p)) * (2 * a + 2 * n * b + n * g), 2 * (p - 1), 2 * (p - 1) * n)
 
@@ -126,7 +126,7 @@ class RecursiveDoubling(MessageCollective):
 
     name: Literal["recursive_doubling"] = "recursive_doubling"
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         a, b, g = link
         rounds = int(math.log2(p))
         messages = rounds * 2**rounds
@@ -151,7 +151,7 @@ class Rabenseifner(MessageCollective):
 
     name: Literal["rabenseifner"] = "rabenseifner"
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         a, b, g = link
         rounds = int(math.log2(p))
         q = 2**rounds
@@ -182,7 +182,7 @@ class Direct(MessageCollective):
 
     name: Literal["direct"] = "direct"
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         a, b, g = link
         return CollectiveCost(2 * a + (p - 1) / p * n * (2 * b + g), 2 * p * (p - 1), 2 * (p - 1) * n)
 
@@ -206,7 +206,7 @@ class ParameterServer(MessageCollective):
 
     name: Literal["parameter_server"] = "parameter_server"
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         a, b, g = link
         return CollectiveCost(2 * a + p * n * (2 * b + g), 2 * p, 2 * p * n)
 
@@ -235,7 +235,7 @@ class HierarchicalCollective(MessageCollective):
     name: Literal["hierarchical"] = "hierarchical"
     group_size: Count
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         size, groups = min(self.group_size, p), math.ceil(p / self.group_size)
         members = [size] * (p // size) + ([p % size] if p % size else [])
         inside = [RingCollective().cost(count, n, link) for count in members]

@@ -14,15 +14,15 @@ from ..schema.fields import AS_TUPLE, AtLeastATick, Frozen, tagged
 from ..units import PER_SECOND
 from .durations import Distribution, DurationDistribution
 from .replay import Recorded, Replay
-from .stragglers import AnyStraggler, Lengthen
+from .stragglers import AnyStraggler, Slowdown
 from .work_time import ByOperations, PerSample, WorkTime
 
-LEAST_S, MOST_S = 1 / PER_SECOND, 2**50 / PER_SECOND
+LEAST_S, MAX_DURATION_S = 1 / PER_SECOND, 2**50 / PER_SECOND
 """Steps whose compute time is outside these limits are not planned ahead. Shorter times are below one clock tick, and
 the sum over a block of longer times (above about twenty minutes) could overflow a 64-bit tick count.
 """
 
-NO_RULES: Sequence[Lengthen] = ()
+NO_RULES: Sequence[Slowdown] = ()
 
 
 def _kind(value: Any) -> str:
@@ -36,7 +36,7 @@ def _kind(value: Any) -> str:
     return (
         "recorded times"
         if "replay" in keys
-        else next((kind for kind, own in kinds.items() if keys & own), "a distribution")
+        else next((kind for kind, required in kinds.items() if keys & required), "a distribution")
     )
 
 
@@ -75,17 +75,17 @@ class ComputeSettings(Frozen):
         `work_s` is the time per gradient that follows from the device trace or from the workload, if either is used.
         The random draws for the k-th gradient are the same under every algorithm.
         """
-        rules: list[Lengthen] = []
-        timeless = True
+        rules: list[Slowdown] = []
+        time_independent = True
         for number, rule in enumerate(self.stragglers):
-            if rule.concerns(worker, workers, seed, number):
+            if rule.applies_to(worker, workers, seed, number):
                 rules.append(rule.lengthen(seed, number, worker))
-                timeless &= rule.timeless
+                time_independent &= rule.time_independent
         if isinstance(self.time_s, Replay):
-            return ReplayedPace(seed, worker, self.time_s.of_worker(worker), rules, timeless)
+            return ReplayedPace(seed, worker, self.time_s.of_worker(worker), rules, time_independent)
         distribution = work_s if isinstance(self.time_s, str | WorkTime) else self.time_s
         assert distribution is not None
-        return Pace(seed, worker, distribution, rules, timeless)
+        return Pace(seed, worker, distribution, rules, time_independent)
 
 
 class Uneven(NamedTuple):
@@ -99,7 +99,7 @@ class Uneven(NamedTuple):
 
     work_s: np.ndarray
     seconds: np.ndarray
-    undrawn: np.ndarray
+    unplanned: np.ndarray
 
 
 class Pace(Blocks):
@@ -111,13 +111,13 @@ class Pace(Blocks):
     the index of the next gradient in it.
     """
 
-    __slots__ = ("_uneven", "distribution", "place", "rules", "sums", "timeless")
+    __slots__ = ("_uneven", "distribution", "place", "rules", "sums", "time_independent")
 
     def __init__(
-        self, seed: int, worker: int, distribution: Distribution | float, rules: list[Lengthen], timeless: bool
+        self, seed: int, worker: int, distribution: Distribution | float, rules: list[Slowdown], time_independent: bool
     ):
         super().__init__(seed, Purpose.COMPUTE, worker)
-        self.distribution, self.rules, self.timeless = distribution, rules or NO_RULES, timeless
+        self.distribution, self.rules, self.time_independent = distribution, rules or NO_RULES, time_independent
         self._uneven: Uneven | None = None
         self.sums = _no_ticks()
         self.place = 0
@@ -130,18 +130,18 @@ class Pace(Blocks):
         work_s = float(self._uneven.work_s[place])
         if isinstance(self.distribution, Distribution):
             self.distribution.duration(work_s)
-        return float(self._uneven.seconds[place]) if self.timeless else self._lengthened(work_s, now_s)
+        return float(self._uneven.seconds[place]) if self.time_independent else self._lengthened(work_s, now_s)
 
     def ahead(self) -> int:
         """Return the number of upcoming gradients whose times are known, possibly 0, without consuming them."""
-        if not self.timeless:
+        if not self.time_independent:
             return 0
         self._load()
         end = len(self.sums)
         if self._uneven is not None:
-            undrawn = self._uneven.undrawn
-            following = int(undrawn.searchsorted(self.place))
-            end = int(undrawn[following]) if following < len(undrawn) else end
+            unplanned = self._uneven.unplanned
+            following = int(unplanned.searchsorted(self.place))
+            end = int(unplanned[following]) if following < len(unplanned) else end
         return end - self.place
 
     def skip(self, count: int) -> None:
@@ -165,10 +165,10 @@ class Pace(Blocks):
     def _lengthen(self, work_s: np.ndarray) -> None:
         """Apply the straggler rules to these times and make them the current block."""
         if not self.rules:
-            self.sums, self._uneven = _drawn_ahead(work_s, work_s)
-        elif self.timeless:
-            self.sums, self._uneven = _drawn_ahead(
-                work_s, np.array([self._lengthened(float(each), 0.0) for each in work_s])
+            self.sums, self._uneven = _plan_block(work_s, work_s)
+        elif self.time_independent:
+            self.sums, self._uneven = _plan_block(
+                work_s, np.array([self._lengthened(float(time_s), 0.0) for time_s in work_s])
             )
         else:
             self.sums, self._uneven = np.zeros(len(work_s), dtype=np.int64), Uneven(work_s, work_s, _no_ticks())
@@ -191,8 +191,8 @@ class ReplayedPace(Pace):
 
     __slots__ = ("read", "recorded")
 
-    def __init__(self, seed: int, worker: int, recorded: Recorded, rules: list[Lengthen], timeless: bool):
-        super().__init__(seed, worker, 0.0, rules, timeless)
+    def __init__(self, seed: int, worker: int, recorded: Recorded, rules: list[Slowdown], time_independent: bool):
+        super().__init__(seed, worker, 0.0, rules, time_independent)
         self.recorded, self.read = recorded, 0
 
     def __call__(self, now_s: float) -> float:
@@ -218,13 +218,13 @@ def _no_ticks() -> np.ndarray:
     return np.empty(0, dtype=np.int64)
 
 
-def _drawn_ahead(work_s: np.ndarray, seconds: np.ndarray) -> tuple[np.ndarray, Uneven | None]:
+def _plan_block(work_s: np.ndarray, seconds: np.ndarray) -> tuple[np.ndarray, Uneven | None]:
     """Return the cumulative ticks of a block, and an `Uneven` if some times cannot be planned (these count as 0)."""
     # With few numbers, calling ufuncs is faster than calling the methods of an array.
-    if np.minimum.reduce(seconds) >= LEAST_S and np.maximum.reduce(seconds) < MOST_S:
+    if np.minimum.reduce(seconds) >= LEAST_S and np.maximum.reduce(seconds) < MAX_DURATION_S:
         return _sums(seconds), None
-    fit = (seconds >= LEAST_S) & (seconds < MOST_S)
-    return _sums(np.where(fit, seconds, 0.0)), Uneven(work_s, seconds, np.flatnonzero(~fit))
+    plannable = (seconds >= LEAST_S) & (seconds < MAX_DURATION_S)
+    return _sums(np.where(plannable, seconds, 0.0)), Uneven(work_s, seconds, np.flatnonzero(~plannable))
 
 
 def _sums(seconds: np.ndarray) -> np.ndarray:
@@ -236,4 +236,4 @@ def _sums(seconds: np.ndarray) -> np.ndarray:
 def _constant(seconds: float) -> tuple[np.ndarray, Uneven | None]:
     """Return a block of equal durations, which all workers share."""
     block = np.full(LARGEST_BLOCK, seconds)
-    return _drawn_ahead(block, block)
+    return _plan_block(block, block)

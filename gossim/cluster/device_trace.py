@@ -79,7 +79,7 @@ class Trace(FromFile):
 STEMS = {"ms_per_sample": ("",), "upload_bits_per_s": ("upload",), "download_bits_per_s": ("download",)}
 """The default column names without their units, so that `us_per_sample` and `upload (Mbit/s)` are recognized too."""
 
-NUMBERS = ("worker", "rank")
+WORKER_COLUMNS = ("worker", "rank")
 """Names of columns that hold worker indices."""
 
 
@@ -91,7 +91,7 @@ def _read(file: str, columns: tuple[str, ...], units: TraceUnits) -> Reading[tup
         values.append([number * factor for number in table.numbers(column, POSITIVE)])
     if columns[0] in STEMS and not SAMPLES.search((name := table.header[table.place(columns[0])]).lower()):
         table.notes.append(f"column {name}: is read as the time of one sample, in {file}")
-    for column in filter(table.has, NUMBERS):
+    for column in filter(table.has, WORKER_COLUMNS):
         for worker, number in enumerate(table.numbers(column)):
             if number != worker:
                 raise InputError(

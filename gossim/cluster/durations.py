@@ -21,9 +21,9 @@ from ..schema.chosen import ChosenBy
 from ..schema.fields import FileName, Frozen, PositiveQuantity, Quantity
 from ..schema.unit_names import RATE, TIME, UNITS
 from ..schema.violations import broken_at, rule_error
-from .scipy_distributions import SIMPLE_DRAWS, SIMPLE_QUANTILES, SIMPLE_SHAPES, continuous_distributions, surely_valid
+from .scipy_distributions import SIMPLE_DRAWS, SIMPLE_QUANTILES, SIMPLE_SHAPES, continuous_distributions, known_valid
 
-POSITIVE_INSTEAD = "lognorm, gamma, expon, weibull_min or truncnorm"
+NON_NEGATIVE_EXAMPLES = "lognorm, gamma, expon, weibull_min or truncnorm"
 
 
 class Distribution(Frozen):
@@ -66,8 +66,8 @@ class ScipyDistribution(Distribution):
     __pydantic_extra__: dict[str, float]
 
     @model_validator(mode="after")
-    def _is_a_delay(self) -> ScipyDistribution:
-        if surely_valid(self.distribution, self.__pydantic_extra__):
+    def _check_parameters(self) -> ScipyDistribution:
+        if known_valid(self.distribution, self.__pydantic_extra__):
             return self
         known = continuous_distributions()
         if self.distribution not in known:
@@ -93,7 +93,7 @@ class ScipyDistribution(Distribution):
             raise rule_error(f"scipy rejects these parameters of {self.distribution}")
         if low < 0:
             reach = "-infinity" if math.isinf(low) else f"{low:g}"
-            advice = f"use {POSITIVE_INSTEAD}, or shift it with loc"
+            advice = f"use {NON_NEGATIVE_EXAMPLES}, or shift it with loc"
             raise rule_error(f"{self.distribution} has values down to {reach}, but a time cannot be negative; {advice}")
         return self
 
@@ -191,11 +191,13 @@ def measured_in(wanted: str | None) -> AfterValidator:
     def check(distribution: Distribution) -> Distribution:
         if not isinstance(distribution, Empirical):
             return distribution
-        if wanted is None and (says := distribution.unit or next(iter(stated_units(distribution.column).units), None)):
+        if wanted is None and (
+            stated := distribution.unit or next(iter(stated_units(distribution.column).units), None)
+        ):
             raise broken_at(
                 ("unit" if distribution.unit else "column",),
                 distribution.column,
-                f"states the unit {says} for {distribution.file}, but a factor has no unit",
+                f"states the unit {stated} for {distribution.file}, but a factor has no unit",
             )
         if wanted and distribution.unit and UNITS[distribution.unit].quantity != UNITS[wanted].quantity:
             raise broken_at(("unit",), distribution.unit, f"is not a unit of {UNITS[wanted].quantity}")

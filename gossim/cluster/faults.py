@@ -21,9 +21,9 @@ from ..schema.chosen import ChosenBy
 from ..schema.fields import Count, FileName, Frozen, Lasting, Quantity, named
 from ..schema.unit_names import TIME
 from ..schema.violations import rule_error
-from .selection import Chosen, from_one
+from .selection import Chosen, one_based_hint
 
-RETURNS = {
+RECOVERY_MODES = {
     "kept": "with its previous parameters, optimizer state and weight",
     "reset": "with the initial parameters, a fresh optimizer state, and its previous weight",
     "fetched": "with the parameters and half the weight of a random running worker, from which it requests them; "
@@ -31,7 +31,7 @@ RETURNS = {
 }
 """The recovery modes: the state with which a worker resumes after an outage."""
 
-Returns = Annotated[str, named("recovery mode", RETURNS)]
+RecoveryMode = Annotated[str, named("recovery mode", RECOVERY_MODES)]
 
 
 class Outage(NamedTuple):
@@ -65,12 +65,12 @@ class Crash(Fault):
     name: Literal["crash"] = "crash"
     at_s: Quantity
     back_after_s: Lasting | None = None
-    parameters: Returns | None = None
+    parameters: RecoveryMode | None = None
 
     @model_validator(mode="after")
-    def _says_how_it_comes_back(self) -> Crash:
+    def _check_recovery(self) -> Crash:
         if (self.back_after_s is None) != (self.parameters is None):
-            raise rule_error(f"must have both back_after_s and parameters ({', '.join(RETURNS)}), or neither")
+            raise rule_error(f"must have both back_after_s and parameters ({', '.join(RECOVERY_MODES)}), or neither")
         return self
 
     def outages(self, seed: int, number: int, worker: int) -> Iterator[Outage]:
@@ -88,7 +88,7 @@ class Churn(Fault):
     name: Literal["churn"] = "churn"
     mean_up_s: Lasting
     mean_down_s: Lasting
-    parameters: Returns
+    parameters: RecoveryMode
 
     def outages(self, seed: int, number: int, worker: int) -> Iterator[Outage]:
         random, time_s = stream(seed, Purpose.FAULTS, number, worker), 0.0
@@ -108,7 +108,7 @@ class Failures(Fault):
     mean_time_to_failure_s: Lasting
     repair_s: Lasting
     machines_per_worker: Count = 1
-    parameters: Returns = "fetched"
+    parameters: RecoveryMode = "fetched"
 
     def outages(self, seed: int, number: int, worker: int) -> Iterator[Outage]:
         random, time_s = stream(seed, Purpose.FAULTS, number, worker), 0.0
@@ -145,7 +145,7 @@ class Availability(Fault, FromFile):
     name: Literal["availability"] = "availability"
     file: FileName
     unit: Annotated[str, unit_validator(TIME)] | None = None
-    parameters: Returns
+    parameters: RecoveryMode
 
     def read(self) -> Reading[tuple[_Row, ...]]:
         return _rows(self.file, self.unit)
@@ -155,7 +155,8 @@ class Availability(Fault, FromFile):
         row = next((row for row in rows if row.worker >= workers), None)
         if row is None:
             return super().beyond(workers)
-        return f"{self.file}, line {row.line}: worker = {row.worker}{from_one({row.worker for row in rows}, workers)}"
+        hint = one_based_hint({row.worker for row in rows}, workers)
+        return f"{self.file}, line {row.line}: worker = {row.worker}{hint}"
 
     def first_s(self, workers: int) -> float:
         """Return the time of the first outage of any selected worker, or infinity if they have no outages."""
@@ -203,11 +204,11 @@ def _rows(file: str, unit: str | None) -> Reading[tuple[_Row, ...]]:
         if row.up_s <= row.down_s:
             raise InputError(f"{table.where('up_s', at)}'{up:.15g}': must be above down_s, '{down:.15g}'")
         rows.append(row)
-    _refuse_after_the_last(file, rows)
+    _reject_outage_after_permanent(file, rows)
     return Reading(tuple(rows), table.notes)
 
 
-def _refuse_after_the_last(file: str, rows: Sequence[_Row]) -> None:
+def _reject_outage_after_permanent(file: str, rows: Sequence[_Row]) -> None:
     """Raise InputError if a worker has another outage after a permanent one."""
     lost: dict[int, _Row] = {}
     for row in sorted(rows, key=lambda row: (row.down_s, -row.up_s)):
@@ -221,7 +222,7 @@ def _refuse_after_the_last(file: str, rows: Sequence[_Row]) -> None:
             lost[row.worker] = row
 
 
-MOST_JOINED = 10_000
+MAX_MERGED_OUTAGES = 10_000
 """The maximum number of consecutive overlapping outages that are merged into one."""
 
 FAULTS: dict[str, type[Fault]] = {"crash": Crash, "churn": Churn, "failures": Failures, "availability": Availability}
@@ -237,23 +238,23 @@ def outages_of(
     Raises:
         RunError: If more than 10,000 consecutive outages overlap.
     """
-    each = [
+    per_fault = [
         fault.outages(seed, number, worker)
         for number, fault in enumerate(faults)
-        if fault.concerns(worker, workers, seed, number)
+        if fault.applies_to(worker, workers, seed, number)
     ]
-    merged = itertools.takewhile(lambda outage: end_s is None or outage.down_s <= end_s, heapq.merge(*each))
-    present, joined = next(merged, None), 0
-    while present:
-        following = next(merged, None) if math.isfinite(present.up_s) else None
-        if following and following.down_s <= present.up_s:
-            last = max(present, following, key=lambda outage: outage.up_s)
-            present, joined = Outage(present.down_s, last.up_s, last.parameters), joined + 1
-            if joined > MOST_JOINED:
+    merged = itertools.takewhile(lambda outage: end_s is None or outage.down_s <= end_s, heapq.merge(*per_fault))
+    current, joined = next(merged, None), 0
+    while current:
+        following = next(merged, None) if math.isfinite(current.up_s) else None
+        if following and following.down_s <= current.up_s:
+            last = max(current, following, key=lambda outage: outage.up_s)
+            current, joined = Outage(current.down_s, last.up_s, last.parameters), joined + 1
+            if joined > MAX_MERGED_OUTAGES:
                 raise RunError(f"worker {worker}: its outages keep overlapping, so it never recovers")
         else:
-            yield present
-            present, joined = following, 0
+            yield current
+            current, joined = following, 0
 
 
 AnyFault = Annotated[Fault, ChosenBy("name", FAULTS)]

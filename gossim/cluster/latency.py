@@ -57,7 +57,7 @@ class Regions(Frozen):
     between_s: Quantity
 
     @model_validator(mode="after")
-    def _nobody_twice(self) -> Regions:
+    def _check_regions(self) -> Regions:
         check_regions(self.regions)
         return self
 

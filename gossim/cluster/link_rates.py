@@ -86,8 +86,8 @@ class LinkRates:
             changing = self.measured
             self.worker = lambda worker: Rates(*(rate.at(now()) for rate in changing(worker)))
         else:
-            own = _own_rates(bandwidth, seed) if self.paired else rates_of(bandwidth, seed, devices)
-            self.worker = payload_rates(own, efficiency)
+            per_worker = _worker_rates(bandwidth, seed) if self.paired else rates_of(bandwidth, seed, devices)
+            self.worker = payload_rates(per_worker, efficiency)
         self._uplinks = self.paired and getattr(bandwidth, "uplink", None) is not None
 
     def pair(self, sender: int, receiver: int) -> float:
@@ -108,21 +108,21 @@ class LinkRates:
 
     def capacity(self, end: End) -> float:
         """Return the total rate of a link end."""
-        way, which = end
-        if way == "up":
+        direction, which = end
+        if direction == "up":
             return self.worker(which).up
-        if way == "down":
+        if direction == "down":
             return self.worker(which).down
-        if way == "pair":
+        if direction == "pair":
             return self.pair(*which)
         uplink = self._pairs.uplink_of(which)
         return math.inf if uplink is None else uplink * self._efficiency
 
-    def over_time(self, way: str, worker: int) -> StepFunction:
+    def over_time(self, direction: str, worker: int) -> StepFunction:
         """Return a worker's upload (`up`) or download (`down`) rate as a function of time."""
         if self.measured is not None:
-            return self.measured(worker)[way == "down"]
-        return constant(getattr(self.worker(worker), way))
+            return self.measured(worker)[direction == "down"]
+        return constant(getattr(self.worker(worker), direction))
 
     def mean(self, sender: int, receiver: int, until: int) -> float:
         """Return the mean rate available to a single transfer between two workers, from tick 0 to `until`."""
@@ -166,7 +166,7 @@ def only_workers(rates: Callable[[int], Rates]) -> LinkRates:
     return links
 
 
-def _own_rates(pairs: BandwidthMatrix | PlaceBandwidth | RegionBandwidth, seed: int) -> Callable[[int], Rates]:
+def _worker_rates(pairs: BandwidthMatrix | PlaceBandwidth | RegionBandwidth, seed: int) -> Callable[[int], Rates]:
     if isinstance(pairs, RegionBandwidth):
         sizes = {worker: len(region) for region in pairs.regions for worker in region}
         others = len(sizes)
@@ -178,13 +178,13 @@ def _own_rates(pairs: BandwidthMatrix | PlaceBandwidth | RegionBandwidth, seed: 
         rate = max(pairs.within if inside else 0.0, pairs.between if outside else 0.0)
         return rate, rate
 
-    def own(worker: int) -> Rates:
-        found = []
-        for way, rate in enumerate((pairs.up, pairs.down)):
+    def worker_rates(worker: int) -> Rates:
+        rates_up_down = []
+        for direction, rate in enumerate((pairs.up, pairs.down)):
             if isinstance(rate, str) and rate == FASTEST:
-                found.append(fastest(worker)[way] or math.inf)  # a single worker has no limit
+                rates_up_down.append(fastest(worker)[direction] or math.inf)  # a single worker has no limit
             else:
-                found.append(rate_of(rate, seed, worker, way))
-        return Rates(*found)
+                rates_up_down.append(rate_of(rate, seed, worker, direction))
+        return Rates(*rates_up_down)
 
-    return cache(own)
+    return cache(worker_rates)

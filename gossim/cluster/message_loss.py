@@ -67,7 +67,7 @@ class GilbertElliott(MessageLoss):
         return bad * self.loss_bad + (1 - bad) * self.loss_good
 
     @model_validator(mode="after")
-    def _moves(self) -> GilbertElliott:
+    def _require_transitions(self) -> GilbertElliott:
         if not self.good_to_bad + self.bad_to_good:
             raise broken_at(("bad_to_good",), self.bad_to_good, "must be > 0 if good_to_bad is 0")
         return self
@@ -96,7 +96,7 @@ class NetworkPartition(Frozen):
     groups: Annotated[tuple[Indices, ...], AS_TUPLE]
 
     @model_validator(mode="after")
-    def _parts_somebody(self) -> NetworkPartition:
+    def _check_interval_and_groups(self) -> NetworkPartition:
         if self.until_s <= self.from_s:
             raise broken_at(("until_s",), self.until_s, f"must be above from_s, {self.from_s:g}")
         if sum(map(bool, self.groups)) < 2:

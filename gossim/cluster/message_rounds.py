@@ -58,8 +58,8 @@ def reduction(places: Sequence[int], size_bytes: float) -> list[Round]:
 def broadcast(places: Sequence[int], size_bytes: float) -> list[Round]:
     """Return the rounds of a binomial-tree broadcast from the first member."""
     return [
-        [Sending(s.receiver, s.sender, size_bytes, False) for s in each]
-        for each in reversed(reduction(places, size_bytes))
+        [Sending(s.receiver, s.sender, size_bytes, False) for s in messages]
+        for messages in reversed(reduction(places, size_bytes))
     ]
 
 
@@ -90,13 +90,13 @@ def exchange(power: int, distance: int, size_bytes: float, adds: bool) -> Round:
 
 def side_by_side(groups: Iterable[list[Round]]) -> list[Round]:
     """Merge the schedules of independent groups, so that their k-th rounds run concurrently."""
-    known: dict[tuple[int, ...], Round] = {}  # rings repeat their rounds
+    merged: dict[tuple[int, ...], Round] = {}  # rings repeat their rounds
     rounds, lists = [], list(groups)
-    for each in zip_longest(*lists, fillvalue=()):
-        parts = tuple(map(id, each))
-        if parts not in known:
-            known[parts] = [sending for own in each for sending in own]
-        rounds.append(known[parts])
+    for concurrent in zip_longest(*lists, fillvalue=()):
+        parts = tuple(map(id, concurrent))
+        if parts not in merged:
+            merged[parts] = [sending for messages in concurrent for sending in messages]
+        rounds.append(merged[parts])
     return rounds
 
 
@@ -105,12 +105,12 @@ def bytes_by_place(rounds: Sequence[Round]) -> dict[tuple[int, int], float]:
 
     A round object that occurs repeatedly, as in a ring, is scanned only once.
     """
-    by_number = {id(each): each for each in rounds}
-    found: dict[tuple[int, int], float] = defaultdict(float)
+    by_id = {id(messages): messages for messages in rounds}
+    totals: dict[tuple[int, int], float] = defaultdict(float)
     for number, times in Counter(map(id, rounds)).items():
-        for sending in by_number[number]:
-            found[sending.sender, sending.receiver] += times * sending.size_bytes
-    return found
+        for sending in by_id[number]:
+            totals[sending.sender, sending.receiver] += times * sending.size_bytes
+    return totals
 
 
 class Load(NamedTuple):
@@ -155,10 +155,10 @@ def duration_s(rounds: Sequence[Round], nodes: Sequence[int], links: Links) -> f
     """
     ready = np.zeros(len(nodes))
     known: dict[int, _Timed] = {}  # a ring has many rounds, but only two distinct ones
-    for each in rounds:
-        if id(each) not in known:
-            known[id(each)] = _timed(each, nodes, links)
-        senders, receivers, early, out_s, latency_s, added_s = known[id(each)]
+    for messages in rounds:
+        if id(messages) not in known:
+            known[id(messages)] = _timed(messages, nodes, links)
+        senders, receivers, early, out_s, latency_s, added_s = known[id(messages)]
         begins = np.where(early, ready[senders], np.maximum(ready[senders], ready[receivers]))
         np.maximum.at(ready, senders, begins + out_s)
         np.maximum.at(ready, receivers, begins + out_s + latency_s)
@@ -177,19 +177,21 @@ class _Timed(NamedTuple):
     added_s: np.ndarray
 
 
-def _timed(each: Round, nodes: Sequence[int], links: Links) -> _Timed:
-    shared = Counter(end for s in each for end in _passed(s, nodes, links.rates))
-    rates = [min(links.rates.capacity(end) / shared[end] for end in _passed(s, nodes, links.rates)) for s in each]
+def _timed(messages: Round, nodes: Sequence[int], links: Links) -> _Timed:
+    shared = Counter(end for s in messages for end in _link_ends(s, nodes, links.rates))
+    rates = [
+        min(links.rates.capacity(end) / shared[end] for end in _link_ends(s, nodes, links.rates)) for s in messages
+    ]
     return _Timed(
-        np.array([s.sender for s in each]),
-        np.array([s.receiver for s in each]),
-        np.array([s.early for s in each]),
-        np.array([s.size_bytes / rate for s, rate in zip(each, rates, strict=True)]),
-        np.array([links.latency_s(nodes[s.sender], nodes[s.receiver]) for s in each]),
-        np.array([s.adds * s.size_bytes * links.reduction_s_per_byte for s in each]),
+        np.array([s.sender for s in messages]),
+        np.array([s.receiver for s in messages]),
+        np.array([s.early for s in messages]),
+        np.array([s.size_bytes / rate for s, rate in zip(messages, rates, strict=True)]),
+        np.array([links.latency_s(nodes[s.sender], nodes[s.receiver]) for s in messages]),
+        np.array([s.adds * s.size_bytes * links.reduction_s_per_byte for s in messages]),
     )
 
 
-def _passed(sending: Sending, nodes: Sequence[int], rates: LinkRates) -> list[tuple[str, object]]:
+def _link_ends(sending: Sending, nodes: Sequence[int], rates: LinkRates) -> list[tuple[str, object]]:
     sender, receiver = nodes[sending.sender], nodes[sending.receiver]
     return [("up", sender), ("down", receiver), ("pair", (sender, receiver)), *rates.uplinks(sender, receiver)]

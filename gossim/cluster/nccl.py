@@ -99,14 +99,14 @@ class Nccl(Collective):
     cpu: Literal["intel", "amd"] = "intel"
     channels: Count = 16
 
-    def among_several(self, p: int, n: int, link: Link) -> CollectiveCost:
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         seconds = min(self._seconds(protocol, p, n, link) for protocol in (LL, LL128, SIMPLE))
         return ring_cost(p, n, link)._replace(seconds=seconds)
 
     def latency_s(self, ring: Sequence[float]) -> float:
         """Return the mean latency between nodes. The latency within a node is included in `inside_s`."""
-        each = [place // self.workers_per_node for place in range(len(ring))]
-        between = [s for s, own, following in zip(ring, each, (*each[1:], 0), strict=True) if own != following]
+        nodes = [place // self.workers_per_node for place in range(len(ring))]
+        between = [s for s, node, following in zip(ring, nodes, (*nodes[1:], 0), strict=True) if node != following]
         return sum(between) / len(between) if between else 0.0
 
     def _seconds(self, protocol: Protocol, p: int, n: int, link: Link) -> float:

@@ -72,9 +72,9 @@ class NetworkSettings(Frozen):
             return data
         links = {}
         for key in ("latency_s", "bandwidth_bytes_per_s"):
-            own = data.get(key, {})
-            if isinstance(own, dict) and {*own} <= {"places", "up", "down"}:
-                links[key] = own | {"places": {} if violations(Places, data["places"]) else data["places"]}
+            section = data.get(key, {})
+            if isinstance(section, dict) and {*section} <= {"places", "up", "down"}:
+                links[key] = section | {"places": {} if violations(Places, data["places"]) else data["places"]}
         return {"sharing": "fair", **data, **links}
 
     @field_validator("bandwidth_bytes_per_s")
@@ -88,8 +88,8 @@ class NetworkSettings(Frozen):
     @classmethod
     def __get_pydantic_json_schema__(cls, schema: Any, handler: GetJsonSchemaHandler) -> dict[str, Any]:
         described = handler(schema)
-        if required := (own := handler.resolve_ref_schema(described)).pop("required", None):
-            own["anyOf"] = [{"required": required}, {"required": ["places"]}]
+        if required := (resolved := handler.resolve_ref_schema(described)).pop("required", None):
+            resolved["anyOf"] = [{"required": required}, {"required": ["places"]}]
         return described
 
     def regions(self) -> dict[int, int]:
@@ -102,17 +102,19 @@ class NetworkSettings(Frozen):
         return {}
 
     @model_validator(mode="after")
-    def _something_arrives(self) -> NetworkSettings:
+    def _reject_endless_resending(self) -> NetworkSettings:
         if self.resend and self.share_lost == 1:
-            told = self.loss.model_dump(mode="json") if isinstance(self.loss, MessageLoss) else self.loss
-            raise broken_at(("loss",), told, "loses every message, but network.resend sends them until they arrive")
+            loss = self.loss.model_dump(mode="json") if isinstance(self.loss, MessageLoss) else self.loss
+            raise broken_at(("loss",), loss, "loses every message, but network.resend sends them until they arrive")
         return self
 
     @property
     def limited(self) -> bool:
         """Whether the bandwidth of any worker is limited."""
-        width = self.bandwidth_bytes_per_s
-        return (width.up, width.down) != (None, None) if isinstance(width, UpDown) else width is not None
+        bandwidth = self.bandwidth_bytes_per_s
+        return (
+            (bandwidth.up, bandwidth.down) != (None, None) if isinstance(bandwidth, UpDown) else bandwidth is not None
+        )
 
     @property
     def latency_changes(self) -> bool:

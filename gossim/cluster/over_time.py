@@ -17,7 +17,7 @@ from ..schema.fields import FileName, Lasting
 from ..schema.unit_names import RATE, TIME
 from ..schema.violations import broken_at
 from ..units import PER_SECOND, ticks
-from .selection import from_one
+from .selection import one_based_hint
 from .step_function import StepFunction
 
 
@@ -42,7 +42,7 @@ class OverTime(FromFile):
     repeat_every_s: Lasting | None = None
 
     @model_validator(mode="after")
-    def _repeats_after_its_end(self) -> OverTime:
+    def _check_repeat_period(self) -> OverTime:
         if not trust.current_trust().files:
             return self
         last_s = max(rows.since[-1] for rows in self._rows().values()) / PER_SECOND
@@ -56,9 +56,9 @@ class OverTime(FromFile):
     def of_worker(self, worker: int) -> StepFunction:
         """Return the measurements of a worker, in seconds or bytes per second."""
         rows = self._rows()
-        found = rows[worker if self.worker else None]
+        worker_rows = rows[worker if self.worker else None]
         period = None if self.repeat_every_s is None else ticks(self.repeat_every_s)
-        return StepFunction(found.since, found.values, period)
+        return StepFunction(worker_rows.since, worker_rows.values, period)
 
     def rows(self, workers: int) -> list[float]:
         """Return all values of the first `workers` workers without their times, in seconds or bytes per second."""
@@ -71,9 +71,8 @@ class OverTime(FromFile):
         missing = next((worker for worker in range(workers) if worker not in rows), None) if self.worker else None
         if missing is None:
             return None
-        return (
-            f"{self.replay} has no rows of worker {missing}, and there are {workers} workers{self._from_one(workers)}"
-        )
+        hint = self._one_based_hint(workers)
+        return f"{self.replay} has no rows of worker {missing}, and there are {workers} workers{hint}"
 
     def beyond(self, workers: int) -> str | None:
         """Describe a row that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
@@ -81,10 +80,10 @@ class OverTime(FromFile):
         rank = min((rank for rank in rows if rank is not None and rank >= workers), default=None)
         if rank is None:
             return None
-        return f"{self.replay}, line {rows[rank].line}: {self.worker} = {rank}{self._from_one(workers)}"
+        return f"{self.replay}, line {rows[rank].line}: {self.worker} = {rank}{self._one_based_hint(workers)}"
 
-    def _from_one(self, workers: int) -> str:
-        return from_one({rank for rank in self._rows() if rank is not None}, workers)
+    def _one_based_hint(self, workers: int) -> str:
+        return one_based_hint({rank for rank in self._rows() if rank is not None}, workers)
 
     def _rows(self) -> dict[int | None, _Rows]:
         return self.read().content
@@ -138,19 +137,20 @@ def _read(file: str, section: OverTime) -> Reading[dict[int | None, _Rows]]:
     times, measured = table.numbers("time_s", SECONDS), table.numbers(column, section.rule)
     ranks = table.whole_numbers(worker, RANK) if worker else [None for _ in times]
     hint = "" if worker else "; if each row is for one worker, set `worker` to the name of the column with its number"
-    found: dict[int | None, tuple[int, list[int], list[float]]] = {}
-    for row, (whose, time) in enumerate(zip(ranks, times, strict=True)):
-        _, since, values = found.setdefault(whose, (table.rows[row].number, [], []))
+    by_worker: dict[int | None, tuple[int, list[int], list[float]]] = {}
+    for row, (rank, time) in enumerate(zip(ranks, times, strict=True)):
+        _, since, values = by_worker.setdefault(rank, (table.rows[row].number, [], []))
         if not since and time:
-            raise InputError(f"{table.where('time_s', row)}{time:.15g}: the first row{_of(whose)} must be at 0")
+            raise InputError(f"{table.where('time_s', row)}{time:.15g}: the first row{_of(rank)} must be at 0")
         if since and ticks(time * to_s) <= since[-1]:
             raise InputError(
-                f"{table.where('time_s', row)}{time:.15g}: must be above that of the previous row{_of(whose)}{hint}"
+                f"{table.where('time_s', row)}{time:.15g}: must be above that of the previous row{_of(rank)}{hint}"
             )
         since.append(ticks(time * to_s))
         values.append(measured[row] * factor)
     return Reading(
-        {whose: _Rows(line, tuple(since), tuple(values)) for whose, (line, since, values) in found.items()}, table.notes
+        {rank: _Rows(line, tuple(since), tuple(values)) for rank, (line, since, values) in by_worker.items()},
+        table.notes,
     )
 
 

@@ -12,7 +12,7 @@ from ..readers.matrix import Matrix, align_matrix, read_matrix
 from ..schema.fields import AS_TUPLE, FileName, Frozen, Indices, PositiveQuantity
 from ..schema.unit_names import RATE
 from ..schema.violations import broken_at
-from .bandwidth import too_few, too_many
+from .bandwidth import missing_rates, surplus_rates
 from .durations import Distribution, RateDistribution
 from .latency import LatencyMatrix, beyond_regions, check_regions, in_no_region
 from .places import GBIT_PER_S, ByPlace
@@ -30,7 +30,7 @@ def _kind(value: Any) -> str:
     return "a distribution" if isinstance(value, dict | Distribution) else "the same for all"
 
 
-OwnRate = Annotated[
+WorkerRate = Annotated[
     Annotated[PositiveQuantity | None, Tag("the same for all")]
     | Annotated[tuple[PositiveQuantity, ...], AS_TUPLE, Tag("one per worker")]
     | Annotated[RateDistribution, Tag("a distribution")]
@@ -55,8 +55,8 @@ class BandwidthMatrix(FromFile):
 
     matrix: FileName
     unit: Annotated[str, unit_validator(RATE)] | None = None
-    up: OwnRate = "fastest"
-    down: OwnRate = "fastest"
+    up: WorkerRate = "fastest"
+    down: WorkerRate = "fastest"
     _latency: LatencyMatrix | None = PrivateAttr(None)
 
     def read(self) -> Reading[Matrix]:
@@ -79,19 +79,19 @@ class BandwidthMatrix(FromFile):
         """Return a worker's highest rate to any peer and its highest rate from any peer."""
         rows = self.read().content.values
         others = [other for other in range(len(rows)) if other != worker]
-        own = rows[worker]
-        return max((own[o] for o in others), default=0.0), max((rows[o][worker] for o in others), default=0.0)
+        outgoing = rows[worker]
+        return max((outgoing[o] for o in others), default=0.0), max((rows[o][worker] for o in others), default=0.0)
 
     def beyond(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         rows = self.read().content.lines
         if len(rows) > workers:
             return f"{self.matrix}, line {rows[workers]}: is a row of worker {workers}"
-        return too_many(self, workers)
+        return surplus_rates(self, workers)
 
     def unfit(self, workers: int) -> str | None:
         size = len(self.read().content.values)
-        return f"has {size} rows, and there are {workers} workers" if size < workers else too_few(self, workers)
+        return f"has {size} rows, and there are {workers} workers" if size < workers else missing_rates(self, workers)
 
 
 @cache_by_file
@@ -113,11 +113,11 @@ class RegionBandwidth(Frozen):
     within: PositiveQuantity
     between: PositiveQuantity
     uplink: Uplink = None
-    up: OwnRate = "fastest"
-    down: OwnRate = "fastest"
+    up: WorkerRate = "fastest"
+    down: WorkerRate = "fastest"
 
     @model_validator(mode="after")
-    def _regions_are_whole(self) -> RegionBandwidth:
+    def _check_regions_and_uplinks(self) -> RegionBandwidth:
         check_regions(self.regions)
         if isinstance(self.uplink, tuple) and len(self.uplink) != len(self.regions):
             rule = f"has {len(self.uplink)} numbers, and there are {len(self.regions)} regions"
@@ -134,10 +134,10 @@ class RegionBandwidth(Frozen):
 
     def beyond(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
-        return beyond_regions(self.regions, workers) or too_many(self, workers)
+        return beyond_regions(self.regions, workers) or surplus_rates(self, workers)
 
     def unfit(self, workers: int) -> str | None:
-        return in_no_region(self.regions, workers) or too_few(self, workers)
+        return in_no_region(self.regions, workers) or missing_rates(self, workers)
 
 
 class PlaceBandwidth(ByPlace):
@@ -146,8 +146,8 @@ class PlaceBandwidth(ByPlace):
     `up` and `down` limit a worker's total upload and download rates; `fastest` means the rate within a place.
     """
 
-    up: OwnRate = "fastest"
-    down: OwnRate = "fastest"
+    up: WorkerRate = "fastest"
+    down: WorkerRate = "fastest"
 
     def between(self, sender: int, receiver: int) -> float:
         return GBIT_PER_S[self.places.of(sender)][self.places.of(receiver)] * 1.25e8
@@ -156,7 +156,7 @@ class PlaceBandwidth(ByPlace):
         return self.between(worker, worker), self.between(worker, worker)
 
     def beyond(self, workers: int) -> str | None:
-        return super().beyond(workers) or too_many(self, workers)
+        return super().beyond(workers) or surplus_rates(self, workers)
 
     def unfit(self, workers: int) -> str | None:
-        return super().unfit(workers) or too_few(self, workers)
+        return super().unfit(workers) or missing_rates(self, workers)

@@ -13,7 +13,7 @@ from ..readers.step_logs import doubts
 from ..readers.table import Table
 from ..schema.fields import FileName, named
 from ..schema.unit_names import TIME
-from .selection import from_one
+from .selection import one_based_hint
 
 AT_END = ("wrap", "stop")
 
@@ -66,7 +66,7 @@ class Replay(FromFile):
         missing = next((worker for worker in range(workers) if worker not in ranks), None)
         if missing is None:
             return None
-        hint = from_one(ranks, workers)
+        hint = one_based_hint(ranks, workers)
         return f"{self.file} has no times of worker {missing}, and there are {workers} workers{hint}"
 
     def beyond(self, workers: int) -> str | None:
@@ -75,7 +75,7 @@ class Replay(FromFile):
         rank = min((rank for rank in ranks if rank >= workers), default=None)
         if rank is None:
             return None
-        return f"{self.file}, line {ranks[rank].line}: {self.worker} = {rank}{from_one(ranks, workers)}"
+        return f"{self.file}, line {ranks[rank].line}: {self.worker} = {rank}{one_based_hint(ranks, workers)}"
 
 
 class _Rows(NamedTuple):
@@ -97,5 +97,5 @@ def _read(file: str, worker: str, column: str, unit: str | None) -> Reading[dict
     ):
         lines.setdefault(rank, row.number)
         times.setdefault(rank, []).append(time * factor)
-    rows = {rank: _Rows(lines[rank], np.array(each)) for rank, each in times.items()}
+    rows = {rank: _Rows(lines[rank], np.array(rank_times)) for rank, rank_times in times.items()}
     return Reading(rows, [*table.notes, *doubts(table, column, worker)])

@@ -66,7 +66,7 @@ LARGE = 1e100
 """With parameters of this size or larger, the support bounds may overflow, so scipy must validate them."""
 
 
-def surely_valid(name: str, given: Mapping[str, float]) -> bool:
+def known_valid(name: str, given: Mapping[str, float]) -> bool:
     """Return True if the parameters are known to be valid without importing scipy, which takes half a second."""
     shapes = SIMPLE_SHAPES.get(name)
     if shapes is None or not set(shapes) <= set(given) <= {*shapes, "loc", "scale"}:

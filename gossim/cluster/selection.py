@@ -31,7 +31,7 @@ class Chosen(Frozen):
     """The random stream that is used to select a `fraction` of the workers."""
 
     @model_validator(mode="after")
-    def _who(self) -> Chosen:
+    def _check_selection(self) -> Chosen:
         if self.workers is not None and self.fraction is not None:
             raise rule_error("must have workers or fraction, not both")
         if self.workers is None and self.fraction is None and not self.everyone:
@@ -56,7 +56,7 @@ class Chosen(Frozen):
         first = next((worker for worker in self.workers or () if worker >= workers), None)
         return None if first is None else f"workers has {first}"
 
-    def concerns(self, worker: int, workers: int, seed: int, number: int) -> bool:
+    def applies_to(self, worker: int, workers: int, seed: int, number: int) -> bool:
         """Return whether the rule applies to `worker`. `number` is the index of the rule in its list of rules."""
         if self.workers is not None:
             return worker in self.workers
@@ -76,7 +76,7 @@ def share(fraction: float, workers: int) -> int:
     return math.floor(Fraction(repr(fraction)) * workers + Fraction(1, 2))
 
 
-def from_one(numbers: Collection[int], workers: int) -> str:
+def one_based_hint(numbers: Collection[int], workers: int) -> str:
     """Return a hint if a file seems to number the workers from 1, and an empty string otherwise."""
-    looks_so = 0 not in numbers and max(numbers, default=0) == workers
-    return " (are they numbered from 1 here?)" if looks_so else ""
+    one_based = 0 not in numbers and max(numbers, default=0) == workers
+    return " (are they numbered from 1 here?)" if one_based else ""

@@ -51,10 +51,10 @@ def next_step(functions: Sequence[StepFunction], tick: int) -> int | None:
 def bytes_carried(rates: Sequence[StepFunction], end: int) -> float:
     """Return the bytes transferred from tick 0 to `end` at the pointwise minimum of `rates`, in bytes per second."""
     steps = [_steps(rate, end) for rate in rates]
-    since = np.unique(np.concatenate([own for own, _ in steps]))
+    since = np.unique(np.concatenate([starts for starts, _ in steps]))
     since = since[since < end]
-    least = np.min([values[np.searchsorted(own, since, side="right") - 1] for own, values in steps], axis=0)
-    return float(least @ np.diff(since, append=end)) / PER_SECOND
+    minimum = np.min([values[np.searchsorted(starts, since, side="right") - 1] for starts, values in steps], axis=0)
+    return float(minimum @ np.diff(since, append=end)) / PER_SECOND
 
 
 def _steps(function: StepFunction, end: int) -> tuple[np.ndarray, np.ndarray]:
@@ -79,13 +79,13 @@ def transfer_pieces(rates: Sequence[StepFunction], begins: int, size_bytes: floa
 
     The transfer runs at the pointwise minimum of `rates`, which are in bytes per second.
     """
-    found: list[Piece] = []
+    pieces: list[Piece] = []
     now, left = begins, size_bytes
     while True:
         rate, until = min(rate.at(now) for rate in rates) / PER_SECOND, next_step(rates, now)
         ends = now + ticks(left / rate / PER_SECOND)
         if until is None or ends <= until:
-            return [*found, Piece(now, ends, rate)]
-        found.append(Piece(now, until, rate))
+            return [*pieces, Piece(now, ends, rate)]
+        pieces.append(Piece(now, until, rate))
         left -= rate * (until - now)
         now = until

@@ -14,7 +14,7 @@ from ..schema.fields import Lasting, PositiveQuantity, Probability
 from .durations import NumberDistribution
 from .selection import Chosen
 
-Lengthen = Callable[[float, float], float]
+Slowdown = Callable[[float, float], float]
 """Maps the undisturbed compute time and the start time of a gradient to its actual duration, all in seconds."""
 
 
@@ -22,11 +22,11 @@ class Straggler(Chosen):
     """A rule that specifies which workers are slow, and how."""
 
     purpose: ClassVar[Purpose] = Purpose.STRAGGLERS
-    timeless: ClassVar[bool] = True
+    time_independent: ClassVar[bool] = True
     """Whether the slowdown is independent of the time at which a gradient starts."""
     name: str
 
-    def lengthen(self, seed: int, number: int, worker: int) -> Lengthen:
+    def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
         """Return the slowdown function of a selected worker. `number` is the index of this rule in `stragglers`."""
         raise NotImplementedError
 
@@ -38,7 +38,7 @@ class Persistent(Straggler):
     name: Literal["persistent"] = "persistent"
     factor: PositiveQuantity
 
-    def lengthen(self, seed: int, number: int, worker: int) -> Lengthen:
+    def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
         return lambda work_s, now_s: work_s * self.factor
 
 
@@ -53,7 +53,7 @@ class RandomSlowdown(Straggler):
     probability: Probability
     factor: PositiveQuantity
 
-    def lengthen(self, seed: int, number: int, worker: int) -> Lengthen:
+    def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
         drawn = in_blocks(draw_uniform, seed, Purpose.STRAGGLERS, number, worker).__next__
         return lambda work_s, now_s: work_s * self.factor if drawn() < self.probability else work_s
 
@@ -71,13 +71,13 @@ class Bursty(Straggler):
     and do not depend on what the worker computes.
     """
 
-    timeless: ClassVar[bool] = False
+    time_independent: ClassVar[bool] = False
     name: Literal["bursty"] = "bursty"
     mean_between_s: Lasting
     mean_length_s: Lasting
     factor: PositiveQuantity
 
-    def lengthen(self, seed: int, number: int, worker: int) -> Lengthen:
+    def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
         intervals = self.intervals(seed, number, worker)
         # Intervals that end after the latest gradient start. They are kept because a dropped gradient may restart.
         ahead: deque[tuple[bool, float]] = deque()
@@ -123,7 +123,7 @@ class Heterogeneous(Straggler):
     name: Literal["heterogeneous"] = "heterogeneous"
     factor: NumberDistribution
 
-    def lengthen(self, seed: int, number: int, worker: int) -> Lengthen:
+    def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
         factor = next(self.factor.draws(seed, Purpose.STRAGGLERS, number, worker))
         return lambda work_s, now_s: work_s * factor
 

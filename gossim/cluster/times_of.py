@@ -10,7 +10,7 @@ from ..errors import InputError, RunError, error_line
 from ..readers.from_file import FromFile, Reading, cache_by_file
 from ..schema.fields import FileName
 
-NEAR = 1.25
+SIZE_TOLERANCE = 1.25
 """The factor by which a message size may lie outside the range of measured sizes."""
 
 
@@ -37,8 +37,8 @@ class TimesOf(FromFile):
         return Reading(_read(self.file, self.arm), [])
 
     def unfit(self, workers: int) -> str | None:
-        for seed, own in self.read().content.items():
-            if missing := [worker for worker in range(workers) if Kind("gradient", worker) not in own]:
+        for seed, by_kind in self.read().content.items():
+            if missing := [worker for worker in range(workers) if Kind("gradient", worker) not in by_kind]:
                 return f"has no gradient of worker {missing[0]} with seed {seed}"
         return None
 
@@ -52,16 +52,18 @@ class TimesOf(FromFile):
             RunError: If the activity was not measured at a similar size.
         """
         seeds = self.read().content
-        own = seeds.get(seed) or list(seeds.values())[seed % len(seeds)]
-        if kind in own:
-            return own[kind]
-        alike = [pair for each in seeds.values() for pair in each.items() if pair[0].activity == kind.activity]
-        nearest = min((abs(other.members - kind.members) for other, _ in alike), default=0)
+        by_kind = seeds.get(seed) or list(seeds.values())[seed % len(seeds)]
+        if kind in by_kind:
+            return by_kind[kind]
+        same_activity = [
+            pair for of_seed in seeds.values() for pair in of_seed.items() if pair[0].activity == kind.activity
+        ]
+        nearest = min((abs(other.members - kind.members) for other, _ in same_activity), default=0)
         by_size: dict[int, list[float]] = {}
-        for other, times in sorted(alike, key=lambda pair: pair[0].size_bytes):
+        for other, times in sorted(same_activity, key=lambda pair: pair[0].size_bytes):
             if abs(other.members - kind.members) == nearest:
                 by_size.setdefault(other.size_bytes, []).extend(times)
-        if not by_size or not min(by_size) / NEAR <= kind.size_bytes <= max(by_size) * NEAR:
+        if not by_size or not min(by_size) / SIZE_TOLERANCE <= kind.size_bytes <= max(by_size) * SIZE_TOLERANCE:
             raise RunError(f"times_of: the real run measured no {kind.activity} of about {kind.size_bytes:,} bytes")
         return np.interp([kind.size_bytes], list(by_size), [np.mean(times) for times in by_size.values()])
 
@@ -74,9 +76,9 @@ def _read(file: str, arm: str) -> dict[int, dict[Kind, np.ndarray]]:
         times = pd.read_parquet(file, columns=["arm", "seed", *Kind._fields, "duration_s"])
     except (OSError, ValueError) as error:
         raise InputError(f"{file}: is not the table `times` of a real run: {error_line(error)}") from None
-    if (own := times[times["arm"] == arm].fillna({"receiver": -1, "size_bytes": -1})).empty:
+    if (arm_rows := times[times["arm"] == arm].fillna({"receiver": -1, "size_bytes": -1})).empty:
         raise InputError(f"{file}: has no arm '{arm}', only: {', '.join(times['arm'].unique())}")
-    found: dict[int, dict[Kind, np.ndarray]] = {}
-    for (seed, activity, *numbers), rows in own.groupby(["seed", *Kind._fields]):
-        found.setdefault(int(seed), {})[Kind(activity, *map(int, numbers))] = rows["duration_s"].to_numpy()
-    return found
+    by_seed: dict[int, dict[Kind, np.ndarray]] = {}
+    for (seed, activity, *numbers), rows in arm_rows.groupby(["seed", *Kind._fields]):
+        by_seed.setdefault(int(seed), {})[Kind(activity, *map(int, numbers))] = rows["duration_s"].to_numpy()
+    return by_seed

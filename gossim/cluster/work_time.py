@@ -21,7 +21,7 @@ class PerSample(WorkTime):
     per_sample_s: Quantity
 
     @model_validator(mode="after")
-    def _takes_time(self) -> PerSample:
+    def _require_positive_time(self) -> PerSample:
         if not self.fixed_s + self.per_sample_s:
             raise rule_error("fixed_s and per_sample_s must not both be 0")
         return self

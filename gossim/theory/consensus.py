@@ -104,8 +104,8 @@ def push_decay(workers: int, probability: float, steps: int) -> np.ndarray:
     """
     change = symmetric_map(push_event, workers, probability)
     moments = np.array([1, 0, 0, -1, 0, 0]) * (workers - 1) / workers**2
-    found = []
+    values = []
     for _ in range(steps + 1):
-        found.append(moments[0])
+        values.append(moments[0])
         moments = change @ moments
-    return np.array(found)
+    return np.array(values)

@@ -102,9 +102,9 @@ def kinds_of_pairs(workers: int) -> np.ndarray:
     The groups are held × held, held × in flight, and in flight × in flight, first for the same worker (0, 1, 2) and
     then for two different workers (3, 4, 5).
     """
-    way = np.repeat([0, 1], workers)
+    in_flight = np.repeat([0, 1], workers)
     worker = np.tile(np.arange(workers), 2)
-    return way[:, None] + way + 3 * (worker[:, None] != worker)
+    return in_flight[:, None] + in_flight + 3 * (worker[:, None] != worker)
 
 
 def symmetric_map(kind: EventMatrix, workers: int, probability: float = 1.0) -> np.ndarray:

@@ -35,12 +35,12 @@ def push_consensus_paths(
 
     Source: Blot, Picard, Cord, Thome, arXiv:1804.01852, for the algorithm and the noise model.
     """
-    followed = _Paths(workers, probability, paths, dim, generator)
-    found = np.zeros((paths, len(steps)))
+    state = _Paths(workers, probability, paths, dim, generator)
+    distances = np.zeros((paths, len(steps)))
     for place, time in enumerate(np.asarray(steps, dtype=float) / workers):
-        followed.advance(time)
-        found[:, place] = followed.apart()
-    return found
+        state.advance(time)
+        distances[:, place] = state.consensus_distance()
+    return distances
 
 
 class _Paths:
@@ -58,8 +58,8 @@ class _Paths:
         self.workers, self.probability, self.generator = workers, probability, generator
         self.held = np.zeros((paths, workers, 1 + dim))
         self.held[..., 0] = 1 / workers
-        self.way = np.zeros_like(self.held)
-        self.seen = np.zeros((paths, workers))
+        self.in_flight = np.zeros_like(self.held)
+        self.updated_at = np.zeros((paths, workers))
         self.now = 0.0
 
     def advance(self, time: float) -> None:
@@ -69,35 +69,35 @@ class _Paths:
         sent = self.generator.uniform(self.now, time, (len(counts), counts.max()))
         sent[np.arange(counts.max()) >= counts[:, None]] = np.inf
         for k, times in enumerate(np.sort(sent, axis=1).T):
-            each = np.flatnonzero(counts > k)
-            self._push(each, times[each])
-        self._see((slice(None), slice(None)), np.full(self.seen.shape, time))
+            active = np.flatnonzero(counts > k)
+            self._push(active, times[active])
+        self._catch_up((slice(None), slice(None)), np.full(self.updated_at.shape, time))
         self.now = time
 
-    def apart(self) -> np.ndarray:
+    def consensus_distance(self) -> np.ndarray:
         """Return (1/M) Σ ‖x_m − x̄‖² per dimension, `(paths,)`."""
         x = self.held[..., 1:] / self.held[..., :1]
         return x.var(axis=1).mean(axis=-1)
 
-    def _push(self, each: np.ndarray, times: np.ndarray) -> None:
+    def _push(self, active: np.ndarray, times: np.ndarray) -> None:
         """In each of these paths, let a random worker take a step, push half of its α and αx, and merge its mailbox."""
-        sender = self.generator.integers(self.workers, size=len(each))
-        peer = (sender + self.generator.integers(1, self.workers, size=len(each))) % self.workers
-        self._see((each, sender), times)
-        self._see((each, peer), times)
-        half = self._noisy(self.held[each, sender], np.ones(len(each))) / 2
-        self.way[each, peer] += half
-        self.held[each, sender] = half + self.way[each, sender]
-        self.way[each, sender] = 0
+        sender = self.generator.integers(self.workers, size=len(active))
+        peer = (sender + self.generator.integers(1, self.workers, size=len(active))) % self.workers
+        self._catch_up((active, sender), times)
+        self._catch_up((active, peer), times)
+        half = self._noisy(self.held[active, sender], np.ones(len(active))) / 2
+        self.in_flight[active, peer] += half
+        self.held[active, sender] = half + self.in_flight[active, sender]
+        self.in_flight[active, sender] = 0
 
-    def _see(self, who: tuple[Any, Any], times: np.ndarray) -> None:
+    def _catch_up(self, index: tuple[Any, Any], times: np.ndarray) -> None:
         """Apply the steps without a push that these workers have taken up to `times`."""
-        count = self.generator.poisson((1 - self.probability) * (times - self.seen[who]))
+        count = self.generator.poisson((1 - self.probability) * (times - self.updated_at[index]))
         first = np.minimum(count, 1)
-        held = self._noisy(self.held[who], first) + first[..., None] * self.way[who]
-        self.held[who] = self._noisy(held, count - first)
-        self.way[who] *= 1 - first[..., None]
-        self.seen[who] = times
+        held = self._noisy(self.held[index], first) + first[..., None] * self.in_flight[index]
+        self.held[index] = self._noisy(held, count - first)
+        self.in_flight[index] *= 1 - first[..., None]
+        self.updated_at[index] = times
 
     def _noisy(self, held: np.ndarray, count: np.ndarray) -> np.ndarray:
         """Return `held` after `count` steps: αx moves by α times a normal vector with that variance."""

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from scipy.sparse import csr_array
 
 
-ROUNDS_KEPT = 64
+CACHED_ROUNDS = 64
 """The number of rounds whose weights are cached. Workers are rarely more rounds apart than this."""
 
 
@@ -46,13 +46,13 @@ class TopologySettings(Frozen):
 
         Every topology is compatible with a single worker, which has no peers.
         """
-        return self.unfit_several(workers) if workers > 1 else None
+        return self.multi_worker_incompatibility(workers) if workers > 1 else None
 
     def beyond(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         return None
 
-    def unfit_several(self, workers: int) -> str | None:
+    def multi_worker_incompatibility(self, workers: int) -> str | None:
         return None
 
     def unfit_to_average(self, undirected: bool = False) -> str | None:
@@ -89,9 +89,9 @@ class GraphSettings(TopologySettings):
     mixing: Annotated[str, named("mixing", UNDIRECTED_MIXING)] = "metropolis_hastings"
 
     def unfit_to_average(self, undirected: bool = False) -> str | None:
-        unfit = super().unfit_to_average(undirected)
-        if unfit:
-            return unfit
+        reason = super().unfit_to_average(undirected)
+        if reason:
+            return reason
         if self.mixing in ("uniform", "push_sum") and not self.regular:
             advice = "" if self.is_directed else "; use metropolis_hastings or lazy"
             return (
@@ -108,7 +108,7 @@ class GraphSettings(TopologySettings):
         """
         import networkx as nx
 
-        graph = self.graph_of_several(workers, seed) if workers > 1 else nx.empty_graph(1)
+        graph = self.multi_worker_graph(workers, seed) if workers > 1 else nx.empty_graph(1)
         count = parts(graph)
         if count > 1:
             raise RunError(
@@ -117,7 +117,7 @@ class GraphSettings(TopologySettings):
             )
         return graph
 
-    def graph_of_several(self, workers: int, seed: int) -> nx.Graph:
+    def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
         raise NotImplementedError
 
     def build(self, workers: int, seed: int) -> Topology:
@@ -169,7 +169,7 @@ class Topology(ABC):
                 {j: w for j, w in sorted(zip(columns[a:b], values[a:b], strict=True)) if j != i and w}
                 for i, (a, b) in enumerate(spans)
             ]
-            while len(self._kept) > ROUNDS_KEPT:
+            while len(self._kept) > CACHED_ROUNDS:
                 del self._kept[min(self._kept)]
         return self._kept[round]
 

@@ -45,7 +45,7 @@ class BaseK(TopologySettings):
     def is_static(self) -> bool:
         return False
 
-    def unfit_several(self, workers: int) -> str | None:
+    def multi_worker_incompatibility(self, workers: int) -> str | None:
         if self.degree >= workers:
             return f"degree = {self.degree}: must be below the number of workers, {workers}"
         return None
@@ -54,10 +54,10 @@ class BaseK(TopologySettings):
         return self.degree
 
     def build(self, workers: int, seed: int) -> Topology:
-        return InPeriods(self, workers, seed)
+        return PeriodicBaseGraph(self, workers, seed)
 
 
-class InPeriods(Topology):
+class PeriodicBaseGraph(Topology):
     """A topology that cycles through the rounds of a Base-(k + 1) graph."""
 
     spectrum_of: ClassVar[str] = "a whole period, W(τ−1)···W(0)"
@@ -94,11 +94,11 @@ class InPeriods(Topology):
 
 
 def _neighbours(links: WeightedEdges, workers: int) -> list[tuple[int, ...]]:
-    found: list[list[int]] = [[] for _ in range(workers)]
+    adjacency: list[list[int]] = [[] for _ in range(workers)]
     for i, j, _ in links:
-        found[i].append(j)
-        found[j].append(i)
-    return [tuple(sorted(own)) for own in found]
+        adjacency[i].append(j)
+        adjacency[j].append(i)
+    return [tuple(sorted(peers)) for peers in adjacency]
 
 
 def _matrix(links: WeightedEdges, workers: int) -> csr_array:
@@ -151,30 +151,30 @@ def simple_base_graph(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
     if _smooth_part(len(nodes), degree) == len(nodes):
         return hyper_hypercube(nodes, degree)
     parts = _parts(nodes, degree + 1)
-    sets = [[node for part in own for node in part] for own in parts]
-    whole = [hyper_hypercube(own, degree) for own in sets]
+    sets = [[node for part in set_parts for node in part] for set_parts in parts]
+    whole = [hyper_hypercube(members, degree) for members in sets]
     inner = [
-        _together(hyper_hypercube(part, degree) for part in own) if len(own[0]) > 1 else whole[place]
-        for place, own in enumerate(parts)
+        _together(hyper_hypercube(part, degree) for part in set_parts) if len(set_parts[0]) > 1 else whole[place]
+        for place, set_parts in enumerate(parts)
     ]
     rounds = [[link for cube in whole if cube for link in cube[m % len(cube)]] for m in range(len(whole[0]))]
     for m in range(1 + len(inner[0])):
         links = _links_to_later(parts, sets, m, degree) if m < len(sets) - 1 else []
-        for place, own in enumerate(inner[: m + 1]):
+        for place, sequence in enumerate(inner[: m + 1]):
             begun = m - place - (place < len(sets) - 1)
-            links += own[begun % len(own)] if own and begun >= 0 else []
+            links += sequence[begun % len(sequence)] if sequence and begun >= 0 else []
         rounds.append(links)
     return rounds
 
 
 def _links_to_later(parts: list[list[Sequence[int]]], sets: list[list[int]], place: int, degree: int) -> WeightedEdges:
     """Return the links between set `place` and all later sets. The unmatched nodes of the set average in groups."""
-    left = [list(part) for part in parts[place]]
-    share = len(sets[place]) / sum(map(len, sets[place:])) / len(left)
-    later = [node for own in sets[place + 1 :] for node in own]
-    links = [(node, part.pop(), share) for node in later for part in left]
-    over = [node for part in left for node in part]
-    return links + _cliques(over[at : at + degree + 1] for at in range(0, len(over), degree + 1))
+    remaining = [list(part) for part in parts[place]]
+    share = len(sets[place]) / sum(map(len, sets[place:])) / len(remaining)
+    later = [node for later_set in sets[place + 1 :] for node in later_set]
+    links = [(node, part.pop(), share) for node in later for part in remaining]
+    unmatched = [node for part in remaining for node in part]
+    return links + _cliques(unmatched[at : at + degree + 1] for at in range(0, len(unmatched), degree + 1))
 
 
 def _parts(nodes: Sequence[int], base: int) -> list[list[Sequence[int]]]:
@@ -182,16 +182,16 @@ def _parts(nodes: Sequence[int], base: int) -> list[list[Sequence[int]]]:
 
     A digit a at position p gives a set of a parts, each with base^p nodes.
     """
-    found, begin, size = [], 0, 1
+    sets, begin, size = [], 0, 1
     while size * base <= len(nodes):
         size *= base
     while size:
         count = (len(nodes) - begin) // size
         if count:
-            found.append([nodes[begin + size * part : begin + size * (part + 1)] for part in range(count)])
+            sets.append([nodes[begin + size * part : begin + size * (part + 1)] for part in range(count)])
             begin += count * size
         size //= base
-    return found
+    return sets
 
 
 def _smooth_part(number: int, degree: int) -> int:

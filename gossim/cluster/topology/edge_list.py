@@ -10,7 +10,7 @@ from ...readers.edges import Edge, read_edges
 from ...readers.from_file import FromFile, Reading
 from ...schema.fields import FileName
 from ...schema.violations import broken_at
-from ..selection import from_one
+from ..selection import one_based_hint
 from .base import GraphSettings, parts
 from .mixing import DIRECTED_MIXING
 
@@ -36,7 +36,7 @@ class EdgeList(GraphSettings, FromFile):
         return {"mixing": "uniform", **data} if isinstance(data, dict) and data.get("directed") is True else data
 
     @model_validator(mode="after")
-    def _is_a_graph(self) -> EdgeList:
+    def _check_directed_mixing(self) -> EdgeList:
         if self.directed and self.mixing not in DIRECTED_MIXING:
             raise broken_at(("mixing",), self.mixing, f"a directed graph needs {' or '.join(DIRECTED_MIXING)}")
         return self
@@ -53,23 +53,23 @@ class EdgeList(GraphSettings, FromFile):
         link = next((link for link in links if max(link.i, link.j) >= workers), None)
         if link is None:
             return None
-        hint = from_one({worker for each in links for worker in (each.i, each.j)}, workers)
+        hint = one_based_hint({worker for edge in links for worker in (edge.i, edge.j)}, workers)
         return f"{self.file}, line {link.line}: links {link.i} and {link.j}{hint}"
 
-    def unfit_several(self, workers: int) -> str | None:
+    def multi_worker_incompatibility(self, workers: int) -> str | None:
         linked = {worker for _, *link in self.read().content if max(link) < workers for worker in link}
         alone = next((worker for worker in range(workers) if worker not in linked), None)
         if alone is not None:
-            hint = from_one({worker for _, *link in self.read().content for worker in link}, workers)
+            hint = one_based_hint({worker for _, *link in self.read().content for worker in link}, workers)
             return f"worker {alone} has no link to any other of the {workers} workers{hint}"
-        count = parts(self.graph_of_several(workers, seed=0))
+        count = parts(self.multi_worker_graph(workers, seed=0))
         kind = "strongly connected" if self.directed else "disconnected"
         return f"the {workers} workers form {count} {kind} components" if count > 1 else None
 
     def links_each(self, workers: int) -> float:
         return 2 * len(self.read().content) / workers
 
-    def graph_of_several(self, workers: int, seed: int) -> nx.Graph:
+    def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
         import networkx as nx
 
         graph = nx.empty_graph(workers, create_using=nx.DiGraph if self.directed else nx.Graph)

@@ -50,7 +50,7 @@ class StaticExponential(GraphSettings):
     def links_each(self, workers: int) -> float:
         return (workers - 1).bit_length()
 
-    def graph_of_several(self, workers: int, seed: int) -> nx.DiGraph:
+    def multi_worker_graph(self, workers: int, seed: int) -> nx.DiGraph:
         return circulant_graph(workers, hops_of(workers))
 
 
@@ -70,10 +70,10 @@ class OnePeerExponential(StaticExponential):
         return 1
 
     def build(self, workers: int, seed: int) -> Topology:
-        return InTurn(self, workers, seed)
+        return CyclicHops(self, workers, seed)
 
 
-class InTurn(Topology):
+class CyclicHops(Topology):
     """A topology that cycles through the hops of the exponential graph, one per round."""
 
     spectrum_of: ClassVar[str] = "a whole period, W(τ−1)···W(0)"

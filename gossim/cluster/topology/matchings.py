@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 SYMMETRIC_MIXING = ("metropolis_hastings", "lazy")
 
-REMEMBERED = 4096
+CACHED_DRAWS = 4096
 """The number of rounds whose active matchings are cached, as workers can be in different rounds.
 
 Rounds that have been evicted are sampled again, with the same result.
@@ -91,9 +91,9 @@ class Matchings(TopologySettings):
             raise broken_at(("base", "mixing"), self.base.mixing, rule)
         return self
 
-    def unfit_several(self, workers: int) -> str | None:
-        unfit = self.base.unfit(workers)
-        return f"its base, {self.base.name}: {unfit}" if unfit else None
+    def multi_worker_incompatibility(self, workers: int) -> str | None:
+        reason = self.base.unfit(workers)
+        return f"its base, {self.base.name}: {reason}" if reason else None
 
     def links_each(self, workers: int) -> float:
         return self.activation_probability * self.base.links_each(workers)
@@ -116,8 +116,8 @@ class ActiveMatchings(Topology):
         for (i, j), matching in self.matching.items():
             links[i].append((j, matching))
             links[j].append((i, matching))
-        self._links = tuple(tuple(sorted(own)) for own in links)
-        self.active = lru_cache(maxsize=REMEMBERED)(self._draw)
+        self._links = tuple(tuple(sorted(worker_links)) for worker_links in links)
+        self.active = lru_cache(maxsize=CACHED_DRAWS)(self._draw)
 
     def _draw(self, round: int) -> tuple[bool, ...]:
         """Return, for each matching, whether it is active in this round."""
@@ -136,14 +136,14 @@ class ActiveMatchings(Topology):
         return graph
 
     def mixing(self, round: int = 0) -> csr_array:
-        hearers, heard, weights, matchings = self._weighted_links
+        receivers, senders, weights, matchings = self._weighted_links
         used = np.array(self.active(round), dtype=bool)[matchings]
-        return with_diagonal(self.workers, hearers[used], heard[used], weights[used])
+        return with_diagonal(self.workers, receivers[used], senders[used], weights[used])
 
     def expected_mixing(self) -> csr_array:
         """Return E[W] = (1 − q) I + q W_base."""
-        hearers, heard, weights, _ = self._weighted_links
-        return with_diagonal(self.workers, hearers, heard, self.settings.activation_probability * weights)
+        receivers, senders, weights, _ = self._weighted_links
+        return with_diagonal(self.workers, receivers, senders, self.settings.activation_probability * weights)
 
     def expected_square(self) -> csr_array:
         """Return E[WᵀW] = E[W]² + q(1 − q) Σ_j L_j², which holds because the matchings are activated independently.
@@ -155,8 +155,8 @@ class ActiveMatchings(Topology):
         from scipy.sparse import csr_array, eye_array
 
         q, mean = self.settings.activation_probability, self.expected_mixing()
-        hearers, heard, weights, _ = self._weighted_links
-        kept = with_diagonal(self.workers, hearers, heard, 2 * q * (1 - q) * weights**2)
+        receivers, senders, weights, _ = self._weighted_links
+        kept = with_diagonal(self.workers, receivers, senders, 2 * q * (1 - q) * weights**2)
         return csr_array(mean @ mean + eye_array(self.workers) - kept)
 
     def spectral_gap(self) -> float:
@@ -172,9 +172,11 @@ class ActiveMatchings(Topology):
         base = self.settings.base
         weights = MIXING[base.mixing](base.graph(self.workers, self.seed)).tocoo()
         between = weights.row != weights.col
-        hearers, heard = weights.row[between], weights.col[between]
-        matchings = [self.matching[min(link), max(link)] for link in zip(hearers.tolist(), heard.tolist(), strict=True)]
-        return hearers, heard, weights.data[between], np.array(matchings, dtype=int)
+        receivers, senders = weights.row[between], weights.col[between]
+        matchings = [
+            self.matching[min(link), max(link)] for link in zip(receivers.tolist(), senders.tolist(), strict=True)
+        ]
+        return receivers, senders, weights.data[between], np.array(matchings, dtype=int)
 
 
 def edge_matchings(graph: nx.Graph) -> dict[tuple[int, int], int]:

@@ -25,9 +25,9 @@ def metropolis_hastings(graph: nx.Graph) -> csr_array:
     positive diagonal. Besides its degree, a worker needs to know only the degrees of its neighbours.
     Source: Xiao, Boyd, Lall 2005, "A scheme for robust distributed sensor fusion based on average consensus".
     """
-    hearers, heard = edge_indices(graph)
-    degrees = np.bincount(hearers, minlength=len(graph))
-    return with_diagonal(len(graph), hearers, heard, 1 / (1 + np.maximum(degrees[hearers], degrees[heard])))
+    receivers, senders = edge_indices(graph)
+    degrees = np.bincount(receivers, minlength=len(graph))
+    return with_diagonal(len(graph), receivers, senders, 1 / (1 + np.maximum(degrees[receivers], degrees[senders])))
 
 
 def uniform(graph: nx.Graph) -> csr_array:
@@ -35,9 +35,9 @@ def uniform(graph: nx.Graph) -> csr_array:
 
     It is doubly stochastic if every worker sends to d workers and receives from d.
     """
-    hearers, heard = edge_indices(graph)
-    degrees = np.bincount(hearers, minlength=len(graph))
-    return with_diagonal(len(graph), hearers, heard, 1 / (1 + degrees[hearers]))
+    receivers, senders = edge_indices(graph)
+    degrees = np.bincount(receivers, minlength=len(graph))
+    return with_diagonal(len(graph), receivers, senders, 1 / (1 + degrees[receivers]))
 
 
 def lazy(graph: nx.Graph) -> csr_array:
@@ -78,14 +78,14 @@ def edge_indices(graph: nx.Graph) -> tuple[np.ndarray, np.ndarray]:
     return links.col, links.row
 
 
-def with_diagonal(workers: int, hearers: np.ndarray, heard: np.ndarray, weights: np.ndarray) -> csr_array:
+def with_diagonal(workers: int, receivers: np.ndarray, senders: np.ndarray, weights: np.ndarray) -> csr_array:
     """Return the matrix with these off-diagonal weights, and a diagonal that makes each row sum to 1."""
     from scipy.sparse import csr_array
 
     everyone = np.arange(workers)
-    kept = 1 - np.bincount(hearers, weights, minlength=workers)
-    rows, columns = np.concatenate([hearers, everyone]), np.concatenate([heard, everyone])
-    return csr_array((np.concatenate([weights, kept]), (rows, columns)), shape=(workers, workers))
+    diagonal = 1 - np.bincount(receivers, weights, minlength=workers)
+    rows, columns = np.concatenate([receivers, everyone]), np.concatenate([senders, everyone])
+    return csr_array((np.concatenate([weights, diagonal]), (rows, columns)), shape=(workers, workers))
 
 
 def row_stochastic(matrix: csr_array) -> bool:

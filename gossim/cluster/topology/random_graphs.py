@@ -28,23 +28,23 @@ class KRegular(GraphSettings):
     name: Literal["k_regular"] = "k_regular"
     degree: Count
 
-    def unfit_several(self, workers: int) -> str | None:
+    def multi_worker_incompatibility(self, workers: int) -> str | None:
         pairs = "degree 1 gives disconnected pairs of workers" if self.degree == 1 and workers > 2 else None
         return unfit_degree(workers, self.degree) or pairs
 
     def links_each(self, workers: int) -> float:
         return self.degree
 
-    def graph_of_several(self, workers: int, seed: int) -> nx.Graph:
+    def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
         return regular_graph(workers, self.degree, stream(seed, Purpose.TOPOLOGY))
 
 
-def unfit_degree(nodes: int, degree: int, called: str = "workers") -> str | None:
+def unfit_degree(nodes: int, degree: int, noun: str = "workers") -> str | None:
     """Return the reason why no regular graph with this many nodes and this `degree` exists, or None if one does."""
     if degree >= nodes:
-        return f"{nodes} {called} cannot have degree {degree}: each has only {nodes - 1} others"
+        return f"{nodes} {noun} cannot have degree {degree}: each has only {nodes - 1} others"
     if nodes * degree % 2:
-        return f"{nodes} {called} of degree {degree} are impossible: one of the two numbers must be even"
+        return f"{nodes} {noun} of degree {degree} are impossible: one of the two numbers must be even"
     return None
 
 
@@ -75,7 +75,7 @@ class ErdosRenyi(GraphSettings):
     def links_each(self, workers: int) -> float:
         return self.edge_probability * (workers - 1)
 
-    def graph_of_several(self, workers: int, seed: int) -> nx.Graph:
+    def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
         import networkx as nx
 
         return nx.fast_gnp_random_graph(workers, self.edge_probability, seed=stream(seed, Purpose.TOPOLOGY))
@@ -96,7 +96,7 @@ class SmallWorld(GraphSettings):
     neighbours: Annotated[int, Bounds("an even number >= 2 (half on each side)", ge=2, multiple_of=2), AS_WHOLE]
     rewiring_probability: Probability
 
-    def unfit_several(self, workers: int) -> str | None:
+    def multi_worker_incompatibility(self, workers: int) -> str | None:
         if self.neighbours >= workers:
             return f"{workers} workers cannot have {self.neighbours} neighbours: each has only {workers - 1} others"
         return None
@@ -104,7 +104,7 @@ class SmallWorld(GraphSettings):
     def links_each(self, workers: int) -> float:
         return self.neighbours
 
-    def graph_of_several(self, workers: int, seed: int) -> nx.Graph:
+    def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
         import networkx as nx
 
         parameters = workers, self.neighbours, self.rewiring_probability

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from ...rng import Purpose, key
 from ...schema.fields import Count
-from .base import ROUNDS_KEPT, Topology, TopologySettings
+from .base import CACHED_ROUNDS, Topology, TopologySettings
 from .mixing import MIXING
 from .random_graphs import regular_graph, unfit_degree
 
@@ -36,7 +36,7 @@ class RedrawnRegular(TopologySettings):
     def is_static(self) -> bool:
         return False
 
-    def unfit_several(self, workers: int) -> str | None:
+    def multi_worker_incompatibility(self, workers: int) -> str | None:
         return unfit_degree(workers, self.degree)
 
     def links_each(self, workers: int) -> float:
@@ -72,7 +72,7 @@ class Redrawn(Topology):
         return 1 - math.sqrt((1 - degree / others) / (degree + 1)) if others else 1.0
 
 
-@lru_cache(maxsize=ROUNDS_KEPT)
+@lru_cache(maxsize=CACHED_ROUNDS)
 def regular_neighbours(nodes: int, degree: int, seed: int, round: int) -> tuple[tuple[int, ...], ...]:
     """Return the neighbours of each node in a round, in ascending order. A single node has none."""
     if nodes == 1:

@@ -19,16 +19,16 @@ class Complete(GraphSettings):
     regular: ClassVar[bool] = True
     name: Literal["complete"] = "complete"
 
-    def graph_of_several(self, workers: int, seed: int) -> nx.Graph:
+    def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
         import networkx as nx
 
         return nx.complete_graph(workers)
 
     def build(self, workers: int, seed: int) -> Topology:
-        return Everyone(self, workers, seed)
+        return ImplicitComplete(self, workers, seed)
 
 
-class Everyone(Static):
+class ImplicitComplete(Static):
     """The complete graph without an explicit edge list, which would not fit in memory for 100,000 workers."""
 
     def __init__(self, settings: GraphSettings, workers: int, seed: int):
@@ -53,7 +53,7 @@ class Ring(GraphSettings):
     def links_each(self, workers: int) -> float:
         return min(2, workers - 1)
 
-    def graph_of_several(self, workers: int, seed: int) -> nx.Graph:
+    def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
         import networkx as nx
 
         return nx.cycle_graph(workers)
@@ -70,7 +70,7 @@ class Grid(GraphSettings):
     name: Literal["grid"] = "grid"
     rows: Count | None = None
 
-    def unfit_several(self, workers: int) -> str | None:
+    def multi_worker_incompatibility(self, workers: int) -> str | None:
         if self.rows is not None and workers % self.rows:
             return f"{workers} workers cannot form {self.rows} equal rows"
         return None
@@ -84,7 +84,7 @@ class Grid(GraphSettings):
         rows = workers**0.5 if self.rows is None else self.rows
         return 4 - 2 / rows - 2 * rows / workers
 
-    def graph_of_several(self, workers: int, seed: int) -> nx.Graph:
+    def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
         import networkx as nx
 
         rows, columns = self.shape(workers)
@@ -115,7 +115,7 @@ class Star(GraphSettings):
     def links_each(self, workers: int) -> float:
         return 2 * (workers - 1) / workers
 
-    def graph_of_several(self, workers: int, seed: int) -> nx.Graph:
+    def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
         import networkx as nx
 
         return nx.star_graph(workers - 1)
@@ -127,13 +127,13 @@ class Hypercube(GraphSettings):
     regular: ClassVar[bool] = True
     name: Literal["hypercube"] = "hypercube"
 
-    def unfit_several(self, workers: int) -> str | None:
+    def multi_worker_incompatibility(self, workers: int) -> str | None:
         return f"needs a power of two as the number of workers, not {workers}" if workers & (workers - 1) else None
 
     def links_each(self, workers: int) -> float:
         return workers.bit_length() - 1
 
-    def graph_of_several(self, workers: int, seed: int) -> nx.Graph:
+    def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
         import networkx as nx
 
         return nx.convert_node_labels_to_integers(nx.hypercube_graph(workers.bit_length() - 1), ordering="sorted")

@@ -39,17 +39,19 @@ def second_modulus(matrix: csr_array) -> float:
     """
     from scipy.sparse.linalg import ArpackNoConvergence, eigs, eigsh
 
-    workers, even = matrix.shape[0], symmetric(matrix)
+    workers, is_symmetric = matrix.shape[0], symmetric(matrix)
     if workers == 1:
         return 0.0
     if workers <= DENSE:
         dense = matrix.toarray()
-        eigenvalues = np.linalg.eigvalsh(dense) if even else np.linalg.eigvals(dense)
+        eigenvalues = np.linalg.eigvalsh(dense) if is_symmetric else np.linalg.eigvals(dense)
     else:
         # By default, ARPACK starts from a random vector of a global generator.
         start = np.cos(np.arange(workers) ** 2)
         try:
-            eigenvalues = (eigsh if even else eigs)(matrix, k=2, which="LM", v0=start, return_eigenvectors=False)
+            eigenvalues = (eigsh if is_symmetric else eigs)(
+                matrix, k=2, which="LM", v0=start, return_eigenvectors=False
+            )
         except ArpackNoConvergence:
             raise RunError(
                 f"the second eigenvalue of the mixing matrix of {workers} workers is too close to the first to compute"
@@ -85,15 +87,17 @@ def acceleration(topology: HasNeighbours, exchanges: float) -> tuple[float, floa
         topology: An undirected graph, the same in every round.
         exchanges: e, the number of exchanges that each worker initiates per unit of time.
     """
-    heard = [topology.neighbours(worker) for worker in range(topology.workers)]
-    laplacian = np.zeros((len(heard), len(heard)))
-    for i, others in enumerate(heard):
+    adjacency = [topology.neighbours(worker) for worker in range(topology.workers)]
+    laplacian = np.zeros((len(adjacency), len(adjacency)))
+    for i, others in enumerate(adjacency):
         for j in others:
-            rate = exchanges * (1 / len(others) + 1 / len(heard[j]))
+            rate = exchanges * (1 / len(others) + 1 / len(adjacency[j]))
             laplacian[i, j] -= rate
             laplacian[i, i] += rate
     inverse = np.linalg.pinv(laplacian, hermitian=True)
-    resistances = [inverse[i, i] + inverse[j, j] - 2 * inverse[i, j] for i, others in enumerate(heard) for j in others]
+    resistances = [
+        inverse[i, i] + inverse[j, j] - 2 * inverse[i, j] for i, others in enumerate(adjacency) for j in others
+    ]
     chi_1, chi_2 = 1 / float(np.linalg.eigvalsh(laplacian)[1]), max(resistances) / 2
     return 1 / (2 * math.sqrt(chi_1 * chi_2)), math.sqrt(chi_1 / chi_2) / 2
 

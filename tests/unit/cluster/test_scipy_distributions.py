@@ -18,7 +18,7 @@ from gossim.cluster.scipy_distributions import (
     SIMPLE_QUANTILES,
     SIMPLE_SHAPES,
     continuous_distributions,
-    surely_valid,
+    known_valid,
 )
 
 
@@ -46,10 +46,10 @@ def test_what_is_surely_valid_is_so_for_scipy(name: str, data: st.DataObject) ->
     }
     described = {"distribution": name, **parameters}
     told = refusal_of(described)
-    with patch.object(delays, "surely_valid", return_value=False):
+    with patch.object(delays, "known_valid", return_value=False):
         by_scipy = refusal_of(described)
     assert str(told) == str(by_scipy)
-    assert not (surely_valid(name, parameters) and by_scipy)
+    assert not (known_valid(name, parameters) and by_scipy)
 
 
 @pytest.mark.parametrize("name", SIMPLE_SHAPES)
