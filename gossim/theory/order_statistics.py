@@ -38,7 +38,7 @@ def expected_maximum_pareto(shape: float, scale_s: float, workers: int) -> float
     )
 
 
-def maximum_moments(distribution: Any, workers: int) -> tuple[float, float]:
+def maximum_moments(law: Any, workers: int) -> tuple[float, float]:
     """Return the mean and the standard deviation of the largest of M independent draws.
 
     E[max] = ∫ (1 − F(t)^M) dt and E[max²] = ∫ 2t (1 − F(t)^M) dt.
@@ -49,10 +49,10 @@ def maximum_moments(distribution: Any, workers: int) -> tuple[float, float]:
 
     Source: David and Nagaraja 2003, Order Statistics.
     """
-    return slowest_moments(distribution, [1.0] * workers)
+    return slowest_moments(law, [1.0] * workers)
 
 
-def slowest_moments(distribution: Any, factors: Sequence[float]) -> tuple[float, float]:
+def slowest_moments(law: Any, factors: Sequence[float]) -> tuple[float, float]:
     """Return the mean and the standard deviation of max_m f_m T_m, with independent draws T_m from one distribution.
 
     P(max ≤ t) = Π_m F(t/f_m), so E[max] = ∫ (1 − Π_m F(t/f_m)) dt, and E[max²] is the same integral with an additional
@@ -67,12 +67,12 @@ def slowest_moments(distribution: Any, factors: Sequence[float]) -> tuple[float,
     """
     # Beyond this quantile the integrand is below 1e-12.
     known, counts = np.unique(np.asarray(factors, dtype=float), return_counts=True)
-    end = float(known.max() * distribution.isf(1e-13 / counts.sum()))
-    quantiles = [float(distribution.ppf(q)) for q in (0.5, 0.99, 1 - 1e-6)]
+    end = float(known.max() * law.isf(1e-13 / counts.sum()))
+    quantiles = [float(law.ppf(q)) for q in (0.5, 0.99, 1 - 1e-6)]
     points = sorted({factor * t for factor in known for t in quantiles if factor * t < end})
 
     def survival(t: float) -> float:
-        return -math.expm1(float(np.sum(counts * distribution.logcdf(t / known)))) if t > 0 else 1.0
+        return -math.expm1(float(np.sum(counts * law.logcdf(t / known)))) if t > 0 else 1.0
 
     mean, _ = quad(survival, 0, end, points=points, limit=500 + len(points))
     square, _ = quad(lambda t: 2 * t * survival(t), 0, end, points=points, limit=500 + len(points))

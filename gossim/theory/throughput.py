@@ -18,7 +18,7 @@ def ring_allreduce_s(workers: int, size_bytes: float, latency_s: float, bandwidt
     return 2 * (workers - 1) * (latency_s + size_bytes / workers / bandwidth_bytes_per_s)
 
 
-def synchronous_steps_per_s(distribution: Any, factors: Sequence[float], collective_s: float) -> float:
+def synchronous_steps_per_s(law: Any, factors: Sequence[float], collective_s: float) -> float:
     """Return the throughput of synchronous SGD: M/(E[max of M compute times] + `collective_s`).
 
     This is exact in the long run, because rounds are independent and identically distributed.
@@ -30,7 +30,7 @@ def synchronous_steps_per_s(distribution: Any, factors: Sequence[float], collect
 
     Source: the renewal theorem; `slowest_moments`.
     """
-    slowest_s, _ = slowest_moments(distribution, factors)
+    slowest_s, _ = slowest_moments(law, factors)
     return len(factors) / (slowest_s + collective_s)
 
 

@@ -221,3 +221,11 @@ def test_the_slowest_of_unlike_exponentials_has_its_closed_form() -> None:
         assert mean == pytest.approx(1 / a + 1 / b - 1 / (a + b), rel=1e-8)
         square = 2 / a**2 + 2 / b**2 - 2 / (a + b) ** 2
         assert deviation == pytest.approx(math.sqrt(square - mean**2), rel=1e-6)
+
+
+def test_the_released_keyword_law_is_accepted() -> None:
+    """The keyword arguments of `gossim.theory` are public, so `law` keeps its name."""
+    exponential = scipy.stats.expon()
+    assert theory.maximum_moments(law=exponential, workers=2)[0] == pytest.approx(1.5)
+    assert theory.slowest_moments(law=exponential, factors=[1.0, 1.0])[0] == pytest.approx(1.5)
+    assert theory.synchronous_steps_per_s(law=exponential, factors=[1.0, 1.0], collective_s=0.5) == pytest.approx(1)
