@@ -17,7 +17,7 @@ from support.consensus import EXPONENTIAL, Apart, apart, mean_and_error, noise_a
 
 @pytest.mark.parametrize("kind", [theory.push_event, theory.pairwise_event])
 @pytest.mark.parametrize("workers", [2, 3, 5])
-def test_six_sums_have_the_radius_of_the_whole_map(kind: Any, workers: int) -> None:
+def test_the_symmetric_map_has_the_spectral_radius_of_the_full_map(kind: Any, workers: int) -> None:
     whole = theory.decaying_part(theory.second_moment_map(kind, workers, 0.6))
     radius = np.abs(np.linalg.eigvals(whole)).max()
     assert theory.spectral_radius(kind, workers, 0.6) == pytest.approx(radius, rel=1e-9)
@@ -66,7 +66,7 @@ def test_differences_decay_under_averaging(workers: int, probability: float, ste
     assert error < mean / 10
 
 
-def test_the_radius_is_that_of_the_decay() -> None:
+def test_the_spectral_radius_is_the_decay_rate() -> None:
     decay = theory.push_decay(6, 0.4, 400)
     assert decay[-1] / decay[-2] == pytest.approx(theory.spectral_radius(theory.push_event, 6, 0.4), rel=1e-9)
 
@@ -151,7 +151,7 @@ def pushed_one_by_one(workers: int, probability: float, steps: np.ndarray, seed:
     ("workers", "probability", "memory"),
     [(2, 1.0, 2), (5, 0.4, 20), pytest.param(8, 0.02, 600, marks=pytest.mark.slow)],
 )
-def test_paths_are_those_of_steps_one_by_one(workers: int, probability: float, memory: int) -> None:
+def test_lazy_paths_match_step_by_step_simulation(workers: int, probability: float, memory: int) -> None:
     steps = memory * np.array([1, 2, 4])
     plain = [pushed_one_by_one(workers, probability, steps, seed) for seed in range(max(30, 9000 // memory // 10))]
     paths = theory.push_consensus_paths(workers, probability, steps, 4000, np.random.default_rng(0))

@@ -223,7 +223,7 @@ def test_algorithms_that_differ_have_different_results() -> None:
             same_points(local, observed(algorithm=other, **COMPLETE)[0], least=5)
 
 
-def test_alone_diloco_with_an_outer_step_of_one_is_sgd() -> None:
+def test_single_worker_diloco_with_an_outer_step_of_one_is_sgd() -> None:
     outer = {"name": "diloco", "period": 3, "outer": {"learning_rate": 1.0}}
     runs = [observed(algorithm=each, workers=1) for each in (outer, {"name": "sgd"})]
     same_points(runs[0][0], runs[1][0], least=40)
@@ -298,7 +298,7 @@ def test_two_workers_of_adpsgd_take_the_steps_computed_by_hand() -> None:
 
 
 @pytest.mark.slow
-def test_different_data_mislead_dpsgd_and_not_gradient_tracking() -> None:
+def test_non_iid_data_biases_dpsgd_but_not_gradient_tracking() -> None:
     """The optimum of all is the mean of the workers' optima; without noise only gradient tracking goes there."""
     distance = {}
     for name in ("dpsgd", "gradient_tracking"):

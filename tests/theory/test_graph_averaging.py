@@ -103,7 +103,7 @@ def test_closed_forms_of_rings_and_of_averaging_with_all() -> None:
     assert theory.mixing_consensus(together, 2.0, step_first=True) == 0
 
 
-def test_a_matrix_that_is_not_symmetric_is_refused() -> None:
+def test_a_matrix_that_is_not_symmetric_is_rejected() -> None:
     arm = noise_arm({"name": "sgp"}, 8, topology={"name": "static_exponential"})
     with pytest.raises(ValueError, match="not symmetric"):
         eigenvalues(arm)

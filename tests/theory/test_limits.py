@@ -17,7 +17,7 @@ from support.scenarios import only_arm
 PLAIN = {"name": "sgd"}
 
 
-def test_alone_every_algorithm_is_sgd(algorithm: dict[str, Any]) -> None:
+def test_every_algorithm_is_sgd_with_one_worker(algorithm: dict[str, Any]) -> None:
     plain = PLAIN_ALONE.get(algorithm["name"], {})  # some have steps of their own besides
     arms = [only_arm(algorithm=each, workers=1) for each in ({**algorithm, **plain}, PLAIN)]
     (_, stats, rows), (_, plain_stats, plain_rows) = (trajectory(arm) for arm in arms)
@@ -31,7 +31,7 @@ def test_alone_every_algorithm_is_sgd(algorithm: dict[str, Any]) -> None:
 @pytest.mark.parametrize(
     "silent", [{"name": "gosgd_push", "push_probability": 0.0}, {"name": "gosgd_pull", "pull_probability": 0.0}]
 )
-def test_gossip_that_never_speaks_is_sgd(silent: dict[str, Any]) -> None:
+def test_gossip_without_communication_is_sgd(silent: dict[str, Any]) -> None:
     (_, stats, rows), (_, _, plain_rows) = (trajectory(only_arm(algorithm=each)) for each in (silent, PLAIN))
     assert stats[-1].messages_sent == 0
     assert all(map(torch.equal, rows, plain_rows))
@@ -46,9 +46,7 @@ def test_gossip_that_never_speaks_is_sgd(silent: dict[str, Any]) -> None:
     ],
 )
 @pytest.mark.parametrize("model", ["logistic", "mlp"])
-def test_synchronous_workers_are_one_worker_with_a_batch_as_large_as_theirs(
-    model: str, optimizer: dict[str, Any]
-) -> None:
+def test_synchronous_workers_equal_one_worker_with_the_combined_batch(model: str, optimizer: dict[str, Any]) -> None:
     """M workers with batch size N equal one worker with batch size M·N on the same samples."""
     workers, rounds, batch_size = 3, 12, 5
     common = {"optimizer": optimizer, "probe": {"every_s": 0.4}}

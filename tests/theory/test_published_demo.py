@@ -68,6 +68,6 @@ def test_demo_brings_a_worker_back_to_the_common_parameters():
 @pytest.mark.parametrize(
     ("more", "rule"), [({"compression": "sign"}, "demo has its own"), ({"collective": "tree"}, "must be ring")]
 )
-def test_demo_refuses_other_ways_to_send(more, rule):
+def test_demo_rejects_other_communication_settings(more, rule):
     with pytest.raises(ScenarioError, match=rule):
         only_arm(algorithm={"name": "demo", **more})

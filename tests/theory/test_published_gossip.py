@@ -105,7 +105,7 @@ def test_gossipgrad_averages_exactly_where_workers_are_a_power_of_two() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["d2", "exact_diffusion", "extra"])
-def test_different_data_do_not_mislead(name: str) -> None:
+def test_non_iid_data_does_not_bias_the_solution(name: str) -> None:
     """The optimum of all is the mean of the workers' optima."""
     problem, _, _ = observed(algorithm={"name": name}, **BIASED)
     reached = problem.points(problem.whole_steps - 1)
@@ -136,7 +136,7 @@ def test_without_momentum_they_are_dpsgd() -> None:
         np.testing.assert_allclose(other.points(8), plain.points(8), rtol=1e-10)
 
 
-def test_d2_is_refused_where_its_matrix_leads_nowhere() -> None:
+def test_d2_rejects_mixing_matrices_without_convergence() -> None:
     """Metropolis–Hastings on an even ring has λ_min = −1/3."""
     rule = "needs λ_min.W. > −1/3, and on this topology it is -0.333; use mixing: lazy, or exact_diffusion"
     with pytest.raises(ScenarioError, match=rule):
@@ -146,11 +146,11 @@ def test_d2_is_refused_where_its_matrix_leads_nowhere() -> None:
         only_arm(algorithm={"name": "extra"}, topology={"name": "base_k", "degree": 1})
 
 
-def test_d2_looks_at_the_graph_that_is_drawn() -> None:
+def test_d2_checks_the_sampled_graph() -> None:
     """It stops before its first gradient where the graph of its seed does not fit; other seeds do not matter."""
     sparse = {"name": "erdos_renyi", "edge_probability": 0.2, "mixing": "lazy"}
     apart = only_arm(algorithm={"name": "d2"}, workers=8, topology=sparse)
-    with pytest.raises(RunError, match="falls into"):
+    with pytest.raises(RunError, match="disconnected components"):
         apart.topology.build(8, seed=0)
     arm = only_arm(algorithm={"name": "d2"}, workers=6, topology={"name": "k_regular", "degree": 3})
     for seed in range(40):
@@ -187,7 +187,7 @@ def test_base_k_is_as_short_as_published(workers: int, degree: int) -> None:
     assert len(topology.period) == LENGTHS[workers, degree]
 
 
-def test_base_k_brings_its_own_weights() -> None:
+def test_base_k_defines_its_weights() -> None:
     with pytest.raises(ScenarioError, match="mixing"):
         only_arm(topology={"name": "base_k", "degree": 1, "mixing": "lazy"})
     with pytest.raises(ScenarioError, match="degree = 4: must be below the number of workers, 4"):

@@ -21,7 +21,7 @@ def redrawn(nodes, degree):
 
 
 @pytest.mark.parametrize("period", [1, 3])
-def test_swift_averages_with_what_it_last_heard(period):
+def test_swift_averages_with_the_last_received_parameters(period):
     run = Run({"name": "swift", "local_steps": period}, network=IMMEDIATE)
     x, public, count = run.start.copy(), run.start.copy(), [0] * M
     for m in itertools.islice(ends(7), K * M):
@@ -78,7 +78,7 @@ def test_redrawn_graphs_shrink_disagreement_as_their_gap_says():
     assert np.mean(left) == pytest.approx((1 - graphs.spectral_gap()) ** 2, abs=5 * np.std(left) / 20)
 
 
-def test_shatter_averages_each_number_over_its_copies():
+def test_shatter_averages_each_coordinate_over_its_copies():
     run, graphs = Run({"name": "shatter", "degree": 3}), redrawn(2 * M, 3)
     x = run.start
     for k in range(K):
@@ -98,6 +98,6 @@ def test_shatter_averages_each_number_over_its_copies():
         ({"name": "shatter", "degree": 10}, "10 virtual nodes cannot have degree 10"),
     ],
 )
-def test_a_redrawn_graph_that_does_not_exist_is_refused(algorithm, rule):
+def test_a_redrawn_graph_that_does_not_exist_is_rejected(algorithm, rule):
     with pytest.raises(ScenarioError, match=rule):
         only_arm(algorithm=algorithm, workers=5)

@@ -54,7 +54,7 @@ def test_hop_follows_its_published_waiting_times(backup: int, gap: int) -> None:
 
 
 @pytest.mark.parametrize("compression", ["none", {"name": "quantize", "bits": 4}])
-def test_sparta_averages_the_same_random_numbers_of_all(compression: Any) -> None:
+def test_sparta_workers_average_the_same_coordinates(compression: Any) -> None:
     """Two of five numbers in each step, drawn for all workers alike; the others stay, and so does the mean."""
     run, averaged = Run({"name": "sparta", "fraction": 0.4, "compression": compression}), np.zeros(DIM)
     x = run.start

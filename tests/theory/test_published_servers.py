@@ -79,7 +79,7 @@ def test_rennala_follows_its_published_pseudo_code(stop: bool, compresses: bool)
     assert (dropped > 10) == (not stop)
 
 
-def test_alone_rennala_steps_along_means_of_its_gradients() -> None:
+def test_single_worker_rennala_steps_along_mean_gradients() -> None:
     problem, world, _ = observed(algorithm={"name": "rennala", "batch_gradients": 3}, workers=1)
     x = problem.initial().numpy()
     for k in range(0, 36, 3):
@@ -266,14 +266,14 @@ def test_the_fastest_worker_that_is_up_takes_all_local_steps() -> None:
     assert others == [1 + 4 + 22] * 2  # at 1.2 s; 1.8, 2.4, 3.0, 3.6 s; and then every 1.2 s until 30 s
 
 
-def test_a_late_answer_says_how_many_steps_to_take() -> None:
+def test_a_late_reply_sets_the_number_of_local_steps() -> None:
     """All answers come after the timeout, with the x and the number of steps that the next local steps begin with."""
     late = {"latency_s": 0.02, "bandwidth_bytes_per_s": None}
     _, slow = changes_sent(0.1, 60.0, [1, 6], network=late, algorithm={"timeout_s": 0.01})
     assert slow > 80  # one of 6 steps, then one of every step of 0.6 s
 
 
-def test_changes_within_the_grace_period_lead_to_one_x() -> None:
+def test_updates_within_the_grace_period_give_the_same_parameters() -> None:
     """Gradients of 0.1 and 0.14 s, answered 0.05 s after the first: all go on from the same x, every 0.15 s, with the
     sum of their changes."""
     slower = [{"workers": [1, 3], "factor": 1.4}]
@@ -294,7 +294,7 @@ def test_a_change_at_the_end_of_the_grace_period_is_in_time() -> None:
 
 
 def test_k_batch_async_takes_the_published_time() -> None:
-    """E[T] = K E[X]/P for every law of X (arXiv:1803.01113), here a log-normal one: nobody is ever stopped."""
+    """E[T] = K E[X]/P for every distribution of X (arXiv:1803.01113), here a log-normal one: no worker is stopped."""
     workers, batch, end_s = 5, 3, 60.0
     distribution = {"distribution": "lognorm", "s": 1.0, "scale": 0.1}
     algorithm = {"name": "fedbuff", "local_steps": 1, "buffer": batch, "staleness_weight": "none"}

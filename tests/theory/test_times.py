@@ -1,4 +1,4 @@
-"""The clock agrees with closed forms within five computed standard errors."""
+"""Simulated times agree with closed forms within five computed standard errors."""
 
 from __future__ import annotations
 
@@ -146,7 +146,7 @@ def test_compute_times_follow_their_distribution(name: str, parameters: dict[str
         assert drawn.mean() == pytest.approx(distribution.mean(), abs=5 * distribution.std() / math.sqrt(len(drawn)))
 
 
-def test_latency_is_the_links_own() -> None:
+def test_latency_is_sampled_per_link() -> None:
     network = {"latency_s": {"distribution": "expon", "scale": 0.05}, "bandwidth_bytes_per_s": 1e6, "sharing": "none"}
     first, second = (world_of(only_arm(workers=30, network=network), seed=3).network for _ in range(2))
     links = [(i, j) for i in range(30) for j in range(30) if i != j]
@@ -213,7 +213,7 @@ def test_synchronous_rounds_of_unequal_workers_have_the_predicted_rate(seed: int
     assert error < expected / 50
 
 
-def test_the_slowest_of_unlike_exponentials_has_its_closed_form() -> None:
+def test_maximum_of_unequal_exponentials_matches_its_closed_form() -> None:
     """E[max] of two is 1/a + 1/b − 1/(a + b), however far apart; of the square, 2/a² + 2/b² − 2/(a + b)²."""
     for factor in (1.0, 3.0, 1e4):
         a, b = 1.0, 1 / factor

@@ -37,7 +37,7 @@ def seconds_of(model, data=DIGITS):
     return only_arm(problem={"model": model, "data": data, "batch_size": 7}, compute=compute).work_s(0)
 
 
-def test_operations_are_counted_or_refused():
+def test_operations_are_counted_or_rejected():
     assert seconds_of({"name": "mlp", "hidden": [5]}) == 7 * (4 * 64 * 5 + 6 * 5 * 10)  # inputs need no gradient
     gpt = seconds_of({"name": "gpt", "layers": 1, "width": 8, "heads": 2}, {"name": "python_source", "context": 4})
     assert gpt == 7 * 4 * 6 * (12 * 8**2 + 2 * 4 * 8 + 8 * 256)
@@ -104,7 +104,7 @@ def crash(at_s, worker=1):
     return {"name": "crash", "workers": [worker], "at_s": at_s, "back_after_s": 2, "parameters": "reset"}
 
 
-def test_a_restart_by_hand():
+def test_restart_times_match_hand_calculation():
     """Saved at 3.5 and 7; down from 8.5, again while loading, until 14; six of ten rounds are left of before."""
     restart = {"checkpoint_every_s": 3, "load_s": 1, "save_s": 0.5}
     last = clock(algorithm=ALLREDUCE, restart=restart, faults=[crash(8.5), crash(11, 2)]).probes.iloc[-1]
@@ -113,7 +113,7 @@ def test_a_restart_by_hand():
 
 @pytest.mark.parametrize("optimizer", [{}, {"name": "adam", "schedule": {"name": "cosine", "over_steps": 40}}])
 @pytest.mark.parametrize("name", ["allreduce", "local_sgd", "diloco"])
-def test_a_job_that_restarts_learns_the_same(name, optimizer):
+def test_restarts_do_not_change_the_training_result(name, optimizer):
     same = {
         "algorithm": ALGORITHMS[name],
         "optimizer": {"learning_rate": 0.05, **optimizer},
@@ -125,7 +125,7 @@ def test_a_job_that_restarts_learns_the_same(name, optimizer):
     assert rows[-1].equal(trajectory(only_arm(**same))[2][-1])
 
 
-def test_repeated_gradients_have_a_weight_once(tmp_path):
+def test_repeated_gradients_are_weighted_only_once(tmp_path):
     restart, until = {"checkpoint_every_s": 9, "load_s": 1}, {"gradient_steps": 40}
     results = gossim.run(scenario(algorithm=ALLREDUCE, restart=restart, faults=[crash(1)], until=until), tmp_path)
     weights = results.weights("arm")
@@ -155,13 +155,13 @@ def test_goodput_is_that_of_the_closed_form():
         ({"compute": {"time_s": {"per_sample_s": 1}}}, "samples_per_gradient"),
     ],
 )
-def test_refusals(sections, words):
+def test_invalid_settings_are_rejected(sections, words):
     with pytest.raises(ScenarioError, match=words):
         scenario(**sections)
 
 
 @pytest.mark.parametrize(("name", "lost_s"), [("gosgd_push", 10), ("allreduce", 10 + 3 * 9.5)])
-def test_waiting_for_a_failed_worker_is_no_goodput(name, lost_s):
+def test_waiting_for_a_failed_worker_does_not_count_as_goodput(name, lost_s):
     faults = [
         {"name": "crash", "workers": [0], "at_s": 4.5, "back_after_s": 10, "parameters": "kept"},
         {"name": "failures", "mean_time_to_failure_s": 1e12, "repair_s": 1},

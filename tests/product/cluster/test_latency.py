@@ -39,7 +39,7 @@ def test_a_matrix_gives_each_directed_link_its_latency(tmp_path: Path) -> None:
         ("", "is empty"),
     ],
 )
-def test_unusable_matrices_are_refused(tmp_path: Path, content: str, message: str) -> None:
+def test_unusable_matrices_are_rejected(tmp_path: Path, content: str, message: str) -> None:
     path = tmp_path / "latency.csv"
     path.write_text(content)
     with pytest.raises(ScenarioError, match="network.latency_s = ") as caught:

@@ -16,15 +16,17 @@ from gossim.cluster.buckets import Overlap
 from support.scenarios import scenario
 
 
-def test_buckets_are_cut_as_they_say() -> None:
+def test_buckets_have_the_requested_count_or_size() -> None:
     assert Overlap(3, 0.6).parts(10) == [(3, pytest.approx(0.58)), (3, pytest.approx(0.76)), (4, pytest.approx(1.0))]
     assert Overlap(4.0, 1.0).parts(10) == [(4, pytest.approx(0.4)), (4, pytest.approx(0.8)), (2, pytest.approx(1.0))]
     assert [part.size_bytes for part in Overlap(25e6, 0.67).parts(102_000_000)] == [25_000_000] * 4 + [2_000_000]
-    with pytest.raises(InputError, match="algorithm.buckets = 11: 11 buckets of 10 bytes are more than 10"):
+    with pytest.raises(
+        InputError, match="algorithm.buckets = 11: would split 10 bytes into 11 buckets; the limit is 10"
+    ):
         Overlap(11, 0.5).parts(10)
 
 
-def test_ddp_cuts_as_torch_does():
+def test_ddp_buckets_match_torch():
     """torch reports the buckets that it has built after the first backward pass."""
     model = torch.nn.Sequential(*(torch.nn.Linear(*pair) for pair in itertools.pairwise([8, 300, 3000, 2300, 200, 10])))
     dist.init_process_group("fake", rank=0, world_size=1, store=FakeStore())
@@ -41,7 +43,7 @@ def test_ddp_cuts_as_torch_does():
     assert len(theirs) == 3
 
 
-def test_a_run_cuts_the_tensors_of_its_model_or_says_what_it_assumes():
+def test_ddp_buckets_use_the_model_tensors_or_warn():
     """The last bucket is averaged after the gradient, so it is not a message in the timeline."""
 
     def buckets(problem, **more):

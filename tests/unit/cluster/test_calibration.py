@@ -40,12 +40,12 @@ def written(folder: Path, rows: list[tuple[str, int, int, float]]) -> Path:
     return folder / "times.csv"
 
 
-def test_exact_times_give_back_what_they_are_made_of(tmp_path: Path) -> None:
+def test_the_fit_recovers_the_parameters_of_exact_times(tmp_path: Path) -> None:
     own = fit(read_times(str(written(tmp_path, times()))).content)
     assert own == pytest.approx((A_S, O_S, B_S, I_S, G_S), rel=1e-5)
 
 
-def test_rounding_errors_are_not_taken_for_seconds(tmp_path: Path) -> None:
+def test_rounding_errors_are_fitted_as_zero(tmp_path: Path) -> None:
     own = fit(read_times(str(written(tmp_path, times(idle_s=0.0, sum_s=0.0)))).content)
     assert own == pytest.approx((A_S, O_S, B_S, 0.0, 0.0), rel=1e-5)
     assert (own.after_idle_s, own.reduction_s_per_byte) == (0.0, 0.0)
@@ -63,7 +63,7 @@ def squares(numbers, measured):
     return float(np.sum((told / np.array(list(measured.values())) - 1) ** 2))
 
 
-def test_no_other_numbers_fit_better(tmp_path: Path) -> None:
+def test_the_fit_is_optimal(tmp_path: Path) -> None:
     """The times are noisy and without slow start, so some of the fitted numbers are 0."""
     zeros = 0
     for seed in range(8):
@@ -77,14 +77,14 @@ def test_no_other_numbers_fit_better(tmp_path: Path) -> None:
     assert zeros > 2
 
 
-def test_a_tree_is_not_taken_for_a_ring(tmp_path: Path) -> None:
+def test_tree_times_are_not_mistaken_for_ring_times(tmp_path: Path) -> None:
     rows = [("allreduce", 8, n, 3 * (2 * A_S + 2 * n * B_S)) for n in SIZES]
     own = fit(read_times(str(written(tmp_path, rows))).content, Tree())
     assert own[:3] == (pytest.approx(A_S, rel=1e-6), None, pytest.approx(B_S, rel=1e-6))
     assert own.reduction_s_per_byte is None
 
 
-def test_the_command_states_residuals_and_a_section_that_a_scenario_takes(tmp_path: Path) -> None:
+def test_calibrate_prints_residuals_and_a_valid_network_section(tmp_path: Path) -> None:
     rows = times()
     rows[2] = (*rows[2][:3], rows[2][3] * 1.5)
     done = gossim_command("calibrate", written(tmp_path, rows), "--bandwidth", "6.25e6")
@@ -131,10 +131,10 @@ def test_without_requests_the_overhead_is_part_of_the_latency(tmp_path: Path) ->
         (HEADER + "allreduce,4,1.5,1\n", "line 2: size_bytes = '1.5': must be a whole number > 0"),
         (HEADER + "allreduce,4,1000,0\n", "line 2: seconds = '0': must be a number > 0"),
         (HEADER + "allreduce,4,1000,1\nallreduce,4,9000,1\n", "the times do not grow with the size"),
-        (HEADER + "allreduce,4,1000,1\n", "has 1 sizes of point_to_point and allreduce, and a fit needs two"),
+        (HEADER + "allreduce,4,1000,1\n", "needs at least two sizes of point_to_point or allreduce, but found 1"),
     ],
 )
-def test_unusable_files_are_refused(tmp_path: Path, content: str | None, message: str) -> None:
+def test_unusable_files_are_rejected(tmp_path: Path, content: str | None, message: str) -> None:
     file = tmp_path / "times.csv"
     if content is not None:
         file.write_text(content)
@@ -142,11 +142,11 @@ def test_unusable_files_are_refused(tmp_path: Path, content: str | None, message
     assert (done.returncode, message in done.stderr) == (2, True), done.stderr
 
 
-def test_unusable_options_are_refused(tmp_path: Path) -> None:
+def test_unusable_options_are_rejected(tmp_path: Path) -> None:
     file = written(tmp_path, times())
     for options, message in [
         (["--bandwidth", "0"], "--bandwidth 0.0: must be > 0"),
-        (["--bandwidth", "1e6"], "were measured, more than the 1e+06 of the link"),
+        (["--bandwidth", "1e6"], "exceeds the link's nominal 1e+06 bytes/s"),
         (["--collective", "rings"], "unknown collective; did you mean 'ring'"),
         (["--collective", "hierarchical"], "unknown collective"),
     ]:
@@ -179,7 +179,7 @@ def test_what_torchrun_measures_can_be_calibrated(tmp_path: Path) -> None:
 @pytest.mark.sample("gloo-5e-06-12500000000.0", "nccl-5e-06-12500000000.0", "gloo-0.005-6000000.0")
 @pytest.mark.parametrize(("latency_s", "bytes_per_s"), [(5e-6, 12.5e9), (1e-4, 1.25e9), (0.005, 6e6)])
 @pytest.mark.parametrize("name", sorted(set(COLLECTIVES) - {"hierarchical", "measured"}))
-def test_the_constants_behind_the_times_of_a_formula_are_found(name, latency_s, bytes_per_s):
+def test_the_fit_recovers_the_constants_of_each_formula(name, latency_s, bytes_per_s):
     collective, link = COLLECTIVES[name](name=name), Link(latency_s, 1 / bytes_per_s, 0.0)
     cases = [MeasuredCase("allreduce", 8, 10**power) for power in range(3, 10)]
     own = fit({case: collective.cost(8, case.size_bytes, link).seconds for case in cases}, collective)

@@ -43,7 +43,7 @@ def gloo_by_events(p, n, link):
 @pytest.mark.parametrize("p", [2, 3, 4, 5, 8])
 @pytest.mark.parametrize("n", [1000, 500_000, 4 * 10**6, 123_386_880])
 @pytest.mark.parametrize("a", [0.0, 1e-5, 0.005])
-def test_gloo_is_what_its_messages_take(p: int, n: int, a: float) -> None:
+def test_gloo_formula_matches_its_simulated_messages(p: int, n: int, a: float) -> None:
     link = Link(a, 1 / 6e6, 0.0)
     assert seconds("gloo", p, n, link) == pytest.approx(2 * gloo_by_events(p, n, link), rel=1e-12)
 
@@ -84,7 +84,7 @@ def test_nccl_is_the_fastest_of_its_protocols(workers: int, per_node: int, size_
     assert seconds(made, workers, size_bytes, Link(5e-6, 1 / 12.5e9, 0.0)) == pytest.approx(expected_s)
 
 
-def test_nccl_goes_at_the_pace_of_the_slowest_link_of_its_ring() -> None:
+def test_nccl_is_limited_by_the_slowest_link_of_its_ring() -> None:
     regions = {"regions": [[0, 1], [2, 3]], "within": 1e6, "between": 1e3, "up": None, "down": None}
     network = {"latency_s": 0.0, "sharing": "fair", "message_bytes": 400, "bandwidth_bytes_per_s": regions}
     for name in ("nccl", "gloo"):
@@ -100,7 +100,7 @@ def test_nccl_goes_at_the_pace_of_the_slowest_link_of_its_ring() -> None:
         assert results.probes.iloc[-1]["time_s"] == pytest.approx(1 + 6 * 0.1, abs=2e-4), name
 
 
-def test_measured_times_lie_on_straight_lines(tmp_path: Path) -> None:
+def test_measured_times_are_interpolated_linearly(tmp_path: Path) -> None:
     file = tmp_path / "times.csv"
     file.write_text(
         "operation,workers,size_bytes,seconds\npoint_to_point,2,1000,9\n"
@@ -110,16 +110,16 @@ def test_measured_times_lie_on_straight_lines(tmp_path: Path) -> None:
     found = [seconds(made, 4, size, link) for size in (1, 1000, 1500, 2000, 3000)]
     assert found == pytest.approx([0.2, 0.2, 0.3, 0.4, 0.6])  # the median of three at 1,000 bytes
     assert seconds(made, 8, 1000, link) == 5
-    with pytest.raises(InputError, match="has all-reduces of up to 3,000 bytes, and a vector has 3,001"):
+    with pytest.raises(InputError, match="has all-reduces of up to 3,000 bytes, but the vector has 3,001"):
         seconds(made, 4, 3001, link)
-    with pytest.raises(InputError, match="has no all-reduce of 3 workers, but of 4, 8"):
+    with pytest.raises(InputError, match="has no all-reduce of 3 workers, only of 4, 8"):
         seconds(made, 3, 1000, link)
     arm = {"algorithm": {"name": "allreduce", "collective": made}, "compute": {"time_s": 1.0}, "problem": None}
     network = {"latency_s": 1.0, "bandwidth_bytes_per_s": 10.0, "sharing": "fair", "message_bytes": 2000}
     results = gossim.run(scenario(**arm, network=network, until={"gradient_steps": 8}))
     assert results.probes.iloc[-1]["time_s"] == pytest.approx(2 * 1.4)
     twice = {**arm, "network": network | {"message_bytes": 4000}, "until": {"gradient_steps": 8}}
-    with pytest.raises(InputError, match="has all-reduces of up to 3,000 bytes, and a vector has 4,000"):
+    with pytest.raises(InputError, match="has all-reduces of up to 3,000 bytes, but the vector has 4,000"):
         gossim.run(scenario(**twice))
     results = gossim.run(scenario(**{**twice, "algorithm": {"name": "sparta", "fraction": 0.5, "collective": made}}))
     assert results.probes.iloc[-1]["time_s"] == pytest.approx(1.4 + 1)  # its steps are over before the average
@@ -136,7 +136,7 @@ def test_measured_times_lie_on_straight_lines(tmp_path: Path) -> None:
         ("", "has no rows under its header"),
     ],
 )
-def test_unusable_tables_of_times_are_refused(content: str, message: str, tmp_path: Path) -> None:
+def test_unusable_tables_of_times_are_rejected(content: str, message: str, tmp_path: Path) -> None:
     file = tmp_path / "times.csv"
     file.write_text(content)
     with pytest.raises(ScenarioError, match="algorithm.collective") as caught:

@@ -52,7 +52,7 @@ def cost(collective, workers, size_bytes=1000, link=LINK):
         ({"name": "hierarchical", "group_size": 4}, 8, 6 + 2 + 2, 6 / 4 + 1 + 2, 3 / 4 + 1 / 2, 48 + 4 + 6, 12 + 2 + 6),
     ],
 )  # fmt: skip
-def test_collectives_cost_what_hand_arithmetic_gives(
+def test_collective_costs_match_hand_calculation(
     collective: Any, workers: int, latencies: float, sent: float, added: float, messages: int, size_bytes: int
 ) -> None:
     expected = latencies * 0.01 + 1000 * (sent * 1e-6 + added * 2e-7)
@@ -66,7 +66,7 @@ def test_a_collective_of_one_worker_costs_nothing(name: str) -> None:
 
 @pytest.mark.parametrize("workers", range(2, 20))
 @pytest.mark.parametrize("name", sorted(SPECS))
-def test_no_collective_is_cheaper_than_can_be(name: str, workers: int) -> None:
+def test_collective_cost_respects_lower_bound(name: str, workers: int) -> None:
     """Each worker must send and receive nearly the whole vector; lg p latencies must pass one after the other."""
     seconds, messages, size_bytes = cost(SPECS[name], workers)
     latencies = 2 if name == "direct" else math.log2(workers)  # it sends to all at once
@@ -77,7 +77,7 @@ def test_no_collective_is_cheaper_than_can_be(name: str, workers: int) -> None:
 
 
 @pytest.mark.parametrize("name", sorted(SPECS))
-def test_the_collective_decides_how_long_a_round_lasts_and_nothing_else(name: str) -> None:
+def test_the_collective_affects_only_the_round_duration(name: str) -> None:
     arm = only_arm(
         algorithm={"name": "allreduce", "collective": SPECS[name], "reduction_s_per_byte": 1e-6},
         workers=6,
@@ -120,7 +120,7 @@ def test_a_round_with_backup_lasts_as_long_as_the_last_gradient_needed(backup: i
     assert world.gradient_steps == rounds * needed
 
 
-def test_backup_applies_the_mean_of_those_in_time_to_all() -> None:
+def test_backup_applies_the_mean_of_on_time_gradients_to_all_workers() -> None:
     """With one worker that is always late, the rest are all that counts; and everyone is at the same x."""
     arm = only_arm(
         algorithm={"name": "allreduce", "backup": 1},
@@ -233,7 +233,7 @@ def test_measured_times_need_no_bandwidth() -> None:
 
 
 @pytest.mark.slow
-def test_a_ring_sends_again_what_is_lost() -> None:
+def test_a_ring_retransmits_lost_messages() -> None:
     """Each chunk is sent 1/(1 − p) times on average; the bytes say so, and every round is finished."""
     arm = only_arm(
         algorithm={"name": "allreduce", "collective": "ring_events"},
@@ -253,7 +253,7 @@ def test_a_ring_sends_again_what_is_lost() -> None:
     assert world.network.messages_lost == 0
 
 
-def test_more_backup_than_workers_is_refused() -> None:
+def test_more_backup_than_workers_is_rejected() -> None:
     with pytest.raises(ScenarioError, match="backup = 4: must be below the number of workers, 4"):
         only_arm(algorithm={"name": "allreduce", "backup": 4})
     with pytest.raises(ScenarioError, match="collective = rnig: unknown name; did you mean 'ring'"):

@@ -1,4 +1,4 @@
-"""What links lose and carry: their laws, and rates that change over time."""
+"""Message loss and bandwidth follow their distributions, and rates can change over time."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_messages_are_lost_at_the_stated_rate(distribution: dict[str, Any], seed
 
 
 def test_bursts_of_loss_are_geometric() -> None:
-    """With loss in the bad state only, bursts are as long as bad spells: geometric of mean 1/b."""
+    """With loss in the bad state only, bursts are as long as bad intervals: geometric of mean 1/b."""
     model = GilbertElliott(good_to_bad=0.05, bad_to_good=0.25)
     lost = list(itertools.islice(model.losses(0, 0, 1), 100_000))
     bursts = np.array([len(list(run)) for gone, run in itertools.groupby(lost) if gone])
@@ -52,7 +52,7 @@ def test_bursts_of_loss_are_geometric() -> None:
     assert np.mean(first) == pytest.approx(1 / 6, abs=5 * math.sqrt(5 / 36 / 2000)), "begun in the stationary state"
 
 
-def test_each_worker_draws_its_own_bandwidth() -> None:
+def test_bandwidth_is_sampled_per_worker() -> None:
     distribution = {"distribution": "lognorm", "s": 0.5, "scale": 1e6}
     rates = rates_of(UpDown.model_validate({"up": distribution, "down": None}), 3, ())
     ups = [rates(worker).up for worker in range(2000)]
@@ -61,7 +61,7 @@ def test_each_worker_draws_its_own_bandwidth() -> None:
     assert rates(0).down == math.inf
 
 
-def test_utilisation_is_of_what_links_could_carry(tmp_path: Path) -> None:
+def test_utilisation_is_relative_to_link_capacity(tmp_path: Path) -> None:
     """Until 10 s a worker sends 100 bytes a second for 4 s and 10 for 6 s, 460 bytes."""
     steps = StepFunction((0, 4 * 10**12), (100.0, 10.0))
     assert bytes_carried([steps], 10 * 10**12) == 460.0

@@ -25,7 +25,7 @@ def test_churn_is_down_for_its_stationary_share(seed: int) -> None:
     assert down_s / end_s == pytest.approx(theory.down_share(3.0, 1.0), abs=5 * error)
 
 
-def test_outages_that_overlap_are_one() -> None:
+def test_overlapping_outages_are_merged() -> None:
     faults = [
         Crash(workers=(0,), at_s=1.0, back_after_s=2.0, parameters="kept"),
         Crash(workers=(0,), at_s=2.0, back_after_s=3.0, parameters="reset"),
@@ -50,9 +50,9 @@ def test_outages_are_read_from_a_file_in_order(tmp_path: Path) -> None:
         ("worker,down_s,up_s\none,5,6\n", r"line 2: worker = 'one': must be a whole number"),
         (
             "worker,down_s,up_s\n1,7,8\n0,5,\n1,5,\n",
-            r"line 2: down_s = 7: worker 1 is down for good since 5 s \(line 4",
+            r"line 2: down_s = 7: worker 1 is permanently down from 5 s \(line 4",
         ),
-        ("worker,down_s,up_s\n1,5,8\n1,5,\n", r"line 2: down_s = 5: worker 1 is down for good since 5 s \(line 3"),
+        ("worker,down_s,up_s\n1,5,8\n1,5,\n", r"line 2: down_s = 5: worker 1 is permanently down from 5 s \(line 3"),
     ]:
         other = tmp_path / f"{abs(hash(content))}.csv"
         other.write_text(content)

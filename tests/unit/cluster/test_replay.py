@@ -1,4 +1,4 @@
-"""Each worker takes its own recorded compute times in their order."""
+"""Each worker replays its recorded compute times in order."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def run(folder: Path, algorithm: dict[str, Any], until_s: float = 10.0, **more: 
 
 
 @pytest.mark.parametrize(("rank", "expected"), [(0, [1, 0.5, 1, 0.5, 1]), (1, [2, 0.25, 2, 0.25, 2])])
-def test_each_worker_takes_its_own_times_in_their_order(tmp_path: Path, rank: int, expected: list[float]) -> None:
+def test_each_worker_replays_its_times_in_order(tmp_path: Path, rank: int, expected: list[float]) -> None:
     arm = only_arm(workers=2, compute={"time_s": replay(tmp_path)})
     pace = arm.gradient_s(3, rank)
     assert [pace(0.0) for _ in range(5)] == expected
@@ -40,7 +40,7 @@ def test_each_worker_takes_its_own_times_in_their_order(tmp_path: Path, rank: in
     assert [round(int(end) / 1e12, 9) for end in ends[:3]] == [sum(expected[:n]) for n in (1, 2, 3)]
 
 
-def test_a_long_record_wraps_where_it_ends_and_not_where_a_block_does(tmp_path: Path) -> None:
+def test_a_long_recording_wraps_at_its_end_not_at_a_block_boundary(tmp_path: Path) -> None:
     times = [1 + n / 1024 for n in range(700)]  # more than a block of 512, and no part of it
     content = "rank,seconds\n" + "".join(f"0,{time}\n" for time in times)
     pace = only_arm(workers=1, compute={"time_s": replay(tmp_path, content)}).gradient_s(0, 0)
@@ -52,7 +52,7 @@ def test_a_long_record_wraps_where_it_ends_and_not_where_a_block_does(tmp_path: 
         stopping(0.0)
 
 
-def test_steps_and_rounds_end_when_hand_arithmetic_says(tmp_path: Path) -> None:
+def test_step_and_round_times_match_hand_calculation(tmp_path: Path) -> None:
     # Worker 0 takes 1.5 s for two steps: 12 in 9 s and one more by 10 s. Worker 1 takes 2.25 s: 8 in 9 s.
     assert run(tmp_path, {"name": "gosgd_push", "push_probability": 0.0}).probes["gradient_steps"].iloc[-1] == 13 + 8
     # A round takes as long as the slower of both: 2 s and 0.5 s in turn, so 8 rounds in 10 s.
@@ -60,7 +60,7 @@ def test_steps_and_rounds_end_when_hand_arithmetic_says(tmp_path: Path) -> None:
     assert probes["gradient_steps"].iloc[-1] == 2 * 8
 
 
-def test_a_run_stops_with_the_first_record_that_is_over(tmp_path: Path) -> None:
+def test_a_run_stops_when_the_first_recording_is_exhausted(tmp_path: Path) -> None:
     alone = run(tmp_path, {"name": "gosgd_push", "push_probability": 0.0}, at_end="stop")
     assert (alone.probes["time_s"].iloc[-1], alone.probes["gradient_steps"].iloc[-1]) == (1.5, 2)
     together = run(tmp_path, {"name": "allreduce", "collective": "ring"}, at_end="stop")
@@ -74,7 +74,7 @@ def test_stragglers_lengthen_recorded_times(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("at_end", ["wrap", "stop"])
-def test_steps_planned_together_are_those_taken_one_by_one(tmp_path: Path, at_end: str) -> None:
+def test_planned_steps_match_individual_steps(tmp_path: Path, at_end: str) -> None:
     sections = {"workers": 2, "compute": {"time_s": replay(tmp_path, at_end=at_end)}, "until": {"time_s": 9.0}}
     worlds = [world_of(only_arm(**sections), stepwise=stepwise) for stepwise in (False, True)]
     for world in worlds:
@@ -86,7 +86,7 @@ def test_steps_planned_together_are_those_taken_one_by_one(tmp_path: Path, at_en
     assert apart.network.messages_sent == together.network.messages_sent
 
 
-def test_rows_of_workers_that_no_arm_has_are_refused(tmp_path: Path) -> None:
+def test_rows_of_workers_that_no_arm_has_are_rejected(tmp_path: Path) -> None:
     compute = {"time_s": replay(tmp_path, "rank,seconds\n0,1\n1,1\n3,1\n2,1\n")}
     with pytest.raises(ScenarioError, match=r"steps\.csv, line 5: rank = 2, and no arm has that worker"):
         scenario(workers=2, compute=compute)
@@ -113,7 +113,7 @@ def test_recorded_times_are_read_in_their_unit(tmp_path: Path) -> None:
     assert any("states no unit" in warning and "seconds" in warning for warning in told)
 
 
-def test_what_is_repeated_is_warned_of(tmp_path: Path) -> None:
+def test_wrapping_around_causes_a_warning(tmp_path: Path) -> None:
     told = scenario(workers=2, until={"time_s": 10.0}, compute={"time_s": replay(tmp_path)}).warnings
     assert len(told) == 1
     assert "has 1.5 s of worker 0, and the run may last 10 s; its times are repeated" in told[0]
@@ -147,7 +147,7 @@ def test_no_more_steps_are_expected_than_were_recorded(tmp_path: Path) -> None:
         (STEPS, {"unit": "MB/s"}, "is not a known unit"),
     ],
 )
-def test_unusable_recordings_are_refused(tmp_path: Path, content: str, more: dict[str, Any], message: str) -> None:
+def test_unusable_recordings_are_rejected(tmp_path: Path, content: str, more: dict[str, Any], message: str) -> None:
     with pytest.raises(ScenarioError, match=re.escape(message)) as caught:
         scenario(workers=2, compute={"time_s": replay(tmp_path, content, **more)})
     assert "compute.time_s" in str(caught.value)

@@ -23,7 +23,7 @@ from gossim.cluster.scipy_distributions import (
 
 
 @pytest.mark.parametrize("name", SIMPLE_SHAPES)
-def test_shapes_are_scipys(name: str) -> None:
+def test_shape_parameters_match_scipy(name: str) -> None:
     assert ", ".join(SIMPLE_SHAPES[name]) == (getattr(scipy.stats, name).shapes or "")
 
 
@@ -39,7 +39,7 @@ VALUES = st.one_of(
 @pytest.mark.parametrize("name", SIMPLE_SHAPES)
 @settings(max_examples=40)
 @given(data=st.data())
-def test_what_is_surely_valid_is_so_for_scipy(name: str, data: st.DataObject) -> None:
+def test_parameters_known_to_be_valid_are_valid_in_scipy(name: str, data: st.DataObject) -> None:
     keys = st.sampled_from([*SIMPLE_SHAPES[name], "loc", "scale"])
     parameters = data.draw(st.dictionaries(keys, VALUES)) | {
         shape: data.draw(VALUES) for shape in SIMPLE_SHAPES[name] if data.draw(st.integers(0, 9))
@@ -62,7 +62,7 @@ def test_plain_parameters_need_no_scipy(name: str) -> None:
 
 @pytest.mark.parametrize("name", SIMPLE_SHAPES)
 @pytest.mark.parametrize("more", [{}, {"loc": 0.3, "scale": 0.07}])
-def test_draws_are_scipys_to_the_bit(name: str, more: dict[str, float]) -> None:
+def test_samples_are_bit_identical_to_scipy(name: str, more: dict[str, float]) -> None:
     parameters = {**dict.fromkeys(SIMPLE_SHAPES[name], 1.7), **more}
     mine, theirs = np.random.default_rng(3), np.random.default_rng(3)
     distribution = ScipyDistribution.model_validate({"distribution": name, **parameters})
@@ -72,21 +72,21 @@ def test_draws_are_scipys_to_the_bit(name: str, more: dict[str, float]) -> None:
 
 
 @pytest.mark.parametrize("name", SIMPLE_QUANTILES)
-def test_quantiles_that_need_no_scipy_are_scipys(name: str) -> None:
+def test_fast_quantiles_match_scipy(name: str) -> None:
     given = dict.fromkeys(SIMPLE_SHAPES[name], 1.7) | {"scale": 0.3, "loc": 0.1}
     distribution = ScipyDistribution.model_validate({"distribution": name, **given})
     for share in (0.01, 0.5, 0.99):
         assert distribution.quantile(share) == pytest.approx(getattr(scipy.stats, name).ppf(share, **given), rel=1e-9)
 
 
-def test_every_continuous_distribution_is_taken_or_refused_with_a_reason() -> None:
+def test_every_continuous_distribution_is_accepted_or_rejected_with_a_reason() -> None:
     """The whole of scipy's registry: what is on the non-negative numbers without shapes is a delay."""
     for name, distribution in continuous_distributions().items():
         shapes = {shape.strip(): 0.5 for shape in (distribution.shapes or "").split(",") if shape.strip()}
         try:
             ScipyDistribution.model_validate({"distribution": name, **shapes})
         except ValueError as error:
-            assert any(reason in str(error) for reason in ("reaches down to", "scipy refuses")), name
+            assert any(reason in str(error) for reason in ("has values down to", "scipy rejects")), name
         else:
             assert distribution.support(**shapes)[0] >= 0
 

@@ -69,7 +69,7 @@ def test_empirical_times_are_drawn_with_the_shares_of_the_file(tmp_path: Path, s
         ("", "b", "has no rows under its header"),
     ],
 )
-def test_unusable_measurements_are_refused(tmp_path: Path, content: str, column: str, message: str) -> None:
+def test_unusable_measurements_are_rejected(tmp_path: Path, content: str, column: str, message: str) -> None:
     path = tmp_path / "times.csv"
     path.write_text(content)
     with pytest.raises(ValueError, match=message):
@@ -125,7 +125,7 @@ def test_order_statistics_of_exponentials_match_their_closed_form(rank: int) -> 
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_random_slowdown_hits_its_share_of_gradients(seed: int) -> None:
+def test_random_slowdown_affects_the_expected_fraction_of_gradients(seed: int) -> None:
     times = drawn(compute(0.1, {"name": "random_slowdown", "probability": 0.2, "factor": 6.0}), seed)
     slow = np.isclose(times, 0.6)
     assert np.isclose(times[~slow], 0.1).all()
@@ -150,14 +150,14 @@ def test_bursty_is_slow_for_its_stationary_share(seed: int) -> None:
     assert ((times > 0.051) & (times < 0.199)).any(), "a spell may begin in the middle of a gradient"
 
 
-def test_a_gradient_across_slow_spells_takes_the_time_computed_by_hand(pretend):
+def test_a_gradient_across_slow_intervals_matches_hand_calculation(pretend):
     """Fast until 1 s, slow (4 times) until 3 s, then fast: 2 s of work from 0.5 s on are 0.5 + 2 (of 0.5) + 1."""
     pretend.intervals((False, 1.0), (True, 3.0), (False, 99.0))
     rule = {"name": "bursty", "mean_between_s": 1, "mean_length_s": 1, "factor": 4.0}
     assert compute(2.0, rule).pace(0, 0, 1)(0.5) == pytest.approx(0.5 + 2.0 + 1.0)
 
 
-def test_spells_are_exponential_and_begin_stationary() -> None:
+def test_slow_intervals_are_exponential_and_start_stationary() -> None:
     rule = Bursty(mean_between_s=3.0, mean_length_s=1.0, factor=2.0)
     intervals = rule.intervals(0, 0, 0)
     ends = [next(intervals) for _ in range(4001)]
@@ -186,7 +186,7 @@ def test_each_seed_chooses_other_stragglers() -> None:
     assert scipy.stats.chisquare(counts).pvalue > 1e-6
 
 
-def test_rules_combine_and_are_drawn_apart() -> None:
+def test_rules_combine_and_use_independent_streams() -> None:
     slowdown = {"name": "random_slowdown", "probability": 0.5, "factor": 3.0}
     twice = drawn(compute(0.1, slowdown, slowdown), 0)
     counts = [np.isclose(twice, value).sum() for value in (0.1, 0.3, 0.9)]
@@ -213,7 +213,7 @@ def test_every_rule_is_documented_and_named(name: str) -> None:
     assert STRAGGLERS[name].__doc__
 
 
-def test_a_spell_is_still_there_for_work_that_begins_again(pretend):
+def test_a_slow_interval_also_applies_to_restarted_work(pretend):
     """Slow (10 times) until 1 s: 0.2 s of work from 0 on take 1.1 s; dropped and begun again at 0.2 s, 0.92 s."""
     pretend.intervals((True, 1.0), (False, 50.0), (True, 99.0))
     pace = compute(0.2, {"name": "bursty", "mean_between_s": 1, "mean_length_s": 1, "factor": 10.0}).pace(0, 0, 1)
@@ -223,8 +223,8 @@ def test_a_spell_is_still_there_for_work_that_begins_again(pretend):
     assert pace(3.0) == pytest.approx(0.2)
 
 
-def test_spells_are_in_time_whatever_is_dropped_in_them() -> None:
-    """Long work is begun ten times a second and dropped each time: it is slow exactly when the spells say so."""
+def test_slow_intervals_do_not_depend_on_dropped_gradients() -> None:
+    """Long work is begun ten times a second and dropped each time: it is slow exactly during the slow intervals."""
     rule = Bursty(mean_between_s=10.0, mean_length_s=5.0, factor=60.0)
     lengthen, intervals = rule.lengthen(1, 0, 0), rule.intervals(1, 0, 0)
     slow, end_s = next(intervals)
@@ -232,14 +232,14 @@ def test_spells_are_in_time_whatever_is_dropped_in_them() -> None:
         now_s = tenth / 10
         while end_s <= now_s:
             slow, end_s = next(intervals)
-        lengthen(30.0, now_s)  # walks through several spells to its end
+        lengthen(30.0, now_s)  # walks through several intervals to its end
         assert lengthen(1e-9, now_s) == pytest.approx(60e-9 if slow else 1e-9, rel=0.01)
 
 
-def test_a_gradient_through_endless_spells_is_refused() -> None:
+def test_a_gradient_across_too_many_intervals_is_rejected() -> None:
     finish = Bursty(mean_between_s=0.5, mean_length_s=0.5, factor=2.0).lengthen(0, 0, 0)
     assert finish(100.0, 0.0) == pytest.approx(400 / 3, rel=0.15)  # half of the time at half the pace
-    with pytest.raises(RunError, match="passes through more than 300,000 spells"):
+    with pytest.raises(RunError, match="spans more than 300,000 intervals"):
         finish(1e200, 0.0)
 
 

@@ -1,8 +1,9 @@
-"""Topologies have the right graphs, mixing matrices and spectral gaps, and unusable ones are refused."""
+"""Topologies have the right graphs, mixing matrices and spectral gaps, and unusable ones are rejected."""
 
 from __future__ import annotations
 
 import math
+import re
 from pathlib import Path
 from typing import Any
 
@@ -50,7 +51,7 @@ def made(workers: int = WORKERS, seed: int = 0, **data: Any) -> Any:
     return TOPOLOGIES[data["name"]].model_validate(data).build(workers, seed)
 
 
-def test_every_topology_is_made_and_mixes(written: dict[str, Any]) -> None:
+def test_every_topology_builds_and_mixes(written: dict[str, Any]) -> None:
     topology = made(**written)
     settings = topology.settings
     for round in range(9):
@@ -70,7 +71,7 @@ def test_every_topology_is_made_and_mixes(written: dict[str, Any]) -> None:
     assert nx.utils.graphs_equal(made(**written).graph(5), topology.graph(5))
 
 
-def test_one_worker_has_nobody_under_any_topology(written: dict[str, Any]) -> None:
+def test_a_single_worker_has_no_neighbours_in_any_topology(written: dict[str, Any]) -> None:
     settings = TOPOLOGIES[written["name"]].model_validate(written)
     assert settings.unfit(1) is None
     topology = settings.build(1, 0)
@@ -109,7 +110,7 @@ def test_a_push_goes_to_a_neighbour_of_that_round(written: dict[str, Any]) -> No
 
 
 @given(uniform=st.floats(0, 1, exclude_max=True), workers=st.integers(2, 10**5), data=st.data())
-def test_complete_draws_whom_it_always_drew(uniform: float, workers: int, data: st.DataObject) -> None:
+def test_peer_selection_on_the_complete_graph_is_stable(uniform: float, workers: int, data: st.DataObject) -> None:
     worker = data.draw(st.integers(0, workers - 1))
     drawn = int(uniform * (workers - 1))
     expected = drawn if drawn < worker else drawn + 1
@@ -121,7 +122,7 @@ def test_complete_draws_whom_it_always_drew(uniform: float, workers: int, data: 
         assert neighbours[int(uniform * len(neighbours))] == expected
 
 
-def test_seeds_pair_and_differ() -> None:
+def test_random_graphs_are_determined_by_the_seed() -> None:
     for name in ("k_regular", "erdos_renyi", "small_world"):
         data = {"name": name, **TOPOLOGIES[name].example}
         graphs = [made(workers=30, seed=seed, **data).graph() for seed in (3, 3, 4)]
@@ -160,7 +161,7 @@ def test_a_grid_is_shaped_as_asked() -> None:
 
 @pytest.mark.system
 @pytest.mark.parametrize("degree", one_in(3, [4, 3, 8]))
-def test_random_regular_graphs_come_near_the_best(degree: int) -> None:
+def test_random_regular_graphs_have_near_optimal_gaps(degree: int) -> None:
     topology = made(3000, seed=5, name="k_regular", degree=degree)
     assert 1 - topology.spectral_gap() == pytest.approx(theory.random_regular_second_eigenvalue(degree), abs=0.02)
 
@@ -323,8 +324,8 @@ def test_a_topology_that_does_not_keep_the_mean_says_why(written: dict[str, Any]
         reason = settings.unfit_to_average()
         assert (reason is None) == keeps
         if reason:
-            assert f"not doubly stochastic: under '{mixing}'" in reason
-            assert f"'{written['name']}' does not promise that; use metropolis_hastings or lazy" in reason
+            assert f"not doubly stochastic: '{mixing}'" in reason
+            assert f"'{written['name']}' does not guarantee; use metropolis_hastings or lazy" in reason
     if kind.model_validate(written).is_directed:
         assert "is directed" in present(kind.model_validate(written).unfit_to_average(undirected=True))
 
@@ -347,13 +348,13 @@ MISTAKES: list[tuple[Any, int, str]] = [
     ("k_regular", 4, "topology.degree: is required"),
     ({"name": "k_regular", "degree": 4}, 4, "4 workers cannot have degree 4: each has only 3 others"),
     ({"name": "k_regular", "degree": 3}, 5, "5 workers of degree 3 are impossible: one of the two numbers must be"),
-    ({"name": "k_regular", "degree": 1}, 4, "degree 1 makes pairs that are not connected"),
+    ({"name": "k_regular", "degree": 1}, 4, "degree 1 gives disconnected pairs of workers"),
     ({"name": "erdos_renyi", "edge_probability": 0.0}, 4, "topology.edge_probability = 0.0: must be in (0, 1]"),
     ({"name": "erdos_renyi", "edge_probability": 1.5}, 4, "topology.edge_probability = 1.5: must be in (0, 1]"),
     (
         {"name": "small_world", "neighbours": 3, "rewiring_probability": 0.1},
         8,
-        "topology.neighbours = 3: must be an even number >= 2, half of it to each side",
+        "topology.neighbours = 3: must be an even number >= 2 (half on each side)",
     ),
     (
         {"name": "small_world", "neighbours": 4, "rewiring_probability": 0.1},
@@ -374,7 +375,7 @@ MISTAKES: list[tuple[Any, int, str]] = [
     (
         {"name": "matchings", "base": {"name": "ring", "mixing": "uniform"}, "activation_probability": 0.5},
         4,
-        "topology.base.mixing = uniform: must be metropolis_hastings or lazy, in which both ends",
+        "topology.base.mixing = uniform: must be metropolis_hastings or lazy, so that both ends",
     ),
     (
         {"name": "matchings", "base": "hypercube", "activation_probability": 0.5},
@@ -402,16 +403,16 @@ def test_a_mistake_is_reported_with_path_value_and_rule(topology: Any, workers: 
         ("0,1\n2,2\n", {}, "links.csv, line 2: links worker 2 to itself"),
         ("# nothing\n", {}, "links.csv: lists no links"),
         ("0,1\n2,1\n", {}, "worker 3 has no link to any other of the 4 workers"),
-        ("0,1\n2,3\n", {}, "the 4 workers fall into 2 parts"),
-        ("0,1\n1,2\n2,3\n", {"directed": True}, "the 4 workers fall into 4 parts, each of whom can reach all others"),
+        ("0,1\n2,3\n", {}, "the 4 workers form 2 disconnected components"),
+        ("0,1\n1,2\n2,3\n", {"directed": True}, "the 4 workers form 4 strongly connected components"),
         (
             "0,1\n",
             {"directed": True, "mixing": "lazy"},
-            "topology.mixing = lazy: a directed graph has uniform or push_",
+            "topology.mixing = lazy: a directed graph needs uniform or push_",
         ),
     ],
 )
-def test_unusable_edge_lists_are_refused(tmp_path: Path, content: str, more: dict[str, Any], message: str) -> None:
+def test_unusable_edge_lists_are_rejected(tmp_path: Path, content: str, more: dict[str, Any], message: str) -> None:
     path = tmp_path / "links.csv"
     path.write_text(content)
     with pytest.raises(ScenarioError, match="1 problem\n  topology") as caught:
@@ -435,19 +436,21 @@ def test_an_edge_list_gives_the_links_of_its_file(tmp_path: Path) -> None:
     assert directed.topology.model_dump()["mixing"] == "uniform"
     assert [list(world_of(directed).context.topology.neighbours(m)) for m in range(4)] == [[1], [2], [3], [0]]
     base = {"name": "edge_list", "file": str(around), "directed": True}
-    with pytest.raises(ScenarioError, match="must not be directed: a matching is of pairs"):
+    with pytest.raises(ScenarioError, match="must not be directed: matchings need undirected links"):
         scenario(topology={"name": "matchings", "base": base, "activation_probability": 0.5})
 
 
 def test_a_graph_that_is_not_connected_is_not_run(monkeypatch: pytest.MonkeyPatch) -> None:
     sparse = {"name": "erdos_renyi", "edge_probability": 0.02}
-    with pytest.raises(RunError, match=r"'erdos_renyi' drawn with seed 3 falls into \d+ parts that no link joins"):
+    with pytest.raises(RunError, match=r"'erdos_renyi' drawn with seed 3 has \d+ disconnected components"):
         made(20, seed=3, **sparse)
     monkeypatch.setattr(TOPOLOGIES["small_world"], "TRIES", 1)
     with pytest.raises(RunError, match="'small_world' drawn with seed 2 was not connected in 1 draws"):
         made(40, seed=2, name="small_world", neighbours=2, rewiring_probability=1.0)
     arms = {"sparse": {"algorithm": {"name": "sgd"}, "topology": sparse}, "dense": {"algorithm": {"name": "sgd"}}}
-    with pytest.raises(RunError, match="arm 'sparse', seed 0: the topology 'erdos_renyi' drawn with seed 0 falls into"):
+    with pytest.raises(
+        RunError, match=r"arm 'sparse', seed 0: the topology 'erdos_renyi' drawn with seed 0 has \d+ disconnected"
+    ):
         gossim.run(Scenario.parse({**BASE, "arms": arms}))
 
 
@@ -490,7 +493,7 @@ def test_topologies_are_fast_enough_for_many_workers() -> None:
     assert ring.mixing().nnz == 3 * 30_000
 
 
-def test_lists_show_gaps_and_why_there_is_none() -> None:
+def test_the_list_shows_spectral_gaps_or_why_they_are_missing() -> None:
     def gaps(workers: int) -> dict[str, str]:
         names, *_, shown = listed_columns("topologies", workers)
         return dict(zip(names, shown, strict=True))
@@ -502,7 +505,8 @@ def test_lists_show_gaps_and_why_there_is_none() -> None:
     assert sixteen["edge_list"] == "depends on the file"
     assert "E[WᵀW]" in sixteen["matchings"]
     assert twelve["hypercube"] == "needs a power of two as the number of workers, not 12"
-    assert "drawn with seed 0 falls into" in gaps(2)["erdos_renyi"] + gaps(3)["erdos_renyi"] + gaps(4)["erdos_renyi"]
+    shown = "".join(gaps(workers)["erdos_renyi"] for workers in (2, 3, 4))
+    assert re.search(r"drawn with seed 0 has \d+ disconnected", shown)
     assert gaps(1)["ring"] == "1"
     listed = gossim_command("list", "topologies", "--workers", "12")
     assert "12 workers" in " ".join(listed.stdout.split())
