@@ -1,10 +1,10 @@
-"""Write a run as a Chrome trace, which Perfetto (ui.perfetto.dev) and chrome://tracing show.
+"""Export a run as a Chrome trace for Perfetto (ui.perfetto.dev) and chrome://tracing.
 
-There is one process per arm, one track per worker, and an arrow per message. A bucket of an all-reduce is shown beside
-its worker's computation.
+The trace has one process per arm, one track per worker, and one arrow per message. The buckets of an overlapped
+all-reduce are shown next to the worker's computation.
 
-Source of the format: Google, "Trace Event Format" (the JSON object format). Times are simulated, in microseconds with
-three decimals.
+The format is the JSON object format of Google's "Trace Event Format". Timestamps are simulated time, in microseconds
+with three decimals.
 """
 
 from __future__ import annotations
@@ -33,15 +33,16 @@ def write_trace(results: RunData, path: Path, arm: str | None = None) -> int:
     """Write the first seed of each arm as a Chrome trace, one event per line.
 
     Args:
-        results: The run.
-        path: The file to write.
-        arm: The only arm to write; by default all.
+        results: The results of the run.
+        path: The output file.
+        arm: The name of the arm to export. If None, all arms are exported.
 
     Returns:
-        The number of arrows between workers.
+        The number of message arrows in the trace.
 
     Raises:
-        InputError: If there is no such arm or folder, or nothing was recorded of the arm.
+        InputError: If the arm or the output directory does not exist, no activities were recorded, or the file cannot
+            be written.
     """
     arms = results.scenario.arms
     if arm is not None and arm not in arms:
@@ -69,10 +70,10 @@ def write_trace(results: RunData, path: Path, arm: str | None = None) -> int:
 
 
 def trace_events(results: RunData, arm: str, process: int) -> Iterator[Event]:
-    """Yield the events of one arm in order of time, names first.
+    """Yield the trace events of one arm: first the metadata, then all other events in chronological order.
 
-    Tracks are numbered from 1, so worker m has track m + 1. A message gets an arrow if the timeline shows an activity
-    of both its sender and its receiver at the two ends.
+    Tracks are numbered from 1, so worker m has track m + 1. A message is drawn as an arrow only if the timeline covers
+    the sender when the message is sent and the receiver when it arrives.
     """
     first = results.scenario.seed
     own = {name: results.of_run(name, arm, first) for name in ("timeline", "probes")}
@@ -87,7 +88,7 @@ def trace_events(results: RunData, arm: str, process: int) -> Iterator[Event]:
     until = {event["tid"]: event["end"] for event in sorted(slices, key=lambda event: event["end"])}
     moved = (*_arrows(own["timeline"], until, process), *_buckets(own["timeline"], process))
     timed = [*slices, *moved, *_counters(own["probes"])]
-    timed.sort(key=itemgetter("ts"))  # stable, so that an activity comes before its arrows
+    timed.sort(key=itemgetter("ts"))  # stable sort: an activity precedes its arrows
     for event in heapq.merge(timed, _weights(results, arm), key=itemgetter("ts")):
         end = event.pop("end", event["ts"])
         length = {"dur": (end - event["ts"]) / 1000} if event["ph"] == "X" else {}
@@ -95,10 +96,10 @@ def trace_events(results: RunData, arm: str, process: int) -> Iterator[Event]:
 
 
 def _servers(arm: Arm, timeline: pd.DataFrame) -> list[int]:
-    """Return the nodes that are not workers.
+    """Return the node indices of the servers.
 
-    The algorithm says how many there are. If it was not imported, they are the other nodes that sent or received
-    messages.
+    The algorithm declares the number of servers. If the algorithm was not imported, the servers are taken to be the
+    nodes other than workers that sent or received messages.
     """
     if not isinstance(arm.algorithm, Unimported):
         return [arm.workers + n for n in range(arm.algorithm.servers)]
@@ -107,6 +108,7 @@ def _servers(arm: Arm, timeline: pd.DataFrame) -> list[int]:
 
 
 def _names(process: int, arm: str, tracks: dict[int, str]) -> Iterator[Event]:
+    """Yield the metadata events that name and order the process and its tracks."""
     about = {"ph": "M", "pid": process, "tid": 0, "ts": 0}
     yield {**about, "name": "process_name", "args": {"name": arm}}
     yield {**about, "name": "process_sort_index", "args": {"sort_index": process}}
@@ -116,10 +118,10 @@ def _names(process: int, arm: str, tracks: dict[int, str]) -> Iterator[Event]:
 
 
 def _activities(timeline: pd.DataFrame, tracks: dict[int, str]) -> Iterator[Event]:
-    """Yield the activities on each track.
+    """Yield one slice per activity on each track. A server has a single activity that spans the whole timeline.
 
-    Here and below, `ts` and `end` are whole nanoseconds, so that neighbours meet exactly. A server has one activity,
-    from start to end.
+    In this function and the following ones, `ts` and `end` are integer nanoseconds, so that adjacent slices meet
+    exactly.
     """
     for row in timeline[timeline["activity"] != "message"].itertuples():
         yield _slice(row.worker, row.activity, _ns(row.start_s), _ns(row.end_s))
@@ -133,9 +135,9 @@ def _slice(node: int, activity: str, start: int, end: int) -> Event:
 
 
 def _buckets(timeline: pd.DataFrame, process: int) -> Iterator[Event]:
-    """Yield what is averaged while a worker computes.
+    """Yield the all-reduce buckets that are averaged while a worker computes.
 
-    If several buckets are averaged at once, each has its own track.
+    Buckets that overlap in time are shown on separate tracks.
     """
     under_way = (timeline["activity"] == "message") & timeline["receiver"].isna() & timeline["size_bytes"].notna()
     for number, row in enumerate(timeline[under_way].itertuples()):
@@ -156,7 +158,7 @@ def _arrows(timeline: pd.DataFrame, until: dict[int, int], process: int) -> Iter
 
 
 def _counters(probes: pd.DataFrame) -> Iterator[Event]:
-    """Yield what was measured at the probes."""
+    """Yield counter events for Σα, the weight in flight and the consensus distance at each probe."""
     names = {"alpha_sum": "Σα", "alpha_in_flight": "α in flight", "consensus_distance": "consensus distance"}
     for column, name in names.items():
         for time_s, value in zip(probes["time_s"], probes[column], strict=True):
@@ -165,7 +167,7 @@ def _counters(probes: pd.DataFrame) -> Iterator[Event]:
 
 
 def _weights(results: RunData, arm: str) -> Iterator[Event]:
-    """Yield the weights at each probe. Their table may be larger than memory."""
+    """Yield the workers' weights α at each probe. The table is read in chunks because it may not fit in memory."""
     pieces = results.pieces_of_run("workers", arm, results.scenario.seed, ["time_s", "worker", "alpha"])
     rows = (row for piece in pieces for row in piece.dropna().sort_values("time_s", kind="stable").to_numpy().tolist())
     for time_s, held in itertools.groupby(rows, itemgetter(0)):
@@ -174,7 +176,7 @@ def _weights(results: RunData, arm: str) -> Iterator[Event]:
 
 
 def _id(process: int, number: int) -> str:
-    """Return an id that is unique in the file. Perfetto drops a flow unless its id is a whole, hexadecimal number."""
+    """Return an ID that is unique within the file. Perfetto drops flows whose ID is not a hexadecimal integer."""
     return f"{process << 32 | number:#x}"
 
 

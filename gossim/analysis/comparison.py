@@ -1,12 +1,13 @@
-"""Compare two arms at a time, seed by seed, with confidence intervals.
+"""Paired comparisons of arms, with confidence intervals.
 
-Arms with the same seed use the same random numbers, so any difference within a seed comes from the algorithm. If d_k is
-the difference in seed k (of logarithms, for the time to the target), the estimate is mean(d), and the 95% interval is
+Arms with the same seed use the same random numbers, so any difference within a seed is caused by the arms' settings.
+Let d_k be the difference in seed k (for the time to target, the difference of logarithms). The estimate is mean(d), and
+its 95% confidence interval is Student's t interval for paired samples:
 
-    mean(d) +- t_{0.975, n-1} sd(d) / sqrt(n),
+    mean(d) ± t_{0.975, n-1} sd(d) / sqrt(n).
 
-Student's interval for paired samples. For a ratio, these are exponentiated, so its estimate is a geometric mean. There
-is no correction for many comparisons: of twenty intervals, one is expected to miss the true value.
+For a ratio, the estimate and the bounds are exponentiated, so the estimate is a geometric mean. There is no correction
+for multiple comparisons: one interval in twenty is expected to miss the true value.
 """
 
 from __future__ import annotations
@@ -45,13 +46,15 @@ COLUMNS = {
 
 
 def interval(differences: ArrayLike) -> tuple[float, float, float]:
-    """Return the mean of differences between paired runs and its 95% confidence interval.
+    """Compute the mean of paired differences and its 95% confidence interval (Student's t).
 
-    The interval is NaN if there is only one difference, or if all are equal, because they then say nothing about their
-    spread.
+    Args:
+        differences: One difference per seed between two paired runs. For a ratio, pass the differences of logarithms
+            and exponentiate the results.
 
     Returns:
-        The mean, the lower end and the upper end.
+        A tuple `(mean, low, high)`. The bounds are NaN if there is only one difference or all differences are equal,
+            because the variance cannot be estimated then. All three values are NaN if `differences` is empty.
     """
     values = np.asarray(differences, dtype=float)
     if not values.size:
@@ -67,9 +70,17 @@ def interval(differences: ArrayLike) -> tuple[float, float, float]:
 
 
 def seeds_to_show(mean: float, high: float, pairs: int) -> int | None:
-    """Return about how many seeds show a difference four times in five, if its mean and spread are those measured.
+    """Estimate how many seeds a paired t-test needs to detect the observed difference with 80% power.
 
-    `high` is the upper end of its interval from `pairs` seeds. The result is None if it is above `MOST_SEEDS`.
+    The estimate assumes that the true mean and standard deviation equal the observed ones.
+
+    Args:
+        mean: The observed mean difference.
+        high: The upper bound of its confidence interval.
+        pairs: The number of seeds from which the interval was computed.
+
+    Returns:
+        The number of seeds, or None if it exceeds `MOST_SEEDS`.
     """
     from scipy.special import stdtrit
 
@@ -80,9 +91,9 @@ def seeds_to_show(mean: float, high: float, pairs: int) -> int | None:
 
 
 def ended_runs(results: RunData) -> pd.DataFrame:
-    """Return `per_seed` of every run that has ended, with its `status`.
+    """Return the `per_seed` rows of all tasks that completed, diverged or failed, with a `status` column.
 
-    The measures of a run that failed are missing.
+    The measures of tasks that diverged or failed are NaN.
     """
     entries = pd.DataFrame(results.manifest["runs"], columns=["arm", "seed", "status"])
     entries = entries[entries["status"].isin(["complete", "diverged", "failed"])]
@@ -92,19 +103,28 @@ def ended_runs(results: RunData) -> pd.DataFrame:
 
 
 def compare(results: RunData, with_first: bool = False) -> pd.DataFrame:
-    """Compare every two arms, or each `with_first`, from runs with the same seed.
+    """Compare pairs of arms on the seeds that they have in common.
 
-    A ratio is given only if both arms met the target in all these seeds, because the runs that did not would have the
-    longest times. If one arm always met it and the other never did until its end, `at_least` or `at_most` gives a bound
-    that holds in every seed.
+    A ratio of times to target is reported only if both arms reached the target in all of these seeds. Dropping the
+    other seeds would bias the ratio, because they would have the longest times. If one arm reached the target in every
+    seed and the other in none, `at_least` or `at_most` gives a bound on the ratio that holds in every seed.
+
+    Args:
+        results: The results of the run.
+        with_first: If True, compare each arm with the first arm only. Otherwise, compare all pairs.
 
     Returns:
-        One row for each pair of arms, in the scenario's order, and each measure that means the same in both: losses of
-        different functions are left out, and so is everything that is measured on different data sets. `kind` is
-        `difference` (first − second at the end of the run) or `ratio` (second / first time to the target: how many
-        times sooner the first arm arrives). `seeds` is the number of seeds in which both runs ended, and `pairs` the
-        number that the estimate uses. `estimate`, `low` and `high` are the estimate and its 95% interval.
-        `first_reached` and `second_reached` are the numbers of seeds in which the target was met.
+        One row per pair of arms (in scenario order) and comparable measure. Losses with different loss functions, and
+            measures on different datasets, are omitted. The columns are:
+
+        - `first`, `second`, `measure`: the two arms and the measure.
+        - `kind`: `difference` (first − second, at the end of the run) or `ratio` (time to target of second / first,
+            that is, the speedup of the first arm).
+        - `seeds`: the number of seeds in which both arms completed, diverged or failed.
+        - `pairs`: the number of seeds used for the estimate.
+        - `estimate`, `low`, `high`: the estimate and its 95% confidence interval.
+        - `first_reached`, `second_reached`: the number of seeds in which each arm reached the target.
+        - `at_least`, `at_most`: the bounds described above.
     """
     runs = ended_runs(results)
     rows: list[dict[str, Any]] = []
@@ -131,7 +151,7 @@ def _time_ratio(both: pd.DataFrame, goal: str) -> dict[str, Any]:
     found = {"pairs": 0, "estimate": math.nan, "low": math.nan, "high": math.nan, **reached}
     if (first_s == 0).any() or (second_s == 0).any():
         return found  # the target was met before the first step
-    # Only runs that were measured to the end have missed their target.
+    # A run counts as having missed the target only if it was measured until the end.
     whole = both[[f"{goal}_1", f"{goal}_2"]].notna().all(axis=None)
     if first_s.notna().all() and second_s.notna().all():
         log_ratio = np.log(second_s / first_s)

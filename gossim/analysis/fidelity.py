@@ -1,4 +1,4 @@
-"""How far a simulation is from a real run."""
+"""Measure how closely a simulation matches a real run."""
 
 from __future__ import annotations
 
@@ -14,10 +14,11 @@ RELATIVE = {
     "staleness_steps": "staleness",
     "train_loss": "train loss",
 }
+"""The columns whose relative error is reported, with their display names."""
 
 
 def totals(run: RunData) -> pd.DataFrame:
-    """Return what is compared, by arm and seed, for those that are complete."""
+    """Return the final values of the compared measures, indexed by arm and seed, for all completed tasks."""
     key = ["arm", "seed"]
     entries = pd.DataFrame(run.manifest["runs"], columns=[*key, "status", "staleness_steps"]).set_index(key)
     found = run.probes.groupby(key).last().join(per_seed(run).set_index(key)["idle_share"]).join(entries)
@@ -25,14 +26,19 @@ def totals(run: RunData) -> pd.DataFrame:
 
 
 def how_far_off(first: RunData, second: RunData) -> list[str]:
-    """If exactly one run is real, return a sentence for each arm, and the warnings of that run."""
+    """Describe the error of a simulation relative to a real run.
+
+    Returns:
+        One sentence per arm, followed by the warnings of the real run. The list is empty unless exactly one of the two
+            runs is real.
+    """
     if first.is_real == second.is_real:
         return []
     real, simulated = map(totals, (first, second) if first.is_real else (second, first))
     both, said = real.index.intersection(simulated.index), []
     for arm in first.scenario.arms:
         if not (common := [key for key in both if key[0] == arm]):
-            said.append(f"{arm}: no seed is complete in both the real run and the simulation.")
+            said.append(f"{arm}: no seed completed in both the real run and the simulation.")
             continue
         was, found = real.loc[common].mean(), simulated.loc[common].mean()
         off = (found / was - 1)[was > 0].dropna()
@@ -42,9 +48,9 @@ def how_far_off(first: RunData, second: RunData) -> list[str]:
             if key in off and (key != "time_s" or off[key])
         ]
         said.append(
-            f"{arm}: the simulation is off by {', '.join(parts)}; its workers wait "
+            f"{arm}: the simulation is off by {', '.join(parts)}; simulated workers wait "
             f"{found['idle_share']:.1%} of the time, "
-            f"the real ones {was['idle_share']:.1%} ({len(common)} seed{'s' * (len(common) > 1)})."
+            f"the real workers {was['idle_share']:.1%} ({len(common)} seed{'s' * (len(common) > 1)})."
         )
     entries = (first if first.is_real else second).manifest["runs"]
     return said + [

@@ -1,10 +1,14 @@
-"""The weight of each gradient in the final model, in the general framework of GoSGD's slides:
+"""Compute the weight of each gradient in the final model.
 
-x^T = c x^0 − Σ_τ Σ_m η^τ a_m^τ ∇L^m(x_m^τ), where x^T is the mean of the workers' parameters, or those of a server.
+In the general framework of the GoSGD slides, the final model is
 
-Gradients and combinations are linear in the rows that they read, so the program alone determines the coefficients.
-Walking backwards through it, each row passes its coefficient on to the rows from which it was made. No gradient is
-computed. c is 1 unless there is weight decay.
+    x^T = c x^0 − Σ_τ Σ_m η^τ a_m^τ ∇L^m(x_m^τ),
+
+where x^T is the mean of the workers' parameters, or the server's parameters. c is 1 unless there is weight decay.
+
+Every row is a linear combination of x^0 and gradients, so the program alone determines the coefficients. They are
+computed in a backward pass over the program, in which each row propagates its coefficient to the rows that it was
+computed from. No gradient is evaluated.
 """
 
 from __future__ import annotations
@@ -28,11 +32,17 @@ from .tape import LARGEST_TAPE, NoWeights, Tape
 
 
 class Unrolled(NamedTuple):
-    """Every gradient of a run, in the order in which they began, with its coefficient −η a in the final model.
+    """All gradients of a run, in order of their start time, with their coefficients in the final model.
 
-    `initial` is the coefficient of x^0. The `step`-th gradient of `worker` read parameters at `time_s`. At `used_s` it
-    first changed the parameters of a worker or a server; this is NaN if it never did. The other fields are what the
-    clock knows at the end, and what it would have recorded.
+    Attributes:
+        worker: The worker that computed each gradient.
+        step: The index of each gradient among those of its worker.
+        time_s: The time at which each gradient read the parameters.
+        used_s: The time at which each gradient first changed the parameters of a worker or server; NaN if it never did.
+        coefficient: The coefficient −η a of each gradient.
+        initial: The coefficient of x^0.
+        stats: The statistics of the last probe.
+        recorded: The tables that the replayed timing plane would have recorded.
     """
 
     worker: Sequence[int]
@@ -46,9 +56,12 @@ class Unrolled(NamedTuple):
 
 
 class GradientWeights(NamedTuple):
-    """The weights of the gradients of one arm and seed, with the columns of `columns.GRADIENT_WEIGHTS`.
+    """The weight of each gradient in the final model, for one arm and seed.
 
-    `gradients` has one row for each gradient, and `sums` one for each τ. `initial` is the coefficient c of x^0.
+    Attributes:
+        gradients: One row per gradient, with the columns of `columns.GRADIENT_WEIGHTS`.
+        sums: One row per step τ, with the weights summed over workers.
+        initial: The coefficient c of the initial parameters x^0.
     """
 
     gradients: pd.DataFrame
@@ -57,19 +70,19 @@ class GradientWeights(NamedTuple):
 
 
 def unroll(arm: Arm, seed: int, limit: int = LARGEST_TAPE) -> Unrolled:
-    """Run the clock of an arm again and walk backwards through its program.
+    """Replay the timing plane of an arm and run a backward pass over its program.
 
     Args:
-        arm: The arm.
-        seed: The seed.
-        limit: The largest number of operations and terms to store.
+        arm: The arm to replay.
+        seed: The seed to replay.
+        limit: The maximum number of operations and terms to store.
 
     Raises:
-        NoWeights: If there is no problem, an operation is not linear, or the program is longer than `limit`.
-        RunError: If the run fails.
+        NoWeights: If the arm has no problem, an operation is nonlinear, or the program exceeds `limit`.
+        RunError: If the simulation fails.
     """
     if arm.problem is None:
-        raise NoWeights("it has no problem, so there are no gradients")
+        raise NoWeights("it has no `problem` section, so there are no gradients")
     world = World(arm, arm.algorithm, seed, message_bytes(arm), gradient_steps=steps_limit(arm), stepwise=True)
     tape = Tape({node.row for node in (*world.workers, *world.servers)}, limit)
     tape.record(world.program.take(), 0.0)
@@ -91,29 +104,29 @@ def unroll(arm: Arm, seed: int, limit: int = LARGEST_TAPE) -> Unrolled:
 
 
 def rate(arm: Arm, worker: int, step: int, used_s: float) -> float:
-    """Return η^τ: a worker's learning rate, after the schedule, at its own step τ and the time of first use."""
+    """Return the scheduled learning rate η^τ of a worker at its local step τ and the gradient's time of first use."""
     assert arm.optimizer is not None
     now_s = 0.0 if math.isnan(used_s) else used_s
     return arm.optimizer.of_worker(worker).learning_rate * arm.optimizer.schedule.at(step, now_s)
 
 
 def gradient_weights(name: str, arm: Arm, seed: int, limit: int = LARGEST_TAPE) -> GradientWeights:
-    """Compute the tables for the arm called `name`.
+    """Compute the gradient weights of an arm.
 
     Raises:
-        NoWeights, RunError: As `unroll`, naming the arm.
+        NoWeights, RunError: As for `unroll`. The message includes the arm's `name`.
     """
     return _tables(name, arm, seed, _unrolled(name, arm, seed, limit))
 
 
 def of_run(results: RunData, name: str, seed: int) -> GradientWeights:
-    """Compute the tables for an arm and a seed of a run.
+    """Compute the gradient weights for one arm and seed of a recorded run.
 
-    This opens the files that the scenario names.
+    This opens the files that the scenario refers to.
 
     Raises:
-        InputError: If there is no such arm or seed, its gradients have no weights, its run did not finish, or the
-            repeated clock differs from the recorded one because a file, gossim or numpy has changed.
+        InputError: If the arm or seed does not exist, the weights are undefined, the task did not complete, or the
+            replay differs from the recorded run because a file, gossim or NumPy has changed.
     """
     scenario = results.scenario
     if name not in scenario.arms:
@@ -145,9 +158,9 @@ def _tables(name: str, arm: Arm, seed: int, unrolled: Unrolled) -> GradientWeigh
 
     worker, step, time_s, used_s = (np.asarray(column) for column in unrolled[:4])
     eta_a = 0.0 - np.asarray(unrolled.coefficient)
-    rates = (rate(arm, *each) for each in zip(unrolled.worker, unrolled.step, unrolled.used_s, strict=True))
+    rates = (rate(arm, *gradient) for gradient in zip(unrolled.worker, unrolled.step, unrolled.used_s, strict=True))
     eta = np.fromiter(rates, float, len(eta_a))
-    # At a rate of 0 nothing moves, so the weight is undefined.
+    # With a learning rate of 0 the parameters do not change, so the weight is undefined.
     a = np.divide(eta_a, eta, out=np.where(np.isnan(used_s), 0.0, math.nan), where=eta != 0)
     label = {"arm": name, "seed": seed}
     times = {"time_s": time_s, "used_s": used_s}

@@ -1,4 +1,4 @@
-"""The table of a run for a paper, in LaTeX."""
+"""Export the summary table of a run to LaTeX."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _SPECIAL = {
 
 
 def latex(table: ShownTable) -> str:
-    """Return the table with the rules of the package booktabs: one row per arm, mean ± standard error in a cell."""
+    """Return the table as a booktabs `tabular`, with one row per arm and mean ± standard error in each cell."""
     headings = ["arm", *(_text(" ".join(heading.split("\n"))) for heading in table.headings)]
     rows = [[_text(" ".join(label.split("\n"))), *map(_cell, cells)] for label, cells in table.rows]
     frame = pd.DataFrame(rows, columns=range(len(headings)))
@@ -31,7 +31,7 @@ def latex(table: ShownTable) -> str:
 
 
 def _cell(text: str) -> str:
-    """Return a mean and its standard error as a formula, and anything else as text."""
+    """Format a mean and its standard error in math mode, and any other cell as escaped text."""
     mean, plus_minus, error = text.partition("\n±")
     if not re.fullmatch(r"-?[\d.,]+(e[-+]\d+)?", mean):
         return _text(" ".join(text.split("\n")))

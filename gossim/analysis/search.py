@@ -1,4 +1,4 @@
-"""The search for each arm's best values: what to try, which value is best, and what to try beyond the grid."""
+"""Per-arm hyperparameter search: build the grid, select the best values, and extend the grid at its boundaries."""
 
 from __future__ import annotations
 
@@ -18,22 +18,28 @@ from .summary import TIME_TO_TARGET, per_seed
 
 
 class NoValueWorks(InputError):
-    """An arm diverged or failed at every value."""
+    """An arm diverged or failed for every value that was tried."""
 
 
 class Search:
-    """The values to try. `values` has those of each arm and key so far."""
+    """The state of a grid search.
+
+    Attributes:
+        values: The values in the grid so far, by arm and key.
+        first: The variants of the initial grid.
+        known: All variants so far, by name.
+    """
 
     def __init__(self, scenario: Scenario, over: Values, seeds: int, metric: str | None):
         if type(seeds) is not int or seeds < 1:
-            raise InputError(f"seeds = {seeds!r}: must be a whole number >= 1")
+            raise InputError(f"seeds = {seeds!r}: must be an integer >= 1")
         if not over:
-            raise InputError("over: must name at least one key, as {'optimizer.learning_rate': [0.1, 0.3]}")
+            raise InputError("over: must name at least one key, such as {'optimizer.learning_rate': [0.1, 0.3]}")
         self.scenario, self.seeds, self.keys = scenario, seeds, list(over)
         validates = all(each.measures("validation_loss") for each in (scenario, *scenario.arms.values()))
         self.loss, target = "validation_loss" if validates else "train_loss", scenario.target
         self.metric, self.sign = _metric(scenario, metric or (TIME_TO_TARGET if target else self.loss))
-        self.target = {target.measure: target.goal} if target else {}  # that of the trials
+        self.target = {target.measure: target.goal} if target else {}  # the target used in trials
         if validates and target and part_of(target.measure) == "test":
             self.target = {on_part("validation", target.measure): target.goal}
         self.first = [each for each in variants(scenario, over) if each.values]
@@ -47,22 +53,25 @@ class Search:
         self._refuse_unlike()
 
     def _refuse_unlike(self) -> None:
-        """Raise InputError if an arm's trials have different losses or data sets, and would be chosen by them."""
+        """Raise InputError if the selection metric is not comparable across the trials of an arm.
+
+        This is the case if the trials use different loss functions or datasets.
+        """
         timed, trial = self.metric == TIME_TO_TARGET, self.trial(self.first)
         for arm in self.values:
             names = [each.name for each in self.first if each.arm == arm]
             if unlike := trial.unlike(self.loss if timed else self.metric, names):
-                without = f"where no trial reaches the target, {self.loss} decides, which " if timed else ""
-                rule = f"{without}does not mean the same in all trials ({unlike}); choose a measure that does"
+                without = f"if no trial reaches the target, {self.loss} is used, which " if timed else ""
+                rule = f"{without}is not comparable across trials ({unlike}); choose a metric that is"
                 raise InputError(f"metric = {self.metric}: {rule}")
 
     def trial(self, arms: Sequence[Variant]) -> Scenario:
-        """Return the scenario with these arms and the trial seeds."""
+        """Return a scenario that runs these variants with the trial seeds, which follow the scenario's seeds."""
         first = self.scenario.seed + self.scenario.repeats
         return with_arms(self.scenario, arms, "the trials", seed=first, repeats=self.seeds, target=self.target or None)
 
     def rows(self, results: RunData) -> pd.DataFrame:
-        """Return one row for each arm and seed of these trials."""
+        """Return the results of a batch of trials, with one row per variant and seed."""
         ended = {(entry["arm"], entry["seed"]): entry["status"] for entry in results.manifest["runs"]}
         rows = []
         for _, row in per_seed(results).iterrows():
@@ -82,12 +91,16 @@ class Search:
         for arm in self.values:
             ranked = sorted(self._ranked(trials[trials["arm"] == arm]))
             if not ranked:
-                raise NoValueWorks(f"arms.{arm}: diverged or failed at every value; try others")
+                raise NoValueWorks(f"arms.{arm}: diverged or failed at every value; try other values")
             found[arm] = self.known[ranked[0][-1]]
         return found
 
     def _ranked(self, trials: pd.DataFrame) -> Iterator[tuple[float, float, float, int, str]]:
-        """Return the variants whose trials all ended, with their sort key: missed targets, mean, and final loss."""
+        """Yield a sort key for each variant whose trials all completed.
+
+        The key consists of the number of missed targets, the mean of the metric, the mean final loss, the position in
+        the grid, and the variant's name.
+        """
         for place, (name, own) in enumerate(trials.groupby("name", sort=False)):
             if len(own) < self.seeds or (own["status"] != "complete").any():
                 continue
@@ -96,7 +109,7 @@ class Search:
             yield float(measured.isna().sum()), mean, float(own[self.loss].mean()), place, str(name)
 
     def edges(self, best: Mapping[str, Variant]) -> Iterator[tuple[str, str, Any, str]]:
-        """Return the arms whose best value is the lowest or highest of several numbers, as arm, key, value, which."""
+        """Yield `(arm, key, value, "lowest" | "highest")` for each best value on the boundary of a numeric grid."""
         for arm, variant in best.items():
             for key, value in variant.values.items():
                 numbers = [each for each in self.values[arm][key] if _is_number(each)]
@@ -104,7 +117,10 @@ class Search:
                     yield arm, key, value, "lowest" if value == min(numbers) else "highest"
 
     def beyond(self, best: Mapping[str, Variant]) -> list[Variant]:
-        """Return the next values beyond the edges, combined with all values of the other keys."""
+        """Extend the grid by one value past each boundary in `edges`, and return the new variants.
+
+        Each new value is combined with all values of the other keys.
+        """
         todo = []
         for arm, key, _, which in self.edges(best):
             numbers = sorted(self.values[arm][key])
@@ -126,12 +142,12 @@ class Search:
         return True
 
     def final(self, best: Mapping[str, Variant]) -> Scenario:
-        """Return the scenario in which each arm has its best values, under its own name."""
+        """Return the scenario in which each arm has its best values and its original name."""
         arms = [best.get(arm, Variant(arm, {}, arm))._replace(name=arm) for arm in self.scenario.arms]
         return with_arms(self.scenario, arms, "the tuned scenario")
 
     def warnings(self, best: Mapping[str, Variant], trials: pd.DataFrame) -> list[str]:
-        """Return what to check before you trust the outcome."""
+        """Return warnings about the reliability of the search result."""
         found = [
             f"arm '{arm}': {key} = {value:g} is the {which} value that was tried; a better one may lie beyond it"
             for arm, key, value, which in self.edges(best)
@@ -139,47 +155,48 @@ class Search:
         own = trials[trials["chosen"]]
         for arm in best:
             if own[own["arm"] == arm][self.metric].isna().all():
-                found.append(f"arm '{arm}': reached the target at no value; chosen by its {self.loss} at the end")
+                found.append(f"arm '{arm}': no value reached the target; selected by final {self.loss} instead")
         shared = [key for key in self.keys if not key.startswith("arms.")]
         for arm in self.scenario.arms:
             tried = {key.removeprefix(f"arms.{arm}.") for key in self.values.get(arm, ())}
             for key in (key for key in shared if key not in tried):
-                found.append(f"arm '{arm}': keeps its own {key}; to tune it, start again with the key arms.{arm}.{key}")
+                found.append(f"arm '{arm}': overrides {key}; to tune it, rerun with the key arms.{arm}.{key}")
             if not (shared or tried):
-                found.append(f"arm '{arm}': was not tuned, because no key names it")
+                found.append(f"arm '{arm}': was not tuned, because no key applies to it")
         problem = self.scenario.problem
         if part_of(self.measure) == "test" and problem and problem.data:
-            better = "a metric of the validation part" if problem.data.validates else "problem.data.validation = 0.1"
-            found.append(f"values were chosen on test data, which flatters the results; {better} avoids that")
+            better = "a validation metric" if problem.data.validates else "problem.data.validation = 0.1"
+            found.append(f"values were chosen on test data, so the results are optimistic; use {better} to avoid this")
         return found
 
     @property
     def measure(self) -> str:
-        """The column of `probes` by which values are chosen."""
+        """The column of `probes` that is used to select values."""
         return next(iter(self.target)) if self.metric == TIME_TO_TARGET else self.metric
 
     @property
     def criterion(self) -> str:
-        """What decides, in words."""
+        """A description of the selection criterion."""
         words = self.measure.replace("_", " ")
-        return (
-            f"time to {words} {self.target[self.measure]:g}" if self.metric == TIME_TO_TARGET else f"{words} at the end"
-        )
+        return f"time to {words} {self.target[self.measure]:g}" if self.metric == TIME_TO_TARGET else f"final {words}"
 
 
 def _metric(scenario: Scenario, metric: str) -> tuple[str, float]:
-    """Return the column to compare, and 1 if lower is better, −1 otherwise."""
+    """Return the column to compare and its sign: 1 if lower is better, −1 otherwise."""
     measured = {name: measure for name, measure in scenario.measured.items() if measure.better is not None}
     known = [*measured, *([TIME_TO_TARGET] if scenario.target else [])]
     if metric in ("cost", "energy_kwh") and metric not in known:
-        raise InputError(f"metric = {metric}: says nothing of learning; choose one of {', '.join(known)}")
+        raise InputError(f"metric = {metric}: does not measure training progress; choose one of {', '.join(known)}")
     if metric not in known:
         raise InputError(f"metric = {metric}: is not measured in this scenario{nearest(metric, known)}")
     return metric, -1.0 if metric in measured and measured[metric].better == "higher" else 1.0
 
 
 def _next(numbers: Sequence[float]) -> float | None:
-    """Return the next number at the ratio of the last two, or at their distance unless all are positive."""
+    """Extrapolate from the last two numbers: geometrically if all numbers are positive, otherwise linearly.
+
+    Returns None if the result is not finite, or rounds to the last integer.
+    """
     before, last = numbers[-2:]
     further = last * (last / before) if min(numbers) > 0 else last + (last - before)
     if all(isinstance(each, int) for each in numbers):

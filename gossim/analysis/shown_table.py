@@ -1,4 +1,4 @@
-"""The table of a run as texts, one row per arm, for the terminal, the HTML page and LaTeX."""
+"""Format the summary table of a run as strings, for the terminal, the HTML report and LaTeX."""
 
 from __future__ import annotations
 
@@ -23,20 +23,25 @@ _MEASURES = {
     "test_accuracy": ("accur.\n[%]", "{:.1f}", 100),
     "consensus_distance": ("consens.\ndistance", "{:.3g}", 1),
 }
+"""The heading, format string and scale factor of each column."""
 
 _CLOCK_MEASURES = {
     **{name: _MEASURES[name] for name in ("time_s", "gradient_steps", "bytes_sent")},
     "steps_per_s": ("steps\nper s", "{:,.1f}", 1),
     "idle_share": ("idle\n[%]", "{:.1f}", 100),
 }
-"""Columns for a run without gradients."""
+"""The columns for a timing-only run."""
 
 
 class ShownTable(NamedTuple):
-    """A table of texts. `headings` are those of the columns after the first; `rows` have the label of an arm and its
-    cells.
+    """A table of formatted strings.
 
-    Line breaks separate the two parts of a text: a quantity and its unit, or a mean and its standard error.
+    Line breaks separate the parts of a heading or cell: a quantity and its unit, or a mean and its standard error.
+
+    Attributes:
+        caption: How the values were measured.
+        headings: The column headings, excluding the column of arm names.
+        rows: The label and the cells of each arm.
     """
 
     caption: str
@@ -51,11 +56,14 @@ class ShownTable(NamedTuple):
 
 
 def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
-    """Return one row per arm, with mean ± standard error over seeds.
+    """Format a summary as a table with one row per arm and mean ± standard error over seeds in each cell.
 
     Args:
-        summary: The result of `gossim.analysis.summary.summarise`.
+        summary: The summary of a run, as returned by `Results.summary`.
         scenario: The scenario of the run.
+
+    Returns:
+        The caption, headings and rows, as strings.
     """
     with_error = " ± standard error" if (summary["seeds"] > 1).any() else ""
     seeds = format_counts(summary["seeds"])
@@ -92,7 +100,7 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
 
 
 def _further(name: str, values: pd.Series) -> tuple[str, str, float]:
-    """Return heading, format and scale of a measure that only some runs have."""
+    """Return the heading, format string and scale factor of an optional measure."""
     heading = name.replace("_", "\n", 1 + (of_mean_model(name) != name)).replace("validation\n", "valid.\n")
     heading = heading.replace("worst\n", "worst\ntenth\n")
     _, form, scale = _MEASURES.get(on_part("test", of_mean_model(name)), ("", _form(values, 4), 1))
@@ -100,14 +108,14 @@ def _further(name: str, values: pd.Series) -> tuple[str, str, float]:
 
 
 def _notes(scenario: Scenario) -> Iterator[str]:
-    """Yield what a reader must know of how the numbers were measured."""
+    """Yield the notes for the caption on how the values were measured."""
     if scenario.target and part_of(scenario.target.measure) == "test" and scenario.problem and scenario.problem.data:
-        yield "the target looks at test data"
+        yield "the target is measured on test data"
     for arm in scenario.arms.values():
         if arm.probe.own_models:
             count = min(arm.workers, arm.probe.own_models_sample or arm.workers)
             whose = "all" if count == arm.workers else f"a sample of {count:,} of {arm.workers:,}"
-            yield f"own: mean over the models of {whose} workers"
+            yield f"own: mean over the local models of {whose} workers"
 
 
 def _in_one_line(text: str) -> str:
@@ -115,21 +123,21 @@ def _in_one_line(text: str) -> str:
 
 
 def _form(values: pd.Series, digits: int) -> str:
-    """Return a format that shows this many digits of every value that is not 0, with one decimal to six."""
+    """Return a format string that shows `digits` significant digits of every nonzero value, with 1 to 6 decimals."""
     sizes = values[(values != 0) & np.isfinite(values)].abs()
     decimals = 1 if sizes.empty else min(max(1, digits - 1 - math.floor(math.log10(sizes.min()))), 6)
     return f"{{:,.{decimals}f}}"
 
 
 def _label(arm: str, row: Any) -> str:
-    """Return the name of an arm, and how many of its seeds failed."""
+    """Return the arm's name, with the numbers of completed and diverged seeds if not all seeds completed."""
     unfinished = f"\n{row['finished']:.0f} of {row['seeds']:.0f} seeds" if row["finished"] < row["seeds"] else ""
     diverged = f"\n{row['diverged']:.0f} diverged" if row["diverged"] else ""
     return f"{arm}{unfinished}{diverged}"
 
 
 def _cell(row: Any, name: str, form: str, scale: float) -> str:
-    """Return the mean and its standard error in the format of the column, or with two digits if it would show fewer."""
+    """Format a mean and its standard error in the column's format, but with at least two significant digits."""
     mean, error = row[name] * scale, row[f"{name}_se"] * scale
     if mean != mean:
         return "–"

@@ -1,4 +1,4 @@
-"""Two runs side by side: the arms of both, each with the name of its run."""
+"""Combine two runs for comparison, labelling each arm with the name of its run."""
 
 from __future__ import annotations
 
@@ -17,17 +17,17 @@ from ..tables.run_data import Origin, RunData
 from .summary import TIME_TO_TARGET, summarise
 
 UNSUITED = re.compile(r"[$\[\]\\\n]")
-"""Characters that the name of a run may have, but not the name of an arm."""
+"""Characters that are allowed in the name of a run but not in the name of an arm."""
 
 
 def distinct_names(first: Path, second: Path) -> tuple[str, str]:
-    """Return names for two run directories: the last part of each path, or as many parts as differ.
+    """Return distinct names for two run directories: the shortest trailing parts of their paths that differ.
 
     Raises:
-        InputError: If they are the same directory.
+        InputError: If both paths refer to the same directory.
     """
     if os.path.samefile(first, second):
-        raise InputError(f"{second}: is the run that it is to be compared with")
+        raise InputError(f"{second}: cannot compare a run with itself")
     parts = [Path(os.path.abspath(path)).parts for path in (first, second)]
     for count in range(1, 1 + max(map(len, parts))):
         one, other = (UNSUITED.sub("_", "/".join(own[-count:])) for own in parts)
@@ -38,11 +38,15 @@ def distinct_names(first: Path, second: Path) -> tuple[str, str]:
 
 @dataclass(frozen=True, eq=False, repr=False)
 class SideBySide(RunData):
-    """Two runs as one run with the arms of both. `both` has the runs, and `names` their names.
+    """Two runs, presented as a single run with the arms of both.
 
-    Arms have names such as `gosgd_push (straggler)`. Arms with the same name are neighbours, in the order of the first
-    run; those that only the second run has come last. The scenario has only the arms, the title and the target of both.
-    The manifest has how each arm and seed ended.
+    Arms are named like `gosgd_push (straggler)`. Arms with the same original name are adjacent, in the order of the
+    first run, followed by arms that exist only in the second run. Only the arms, title and target of the scenario
+    describe both runs. The manifest contains only the status entries of the tasks.
+
+    Attributes:
+        both: The two runs.
+        names: Their names.
     """
 
     both: tuple[RunData, RunData]
@@ -50,13 +54,13 @@ class SideBySide(RunData):
 
     @classmethod
     def of(cls, first: RunData, second: RunData, names: tuple[str, str]) -> Self:
-        """Put two runs side by side.
+        """Combine two runs.
 
         Raises:
-            InputError: If their names are the same.
+            InputError: If the two names are equal.
         """
         if names[0] == names[1]:
-            raise InputError(f"names = {names[0]}, {names[1]}: must differ, to tell the arms apart")
+            raise InputError(f"names = {names[0]}, {names[1]}: must differ, so that the arms can be distinguished")
         both = (first, second)
         origins = _origins(both, names)
         return cls(
@@ -76,8 +80,9 @@ class SideBySide(RunData):
         return _origins(self.both, self.names)
 
     def summary(self) -> pd.DataFrame:
-        """Return one row per arm, from each run's own summary. If the targets differ, the time to the target is left
-        out.
+        """Return the summaries of both runs as one table, with one row per arm.
+
+        The time to target is omitted if the runs have different targets.
         """
         each = [summarise(run) for run in self.both]
         rows = [each[place].loc[[arm]].set_axis([name]) for name, (place, arm) in self.origins.items()]
@@ -88,7 +93,7 @@ class SideBySide(RunData):
 
 
 def _origins(both: tuple[RunData, RunData], names: tuple[str, str]) -> dict[str, Origin]:
-    """Return the run and the arm behind each name in the joined run."""
+    """Map each arm name of the combined run to its source run and original name."""
     arms = dict.fromkeys([*both[0].scenario.arms, *both[1].scenario.arms])
     return {
         f"{arm} ({names[place]})": Origin(place, arm)
@@ -99,7 +104,7 @@ def _origins(both: tuple[RunData, RunData], names: tuple[str, str]) -> dict[str,
 
 
 def _scenario(both: tuple[RunData, RunData], names: tuple[str, str], origins: dict[str, Origin]) -> Scenario:
-    """Return what figures and tables show: the arms, the titles, and the target if both have the same."""
+    """Return a scenario for figures and tables, with the arms and titles of both runs and their common target."""
     first, second = (run.scenario for run in both)
     titles = [f"{name}: {run.title or 'no title'}" for name, run in zip(names, (first, second), strict=True)]
     return first.model_copy(
@@ -112,13 +117,13 @@ def _scenario(both: tuple[RunData, RunData], names: tuple[str, str], origins: di
 
 
 def _entries(both: tuple[RunData, RunData], origins: dict[str, Origin]) -> list[dict[str, Any]]:
-    """Return how each arm and seed ended."""
+    """Return the manifest entries of the tasks of both runs, with the combined arm names."""
     names = {origin: name for name, origin in origins.items()}
     entries = [(place, entry) for place, run in enumerate(both) for entry in run.manifest["runs"]]
     return [{**entry, "arm": names[Origin(place, entry["arm"])]} for place, entry in entries]
 
 
 def _together(tables: list[pd.DataFrame], origins: dict[str, Origin]) -> pd.DataFrame:
-    """Join a table of both runs, arm by arm."""
+    """Concatenate the same table of both runs, in the order of the combined arms."""
     own = [tables[place].loc[tables[place]["arm"] == arm].assign(arm=name) for name, (place, arm) in origins.items()]
     return pd.concat(own, ignore_index=True).astype(tables[0].dtypes.to_dict())

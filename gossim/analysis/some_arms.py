@@ -1,4 +1,4 @@
-"""Some arms of a run, or the arms of several points of a sweep, as one run for a figure."""
+"""Select a subset of a run's arms, or combine the arms of several sweep points, for plotting."""
 
 from __future__ import annotations
 
@@ -15,7 +15,13 @@ from ..tables.run_data import Origin, RunData, origins_of_one
 
 @dataclass(frozen=True, eq=False)
 class SomeArms(RunData):
-    """Some arms of a run. Each has the same colour as in a figure of all arms, which `every` lists."""
+    """A view of a run that contains only some of its arms. Create it with `SomeArms.of`.
+
+    In figures, each arm keeps the colour that it has in the full run.
+
+    Attributes:
+        every: The origins of all arms of the full run, by name. They determine the colours.
+    """
 
     every: dict[str, Origin]
 
@@ -25,7 +31,15 @@ class SomeArms(RunData):
 
     @classmethod
     def of(cls, results: RunData, names: Sequence[str]) -> Self:
-        """Return the arms with these `names`, in the order of the run."""
+        """Select arms of a run by name.
+
+        Args:
+            results: The results of the full run.
+            names: The names of the arms to keep. Names that the run does not have are ignored.
+
+        Returns:
+            A view whose scenario, manifest and tables contain only these arms, in the order of the run.
+        """
         kept = {name: arm for name, arm in results.scenario.arms.items() if name in names}
         tables = {name: getattr(results, name) for name in TABLES}
         return cls(
@@ -37,12 +51,12 @@ class SomeArms(RunData):
 
 
 def chosen_arms(asked: Iterable[str], arms: Iterable[str]) -> list[str]:
-    """Return the names in `asked`. Each text is the name of an arm, or several names separated by commas.
+    """Parse arm names. Each string in `asked` is one name or a comma-separated list of names.
 
-    Names may contain commas too.
+    The names themselves may contain commas.
 
     Raises:
-        InputError: If there is no such arm.
+        InputError: If a name is not in `arms`.
     """
     known = list(arms)
     chosen: list[str] = []
@@ -56,7 +70,7 @@ def chosen_arms(asked: Iterable[str], arms: Iterable[str]) -> list[str]:
 
 
 def _parted(parts: list[str], known: list[str]) -> list[str] | None:
-    """Join the parts to known names, the longest first, or return None if that is impossible."""
+    """Rejoin comma-separated parts into known names, trying the longest first. Returns None if that is impossible."""
     if not parts:
         return []
     for count in range(len(parts), 0, -1):
@@ -67,13 +81,13 @@ def _parted(parts: list[str], known: list[str]) -> list[str] | None:
 
 
 def combine_runs(runs: Mapping[str, RunData]) -> RunData:
-    """Combine several runs into one. If `workers=4` is a key of `runs`, its arms are called `gosgd_push (workers=4)`.
+    """Combine several runs into one. The arms of `runs["workers=4"]` are named like `gosgd_push (workers=4)`.
 
     Raises:
-        InputError: If there is no run.
+        InputError: If `runs` is empty.
     """
     if not runs:
-        raise InputError("no point has recorded anything")
+        raise InputError("no sweep point has recorded any data")
     first = next(iter(runs.values()))
     arms = [arm for arm in first.scenario.arms if all(arm in run.scenario.arms for run in runs.values())]
     names = {(label, arm): f"{arm} ({label})" for arm in arms for label in runs}

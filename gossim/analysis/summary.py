@@ -1,4 +1,4 @@
-"""Summarise the arms: what each had reached at the end, with mean and standard error over seeds."""
+"""Summary statistics of a run: the final values of each arm, with mean and standard error over seeds."""
 
 from __future__ import annotations
 
@@ -23,38 +23,39 @@ FINAL = (
     "test_accuracy",
     "consensus_distance",
 )
-"""Columns of the last probe of each arm and seed."""
+"""The columns of `probes` whose final values are summarised."""
 
 
 def final_columns(scenario: Scenario) -> list[str]:
-    """Return FINAL, with the metrics of the scenario after the accuracy."""
+    """Return FINAL, with the scenario's metric columns inserted after the accuracy."""
     place = FINAL.index("test_accuracy") + 1
     return [*FINAL[:place], *scenario.metric_columns, *FINAL[place:]]
 
 
 TIME_TO_TARGET = "time_to_target_s"
+"""The name of the column that holds the simulated time to reach the scenario's target, in seconds."""
 
 
 def to_target_columns(scenario: Scenario) -> dict[str, str]:
-    """Return the columns of the summary for what it took to meet the target, by those of `probes`."""
+    """Map the cumulative columns of `probes` (time, cost, energy) to the summary columns for their value at target."""
     names = {"time_s": TIME_TO_TARGET, "cost": "cost_to_target", "energy_kwh": "energy_to_target_kwh"}
     return {column: name for column, name in names.items() if scenario.target and column in final_columns(scenario)}
 
 
 def format_counts(counts: pd.Series) -> str:
-    """Format counts that may differ: `3`, or `2 to 3`."""
+    """Format the range of some counts, for example as `3` or `2 to 3`."""
     least, most = int(counts.min()), int(counts.max())
     return f"{most}" if least == most else f"{least} to {most}"
 
 
 def time_to_target(probes: pd.DataFrame, target: Target, higher: bool, column: str = "time_s") -> float:
-    """Return the simulated time of the first probe that meets the target, in seconds, or NaN if none does.
+    """Return the simulated time, in seconds, of the first probe that reaches the target, or NaN if none does.
 
     Args:
-        probes: The probes of one arm with one seed.
-        target: The goal.
+        probes: The probes of one arm and seed.
+        target: The measure and the value that it must reach.
         higher: Whether higher values of the measure are better.
-        column: Another column that only grows, to return in place of the time.
+        column: The column to return. Any non-decreasing column can be used instead of the time.
     """
     measured = probes[target.measure]
     met = measured >= target.goal if higher else measured <= target.goal
@@ -64,14 +65,14 @@ def time_to_target(probes: pd.DataFrame, target: Target, higher: bool, column: s
 def is_higher_better(scenario: Scenario, measure: str) -> bool:
     """Return whether higher values of a measure are better.
 
-    If no arm measures anything, as in a run without gradients, this is true only for the accuracy.
+    If no arm has the measure, as in a timing-only run, the result is True only for `test_accuracy`.
     """
     known = scenario.measured.get(measure)
     return known.better == "higher" if known else measure == "test_accuracy"
 
 
 def _idle_share(results: RunData) -> pd.Series:
-    """Return the share of the workers' time that was not spent computing, by arm and seed."""
+    """Return the fraction of the workers' time spent waiting rather than computing, by arm and seed."""
     keys, spent = ["arm", "seed", "worker"], ["busy_s", "waiting_s"]
     last: pd.DataFrame | None = None
     for piece in results.pieces("workers", [*keys, *spent]):
@@ -83,14 +84,15 @@ def _idle_share(results: RunData) -> pd.Series:
 
 
 def staleness(exchanges: pd.DataFrame, by: Sequence[str] = ("arm", "seed", "receiver")) -> pd.DataFrame:
-    """Compute how stale merged messages were.
+    """Compute the mean staleness of merged messages.
 
     Args:
-        exchanges: The table `exchanges` of a run.
-        by: The columns to group by. Receivers that are counted together form one group.
+        exchanges: The `exchanges` table of a run.
+        by: The columns to group by. Receivers that are aggregated in the table form one group.
 
     Returns:
-        For each group, the number of `merged` messages, and their means `staleness_steps` and `staleness_s`.
+        One row per group, indexed by `by`, with the number of `merged` messages and their mean staleness in steps
+            (`staleness_steps`) and in seconds (`staleness_s`). Groups without merged messages are omitted.
     """
     ages = ["staleness_steps", "staleness_s"]
     merged = exchanges[exchanges["merged"] > 0]
@@ -100,10 +102,22 @@ def staleness(exchanges: pd.DataFrame, by: Sequence[str] = ("arm", "seed", "rece
 
 
 def per_seed(results: RunData) -> pd.DataFrame:
-    """Return one row for each arm and seed, in the order of the scenario.
+    """Return the final values of each arm and seed.
 
-    The columns are `arm`, `seed`, the FINAL columns, gradient steps per simulated second, the share of time in which
-    workers did not compute and, with a target, `time_to_target_s`.
+    Args:
+        results: The results of a run.
+
+    Returns:
+        One row per arm and seed that has a probe, in scenario order, including tasks that did not complete. The columns
+            are:
+
+        - `arm`, `seed`.
+        - `time_s`, `gradient_steps`, `bytes_sent`, `train_loss`, `test_loss`, `test_accuracy`, the scenario's metrics
+            and `consensus_distance`: their values at the last probe.
+        - `steps_per_s`: gradient steps of all workers per simulated second.
+        - `idle_share`: the fraction of the workers' time spent waiting rather than computing.
+        - `time_to_target_s`, if the scenario has a target; NaN if it was not reached. If cost or energy is recorded,
+            there is also `cost_to_target` or `energy_to_target_kwh`.
     """
     target, final = results.scenario.target, final_columns(results.scenario)
     higher = target is not None and is_higher_better(results.scenario, target.measure)
@@ -129,12 +143,12 @@ def per_seed(results: RunData) -> pd.DataFrame:
 
 
 def summarise(results: RunData) -> pd.DataFrame:
-    """Return one row for each arm, indexed by its name.
+    """Return one row per arm, indexed by name, with means and standard errors over seeds.
 
-    `seeds` is the number of seeds to run; `finished` and `diverged` are the numbers that did so. Each measure has its
-    mean over the finished seeds and its standard error (`_se`, empty with one seed). The time to the target is empty
-    unless every seed reached it, because a mean over the successful seeds would flatter the arm. `reached` says how
-    many did.
+    `seeds` is the number of requested seeds, and `finished` and `diverged` count the seeds with that outcome. Each
+    measure has a column for its mean over the finished seeds and one for its standard error (suffix `_se`; NaN with a
+    single seed). `reached` counts the seeds that reached the target. The time to target is NaN unless all seeds reached
+    it, because a mean over only the successful seeds would be biased in the arm's favour.
     """
     runs, status = per_seed(results), pd.DataFrame(results.manifest["runs"], columns=["arm", "seed", "status"])
     finished = runs.merge(status[status["status"] == "complete"], on=["arm", "seed"])

@@ -1,4 +1,4 @@
-"""Stores a whole program so that it can be walked backwards."""
+"""Record a complete program so that coefficients can be propagated backwards through it."""
 
 from __future__ import annotations
 
@@ -12,44 +12,49 @@ from ..errors import InputError
 from ..program import INITIAL_ROW, Apply, Combine, Grad, Op, Probe, expanded
 
 LARGEST_TAPE = 20_000_000
-"""The largest number of operations and terms together. For GoSGD these are 4.6 million gradients, measured with 0.4 GB
-in addition to Python and its libraries, 0.7 GB with the tables, and a minute or two.
+"""The maximum total number of operations and terms.
+
+For GoSGD this corresponds to 4.6 million gradients. At that size, the tape was measured to need 0.4 GB on top of Python
+and its libraries (0.7 GB with the tables) and one to two minutes.
 """
 
-APPLIES = "an operation that is not linear in parameters and gradients, so that no gradient has a coefficient"
+APPLIES = "an operation that is not linear in parameters and gradients, so gradient weights are undefined"
 
 
 class NoWeights(InputError):
-    """The gradients of an arm have no weights: there are too many, an operation is not linear, or there is no model."""
+    """Gradient weights are unavailable: the program is too long, an operation is nonlinear, or there is no model."""
 
 
 class Tape:
-    """A whole program, stored in 12 bytes per operation and 12 per term.
+    """A recording of a complete program, using 12 bytes per operation and 12 bytes per term.
 
-    A gradient counts as used when one of `parameters`, the rows of workers and servers, first receives it, directly or
-    through sums and messages. `fragments` is the number of parts that are exchanged one at a time.
+    A gradient counts as used when it first reaches one of the `parameters` rows, directly or through sums and messages.
+
+    Attributes:
+        parameters: The rows that hold the parameters of workers and servers.
+        fragments: The number of model fragments that are exchanged separately.
     """
 
     def __init__(self, parameters: Collection[int], limit: int = LARGEST_TAPE):
         self.parameters = frozenset(parameters)
         self.limit = limit
         self.outs = array("i")
-        self.ends = array("q")  # where the terms of each operation end
+        self.ends = array("q")  # the end offset of each operation's terms
         self.rows, self.factors = array("i"), array("d")
         self.gradients = array("q")  # the positions of the gradients among the operations
         self.workers, self.steps = array("i"), array("q")
         self.time_s, self.used_s = array("d"), array("d")
-        self.length = 0  # up to the last probe
+        self.length = 0  # the number of operations before the last probe
         self.probe: Probe | None = None
         self.fragments = 1
-        self._cuts: dict[int, int] = {}  # by term, the only fragment in which it counts
-        self._unused: dict[int, tuple[int, ...]] = {}  # by row, the gradients in it that may not have been used yet
+        self._cuts: dict[int, int] = {}  # term index -> the only fragment to which the term applies
+        self._unused: dict[int, tuple[int, ...]] = {}  # row -> the gradients in it that may still be unused
 
     def record(self, ops: Iterable[Op], now_s: float) -> None:
         """Record the operations that were emitted at `now_s`.
 
         Raises:
-            NoWeights: If one is not linear, or if there are too many.
+            NoWeights: If an operation is nonlinear, or the tape exceeds its limit.
         """
         for op in expanded(ops):
             if isinstance(op, Probe):
@@ -68,18 +73,18 @@ class Tape:
             self.ends.append(len(self.rows))
         if len(self.outs) + len(self.rows) > self.limit:
             raise NoWeights(
-                f"its program is too long to be kept whole: after {len(self.gradients):,} gradients, at {now_s:g} s, "
+                f"its program is too long to store: after {len(self.gradients):,} gradients, at {now_s:g} s, "
                 f"it has more than {self.limit:,} operations and terms (a gradient takes four or more, and a probe two "
-                "for each worker); make `until` shorter, or probe more seldom"
+                "per worker); shorten `until` or probe less often"
             )
 
     def _cut(self, op: Apply) -> Combine:
-        """Return an operation that cuts out a fragment as a term, which counts in this fragment alone."""
+        """Convert an operation that extracts a fragment into a linear term that applies to that fragment only."""
         function = op.function
         if not isinstance(function, FragmentFunction) or function.function is not None:
             kind = type(function).__name__
             raise NoWeights(
-                f"its program has {APPLIES} ({kind}: Adam, compression and averages of directions have such)"
+                f"its program has {APPLIES} ({kind}); Adam, compression and averaging of directions use such operations"
             )
         self.fragments = function.parts
         self._cuts[len(self.rows)] = function.number
@@ -94,7 +99,7 @@ class Tape:
         self.used_s.append(math.nan)
 
     def _follow(self, out: int, terms: Iterable[tuple[float, int]], now_s: float) -> None:
-        """Follow the gradients that have not been used yet through `out` ← Σ coefficient · row over `terms`."""
+        """Propagate the unused gradients through the operation `out` ← Σ coefficient · row over `terms`."""
         carried = dict.fromkeys(g for _, row in terms if row in self._unused for g in self._unused_in(row))
         if out in self.parameters:
             for gradient in carried:
@@ -109,14 +114,14 @@ class Tape:
         if left:
             self._unused[row] = left
         else:
-            del self._unused[row]  # if a thousand workers read a mean, only the first one searches it
+            del self._unused[row]  # when many workers read one mean, only the first has to scan it
         return left
 
     def coefficients(self, terms: Sequence[tuple[float, int]]) -> tuple[Sequence[float], float]:
-        """Return the coefficients of gradients in Σ coefficient · row over `terms`, for the rows of the last probe.
+        """Return the coefficient of each gradient in Σ coefficient · row over `terms`, as of the last probe.
 
         Returns:
-            The coefficient of each gradient, and that of x^0. If they differ between fragments, it is their mean.
+            The coefficients of the gradients and the coefficient of x^0, averaged over fragments.
         """
         if self.fragments == 1:
             return self.walk_back(terms)
@@ -124,7 +129,7 @@ class Tape:
         return array("d", map(fmean, zip(*found, strict=True))), fmean(initial)
 
     def walk_back(self, terms: Sequence[tuple[float, int]], fragment: int = 0) -> tuple[Sequence[float], float]:
-        """Return the same for one fragment."""
+        """Compute `coefficients` for one fragment, in a backward pass over the tape."""
         for term, only in self._cuts.items():
             self.factors[term] = float(only == fragment)
         owed = [0.0] * (1 + max(self.outs, default=INITIAL_ROW))

@@ -1,4 +1,4 @@
-"""Write the measured scalars of a run for TensorBoard, Weights & Biases or a spreadsheet, against simulated time."""
+"""Export the scalars of a run, against simulated time, to TensorBoard, Weights & Biases or CSV."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from ..tables.run_directory import RunDirectory
 
 
 class Curve(NamedTuple):
-    """The measurements of one arm with one seed: a row per probe, with `time_s`, `gradient_steps` and the scalars."""
+    """The measurements of one arm and seed: one row per probe, with `time_s`, `gradient_steps` and the scalars."""
 
     arm: str
     seed: int
@@ -29,7 +29,7 @@ class Curve(NamedTuple):
 
     @property
     def folder(self) -> str:
-        """The name of its folder, which no other arm has."""
+        """The relative path of the log directory, which is unique to this arm and seed."""
         safe = re.sub(r"[^\w.=,()+-]+", "-", self.arm)
         other = "" if safe == self.arm else f"-{hashlib.sha256(self.arm.encode()).hexdigest()[:8]}"
         return f"{safe}{other}/seed_{self.seed}"
@@ -41,9 +41,10 @@ class Curve(NamedTuple):
 
 
 def tensorboard(results: RunData, folder: Path) -> None:
-    """Write event files, with a run for each arm and seed.
+    """Write TensorBoard event files, with one run per arm and seed.
 
-    The step is the number of gradient steps. The time of an event, TensorBoard's axis "relative", is simulated time.
+    The global step is the number of gradient steps. The wall time of an event is the simulated time, which TensorBoard
+    shows on its "relative" axis.
     """
     from torch.utils.tensorboard import SummaryWriter
 
@@ -56,9 +57,9 @@ def tensorboard(results: RunData, folder: Path) -> None:
 
 
 def wandb(results: RunData, folder: Path) -> None:
-    """Write offline runs, one for each arm and seed, with the axis `time_s`.
+    """Write offline Weights & Biases runs, one per arm and seed, with `time_s` as the x-axis.
 
-    `wandb sync` uploads them. gossim sends nothing.
+    gossim does not upload anything; use `wandb sync` for that.
     """
     os.environ.setdefault("WANDB_ERROR_REPORTING", "false")
     import wandb as library
@@ -89,7 +90,12 @@ def csv(results: RunData, folder: Path) -> None:
 
 
 class Tracker(NamedTuple):
-    """`write` writes the scalars of a run into a new folder. It needs the `package`."""
+    """An export format.
+
+    Attributes:
+        write: Writes the scalars of a run into a new directory.
+        package: The optional package that `write` requires.
+    """
 
     write: Callable[[RunData, Path], None]
     package: str | None = None
@@ -99,29 +105,29 @@ TRACKERS = {"tensorboard": Tracker(tensorboard, "tensorboard"), "wandb": Tracker
 
 
 def require_trackers(names: Iterable[str]) -> None:
-    """Raise InputError for an unknown tracker, or one whose package is not installed."""
+    """Raise InputError if a tracker is unknown or its package is not installed."""
     for name in names:
         if name not in TRACKERS:
             raise InputError(f"--log {name}: unknown tracker{nearest(name, TRACKERS)}")
         package = TRACKERS[name].package
         if package and find_spec(package) is None:
-            rule = f"needs the package '{package}', which `pip install {package}` brings"
+            rule = f"needs the package '{package}'; install it with `pip install {package}`"
             raise InputError(f"--log {name}: {rule}")
 
 
 def write_logs(results: RunData, names: Iterable[str], store: RunDirectory) -> list[Path]:
-    """Write the scalars of a run into folders of its directory. Earlier ones are replaced.
+    """Write tracker logs into a run directory, replacing any existing logs of these trackers.
 
     Args:
         results: The results of the run.
-        names: Some of TRACKERS.
-        store: Its directory.
+        names: The trackers to write, as keys of TRACKERS.
+        store: The run directory.
 
     Returns:
-        The folders.
+        The log directory of each tracker.
 
     Raises:
-        RunError: If they cannot be written.
+        RunError: If the logs cannot be written.
     """
     written = []
     for name in names:
@@ -143,6 +149,6 @@ def _curves(results: RunData) -> Iterator[Curve]:
 
 
 def _numeric(probes: pd.DataFrame) -> pd.DataFrame:
-    """Drop the columns without any number for this arm and seed."""
+    """Drop the columns that are entirely NaN for this arm and seed."""
     kept: Any = probes.loc[:, probes.notna().any()]
     return kept

@@ -1,1 +1,1 @@
-"""A scenario with sliders: the sliders, the smaller run behind them, and the page."""
+"""The interactive lab: a page with sliders that reruns a shortened scenario and redraws its figures."""

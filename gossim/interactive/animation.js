@@ -1,7 +1,7 @@
-// A frame that shows `model.page`, and is as high as this page asks.
+// An iframe that shows `model.page` and resizes to the height that the page reports.
 export function render({model}) {
   const frame = document.createElement("iframe")
-  frame.title = "The run, as it happens"
+  frame.title = "Animation of the run"
   frame.style.cssText = "display: block; width: 100%; border: 0"
   const show = () => { frame.srcdoc = model.page }
   addEventListener("message", ({source, data}) => {

@@ -1,4 +1,4 @@
-"""The figures of the page, as panes of Panel that stay in place while their content changes."""
+"""The Panel components of the lab: figure panes that are updated in place, and an accessible slider."""
 
 from __future__ import annotations
 
@@ -16,23 +16,23 @@ from .sliders import Slider
 
 ALL = {"flex": "1 1 600px", "min-width": "0", "max-width": "1200px"}
 HALF = {"flex": "1 1 440px", "min-width": "min(300px, 100%)", "max-width": "620px"}
-"""The styles of all figures beside the sliders, and of each of two columns: side by side if there is room."""
+"""CSS for the whole figure area (ALL) and for each of its two columns (HALF), which wrap on narrow screens."""
 
 WIDE = "stretch_width"
 
 
 class AnimationFrame(JSComponent):
-    """The animation of the report."""
+    """An iframe that shows the animation page."""
 
     page = param.String()
     _esm = Path(__file__).with_name("animation.js")
 
 
 class Figures:
-    """An error, the animation, a note, and two columns: the curves, and the timeline.
+    """The figure area: an error message, the animation, a note, and one column each for the curves and the timeline.
 
     Attributes:
-        whole: All of it, to be put on the page.
+        layout: The Panel layout that contains all of these.
     """
 
     def __init__(self) -> None:
@@ -41,44 +41,47 @@ class Figures:
         self._charts: dict[str, _Pane] = {}
         self._columns = [panel.Column(styles=HALF), panel.Column(styles=HALF)]
         self._animation = AnimationFrame(sizing_mode=WIDE, margin=(0, 10))
-        self.whole = panel.Column(self._error, self._animation, self._note, panel.FlexBox(*self._columns), styles=ALL)
+        self.layout = panel.Column(self._error, self._animation, self._note, panel.FlexBox(*self._columns), styles=ALL)
 
     def show(self, found: Redrawn) -> None:
-        """Show what a run gave, instead of what was there."""
+        """Replace the displayed content with a new preview."""
         self._animation.param.update(page=found.animation, visible=bool(found.animation))
         self._note.object = html.escape(found.note)
         self._error.param.update(object=html.escape(found.error).replace("\n", "<br>"), visible=bool(found.error))
         # Charts are hidden, not removed: plotly reports an error if a chart disappears while it is drawn.
         for key in self._charts.keys() - {chart.key for chart in found.charts}:
-            self._charts[key].whole.visible = False
+            self._charts[key].layout.visible = False
         for place, chart in enumerate(found.charts):
             if chart.key not in self._charts:
                 self._charts[chart.key] = _Pane()
-                self._columns[chart.key == "timeline"].insert(place, self._charts[chart.key].whole)
+                self._columns[chart.key == "timeline"].insert(place, self._charts[chart.key].layout)
             self._charts[chart.key].show(chart)
 
 
 class _Pane:
-    """A chart below its heading and note."""
+    """A chart with its heading and note."""
 
     def __init__(self) -> None:
         self._head = panel.pane.HTML(sizing_mode=WIDE)
         config = {"displayModeBar": False, "responsive": True}
         self._plot = panel.pane.Plotly(config=config, sizing_mode=WIDE, link_figure=False)
-        self.whole = panel.Column(self._head, self._plot, sizing_mode=WIDE)
+        self.layout = panel.Column(self._head, self._plot, sizing_mode=WIDE)
 
     def show(self, chart: Chart) -> None:
         note = f"<p>{html.escape(chart.note)}</p>" if chart.note else ""
         self._head.object = f"<h2 style='font-size:1em;margin:0'>{html.escape(chart.heading)}</h2>{note}"
-        self._plot.object = chart.figure.update_layout(dragmode=False)  # so that a finger scrolls the page
-        self.whole.visible = True
+        self._plot.object = chart.figure.update_layout(dragmode=False)  # so that touch gestures scroll the page
+        self.layout.visible = True
 
 
 class NativeSlider(JSComponent):
-    """The browser's own slider. `place` counts the values from 0, and changes when the slider is released."""
+    """The browser's native slider, which screen readers can identify by its label.
+
+    `place` is the zero-based index of the selected value. It is updated when the slider is released.
+    """
 
     label = param.String()
-    texts = param.List(item_type=str)
+    labels = param.List(item_type=str)
     place = param.Integer()
 
     _esm = Path(__file__).with_name("slider.js")
@@ -88,6 +91,6 @@ class NativeSlider(JSComponent):
 
     @classmethod
     def of(cls, slider: Slider, width: int) -> NativeSlider:
-        """Return the widget of a slider, at its initial value."""
+        """Create the widget for a slider, set to its initial value."""
         place = slider.values.index(slider.start)
-        return cls(label=slider.label, texts=slider.texts(), place=place, width=width, margin=(5, 10))
+        return cls(label=slider.label, labels=slider.labels(), place=place, width=width, margin=(5, 10))

@@ -1,6 +1,7 @@
-"""The page, with sliders on the left and figures on the right, made with Panel for a browser or a notebook.
+"""The lab page, with sliders on the left and figures on the right, for a browser or a notebook.
 
-Unlike marimo and Voilà, Panel serves one object both from a terminal and in Jupyter. It is large, so it is optional.
+The page is built with Panel which, unlike marimo and Voilà, can serve the same object from a terminal and in Jupyter.
+Panel is large, so it is an optional dependency.
 """
 
 from __future__ import annotations
@@ -27,10 +28,11 @@ if TYPE_CHECKING:
 HOST = "127.0.0.1"
 
 PATIENCE_MS = 600_000
-"""How long the page waits for a slow browser. A later one would get style sheets from the internet."""
+"""How long a session waits for a slow browser. After it expires, the browser would load stylesheets from the internet.
+"""
 
 PAUSE_S = 0.3
-"""Seconds in which the first figures reach the browser, before the longer run takes the processor."""
+"""The delay before the longer run starts, in seconds, so that the first figures can reach the browser."""
 
 NARROW = 300
 """The width of the sliders in pixels."""
@@ -39,7 +41,7 @@ BESIDE = {"flex": f"0 0 {NARROW}px"}
 
 
 def library() -> Any:
-    """Import Panel with plotly. Raises InputError if it is not installed."""
+    """Import Panel and enable its Plotly extension. Raises InputError if Panel is not installed."""
     try:
         import panel
     except ImportError:
@@ -49,10 +51,10 @@ def library() -> Any:
 
 
 def lab_view(scenario: Scenario | str | Path) -> panel.viewable.Viewable:
-    """Return the sliders and figures of a scenario, as an object that a notebook shows.
+    """Return the lab for a scenario as a Panel object that a notebook can display.
 
     Raises:
-        InputError: If the extra `lab` is not installed.
+        InputError: If the `lab` extra is not installed.
         ScenarioError: If the scenario is invalid.
     """
     library()
@@ -61,15 +63,15 @@ def lab_view(scenario: Scenario | str | Path) -> panel.viewable.Viewable:
 
 
 def serve(scenario: Scenario, port: int, opened: bool) -> None:
-    """Serve the page for this machine only, until Ctrl-C.
+    """Serve the lab on localhost until interrupted with Ctrl-C.
 
     Args:
         scenario: The scenario to show.
-        port: The port; 0 for any free one.
+        port: The port to listen on, or 0 for any free port.
         opened: Whether to open the page in a browser.
 
     Raises:
-        InputError: If the extra `lab` is not installed, or the port is in use.
+        InputError: If the `lab` extra is not installed, or the port is in use.
     """
     panel = library()
     panel.config.raw_css = [files("gossim.interactive").joinpath("page.css").read_text(encoding="utf-8")]
@@ -87,11 +89,11 @@ def serve(scenario: Scenario, port: int, opened: bool) -> None:
         )
     except OSError as error:
         raise InputError(f"--port {port}: cannot be used: {error.strerror or error}") from None
-    signal.signal(signal.SIGINT, interrupted)  # the library's own handler would end the program as if it were done
+    signal.signal(signal.SIGINT, interrupted)  # Panel's handler would exit as if the program had succeeded
     with Console(stderr=True).status("Measuring how long a run takes"):
         budget_s = measured_budget_s(scenario)
     url = f"http://{HOST}:{server.port}/"
-    print(f"{url} (Ctrl-C ends it)", flush=True)
+    print(f"{url} (press Ctrl-C to stop)", flush=True)
     server.start()
     if opened:
         server.io_loop.add_callback(server.show, "/")
@@ -99,11 +101,11 @@ def serve(scenario: Scenario, port: int, opened: bool) -> None:
         server.io_loop.start()
     finally:
         server.stop()
-    raise KeyboardInterrupt  # nothing else ends the loop, even if the library has caught the signal
+    raise KeyboardInterrupt  # only Ctrl-C stops the loop, even if Panel has caught the signal
 
 
 def view(scenario: Scenario, budget_s: float) -> panel.viewable.Viewable:
-    """Return widgets, and figures that follow them. Each viewer gets new ones."""
+    """Create the widgets and the figures that respond to them. Each browser session gets a separate instance."""
     import panel
 
     from .components import Figures, NativeSlider
@@ -115,13 +117,13 @@ def view(scenario: Scenario, budget_s: float) -> panel.viewable.Viewable:
     shown, latest = Figures(), Cancellable()
 
     def redraw(*_: Any) -> None:
-        """Show the beginning of the run at once, and the rest unless a slider moves meanwhile."""
+        """Show a short run immediately, then a longer one unless a slider moves in the meantime."""
         nonlocal latest
         latest.cancelled = True
         latest = Cancellable()
         values = {slider.key: slider.values[widget.place] for slider, widget in moving}
         found = outcome(scenario, values, arms.value, budget_s)
-        shown.show(found if found.is_whole else found._replace(note=f"{found.note} A longer run follows …"))
+        shown.show(found if found.is_whole else found._replace(note=f"{found.note} A longer run is in progress …"))
         if not found.is_whole:
             panel.state.onload(partial(lengthen, values, latest))
 
@@ -138,4 +140,4 @@ def view(scenario: Scenario, budget_s: float) -> panel.viewable.Viewable:
     redraw()
     heading = panel.pane.HTML(f"<h1 style='font-size:1.3em'>{html.escape(scenario.title or 'gossim lab')}</h1>")
     chosen = panel.Column("**arms**", arms, *[widget for _, widget in moving], styles=BESIDE)
-    return panel.Column(heading, panel.FlexBox(chosen, shown.whole), sizing_mode="stretch_width")
+    return panel.Column(heading, panel.FlexBox(chosen, shown.layout), sizing_mode="stretch_width")

@@ -1,4 +1,4 @@
-"""What the page shows for one position of the sliders."""
+"""Compute the preview for one setting of the sliders: shorten the scenario to fit a time budget, run it, and draw it."""
 
 from __future__ import annotations
 
@@ -23,44 +23,55 @@ from .sliders import MOST_WORKERS, apply_sliders
 from .timeline import timeline_chart
 
 PIXELS = 300
-"""The height of a chart of curves."""
+"""The height of a line chart, in pixels."""
 
 FONT = {"size": 15}
 
 FIRST_ARMS = 4
-"""The number of arms that are shown at first, because each takes time."""
+"""The number of arms selected initially. Each additional arm slows down the preview."""
 
 AIM_S = 0.7
-"""Seconds from a move to the new figures, without the browser's part."""
+"""The target latency from a slider change to new figures, in seconds, excluding rendering in the browser."""
 
 CALIBRATIONS = 3
 
 LONGER_S = 8.0
-"""Estimated seconds of the run that follows the quick one, to reach the target."""
+"""The time budget, in estimated seconds, of the longer run that follows the quick one in order to reach the target."""
 
 
 BUDGET_S = 0.35
-"""Estimated seconds of one core. The estimate may be off by a factor of two or three, which the page measures."""
+"""The default time budget, in estimated seconds on one core.
+
+The estimate can be off by a factor of two or three, so `measured_budget_s` calibrates the budget.
+"""
 
 REFUSED = 4
-"""If a run takes this many times the budget, it is refused."""
+"""A run is rejected if even its shortest version exceeds both the given budget and this multiple of BUDGET_S."""
 
 FEWEST_PROBES, MOST_PROBES = 20, 60
 
 FEWEST_STEPS = 5.0
-"""The fewest steps of a worker, on average."""
+"""The minimum mean number of steps per worker."""
 
 SAMPLES = 256
-"""The number of samples for the losses if the whole data set takes too long."""
+"""The number of samples on which losses are evaluated if the full dataset takes too long."""
 
 SHORTEST = 0.1
-"""If less than this part of the scenario's time would fit otherwise, or nothing, losses are measured on SAMPLES."""
+"""Losses are evaluated on SAMPLES samples if less than this fraction of the run would otherwise fit in the budget."""
 
 TRIES = 6
 
 
 class Redrawn(NamedTuple):
-    """The charts for one position of the sliders. If nothing could run, they are empty, and `error` says why."""
+    """The content to display for one setting of the sliders.
+
+    Attributes:
+        charts: The charts. Empty if nothing could be run.
+        note: How the run differs from the full scenario.
+        error: The error message, if the run was rejected or failed.
+        animation: The HTML page of the animation.
+        is_whole: False if the run stopped earlier than the scenario specifies.
+    """
 
     charts: list[Chart]
     note: str = ""
@@ -70,7 +81,7 @@ class Redrawn(NamedTuple):
 
 
 class Cancellable(NoProgress):
-    """Ends a run, by CancelledError, once `cancelled` is set."""
+    """A progress callback that aborts the run with CancelledError once `cancelled` is set."""
 
     cancelled = False
 
@@ -80,14 +91,14 @@ class Cancellable(NoProgress):
 
 
 def first_arms(scenario: Scenario) -> list[str]:
-    """Return the arms that are shown first."""
+    """Return the arms that are selected initially."""
     return list(scenario.arms)[:FIRST_ARMS]
 
 
 def measured_budget_s(scenario: Scenario) -> float:
-    """Return the estimated seconds of a run that really takes AIM_S on this machine, found by running."""
+    """Calibrate the time budget with trial runs, so that a preview takes about AIM_S or less on this machine."""
     budget_s = BUDGET_S / 10
-    outcome(scenario, {}, first_arms(scenario), budget_s)  # includes the imports, which only the first run needs
+    outcome(scenario, {}, first_arms(scenario), budget_s)  # warm-up: the first run includes the imports
     budget_s = BUDGET_S
     for _ in range(CALIBRATIONS):
         begun_s = time.perf_counter()
@@ -106,7 +117,7 @@ def outcome(
     budget_s: float = BUDGET_S,
     progress: Cancellable | None = None,
 ) -> Redrawn:
-    """Run a smaller version of the scenario with the sliders at `values`, and draw it."""
+    """Run a shortened version of the scenario with the sliders set to `values`, and draw the results."""
     try:
         small, note = shorten_scenario(apply_sliders(scenario, values, arms), budget_s)
         results, failed = run(small, progress=progress, quiet=True), ""
@@ -115,14 +126,14 @@ def outcome(
     except InputError as error:
         return Redrawn([], error=str(error))
     if "workers" in values and values["workers"] < scenario.workers > MOST_WORKERS:
-        note = f"{values['workers']:g} workers, and the scenario has {scenario.workers}. {note}"
+        note = f"Showing {values['workers']:g} workers; the scenario has {scenario.workers}. {note}"
     if results is None or results.is_empty:
         return Redrawn([], note, failed)
     return Redrawn(pictures(results), note, failed, animation_page(results), small.until == scenario.until)
 
 
 def pictures(results: Results) -> list[Chart]:
-    """Return the charts that this run has: loss, consensus distance, Σα and timeline."""
+    """Return the charts of loss, consensus distance, Σα and the timeline, omitting those without data."""
     found, end_s = over_time(results), float(results.probes["time_s"].max())
     for place, chart in enumerate(found):
         _dress(chart.figure, end_s, legend=place == 0)
@@ -130,12 +141,12 @@ def pictures(results: Results) -> list[Chart]:
     if drawn is not None:
         legend = {"orientation": "h", "yref": "container", "y": 0.0, "yanchor": "bottom"}
         drawn.update_layout(margin={"l": 50, "r": 10, "t": 30, "b": 120}, legend=legend, font=FONT)
-        found.append(Chart("timeline", "What each worker does", drawn))
+        found.append(Chart("timeline", "Worker timeline", drawn))
     return found
 
 
 def _dress(figure: go.Figure, end_s: float, legend: bool) -> None:
-    """Give a chart the size and the margins of the page, and the time axis of all charts."""
+    """Apply the lab's chart size and margins, and the time range shared by all charts."""
     where = {"orientation": "h", "y": 1.02, "yanchor": "bottom", "x": 0}
     margin = {"l": 70, "r": 10, "t": 50 if legend else 15, "b": 55}
     time = {"range": [0, end_s]}
@@ -143,14 +154,14 @@ def _dress(figure: go.Figure, end_s: float, legend: bool) -> None:
 
 
 class Smaller(NamedTuple):
-    """A smaller scenario, and a note on what it leaves out."""
+    """A shortened scenario, and a note that describes what was reduced."""
 
     scenario: Scenario
     note: str
 
 
 def shorten_scenario(scenario: Scenario, budget_s: float = BUDGET_S) -> Smaller:
-    """Return the beginning of the scenario's first seed, as long as it takes `budget_s` estimated seconds to run.
+    """Reduce the scenario to the initial part of its first seed that is estimated to run within `budget_s` seconds.
 
     Raises:
         InputError: If even the shortest run takes too long.
@@ -160,7 +171,7 @@ def shorten_scenario(scenario: Scenario, budget_s: float = BUDGET_S) -> Smaller:
         few = _fitted(scenario, budget_s, SAMPLES)
     if work_s(few.scenario) > most_s:
         raise InputError(
-            f"even a short run takes about {work_s(few.scenario):.1f} s, too long to follow a slider: choose fewer "
+            f"even a short run takes about {work_s(few.scenario):.1f} s, too long for interactive use: choose fewer "
             "workers or arms"
         )
     return Smaller(few.scenario, " ".join(_describe(scenario, few)))
@@ -183,13 +194,13 @@ def _fitted(scenario: Scenario, budget_s: float, samples: int | None) -> _Fitted
 
 
 def _least_share(scenario: Scenario) -> float:
-    """Return the part of the run in which workers take FEWEST_STEPS on average, in each arm."""
+    """Return the smallest fraction of the run in which workers average at least FEWEST_STEPS steps in every arm."""
     steps = [cost(arm).steps / arm.workers for arm in scenario.arms.values()]
     return min(1.0, FEWEST_STEPS / max(min(steps), 1))
 
 
 def _shortened(scenario: Scenario, share: float, samples: int | None) -> Scenario:
-    """Return the first `share` of the scenario's first seed."""
+    """Return the scenario with one seed, truncated to the fraction `share` of its length."""
     data = scenario.written() | {"repeats": 1}
     for own in _sections(data):
         if isinstance(own.get("until"), dict):
@@ -225,9 +236,9 @@ def _describe(scenario: Scenario, few: _Fitted) -> Iterator[str]:
     if few.share < 1:
         ends, whole = small.until.model_dump(), scenario.until.model_dump()
         parts = [f"{ends[key]:g} of {whole[key]:g} {unit}" for key, unit in units.items() if whole.get(key)]
-        yield f"This is a smaller run: {' or '.join(parts)}."
+        yield f"This is a shortened run: {' or '.join(parts)}."
     if scenario.repeats > 1:
-        yield f"One of {scenario.repeats} seeds."
+        yield f"Showing one of {scenario.repeats} seeds."
     if few.samples is not None:
         yield f"Losses are measured on {few.samples} samples."
     if small.probe.every_s != scenario.probe.every_s:

@@ -1,4 +1,4 @@
-"""The sliders that apply to a scenario, and the changes that they make."""
+"""Determine which sliders apply to a scenario, and apply their values to it."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ..scenario.scenario import Scenario
 from ..units import readable_bytes
 
 PROBABILITIES = ("push_probability", "pull_probability")
-"""The parameters that the slider p changes, in every arm that has one."""
+"""The algorithm parameters that the slider `p` sets, in every arm that has one of them."""
 
 LATENCY, BANDWIDTH = "network.latency_s", "network.bandwidth_bytes_per_s"
 
@@ -23,17 +23,17 @@ FACTORS = (1.0, 1.5, 2.0, 3.0, 5.0, 7.0, 10.0, 20.0, 50.0)
 SHARES = (0.0, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0)
 LATENCIES_S = (0.0, 0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0)
 AROUND = (0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0)
-"""Multiples of the scenario's value."""
+"""Slider values as multiples of the scenario's value."""
 
 
 class Slider(NamedTuple):
-    """One slider.
+    """The definition of one slider.
 
     Attributes:
-        key: Its name in the values that `changed` takes.
-        label: Its label on the page.
-        values: Its possible values, ascending.
-        start: Its initial value.
+        key: The slider's key in the `values` argument of `apply_sliders`.
+        label: The label shown on the page.
+        values: The selectable values, in ascending order.
+        start: The initial value.
     """
 
     key: str
@@ -41,24 +41,24 @@ class Slider(NamedTuple):
     values: tuple[float, ...]
     start: float
 
-    def texts(self) -> list[str]:
-        """Return the values as the page shows them, with their unit."""
+    def labels(self) -> list[str]:
+        """Return the values formatted for display, with their unit."""
         if self.key == BANDWIDTH:
             return [f"{readable_bytes(value)}/s" for value in self.values]
         return [f"{value:g}{' s' if self.key == LATENCY else ''}" for value in self.values]
 
 
 def sliders(scenario: Scenario) -> list[Slider]:
-    """Return the sliders that change something in at least one arm."""
+    """Return the sliders that affect at least one arm."""
     return list(_sliders(scenario))
 
 
 def apply_sliders(scenario: Scenario, values: Mapping[str, float], arms: Sequence[str]) -> Scenario:
-    """Return the scenario with the sliders at `values`, and only these `arms`.
+    """Return the scenario with the slider `values` applied and only the selected `arms`.
 
     Raises:
-        InputError: If no arm or an unknown one is chosen, or a key has no slider.
-        ScenarioError: If these values do not fit together.
+        InputError: If no arm is selected, an arm is unknown, or a key has no slider.
+        ScenarioError: If the resulting scenario is invalid.
     """
     known = {slider.key: slider for slider in sliders(scenario)}
     for key in values:
@@ -71,7 +71,7 @@ def apply_sliders(scenario: Scenario, values: Mapping[str, float], arms: Sequenc
         raise InputError("arms: choose at least one")
     data = scenario.written()
     data["arms"] = {name: own for name, own in data["arms"].items() if name in arms}
-    data["unused"] = "warn"  # settings for workers that only the other arms have
+    data["unused"] = "warn"  # settings may refer to workers that exist only in deselected arms
     for key, value in values.items():
         if value != known[key].start or key == "workers":
             _put(scenario, data, key, value)
@@ -96,7 +96,7 @@ def _sliders(scenario: Scenario) -> Iterator[Slider]:
         key = f"compute.stragglers.{place}.factor"
         if isinstance(rule.get("factor"), float) and _followed(dumped, key):
             which = "" if place == 0 else f" of rule {place}"
-            yield _slider(key, f"slow factor{which}", FACTORS, rule["factor"])
+            yield _slider(key, f"straggler slowdown factor{which}", FACTORS, rule["factor"])
     if (p := _probability(scenario)) is not None:
         yield _slider("p", "p, probability of a push or pull after a step", SHARES, p)
     if several and _followed(dumped, "workers"):
@@ -117,12 +117,12 @@ def _slider(key: str, label: str, values: Sequence[float], start: float) -> Slid
 
 
 def _followed(dumped: Mapping[str, Any], path: str) -> bool:
-    """Return whether an arm uses the shared value."""
+    """Return whether at least one arm uses the top-level value at `path`."""
     return any(get_path(arm, path) == get_path(dumped, path) for arm in dumped["arms"].values())
 
 
 def _probability(scenario: Scenario) -> float | None:
-    """Return the probability of the first arm that gossips with one."""
+    """Return the push or pull probability of the first multi-worker arm that has one, or None."""
     for arm in scenario.arms.values():
         for parameter in PROBABILITIES:
             value = getattr(arm.algorithm, parameter, None)

@@ -1,4 +1,4 @@
-"""The first steps of every worker, as a plotly figure: one panel for each arm."""
+"""The first steps of every worker as a Plotly figure, with one panel per arm."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from ..plots.timeline import ACTIVITIES, MESSAGE, shown_end_s, shown_workers
 from ..tables.run_data import RunData
 
 LANES = {**{name: (colour, 0.62, -0.4) for name, colour in ACTIVITIES.items()}, "message": (MESSAGE, 0.2, 0.25)}
-"""For each activity, the colour, the height of the bars, and where they begin relative to the worker's middle."""
+"""For each activity: the colour, the bar height, and the bar's offset from the centre of the worker's row."""
 
 ROW_PIXELS, HEAD_PIXELS = 18, 80
 
 
 def timeline_chart(results: RunData) -> go.Figure | None:
-    """Draw what each worker does during the first few steps of the slowest one, for up to 16 workers of each arm."""
+    """Draw the activity of up to 16 workers per arm during the first few steps of the slowest worker."""
     arms = [arm for arm in results.scenario.arms if (results.timeline["arm"] == arm).any()]
     if not arms:
         return None
@@ -54,7 +54,7 @@ def timeline_chart(results: RunData) -> go.Figure | None:
 
 
 def _shown(results: RunData, arm: str, end_s: float) -> tuple[pd.DataFrame, list[int]]:
-    """Return what the shown workers of an arm do until `end_s`, and which workers these are."""
+    """Return the intervals of an arm's displayed workers up to `end_s`, and the indices of those workers."""
     own = of_first_seed(results, "timeline", arm)
     workers = shown_workers(own, results.scenario.arms[arm].workers)
     return own[own["worker"].isin(workers) & (own["start_s"] < end_s)], list(workers)

@@ -1,4 +1,4 @@
-"""How the weight α is divided among the workers."""
+"""Plot how the gossip weight α is distributed among the workers."""
 
 from __future__ import annotations
 
@@ -15,8 +15,9 @@ from .style import SHOWN_WORKERS, of_first_seed, points, title
 
 
 def alpha(results: RunData) -> Figure | None:
-    """Draw how the weight α is divided in the first seed: a band per worker, one for messages, their sum, and the lost
-    part on top.
+    """Draw a stacked area chart of the weight α in the first seed.
+
+    There is one band per worker, one for messages in flight and, on top, one for lost weight. A line shows Σα.
     """
     arms = [arm for arm in results.scenario.arms if of_first_seed(results, "probes", arm)["alpha_sum"].notna().any()]
     if not arms:
@@ -26,7 +27,7 @@ def alpha(results: RunData) -> Figure | None:
         probes = of_first_seed(results, "probes", arm)
         held, rest = _held(results, arm, probes["time_s"]), probes[["alpha_in_flight", "alpha_lost"]].to_numpy().T
         bands = [*held.to_numpy().T, *rest]
-        # Bands that are always empty are not in the legend.
+        # Bands that are always zero are omitted from the legend.
         names = [name if band.any() else HIDDEN + name for name, band in zip(("in flight", "lost"), rest, strict=True)]
         axes.stackplot(
             held.index,
@@ -44,14 +45,13 @@ def alpha(results: RunData) -> Figure | None:
     figure.suptitle(title(results))
     for axes in bottom_panels(grid):
         axes.set_xlabel(f"{results.time_words} [s]")
-    named = entries_of(
-        sorted(grid, key=lambda axes: -len(axes.collections))
-    )  # the arm with the most bands provides the legend
+    # The arm with the most bands comes first, so that it determines the order of the legend.
+    named = entries_of(sorted(grid, key=lambda axes: -len(axes.collections)))
     return finish_figure(figure, named)
 
 
 def _held(results: RunData, arm: str, times: pd.Series) -> pd.DataFrame:
-    """Return the weight of each worker, with a row for each of these times. Many workers are added up."""
+    """Return the weight of each worker, with one row per time. Above SHOWN_WORKERS workers, return only the sum."""
     columns = ["time_s", "worker", "alpha"]
     pieces = results.pieces_of_run("workers", arm, results.scenario.seed, columns)
     shown = (piece[piece["time_s"].isin(times)] for piece in pieces)
@@ -62,13 +62,13 @@ def _held(results: RunData, arm: str, times: pd.Series) -> pd.DataFrame:
 
 
 def _slow(results: RunData, arm: str) -> set[int]:
-    """Return the workers that the scenario makes slower than the others."""
+    """Return the workers that the scenario configures as persistent stragglers."""
     rules = [rule for rule in results.scenario.arms[arm].compute.stragglers if isinstance(rule, Persistent)]
     return {worker for rule in rules if rule.factor > 1 for worker in rule.workers or ()}
 
 
 def _band_colours(results: RunData, arm: str, columns: list[int | str]) -> list[tuple[float, float, float]]:
-    """Return shades of one colour for usual workers, and shades of another for slow ones."""
+    """Return shades of blue for normal workers and shades of red for stragglers."""
     slow, shades = _slow(results, arm), len(columns) + 3
     blue, red = colormaps["Blues"], colormaps["Reds"]
     return [

@@ -1,4 +1,4 @@
-"""Logarithmic axes, and the numbers on them."""
+"""Logarithmic axes and their tick labels."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ from matplotlib.axes import Axes
 from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator
 
 ROOMY = 1000
-"""An axis that spans less than this factor has room for numbers between the powers of ten."""
+"""An axis that spans less than this factor has room for tick labels between the powers of ten."""
 
 NARROW = 3
-"""An axis that spans less than this factor has tick marks at equal distances, because 1, 2, 3 … would be too few."""
+"""An axis that spans less than this factor gets linearly spaced ticks, because 1, 2, 3, … would be too few."""
 
 
 def log_scale(axes: Axes) -> None:
-    """Make the y axis logarithmic, with numbers at powers of ten, and at 2 and 5 if there is room.
+    """Make the y-axis logarithmic, with labels at powers of ten and, if there is room, at 2 and 5 times those.
 
-    Within a single decade, all tick marks have numbers.
+    If the axis spans less than a decade, all ticks are labelled.
     """
 
     def between(value: float, _: int) -> str:
@@ -33,7 +33,7 @@ def log_scale(axes: Axes) -> None:
 
 
 class _Between(LogLocator):
-    """Places the tick marks between the powers of ten."""
+    """Locates the minor ticks between the powers of ten."""
 
     def tick_values(self, vmin: float, vmax: float) -> Any:
         if 0 < vmin < vmax < NARROW * vmin:
@@ -42,9 +42,9 @@ class _Between(LogLocator):
 
 
 def axis_number(value: float) -> str:
-    """Return a number as 0.05, or as 3 × 10⁻⁷ if that is shorter."""
+    """Format a tick label, such as 0.05, or 3 × 10⁻⁷ for very small and very large values."""
     told = f"{value:g}"
-    if not math.isclose(float(told), value, rel_tol=1e-9):  # on an axis with almost a single value
+    if not math.isclose(float(told), value, rel_tol=1e-9):  # the axis has a very narrow range
         told = f"{value:.10g}"
     mantissa, _, exponent = told.partition("e")
     if not exponent:

@@ -1,4 +1,4 @@
-"""The band around a mean over seeds: from the lowest to the highest, its standard error, or its confidence interval."""
+"""Error bands around a mean over seeds: the range, the standard error, or the confidence interval."""
 
 from __future__ import annotations
 
@@ -12,23 +12,23 @@ from .style import present_look
 CONFIDENCE = 0.95
 
 Ends = tuple[np.ndarray, np.ndarray]
-"""The lower and upper end at each point, from values of shape `(seeds, points)`."""
+"""The lower and upper bound at each point, computed from values of shape `(seeds, points)`."""
 
 
 def lowest_to_highest(values: np.ndarray) -> Ends:
-    """Return the smallest and the largest value."""
+    """Return the minimum and maximum over seeds."""
     return np.min(values, axis=0), np.max(values, axis=0)
 
 
 def standard_error(values: np.ndarray) -> Ends:
-    """Return the mean of n values minus and plus s/√n, with s² = Σ(x − mean)²/(n − 1)."""
+    """Return mean ± s/√n for n values, where s² = Σ(x − mean)²/(n − 1)."""
     return _around(values, 1.0)
 
 
 def confidence_interval(values: np.ndarray) -> Ends:
-    """Return Student's interval, mean ± t_{0.975, n−1} s/√n, for n normally distributed values.
+    """Return Student's t interval, mean ± t_{0.975, n−1} s/√n, which assumes n normally distributed values.
 
-    seaborn's own interval is a bootstrap, for which three seeds are too few.
+    seaborn's built-in interval uses the bootstrap, which is unreliable with as few as three seeds.
     """
     from scipy import stats  # slow to import, and needed only for this band
 
@@ -46,14 +46,14 @@ BANDS: dict[str, tuple[Callable[[Any], Ends], str]] = {
     "sem": (standard_error, "mean ± standard error,"),
     "ci95": (confidence_interval, "95% confidence interval of the mean,"),
 }
-"""The function for the ends of each band, and its description before the number of seeds."""
+"""For each kind of band, the function that computes its bounds and the caption that precedes the seed count."""
 
 
 def band_function() -> Callable[[Any], Ends]:
-    """Return the function that computes the two ends of the current kind of band."""
+    """Return the function that computes the bounds of the currently selected kind of band."""
     return BANDS[present_look().band][0]
 
 
 def band_caption(seeds: str) -> str:
-    """Return the description of this band, such as `lowest to highest of 3 seeds`."""
+    """Return the caption of the currently selected kind of band, such as `lowest to highest of 3 seeds`."""
     return f"{BANDS[present_look().band][1]} {seeds} seeds"

@@ -1,4 +1,4 @@
-"""How many samples of each class each worker has."""
+"""Plot the number of training samples per class and worker."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from .panels import bottom_panels, panels
 from .style import title
 
 NUMBERED = 16
-"""Up to this number of workers and of classes, each cell shows its count."""
+"""With up to this many workers and classes, each cell is annotated with its count."""
 
 
 def class_counts(results: RunData) -> Figure | None:
-    """Draw a panel for each division of the data, in the first seed. Arms with the same division share one."""
+    """Draw one heatmap per data partition of the first seed. Arms with the same partition share a panel."""
     seed, counts = results.scenario.seed, results.class_counts
     divisions: dict[bytes, tuple[pd.DataFrame, list[str]]] = {}
     for arm, own in counts[counts["seed"] == seed].groupby("arm", sort=False):

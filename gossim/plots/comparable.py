@@ -1,4 +1,4 @@
-"""The figures in which two runs can be compared."""
+"""Determine which figures can compare two runs."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ from .losses import shown_loss
 from .metrics import requested_metrics
 
 COMPARED = ("loss", "loss_by_steps", "metrics", "consensus_distance", "gradient_gap", "time_shares")
-"""The figures that can show two runs. The others show one seed, and are in the folder of each run."""
+"""The figures that can show two runs. The other figures show a single seed and are in each run's directory."""
 
 
 def left_out(pair: SideBySide) -> dict[str, str]:
-    """Return the figures in which these runs cannot be compared, each with the reason.
+    """Return the figures in which the two runs cannot be compared, mapped to the reason.
 
-    Either one of the runs lacks the curve, or the numbers do not mean the same.
+    A figure is omitted if one run lacks its data, or if the values of the two runs are not comparable.
     """
     first, second = (run.scenario for run in pair.runs)
     reasons: dict[str, str] = {}
     loss = _unlike("losses", first, second, "train_loss")
     if shown_loss(pair) is None:
-        loss = "the runs do not both have a test loss, nor both a train loss"
+        loss = "neither the test loss nor the train loss is available in both runs"
     if loss:
         reasons["loss"] = reasons["loss_by_steps"] = loss
     for metric in requested_metrics(pair)[:1]:  # all are measured on the same data
@@ -45,7 +45,7 @@ def left_out(pair: SideBySide) -> dict[str, str]:
 
 
 def _unlike(what: str, first: Scenario, second: Scenario, measure: str) -> str | None:
-    """Say that `measure` is taken of different losses or data sets, or return None."""
+    """Return a message if the runs compute `measure` with different loss functions or datasets; otherwise None."""
     one, other = (
         {
             str(taken): short(taken)
@@ -61,13 +61,13 @@ def _unlike(what: str, first: Scenario, second: Scenario, measure: str) -> str |
 
 
 def _models(scenario: Scenario) -> dict[str, str]:
-    """Return the arms' models, with the data that determine their size."""
+    """Describe the arms' models, including the datasets that determine their size."""
     problems = [arm.problem for arm in scenario.arms.values() if arm.problem]
     return dict(_named(p.model, f" on {p.data.name}" if p.data else "") for p in problems)
 
 
 def _named(model: ModelSpec, on: str) -> tuple[str, str]:
-    """Return the whole setting, which identifies it, and a line that describes it."""
+    """Return the full model configuration, which serves as a key, and a one-line description."""
     data = model.model_dump(mode="json")
     return f"{data}{on}", f"{short(data)}{on}"
 

@@ -1,4 +1,4 @@
-"""The distance between workers: consensus distance and gradient gap against simulated time."""
+"""Plot the disagreement between workers: consensus distance and gradient gap against simulated time."""
 
 from __future__ import annotations
 
@@ -18,17 +18,28 @@ from .style import points, title
 
 
 def consensus(results: RunData, theory: bool = False) -> Figure | None:
-    """Draw the consensus distance against simulated time.
+    """Plot the consensus distance, the mean of ‖x_m − x̄‖ over workers, against simulated time.
 
-    With `theory`, dashed lines show √E‖x_m − x̄‖² for the arms to which a formula applies. This is an upper bound of
-    the mean distance.
+    Each arm is drawn as its mean over seeds, with an error band. Call this function inside `style()` to get gossim's
+    figure style.
+
+    Args:
+        results: The results of a run.
+        theory: Whether to add the predicted √E‖x_m − x̄‖² as a dashed line for each arm to which a formula applies.
+            This root mean square is an upper bound on the expected distance.
+
+    Returns:
+        The figure, or None if the distance was not measured or is 0 throughout in every arm.
+
+    Raises:
+        InputError: If `theory` is set and an arm's custom algorithm was not imported.
     """
     label = r"consensus distance, mean of $\|x_m - \bar{x}\|$"
     return _disagreement(results, results.probes, "consensus_distance", label, theory)
 
 
 def gradient_gap(results: RunData) -> Figure | None:
-    """Draw the gradient gap against simulated time, as a mean over the workers."""
+    """Plot the gradient gap, averaged over workers, against simulated time."""
     if results.gaps.empty:
         return None
     means = results.gaps.groupby(["arm", "seed", "time_s"], sort=False)["gradient_gap"].mean().reset_index()
@@ -37,14 +48,17 @@ def gradient_gap(results: RunData) -> Figure | None:
 
 
 def since_apart(together: pd.DataFrame, measure: str) -> pd.DataFrame | None:
-    """Return the rows that a logarithmic axis can show: those since the workers of an arm first differ in every seed.
+    """Return the rows that can be drawn on a logarithmic axis.
+
+    For each arm, these start at the first time at which the workers differ in every seed.
 
     Args:
-        together: `measure` for every seed of each arm, as `by_time` returns it.
+        curves: The values of `measure` for every arm and seed, as returned by `by_time`.
         measure: A column that is 0 if all workers agree.
 
     Returns:
-        The rows, or None if the axis must be linear, because workers agree again later, or differ at a single time.
+        The rows, or None if the axis must be linear because the workers agree again later or differ at fewer than two
+            times.
     """
     least = together.groupby(["arm", "time_s"])[measure].min()
     apart = least.groupby(level="arm").cummax() > 0
@@ -56,9 +70,9 @@ def since_apart(together: pd.DataFrame, measure: str) -> pd.DataFrame | None:
 def _disagreement(
     results: RunData, frame: pd.DataFrame, measure: str, label: str, theory: bool = False
 ) -> Figure | None:
-    """Draw `measure`, which is 0 if all workers agree, and name the arms for which it is always 0.
+    """Plot `measure`, which is 0 if all workers agree. Arms for which it is always 0 appear only in the legend.
 
-    The scale is logarithmic, unless workers agree again after they differed.
+    The y-axis is logarithmic if `since_apart` allows it.
     """
     largest = frame.groupby("arm")[measure].max().dropna()
     agreeing = [arm for arm in results.scenario.arms if largest.get(arm, 0.0) == 0.0]

@@ -1,4 +1,4 @@
-"""Figures as files: PNG, SVG and PDF."""
+"""Save figures as PNG, SVG and PDF files."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from .fitting import NO_LAYOUT, named_in
 from .style import Look, style
 
 FORMATS = ("png", "svg")
-"""The formats in which a run is drawn."""
+"""The default formats for the figures of a run."""
 
 EVERY_FORMAT = ("png", "svg", "pdf")
 
 MOST_PIXELS = 4000
-"""The longest side of a PNG. A very large figure gets fewer dots per inch."""
+"""The maximum side length of a PNG, in pixels. Very large figures are saved at a lower resolution."""
 
 
 def write_figures(
@@ -30,20 +30,20 @@ def write_figures(
     formats: Sequence[str] = FORMATS,
     look: Look | None = None,
 ) -> list[Path]:
-    """Write each figure in each of the formats.
+    """Save each figure in each of the given formats.
 
     Args:
-        figures: The figures, by the name of their files.
-        folder: The folder to write to. It is created if necessary.
-        home: The `figures` folder of a run or a sweep, in which nothing is written through a symbolic link.
-        formats: Some of EVERY_FORMAT.
-        look: The purpose for which the figures were drawn.
+        figures: The figures, keyed by file name without extension.
+        folder: The output directory. It is created if necessary.
+        home: The `figures` directory of a run or sweep. Symbolic links inside it are rejected.
+        formats: The file formats, a subset of EVERY_FORMAT.
+        look: The style options with which the figures were drawn.
 
     Returns:
-        The paths of the files.
+        The paths of the written files.
 
     Raises:
-        InputError: If they cannot be written.
+        InputError: If the files cannot be written.
     """
     written = []
     with path_errors(folder):
@@ -61,9 +61,15 @@ def write_figures(
 
 
 def save(figure: Figure, path: Path, look: Look | None = None) -> None:
-    """Write `figure` in the format of the path's ending. The same figure gives the same bytes."""
+    """Save a figure reproducibly: the same figure always gives the same bytes.
+
+    Args:
+        figure: The figure to save.
+        path: The output file. Its extension selects the format, such as `.png`, `.svg` or `.pdf`.
+        look: The style options with which the figure was drawn. If None, the current options are used.
+    """
     about: dict[str, Any] = {}
-    if path.suffix == ".svg":  # letters are shapes there, so names are added as text
+    if path.suffix == ".svg":  # text is stored as outlines, so names are added as metadata
         headline, names = named_in(figure)
         about = {"Date": None, "Title": headline, "Keywords": names}
     if path.suffix == ".pdf":

@@ -1,4 +1,7 @@
-"""The last step of each figure: fit texts, legend and tick labels so that nothing is cut or covered."""
+"""Finalise the layout of a figure: add the legend, and fit titles and labels so that nothing is clipped or overlaps.
+
+Lines are labelled directly at their right end if there is room, and in a legend below the panels otherwise.
+"""
 
 from __future__ import annotations
 
@@ -22,30 +25,33 @@ from .names import drawable, from_label, shorten_text, text_width, wrap_text
 from .style import points
 
 NO_LAYOUT = {"figure.constrained_layout.use": False, "figure.autolayout": False}
-"""Settings for a figure without a layout engine. With the engine `none`, it would be drawn twice for each file."""
+"""rcParams that disable the layout engine. With the placeholder engine `none`, each save would draw twice."""
 
 _named: WeakKeyDictionary[Figure, tuple[str, list[str]]] = WeakKeyDictionary()
 
 
 MARGIN = 8.0
-"""Distance between a legend or a line of text and the edge, in points on a slide."""
+"""The distance between a legend or a line of text and the edge of the figure, in points at slide size."""
 
 PANEL = 0.7
-"""About the share of a figure's height that its only panel takes."""
+"""The approximate fraction of a figure's height that a single panel occupies."""
 
 
 def named_in(figure: Figure) -> tuple[str, list[str]]:
-    """Return the title of a figure and the names in its legend and panels, neither shortened nor wrapped."""
+    """Return the title of a figure and the names in its legend and panels, without shortening or wrapping."""
     return _named.get(figure, ("", []))
 
 
 def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | None = None) -> Figure:
-    """Name what `figure` shows, give it the height that its texts need, and fix its layout.
+    """Add labels or a legend to a figure, enlarge it to fit its text, and freeze its layout.
 
     Args:
-        figure: The figure, with all its curves and texts.
-        entries: Its lines or patches, by label.
-        heading: What the labels are values of.
+        figure: The figure, with all curves and text already drawn.
+        entries: The lines or patches for the legend, keyed by label.
+        heading: The title of the legend.
+
+    Returns:
+        The same figure.
     """
     _prepare(figure, entries)
     below, last = 0.0, figure.axes[-1]
@@ -69,10 +75,10 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
 
 
 def _prepare(figure: Figure, entries: Mapping[str, Any]) -> None:
-    """Remember the names, and spare matplotlib the searches that take longer than drawing the curves."""
+    """Store the figure's names, and disable matplotlib layout searches that take longer than drawing the curves."""
     for text in figure.findobj(Text):
         text.set_text(drawable(text.get_text()))
-    for axes in _with_children(figure):  # the choice of tick marks must not depend on the style at the time of drawing
+    for axes in _with_children(figure):  # the ticks must not depend on the style that is active at render time
         axes.tick_params(labelsize=mpl.rcParams["xtick.labelsize"])
         for spine in axes.spines.values():
             spine.set_in_layout(False)
@@ -84,7 +90,7 @@ def _prepare(figure: Figure, entries: Mapping[str, Any]) -> None:
 
 
 def _arrange(figure: Figure, below_inches: float, higher_inches: float) -> None:
-    """Make the figure higher, and lay out its panels above the room for the legend."""
+    """Increase the figure's height by `higher_inches`, and lay out the panels above the space for the legend."""
     figure.set_figheight(figure.get_figheight() + higher_inches)
     share = below_inches / figure.get_figheight()
     ConstrainedLayoutEngine(rect=(0, share, 1, 1 - share)).execute(figure)
@@ -96,7 +102,7 @@ def _with_children(figure: Figure) -> Iterator[Axes]:
 
 
 def _wrap(figure: Figure) -> float:
-    """Break titles and axis labels that are too wide. Returns the height of the new lines, in points."""
+    """Wrap titles and axis labels that are too long. Returns the total height of the added lines, in points."""
     longer, to_points, margin = 0.0, 72 / figure.dpi, points(MARGIN)
     width, height = (72 * inches for inches in figure.get_size_inches())
     for axes in _with_children(figure):
@@ -124,15 +130,12 @@ def _break(text: Text | None, length: float) -> float:
 
 
 def _thin(axis: Any) -> bool:
-    """Hide tick labels that would overlap; on an axis with powers of ten, first those between the powers.
-
-    Returns whether any were hidden.
-    """
+    """Hide overlapping tick labels, minor ticks first. Returns whether any label was hidden."""
     hidden = False
     kept: list[Any] = []
     low, high = sorted(axis.get_view_interval())
     slack = 1e-9 * (high - low)
-    axis.get_majorticklabels()  # this computes the final positions of marks and numbers
+    axis.get_majorticklabels()  # computes the final positions of ticks and labels
     for tick in itertools.chain(axis.get_major_ticks(), axis.get_minor_ticks()):
         if not low - slack <= tick.get_loc() <= high + slack:
             continue
@@ -149,14 +152,14 @@ def _thin(axis: Any) -> bool:
 
 
 def entries_of(panels: Iterable[Axes]) -> dict[str, Any]:
-    """Return the legend entries of all panels, each once."""
+    """Return the legend entries of all panels, without duplicates."""
     return {text: line for each in panels for line, text in zip(*each.get_legend_handles_labels(), strict=True)}
 
 
 def label_ends(figure: Figure, axes: Axes, entries: Mapping[str, Any]) -> bool:
-    """Name the lines beside the panel, if all reach its right edge and their names fit.
+    """Label the lines at the right edge of the panel, if they all reach it and the labels fit.
 
-    Returns whether that names all entries.
+    Returns whether all entries were labelled, which makes the legend unnecessary.
     """
     axes.autoscale_view()
     drawn = {label: line for label, line in entries.items() if np.size(line.get_xdata())}
@@ -182,7 +185,7 @@ def label_ends(figure: Figure, axes: Axes, entries: Mapping[str, Any]) -> bool:
 
 
 def _spread(heights: np.ndarray, gap: float) -> np.ndarray:
-    """Move ascending heights between 0 and 1 up and down until they are `gap` apart."""
+    """Shift ascending heights within [0, 1] until they are at least `gap` apart."""
     room = gap * np.arange(len(heights))
     rest = heights - room
     even = (np.maximum.accumulate(rest) + np.minimum.accumulate(rest[::-1])[::-1]) / 2
@@ -190,12 +193,12 @@ def _spread(heights: np.ndarray, gap: float) -> np.ndarray:
 
 
 def legend_below(figure: Figure, owner: Axes | Figure, entries: Mapping[str, Any], heading: str | None) -> Legend:
-    """Put a legend at the lower edge, in as many columns as fit. Labels that are equal when shortened get numbers."""
+    """Add a legend at the bottom, with as many columns as fit. Labels are numbered if shortening makes any equal."""
     labels = [shorten_text(from_label(label)) for label in entries]
     if len(set(labels)) < len(labels):
         labels = [f"{number}: {label}" for number, label in enumerate(labels, 1)]
     size, room = mpl.rcParams["legend.fontsize"], 72 * figure.get_figwidth() - 2 * points(MARGIN)
-    handle = 4 * size  # the sample of a line, and the spaces around it
+    handle = 4 * size  # the width of a legend handle and its padding
     labels = [wrap_text(label, room - handle, size) for label in labels]
     widest = max(text_width(line, size) for label in labels for line in label.split("\n"))
     columns = max(1, int(room / (widest + handle)))

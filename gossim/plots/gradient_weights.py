@@ -1,4 +1,4 @@
-"""The weight of each gradient in the final model."""
+"""Plot the weight of each gradient in the final model."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ from .panels import bottom_panels, panels, single_panel
 from .style import points, title
 
 SPREAD = 0.995
-"""The share of the coefficients that the colours distinguish. A few may be far larger than all others."""
+"""The quantile of the weights at which the colour scale is clipped, because a few may be far larger than the rest."""
 
 LEVEL = 1e-6
-"""Within this distance of 1, a line cannot be distinguished from the line at 1."""
+"""A line within this distance of 1 is indistinguishable from the reference line at 1."""
 
 
 def weight_sums(results: RunData, weights: Mapping[str, GradientWeights]) -> Figure | None:
-    """Draw Σ_m a_m against the worker's step.
+    """Plot Σ_m a_m against the workers' local step.
 
-    It is 1 if gradients or parameters of all workers are averaged at once.
+    The sum is 1 if the gradients or parameters of all workers are averaged synchronously.
     """
     weights = {arm: found for arm, found in weights.items() if found.sums["a_sum"].notna().any()}
     if not weights:
@@ -36,12 +36,11 @@ def weight_sums(results: RunData, weights: Mapping[str, GradientWeights]) -> Fig
     axes.axhline(1, color="0.35", linestyle=":", linewidth=points(2))
     level = 0
     for arm, found in weights.items():
-        used = found.sums[
-            found.sums["workers"].iloc[::-1].cumsum().iloc[::-1] > 0
-        ]  # up to the last step with a used gradient
+        # Keep the steps up to the last one with a used gradient.
+        used = found.sums[found.sums["workers"].iloc[::-1].cumsum().iloc[::-1] > 0]
         width = 2.5
         if (used["a_sum"].iloc[:-1].sub(1).abs() < LEVEL).mean() > 0.5:
-            # If several arms are at 1, the earlier lines are wider, so that they are visible under the later ones.
+            # If several lines coincide at 1, earlier ones are drawn wider so that they stay visible.
             width, level = max(2.5, 9 - 3 * level), level + 1
         look = {**arm_look(results, arm), "linewidth": points(width), "markevery": 0.1}
         axes.plot(used["step"], used["a_sum"], label=as_label(arm), **look)
@@ -54,11 +53,11 @@ def weight_sums(results: RunData, weights: Mapping[str, GradientWeights]) -> Fig
 
 
 def weight_map(results: RunData, weights: Mapping[str, GradientWeights]) -> Figure | None:
-    """Draw the weight a of every gradient, by worker and step. A gradient that was never used is white."""
+    """Draw a heatmap of the weight a of each gradient, by worker and step. Unused gradients are white."""
     grids = {}
     for arm, found in weights.items():
         used = found.gradients[found.gradients["used_s"].notna() & found.gradients["a"].notna()]
-        if not used.empty:  # after a restart, a step occurs again
+        if not used.empty:  # a step can repeat after a restart, so its weights are summed
             grids[arm] = used.groupby(["worker", "step"])["a"].sum().unstack()
     if not grids:
         return None

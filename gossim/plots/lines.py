@@ -1,4 +1,4 @@
-"""One line per arm: the mean over seeds, with a band around it."""
+"""Draw one line per arm: the mean over seeds, with an error band."""
 
 from __future__ import annotations
 
@@ -18,11 +18,14 @@ from .style import points
 
 
 def by_time(results: RunData, frame: pd.DataFrame, measure: str) -> pd.DataFrame:
-    """Return `measure` for every seed of an arm at every time at which any seed was probed, until the first seed ends.
+    """Align the seeds of each arm on a common time grid.
 
-    Between its probes, a seed keeps its last value. Seeds end at different times if the run is limited by steps. Seeds
-    that were interrupted or failed are left out if the arm has a complete one. The columns are `arm, seed, time_s` and
-    the measure.
+    The grid contains every probe time of any seed, up to the end of the shortest seed. (Seeds finish at different times
+    if the run is limited by steps.) Between probes, a seed keeps its last value. Interrupted and failed seeds are
+    omitted if the arm has a completed seed.
+
+    Returns:
+        A table with the columns `arm`, `seed`, `time_s` and `measure`.
     """
     together = []
     for arm, own in _usable(results, frame, measure).groupby("arm"):
@@ -34,14 +37,17 @@ def by_time(results: RunData, frame: pd.DataFrame, measure: str) -> pd.DataFrame
 
 
 def by_steps(results: RunData, frame: pd.DataFrame, measure: str, count: str = "gradient_steps") -> pd.DataFrame:
-    """Return `measure` for every seed of an arm at the step counts (column `count`) of the seed with the fewest steps.
+    """Align the seeds of each arm on a common grid of the cumulative column `count`.
 
-    Other seeds are interpolated linearly between their probes, and no seed is extrapolated. The columns are `arm,
-    seed`, the count over all workers together, and the measure.
+    The grid is that of the seed with the lowest final count. The other seeds are interpolated linearly between their
+    probes; none is extrapolated.
+
+    Returns:
+        A table with the columns `arm`, `seed`, `count` (the total over all workers) and `measure`.
     """
     together = []
     for arm, own in _usable(results, frame, measure).groupby("arm"):
-        # If there was no step between several probes, keep the last.
+        # If several probes have the same count, keep the last.
         last = own.groupby(["seed", count])[measure].last()
         curves = {seed: last[seed] for seed in own["seed"].unique()}
         shortest = min(curves.values(), key=lambda curve: curve.index[-1])
@@ -53,7 +59,7 @@ def by_steps(results: RunData, frame: pd.DataFrame, measure: str, count: str = "
 
 
 def lines(results: RunData, together: pd.DataFrame, axes: Axes, x: str, y: str) -> None:
-    """Draw `y` against `x`, where `together` has all seeds of an arm at each `x`, and name the arms that diverged."""
+    """Plot `y` against `x` from curves aligned by `by_time` or `by_steps`, and add legend entries for diverged arms."""
     by_arm = dict(list(together.groupby("arm")))
     for place, arm in enumerate(arm for arm in results.scenario.arms if arm in by_arm):
         seeds, look = by_arm[arm].pivot(index=x, columns="seed", values=y).dropna(), arm_look(results, arm)
@@ -69,9 +75,9 @@ def lines(results: RunData, together: pd.DataFrame, axes: Axes, x: str, y: str) 
 
 
 def _shade(axes: Axes, at: np.ndarray, values: np.ndarray, colour: tuple[float, ...]) -> None:
-    """Draw the band of `values`, `(seeds, points)`, behind the lines.
+    """Draw the error band of `values`, of shape `(seeds, points)`, behind the lines.
 
-    It widens the axis only a little beyond the values themselves: the confidence interval of two seeds may reach 0,
+    The band extends the axis limits only slightly beyond the data. The confidence interval of two seeds may reach 0,
     which would flatten every curve on a logarithmic axis.
     """
     low, high = band_function()(values)
@@ -83,17 +89,17 @@ def _shade(axes: Axes, at: np.ndarray, values: np.ndarray, colour: tuple[float, 
 
 
 def band(together: pd.DataFrame) -> str:
-    """Return the description of the band for the axis label; empty if every arm has one seed."""
+    """Return the description of the error band for the axis label, or an empty string if every arm has one seed."""
     counts = together.groupby("arm")["seed"].nunique()
     return f"band: {band_caption(format_counts(counts))}" if (counts > 1).any() else ""
 
 
 LARGEST_DRAWN = 1e300
-"""matplotlib cannot divide longer axes. A run in float64 may get this far before it diverges."""
+"""The largest value for which matplotlib can compute ticks. A diverging float64 run can exceed it."""
 
 
 def diverged_arms(results: RunData) -> list[str]:
-    """Return the arms of which every seed diverged. They have no curves."""
+    """Return the arms in which every seed diverged. They have no curves."""
     ended: dict[str, set[str]] = {arm: set() for arm in results.scenario.arms}
     for entry in results.manifest["runs"]:
         ended[entry["arm"]].add(entry["status"])
@@ -101,9 +107,9 @@ def diverged_arms(results: RunData) -> list[str]:
 
 
 def _usable(results: RunData, frame: pd.DataFrame, measure: str) -> pd.DataFrame:
-    """Return the rows of each arm's complete seeds, without values of `measure` that are too large for an axis.
+    """Return the rows of each arm's completed seeds, without values of `measure` that are too large to plot.
 
-    If an arm has no complete seed, these are the rows of all seeds that did not diverge, as far as they went.
+    If an arm has no completed seed, the rows recorded so far by its seeds that did not diverge are used instead.
     """
     status = {(entry["arm"], entry["seed"]): entry["status"] for entry in results.manifest["runs"]}
     whole = {arm for (arm, _), how in status.items() if how == "complete"}

@@ -1,4 +1,4 @@
-"""Loss against simulated time and against gradient steps."""
+"""Plot the loss against simulated time, gradient steps, cost and energy."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ TOGETHER = "gradient steps of all workers together"
 
 
 def loss(results: RunData) -> Figure | None:
-    """Draw the loss of the mean parameters against simulated time, with the mean over seeds and a band."""
+    """Plot the loss of the mean model against simulated time, as a mean over seeds with an error band."""
     measure = shown_loss(results)
     if measure is None:
         return None
@@ -51,11 +51,11 @@ def _beside_validation(results: RunData, curves: dict[str, pd.DataFrame]) -> Fig
 
 
 def loss_by_steps(results: RunData) -> Figure | None:
-    """Draw the loss against gradient steps, per worker and of all workers together.
+    """Plot the loss against gradient steps, both per worker and in total.
 
-    The steps of all M workers together are the work done. Steps per worker are the number of rounds of a synchronous
-    algorithm, the "iterations" by which methods are often compared. If all arms have the same number of workers, these
-    are two scales of one panel, otherwise two panels.
+    The total over all M workers measures the work done. Steps per worker correspond to the rounds of a synchronous
+    algorithm, the "iterations" by which methods are often compared. If all arms have the same number of workers, the
+    figure has one panel with two x-axes; otherwise it has two panels.
     """
     measure = shown_loss(results)
     if measure is None:
@@ -81,7 +81,7 @@ def loss_by_steps(results: RunData) -> Figure | None:
 
 
 def loss_by_cost(results: RunData) -> Figure | None:
-    """Draw the loss against money and against energy, as far as the scenario has prices and watts."""
+    """Plot the loss against cost if the scenario has prices, and against energy if it has power figures."""
     measure, probes, currency = shown_loss(results), results.probes, as_text(results.scenario.currency)
     labels = {"cost": f"cost [{currency}]" if currency else "cost", "energy_kwh": "energy [kWh]"}
     curves = {
@@ -101,7 +101,7 @@ def loss_by_cost(results: RunData) -> Figure | None:
 
 
 def shown_loss(results: RunData) -> str | None:
-    """Return `test_loss` if there is one, else `train_loss`; for two runs, the one that both have."""
+    """Return `test_loss` if it was recorded, else `train_loss`, else None. With two runs, both must have it."""
     for measure in ("test_loss", "train_loss"):
         if all(run.probes[measure].notna().any() for run in results.runs):
             return measure
@@ -124,7 +124,7 @@ def _two_panels(results: RunData, together: pd.DataFrame, measure: str) -> Figur
 
 
 def _dress(results: RunData, axes: Axes, measure: str) -> None:
-    """Put the loss on a logarithmic scale, unless some values are not positive, and draw its target."""
+    """Label the loss axis, make it logarithmic if all values are positive, and draw the target."""
     axes.set(ylabel=f"{measure.replace('_', ' ')} of the mean model{unit_of(results.scenario, measure)}")
     if not any((np.asarray(line.get_ydata(), dtype=float) <= 0).any() for line in axes.get_lines()):
         log_scale(axes)
@@ -135,7 +135,7 @@ def _dress(results: RunData, axes: Axes, measure: str) -> None:
 
 
 def unit_of(scenario: Scenario, measure: str) -> str:
-    """Return the unit of a measure in brackets if it is the same in all arms."""
+    """Return the unit of a measure in brackets if all arms agree on it, and an empty string otherwise."""
     problems = [arm.probed_measures for arm in scenario.arms.values()]
     units = {measures[measure].unit for measures in problems if measure in measures}
     return f" [{units.pop()}]" if len(units) == 1 and units != {""} else ""

@@ -1,4 +1,4 @@
-"""Metrics of the mean parameters against simulated time."""
+"""Plot the metrics of the mean model against simulated time."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from .style import points, title
 
 
 def metrics(results: RunData) -> Figure | None:
-    """Draw the metrics of `problem.metrics` and of the target, one panel each, with the mean over seeds and a band.
+    """Draw one panel for each metric of `problem.metrics` and of the target, as a mean over seeds with an error band.
 
-    Metrics for which lower is better have a logarithmic scale, like losses.
+    Like losses, metrics for which lower is better use a logarithmic axis.
     """
     shown = {name: by_time(results, results.probes, name) for name in requested_metrics(results)}
     shown = {name: together for name, together in shown.items() if not together.empty}
@@ -37,7 +37,7 @@ def metrics(results: RunData) -> Figure | None:
 
 
 def requested_metrics(results: RunData) -> list[str]:
-    """Return the columns of `probes` for the metrics that the scenario names; for two runs, those that both have."""
+    """Return the columns of `probes` for the scenario's metrics. With two runs, return only those that both have."""
     named: dict[str, None] = {}
     for arm in results.scenario.arms.values():
         named |= dict.fromkeys(metric.column for metric in (arm.problem and arm.problem.metrics) or ())
@@ -51,7 +51,7 @@ def requested_metrics(results: RunData) -> list[str]:
 
 
 def label_measure(results: RunData, axes: Axes, measure: str, words: str) -> None:
-    """Name and scale the axis of a measure, and draw its target."""
+    """Set the label and scale of a measure's axis, and draw the target if it refers to this measure."""
     scenario = results.scenario
     better = scenario.measured[measure].better if measure in scenario.measured else None
     axes.set(ylabel=f"{words}{unit_of(scenario, measure)}")

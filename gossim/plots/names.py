@@ -1,4 +1,4 @@
-"""Names and titles as texts on figures: without formulas and control characters, in lines that fit."""
+"""Prepare user-supplied names and titles for figures: escape math and control characters, shorten, and wrap."""
 
 from __future__ import annotations
 
@@ -13,27 +13,30 @@ UNPRINTABLE = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]
 """Control characters, and other characters that XML cannot contain."""
 
 LONGEST = 400
-"""The most characters of a name that are shown. A longer one is shown by its two ends."""
+"""The maximum displayed length of a name, in characters. Longer names are shortened in the middle."""
 
 HIDDEN = "_"
-"""matplotlib leaves out labels of legends that begin with this."""
+"""matplotlib omits legend labels that start with this prefix."""
 
 SHOWN = "\u2060"
-"""A word joiner, which has no width. In front of HIDDEN, it keeps the label in the legend."""
+"""A zero-width word joiner. Placed before HIDDEN, it keeps the label in the legend."""
 
 
 def as_text(name: str) -> str:
-    """Return `name` without anything that matplotlib reads as a formula or that an SVG cannot contain."""
+    """Escape `name` so that matplotlib does not parse it as math and an SVG file can contain it."""
     return drawable(name).replace("$", r"\$")
 
 
 def drawable(text: str) -> str:
-    """Return `text` with control characters replaced; line breaks stay."""
+    """Replace the control characters in `text`, except line breaks."""
     return UNPRINTABLE.sub("\ufffd", text.replace("\t", " "))
 
 
 def as_label(name: str) -> str:
-    """Return `as_text(name)` as a label that legends show, whatever its first character. `from_label` undoes this."""
+    """Return `as_text(name)`, protected so that legends show it even if it starts with an underscore.
+
+    `from_label` removes the protection.
+    """
     text = as_text(name)
     return SHOWN + text if text.startswith(HIDDEN) else text
 
@@ -52,10 +55,10 @@ def shorten_text(text: str) -> str:
 
 
 def wrap_text(text: str, width: float, size: float) -> str:
-    """Wrap `text` into lines of at most `width` points in a font of `size`: after semicolons if that is enough,
-    otherwise between words if possible.
+    """Wrap `text` into lines of at most `width` points at font size `size`.
 
-    A formula is not broken, nor is text that fits.
+    Lines are broken after semicolons if that is sufficient, and otherwise between words where possible. Math
+    expressions and lines that already fit are never broken.
     """
     return "\n".join(_wrapped_line(line, width, size) for line in text.split("\n"))
 
@@ -82,7 +85,7 @@ def _wrapped_line(line: str, width: float, size: float) -> str:
 def _words(line: str) -> list[str]:
     """Split a line into words.
 
-    A formula between two unescaped dollars is one word, with the characters that touch it.
+    A math expression between two unescaped dollar signs counts as one word, together with adjacent characters.
     """
     return re.findall(r"(?:(?<!\\)\$(?:[^$\\]|\\.)*\$|\S)+", line)
 
@@ -104,4 +107,4 @@ def text_width(text: str, size: float) -> float:
     formula = "$" in text.replace(r"\$", "")
     shown = text if formula else text.replace(r"\$", "$")
     measured = text_to_path.get_text_width_height_descent(shown, FontProperties(size=size), ismath=formula)
-    return float(measured[0]) * 1.03  # with hinting, letters may be a little wider
+    return float(measured[0]) * 1.03  # font hinting can make glyphs slightly wider

@@ -1,4 +1,4 @@
-"""The workers' own models beside their mean, against simulated time."""
+"""Plot the workers' local models next to the mean model, against simulated time."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ from .style import title
 
 SHOWN = {
     "test_loss": ("mean model, on test data", "loss"),
-    "own_test_loss": ("own models, on test data", "loss"),
-    "own_test_accuracy": ("own models, on test data", "accuracy"),
-    "own_share_loss": ("own models, each on its own training samples", "loss"),
+    "own_test_loss": ("local models, on test data", "loss"),
+    "own_test_accuracy": ("local models, on test data", "accuracy"),
+    "own_share_loss": ("local models, each on its worker's training data", "loss"),
 }
-"""The column of each panel, with its title and the name of its axis."""
+"""The title and y-axis label of each panel, by column of `probes`."""
 
 
 def own_models(results: RunData) -> Figure | None:
-    """Draw means over workers and seeds, with a band to the mean of the worst tenth of the workers."""
+    """Plot means over workers and seeds, with a band that extends to the mean of the worst 10% of workers."""
     probes = results.probes
     if "own_test_loss" not in probes:
         return None
-    curves = {name: own for name in SHOWN if name in probes and len(own := by_time(results, probes, name))}
+    curves = {name: rows for name in SHOWN if name in probes and len(rows := by_time(results, probes, name))}
     if "own_test_loss" not in curves:
         return None
     figure, grid = panels(len(curves), 12, 3.6)

@@ -1,4 +1,4 @@
-"""The panels of a figure: a single one, side by side, or one below the other."""
+"""Create the panels (subplots) of a figure: a single panel, a row, or a stack."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from matplotlib.figure import Figure
 from .style import SLIDE_INCHES, fixed_width, inches
 
 HIGHEST = 40.0
-"""The largest height, in inches, of panels in one column."""
+"""The maximum height of one column of panels, in inches."""
 
 MOST_COLUMNS = 4
 
 
 def single_panel() -> tuple[Figure, Axes]:
-    """Make one panel, as wide as a slide."""
+    """Create a slide-sized figure with one panel."""
     figure = Figure(figsize=inches(SLIDE_INCHES, 6.75))
     return figure, figure.subplots()
 
 
 def panel_row(count: int) -> tuple[Figure, list[Axes]]:
-    """Make panels side by side that share the measured axis, or one below the other if there is too little width."""
+    """Create a row of panels with a shared y-axis. The panels are stacked if the figure is too narrow."""
     stacked = (fixed_width() or SLIDE_INCHES) < 4 * count
     rows, columns = (count, 1) if stacked else (1, count)
     figure = Figure(figsize=inches(8 * count, 7.5 * rows))
@@ -33,8 +33,13 @@ def panel_row(count: int) -> tuple[Figure, list[Axes]]:
 def panels(
     count: int, width: float, height: float | None, ratios: list[float] | None = None
 ) -> tuple[Figure, list[Axes]]:
-    """Make panels one below the other that share the time axis. If they would be higher than HIGHEST, they form
-    columns.
+    """Create stacked panels with a shared x-axis, split into columns if the stack would be taller than HIGHEST.
+
+    Args:
+        count: The number of panels.
+        width: The width of a single-column figure, in inches.
+        height: The height of each panel, in inches. If None, the heights are derived from `ratios`.
+        ratios: The height of each panel, in rows of 0.34 inches.
     """
     each = [height] * count if height else [ratio * 0.34 for ratio in ratios or []]
     columns = 1 if fixed_width() else min(math.ceil(sum(each) / HIGHEST), MOST_COLUMNS)
@@ -47,16 +52,16 @@ def panels(
 
 
 def first_panels(count: int, grid: np.ndarray) -> list[Axes]:
-    """Return the first `count` panels of a grid that shares its axis below, and remove the others."""
+    """Return the first `count` panels of a grid with a shared x-axis, and remove the others."""
     panels, columns = grid.ravel(), grid.shape[1]
     for axes in panels[count:]:
         axes.remove()
     for axes in panels[max(count - columns, 0) : count]:
-        axes.tick_params(labelbottom=True)  # where nothing is below
+        axes.tick_params(labelbottom=True)  # the bottom panel of its column
     return list(panels[:count])
 
 
 def bottom_panels(panels: list[Axes]) -> list[Axes]:
-    """Return the lowest panel of each column, which has the label of the shared axis."""
+    """Return the bottom panel of each column, which carries the label of the shared x-axis."""
     columns = panels[0].get_subplotspec().get_gridspec().ncols  # type: ignore[union-attr]
     return panels[-columns:]

@@ -1,4 +1,4 @@
-"""What all figures share: their look, their size and their title."""
+"""The style shared by all figures: fonts, sizes and titles."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from ..tables.sweep_data import SweepData
 from .names import as_text
 
 SLIDE_INCHES = 12.0
-"""The width at which texts and lines have the size that suits a slide."""
+"""The reference figure width, at which fonts and lines are sized for a slide ("slide size")."""
 
 COLUMN_INCHES = 3.3
-"""The width of a column in a paper, the smallest width of figures."""
+"""The width of a column in a paper, which is the minimum figure width."""
 
 COLUMN_SCALE = 0.42
-"""The size of texts and lines at this width, as a share of their size on a slide."""
+"""The size of fonts and lines at column width, relative to slide size."""
 
 FALLBACK_FONTS = (
     "Noto Sans CJK JP",
@@ -38,9 +38,7 @@ FALLBACK_FONTS = (
     "Segoe UI Emoji",
     "Last Resort High-Efficiency",
 )
-"""If the usual font lacks a character, the first of these fonts that is installed and has it is used. The last one has
-a frame for every character.
-"""
+"""Fonts to try, in order, for characters that the main font lacks. The last has a placeholder for every character."""
 
 SIZES = {
     **dict.fromkeys(["font.size", "axes.labelsize", "legend.title_fontsize"], 18.0),
@@ -50,20 +48,20 @@ SIZES = {
     **dict.fromkeys(["axes.linewidth", "grid.linewidth", "patch.linewidth"], 1.5),
     "lines.linewidth": 2.25,
 }
-"""In points on a slide."""
+"""Font sizes, paddings and line widths, in points at slide size."""
 
 _width_inches: ContextVar[float | None] = ContextVar("width_inches", default=None)
 
 
 class Look(NamedTuple):
-    """The purpose and size for which figures are drawn.
+    """Style options for figures.
 
     Attributes:
-        band: The band around a mean over seeds: `range`, from the lowest to the highest; `sem`, the mean ± its standard
-            error; `ci95`, Student's 95% confidence interval of the mean.
-        titled: Whether figures have the scenario's title. In a paper, the caption replaces it.
-        latex: Whether to use LaTeX's font.
-        dots_per_inch: The resolution of a PNG.
+        band: The error band around a mean over seeds: `range` (minimum to maximum), `sem` (mean ± standard error) or
+            `ci95` (Student's 95% confidence interval of the mean).
+        titled: Whether to show the scenario's title. In a paper, the caption usually replaces it.
+        latex: Whether to use a font that matches LaTeX documents.
+        dots_per_inch: The resolution of PNG files.
     """
 
     band: str = "range"
@@ -75,27 +73,34 @@ class Look(NamedTuple):
 _look: ContextVar[Look] = ContextVar("look", default=Look())  # noqa: B039 (it is immutable)
 
 LATEX_FONTS = ("Latin Modern Roman", "CMU Serif", "STIXGeneral")
-"""The first one that is installed is used; the last comes with matplotlib. (So does cmr10, which has other characters
-in place of `_` and `<`.)
+"""The first installed font is used; the last one ships with matplotlib.
+
+cmr10 also ships with matplotlib, but has the wrong glyphs for `_` and `<`.
 """
 
 
 SHOWN_WORKERS = 16
-"""The most rows of a timeline and bands of a weight figure that can still be distinguished."""
+"""The maximum number of workers drawn individually, as rows of a timeline or bands of the α figure."""
 
 
 _STYLED = threading.RLock()
-"""matplotlib's settings belong to the process, so threads draw one after the other."""
+"""matplotlib's rcParams are global to the process, so only one thread may draw at a time."""
 
 
 @contextmanager
 def style(width_inches: float | None = None, look: Look | None = None) -> Iterator[None]:
-    """Apply the look that all figures share. The same figure always gives the same SVG file.
+    """Context manager that applies gossim's figure style to matplotlib.
+
+    Create and save figures inside the `with` block. The previous settings are restored on exit. Element IDs in SVG
+    files are deterministic under this style.
 
     Args:
-        width_inches: The width of all figures, with texts in proportion. If None, each has a width that suits a
-            projector.
-        look: The purpose of the figures. If None, that of the surrounding `with` block.
+        width_inches: The width of gossim's figures; fonts and lines are scaled to match. If None, each figure has a
+            width that suits a slide.
+        look: The style options. If None, those of the enclosing `style` block, or the defaults, are used.
+
+    Returns:
+        A context manager for use in a `with` statement.
     """
     before, looked = _width_inches.set(width_inches), _look.set(look or _look.get())
     try:
@@ -114,7 +119,7 @@ def style(width_inches: float | None = None, look: Look | None = None) -> Iterat
                     "savefig.dpi": _look.get().dots_per_inch,
                     "figure.constrained_layout.use": True,
                     "axes.titlesize": points(17),
-                    "pdf.fonttype": 42,  # journals refuse other fonts
+                    "pdf.fonttype": 42,  # TrueType; journals reject Type 3 fonts
                     "font.family": [*families, *(font for font in FALLBACK_FONTS if font in installed)],
                     "mathtext.fontset": "stix" if latex else "dejavusans",
                     "axes.formatter.use_mathtext": latex,
@@ -128,35 +133,36 @@ def style(width_inches: float | None = None, look: Look | None = None) -> Iterat
 
 
 def present_look() -> Look:
-    """Return the look of figures in this context."""
+    """Return the style options of the current context."""
     return _look.get()
 
 
 def fixed_width() -> float | None:
-    """Return the width of all figures in inches, or None if each has its own."""
+    """Return the requested figure width in inches, or None if each figure uses its default width."""
     return _width_inches.get()
 
 
 def scale() -> float:
-    """Return the factor by which texts, lines and heights differ from those on a slide."""
+    """Return the scale of fonts, lines and heights relative to slide size."""
     share = ((fixed_width() or SLIDE_INCHES) - COLUMN_INCHES) / (SLIDE_INCHES - COLUMN_INCHES)
     return COLUMN_SCALE + (1 - COLUMN_SCALE) * min(max(share, 0.0), 1.0)
 
 
 def points(on_a_slide: float) -> float:
-    """Convert a length in points on a slide to a length on a figure of this width."""
+    """Scale a length in points from slide size to the current figure width."""
     return on_a_slide * scale()
 
 
 def inches(width: float, height: float) -> tuple[float, float]:
-    """Return the size of a figure, in inches, from its size on a slide."""
+    """Scale the size of a figure, in inches, from slide size to the current figure width."""
     return fixed_width() or width, height * scale()
 
 
 def title(results: RunData | SweepData) -> str:
-    """Return the scenario's title with its dollar signs escaped, so that none starts a formula."""
+    """Return the scenario's title, escaped for matplotlib, or an empty string if titles are disabled."""
     return as_text(results.scenario.title) if _look.get().titled else ""
 
 
 def of_first_seed(results: RunData, table: str, arm: str, columns: Sequence[str] | None = None) -> pd.DataFrame:
+    """Return the rows of a table for the first seed of an arm."""
     return results.of_run(table, arm, results.scenario.seed, columns)

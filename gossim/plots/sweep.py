@@ -1,4 +1,4 @@
-"""The results of a sweep: a measure against one key, with a panel for each value of the other."""
+"""Plot the results of a sweep: a measure against one key, with one panel per value of the second key."""
 
 from __future__ import annotations
 
@@ -30,9 +30,9 @@ from .sweep_speedup import draw_speedup
 
 
 def draw_sweep(results: SweepData, width_inches: float | None = None, look: Look | None = None) -> dict[str, Figure]:
-    """Draw the figure `sweep`, and `speedup` if two arms met the target.
+    """Draw the `sweep` figure and, if at least two arms reached the target, the `speedup` figure.
 
-    There are no figures for more than two keys, for keys without numbers, or if no run has ended.
+    The result is empty if the sweep has more than two keys, has no numeric key, or has no completed task.
     """
     key = axis_key(results)
     ended = results.table[results.table["status"] == "complete"]
@@ -46,7 +46,7 @@ def draw_sweep(results: SweepData, width_inches: float | None = None, look: Look
 
 
 def _measure(ended: pd.DataFrame) -> str | None:
-    """Return the time to the target if any run met it, otherwise the final loss, otherwise a measure of the clock."""
+    """Choose the measure to plot: time to target if available, else final loss, consensus distance or throughput."""
     candidates = (TIME_TO_TARGET, "test_loss", "train_loss", "consensus_distance", "steps_per_s")
     return next((name for name in candidates if name in ended and ended[name].notna().any()), None)
 
@@ -67,11 +67,10 @@ def _figure(results: SweepData, ended: pd.DataFrame, measure: str, key: str, oth
 
 
 def _panel(results: SweepData, rows: pd.DataFrame, axes: Axes, measure: str, key: str) -> None:
-    """Draw a line per arm through the means over seeds, with bars.
+    """Draw one line per arm through the means over seeds, with error bars.
 
-    There is no mean if a seed diverged or failed; a cross marks this. Nor is there one if a seed missed the target;
-    then a triangle at the end of its runs marks a lower bound. If the key is null, the mean is a dotted horizontal
-    line.
+    If a seed diverged or failed, a cross replaces the mean. If a seed missed the target, a triangle at the final time
+    of the runs marks a lower bound instead. The mean at which the key is null is a dotted horizontal line.
     """
     colours = arm_colours(results)
     whole = (rows["status"] == "complete").groupby([rows[key], rows["arm"]], dropna=False).transform("all")
@@ -86,7 +85,7 @@ def _panel(results: SweepData, rows: pd.DataFrame, axes: Axes, measure: str, key
     _at_null(rows_at(means, key, None).groupby("arm")[measure].mean(), axes, colours)
     how = " or ".join(sorted({*lost["status"]} - {"complete"}))
     how = how if results.scenario.repeats == 1 else f"a seed {how}"
-    for without, reason in ((late, "not by every seed"), (lost, how)):
+    for without, reason in ((late, "not all seeds reached the target"), (lost, how)):
         for arm in rows_at(without, key, None)["arm"].unique():
             axes.plot([], [], linestyle="none", label=as_label(f"{arm}, at null:\n{reason}"))
     missing = lost[[key, "arm"]].dropna().drop_duplicates()
@@ -104,9 +103,8 @@ def _at_null(means: pd.Series, axes: Axes, colours: dict[str, tuple[float, ...]]
 
 def _triangles(late: pd.DataFrame, axes: Axes, key: str, colours: dict[str, tuple[float, ...]]) -> None:
     ends = late.groupby([key, "arm"])["time_s"].max().reset_index()
-    sizes = [
-        points(10 + 7 * (list(colours).index(arm) % 4)) ** 2 for arm in ends["arm"]
-    ]  # those at one place stand inside
+    # The size depends on the arm, so that triangles at the same position are nested.
+    sizes = [points(10 + 7 * (list(colours).index(arm) % 4)) ** 2 for arm in ends["arm"]]
     edges = [colours[arm] for arm in ends["arm"]]
     axes.scatter(
         ends[key], ends["time_s"], marker="^", s=sizes, facecolors="none", edgecolors=edges, linewidths=points(3)
@@ -119,12 +117,12 @@ def _triangles(late: pd.DataFrame, axes: Axes, key: str, colours: dict[str, tupl
             s=points(12.6) ** 2,
             facecolors="none",
             edgecolors="0.3",
-            label="not by every\nseed until then",
+            label="not all seeds had reached\nthe target by this time",
         )
 
 
 def _axes(axes: Axes, places: pd.Series, ended: pd.DataFrame, measure: str) -> None:
-    """Make axes logarithmic if the values span a decade, with tick marks at the places of the key's values."""
+    """Put the x ticks at the key's values, and make each axis logarithmic if its values span a decade."""
     number_axis(axes, places)
     shown = ended[[measure, "time_s"]] if measure == TIME_TO_TARGET else ended[[measure]]
     if spans(shown.to_numpy(dtype=float)):

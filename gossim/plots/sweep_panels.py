@@ -1,4 +1,4 @@
-"""The layout of a sweep's figures: the key on the axis, labels for the values of the other, and panels in rows."""
+"""Building blocks of sweep figures: the choice of the x-axis key, the panel grid, and lines with gaps."""
 
 from __future__ import annotations
 
@@ -21,41 +21,39 @@ from .panels import first_panels
 from .style import fixed_width, inches, points
 
 COLUMNS = 3
-"""The most panels side by side."""
+"""The maximum number of panels in a row."""
 
 NARROWEST = 2.5
-"""The narrowest panel in inches, if the width of the figure is given."""
+"""The minimum panel width in inches, if the figure width is fixed."""
 
 MANY = 12
-"""The most panels of a figure and lines of a panel. If there are more values, some are shown, evenly spread."""
+"""The maximum number of panels per figure and lines per panel. With more values, an evenly spaced subset is shown."""
 
 DECADE = 10
-"""Values that span at least this factor are on a logarithmic axis."""
+"""Values that span at least this factor get a logarithmic axis."""
 
 
 def axis_key(results: SweepData) -> str | None:
-    """Choose the key on the axis: the first with numbers, if possible without null. None if no key has numbers."""
+    """Return the key for the x-axis: the first numeric key, preferably one without null values, or None."""
     keys = [key for key in results.sweep.keys if {type(cell) for cell in results.sweep.cells(key)} & {int, float}]
     keys = [key for key in keys if pd.api.types.is_numeric_dtype(results.table[key])]
     return min(keys, key=lambda key: None in results.sweep.cells(key), default=None)
 
 
 def shown_values(results: SweepData, key: str) -> dict[Any, str]:
-    """Return the values of `key` to show, as in the table, with their labels. If there are very many, these are only
-    some.
-    """
+    """Map the values of `key`, as stored in the sweep table, to their labels. At most MANY values are returned."""
     named = dict(zip(results.sweep.cells(key), [point.values[key] for point in results.sweep.points], strict=True))
     places = spread(len(named))
     return {cell: _called(value) for place, (cell, value) in enumerate(named.items()) if place in places}
 
 
 def spread(count: int) -> set[int]:
-    """Choose MANY places out of `count`, evenly spaced, including the first and the last; all if there are no more."""
+    """Return up to MANY evenly spaced indices in `range(count)`, including the first and the last."""
     return {round(place) for place in np.linspace(0, count - 1, min(count, MANY))}
 
 
 def values_left_out(results: SweepData, key: str | None) -> str:
-    """Return a note for the subtitle if `shown_values` are not all values."""
+    """Return a note for the title if `shown_values` omits some values, and an empty string otherwise."""
     count = len(set(results.sweep.cells(key))) if key else 0
     if key is None or count <= MANY:
         return ""
@@ -63,12 +61,12 @@ def values_left_out(results: SweepData, key: str | None) -> str:
 
 
 def rows_at(frame: pd.DataFrame, key: str, cell: Any) -> pd.DataFrame:
-    """Return the rows of the points at which `key` is `cell`. Null is empty."""
+    """Return the rows in which `key` equals `cell`. None selects the rows in which it is missing."""
     return frame[frame[key].isna() if cell is None else frame[key].eq(cell)]
 
 
 def panel_rows(count: int) -> tuple[Figure, list[Axes]]:
-    """Arrange panels of the same keys and measures in rows of COLUMNS."""
+    """Create a grid of panels with shared axes and at most COLUMNS panels per row."""
     columns = min(count, COLUMNS, max(1, int((fixed_width() or 100) / NARROWEST)))
     rows = math.ceil(count / columns)
     width, height = 12 if columns == 1 else 5.6 * columns + 1, 6.75 if rows == 1 else 5 * rows + 1
@@ -77,7 +75,7 @@ def panel_rows(count: int) -> tuple[Figure, list[Axes]]:
 
 
 def number_axis(axes: Axes, values: Any) -> None:
-    """Put tick marks at the values of the key. The axis is logarithmic if they span a decade."""
+    """Put the x ticks at the key's values, and make the axis logarithmic if they span a decade."""
     values = np.unique(np.asarray(values, dtype=float))
     values = values[~np.isnan(values)]
     if spans(values):
@@ -89,7 +87,7 @@ def number_axis(axes: Axes, values: Any) -> None:
 
 
 def spans(values: Any) -> bool:
-    """Return whether the numbers among the values are positive and span a decade."""
+    """Return whether the values, ignoring NaN, are positive and span a decade."""
     present = values[~np.isnan(values)]
     return bool(present.size and present.min() > 0 and present.max() >= DECADE * present.min())
 
@@ -107,15 +105,15 @@ def mean_line(
     ends: Callable[[pd.Series], Ends],
     **look: Any,
 ) -> None:
-    """Draw a line through the means over seeds, with bars.
+    """Draw a line through the means over seeds, with error bars.
 
     Args:
-        axes: The panel.
-        values: The value of each seed, indexed by its place on the axis.
-        places: All places of the sweep on the axis. The line is interrupted at those without a value.
-        mean: Returns the mean of the values at one place.
-        ends: Returns the ends of the bar there.
-        **look: Arguments of `Axes.plot`.
+        axes: The panel to draw in.
+        values: The value of each seed, indexed by its x position.
+        positions: All x positions of the sweep. The line has a gap at positions without a value.
+        mean: Computes the mean of the values at one position.
+        ends: Computes the bounds of the error bar at one position.
+        **look: Keyword arguments for `Axes.plot`.
     """
     at = dict(iter(values.groupby(level=0)))
     shown = sorted({*places})
@@ -131,9 +129,9 @@ def mean_line(
 
 
 def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str) -> None:
-    """Mark places at which lines have no value, each given with the line's colour.
+    """Mark missing values with crosses on the x-axis. `missing` contains `(position, colour)` pairs.
 
-    Crosses at one place stand above each other, the first on the axis.
+    Crosses at the same position are stacked upwards.
     """
     if not missing:
         return

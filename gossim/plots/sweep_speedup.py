@@ -1,4 +1,4 @@
-"""How many times sooner the first arm of a sweep met the target than each other arm. At 1 they are equal."""
+"""Plot the speedup in time to target of a sweep's first arm over each other arm."""
 
 from __future__ import annotations
 
@@ -33,12 +33,21 @@ from .sweep_panels import (
 
 
 def speedups(results: SweepData) -> pd.DataFrame:
-    """Return one row for each point, each arm but the first, and each seed, with the `speedup` of the first arm over
-    this one.
+    """Compute the speedup in time to target of a sweep's first arm over each other arm.
 
-    The columns are the keys' values, `arm`, `seed` and `speedup`. A point at which any seed of either arm missed the
-    target is left out, because the missing times would be the longest. So is one at which a seed diverged or failed,
-    even if it had met the target before, and one at which an arm met the target before its first step.
+    The speedup is the other arm's time divided by the first arm's time in the same seed, so values above 1 mean that
+    the first arm is faster.
+
+    A pair of arms is omitted at a sweep point if either arm missed the target in any seed, because the missing times
+    would be the longest. It is also omitted if a seed diverged or failed (even after reaching the target), or if the
+    target was met before the first step.
+
+    Args:
+        results: The results of a sweep.
+
+    Returns:
+        One row per sweep point, arm other than the first, and seed. There is one column per swept key, followed by
+            `arm`, `seed` and `speedup`. The table is empty if the scenario has no target.
     """
     keys, (first, *others) = list(results.sweep.keys), results.scenario.arms
     columns = [*keys, "arm", "seed", "speedup"]
@@ -56,10 +65,10 @@ def speedups(results: SweepData) -> pd.DataFrame:
 
 
 def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | None:
-    """Draw `speedups` against `key`, with a line for each value of `other` and a panel for each arm but the first.
+    """Plot `speedups` against `key`, with one line per value of `other` and one panel per arm except the first.
 
-    Lines show geometric means over seeds, and bars the range from the lowest to the highest. Crosses mark points
-    without a speedup. If no point has one, there is no figure.
+    Lines show geometric means over seeds, and error bars show the range. Crosses mark points without a speedup. Returns
+    None if no point has a speedup.
     """
     found, (first, *others) = speedups(results), results.scenario.arms
     if found.empty:
@@ -74,7 +83,7 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
     number_axis(grid[0], results.table[key])
     seeds = f"   (bars: lowest to highest of {results.scenario.repeats} seeds)" if results.scenario.repeats > 1 else ""
     figure.supxlabel(key + seeds, fontsize="medium")
-    figure.supylabel("times sooner at the target (below 1: later)", fontsize="medium")
+    figure.supylabel("speedup in time to target (below 1: slower)", fontsize="medium")
     some = f"\n{len(arms)} of {len(others)} arms" if len(arms) < len(others) else ""
     figure.suptitle(title(results) + values_left_out(results, other) + some)
     return finish_figure(figure, entries_of(grid), heading=other.rpartition(".")[2] if other else None)
@@ -83,7 +92,7 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
 def _panel(
     table: pd.DataFrame, found: pd.DataFrame, axes: Axes, key: str, other: str | None, lines: Mapping[Any, str]
 ) -> None:
-    """Draw a line for each of `lines`. If `key` is null, its mean is a dashed horizontal line."""
+    """Draw one line per entry of `lines`. The mean at which `key` is null is a dashed horizontal line."""
     missing, short = [], key.rpartition(".")[2]
     for (cell, name), colour, marker in zip(
         lines.items(), sns.color_palette("viridis_r", len(lines)), itertools.cycle("osD^vPX"), strict=False

@@ -1,4 +1,4 @@
-"""Leave out probes of long runs that no figure has room for."""
+"""Downsample the probes of long runs to the resolution of a figure."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ import pandas as pd
 from ..tables.run_data import RunData
 
 MOST_PROBES = 5000
-"""The probes of an arm with a seed that figures show, about as many as a large figure has columns of pixels."""
+"""The maximum number of probes plotted per arm and seed, roughly the width of a large figure in pixels."""
 
 
 def thin_probes(results: RunData) -> RunData:
-    """Return a run with at most MOST_PROBES evenly spaced probes of each arm and seed, and the last one.
+    """Return the run with at most MOST_PROBES evenly spaced probes per arm and seed, plus the last probe.
 
-    The other tables are the same.
+    The other tables are unchanged.
     """
     runs = ["arm", "seed"]
     counted = pd.concat([piece.groupby(runs).size() for piece in results.pieces("probes", runs)])

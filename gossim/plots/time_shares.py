@@ -1,4 +1,4 @@
-"""How each worker's time was spent."""
+"""Plot the fraction of each worker's time spent on each activity."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from .timeline import ACTIVITIES
 
 
 def time_shares(results: RunData) -> Figure | None:
-    """Draw the shares of each worker's time over all seeds. If there are many workers, they are added up."""
+    """Draw each worker's time breakdown over all seeds. Above SHOWN_WORKERS workers, draw only the total."""
     shares = {arm: _shares(results.activities[results.activities["arm"] == arm]) for arm in results.scenario.arms}
     shares = {arm: own for arm, own in shares.items() if not own.empty}
     if not shares:
@@ -43,7 +43,10 @@ def time_shares(results: RunData) -> Figure | None:
 
 
 def _shares(own: pd.DataFrame) -> pd.DataFrame:
-    """Return one arm's shares, one row per worker and one column per activity; no rows if no time has passed."""
+    """Return one arm's time fractions, with one row per worker and one column per activity.
+
+    Workers without any recorded time are omitted.
+    """
     spent = own.groupby("worker")[[f"{kind}_s" for kind in ACTIVITIES]].sum()
     spent.columns = pd.Index(ACTIVITIES)
     if len(spent) > SHOWN_WORKERS:
@@ -53,7 +56,7 @@ def _shares(own: pd.DataFrame) -> pd.DataFrame:
 
 
 def _bars(axes: Axes, own: pd.DataFrame) -> None:
-    """Draw a bar per worker, and beside it the share of its time in which it computes."""
+    """Draw one stacked bar per worker, annotated with the fraction of time spent computing."""
     left = own["computing"] * 0
     for kind, colour in ACTIVITIES.items():
         axes.barh(

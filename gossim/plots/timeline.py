@@ -1,4 +1,4 @@
-"""What each worker does in the first seconds."""
+"""Plot the activity of each worker at the start of a run."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from .panels import bottom_panels, panels
 from .style import SHOWN_WORKERS, of_first_seed, points, title
 
 ACTIVITIES = {"computing": "#b3cde3", "waiting": "#8c2d4e", "sending": "#f2b701", "down": "#1a1a1a"}
-"""The colours differ in lightness and are not those of arms."""
+"""The colour of each activity. The colours differ in lightness and are distinct from the arm colours."""
 
 MESSAGE = "#9a7400"
 
 
 def timeline(results: RunData) -> Figure | None:
-    """Draw what each worker does during the first few steps of the slowest one."""
+    """Draw the activity of each worker during the first few steps of the slowest worker."""
     if results.timeline.empty:
         return None
     arms = [arm for arm in results.scenario.arms if (results.timeline["arm"] == arm).any()]
@@ -51,11 +51,11 @@ def timeline(results: RunData) -> Figure | None:
 
 
 def shown_end_s(results: RunData) -> float:
-    """Return the end of the timeline.
+    """Return the time at which the plotted timeline ends.
 
-    It is after four steps of the slowest worker and two collectives. If workers fail, it is some time after the last
-    one recovered. It is never later than the recording of any arm. If no worker computes, everything that was recorded
-    is shown.
+    The timeline covers four steps of the slowest worker plus two collectives. If workers fail, it covers that long
+    after the last failure or recovery. It never extends beyond the recording of any arm. If no worker computes, the
+    whole recording is shown.
     """
     intervals = results.timeline.assign(length_s=results.timeline["end_s"] - results.timeline["start_s"])
     longest_s = intervals.groupby("activity")["length_s"].max()
@@ -71,7 +71,7 @@ def shown_end_s(results: RunData) -> float:
 
 
 def shown_workers(intervals: pd.DataFrame, workers: int) -> list[int]:
-    """Return the workers to show, in order: all, or those with the longest steps and the first of the others."""
+    """Return the sorted workers to show: all of them or, if there are too many, the slowest and the first few others."""
     if workers <= SHOWN_WORKERS:
         return list(range(workers))
     computing = intervals[intervals["activity"] == "computing"]
@@ -82,8 +82,8 @@ def shown_workers(intervals: pd.DataFrame, workers: int) -> list[int]:
 
 
 def _bars(axes: Axes, intervals: pd.DataFrame, shown: list[int]) -> None:
-    """Draw a row of intervals for each of the workers. Each object takes its time, so those of one kind are one."""
-    place = intervals["worker"].map({worker: place for place, worker in enumerate(shown)})
+    """Draw one row of intervals per worker, using one collection per activity because separate artists are slow."""
+    place = intervals["worker"].map({worker: index for index, worker in enumerate(shown)})
     for activity, colour in [*ACTIVITIES.items(), ("message", MESSAGE)]:
         own = (intervals["activity"] == activity) & place.notna()
         low, high, edge, width = (0.25, 0.45, MESSAGE, 1.5) if activity == "message" else (-0.4, 0.22, "white", 0.8)

@@ -1,11 +1,11 @@
-// The animation is a function of the time on the slider: what is drawn at one time is always the same.
+// Each frame is computed from the slider's time, so the animation can be played from any position.
 const animation = run.animation
 if (animation) {
   const SVG = "http://www.w3.org/2000/svg", RADIUS = 38
   const COLOURS = ["#00204c", "#00336f", "#39486b", "#575c6d", "#707173", "#8a8779", "#a69d75", "#c4b56c", "#e4cf5b", "#ffea46"]
   const STATES = {c: "computing", w: "waiting", s: "sending", d: "down", "": "ended"}
   const WORDS = {c: "computing", w: "waiting", s: "in a collective", d: "down", "": "done"}
-  const by = id => document.getElementById(id)
+  const byId = id => document.getElementById(id)
   const make = (name, parent, attributes = {}) => {
     const element = document.createElementNS(SVG, name)
     for (const key in attributes) element.setAttribute(key, attributes[key])
@@ -13,7 +13,7 @@ if (animation) {
   }
   const short = value => value == null ? "–" : String(Number(value.toPrecision(3)))
 
-  // The last place in ascending `times` that is not after `time`; -1 if there is none.
+  // The index of the last element of the sorted array `times` that is <= `time`, or -1.
   function last(times, time) {
     let low = -1, high = times.length - 1
     while (low < high) {
@@ -31,12 +31,12 @@ if (animation) {
     return Math.max(least * RADIUS, 4)
   }
   const room = Math.min(...animation.arms.map(arm => nearestDistance(arm.xy)), 34)
-  const most = Math.max(...animation.arms.map(arm => arm.workers))
-  const unit = animation.alpha_max ? room * 0.52 / Math.sqrt(animation.alpha_max) : room * 0.3 * Math.sqrt(most)
+  const maxWorkers = Math.max(...animation.arms.map(arm => arm.workers))
+  const unit = animation.alpha_max ? room * 0.52 / Math.sqrt(animation.alpha_max) : room * 0.3 * Math.sqrt(maxWorkers)
   const radius = alpha => unit * Math.sqrt(alpha)
-  const usual = radius(1 / most)
-  const thick = Math.min(1, room / 14) // of rings and lines: many workers stand close to each other
-  const half = RADIUS + (animation.alpha_max ? radius(animation.alpha_max) : usual) + (animation.arms.some(arm => arm.slow.length) ? 10 : 4)
+  const defaultRadius = radius(1 / maxWorkers)
+  const thick = Math.min(1, room / 14) // stroke width, thinner when workers are close together
+  const half = RADIUS + (animation.alpha_max ? radius(animation.alpha_max) : defaultRadius) + (animation.arms.some(arm => arm.slow.length) ? 10 : 4)
   const shade = distance => {
     if (distance == null || !animation.distance_max) return 2
     return Math.min(COLOURS.length - 1, Math.floor(Math.sqrt(distance / animation.distance_max) * COLOURS.length))
@@ -53,23 +53,23 @@ if (animation) {
     svg.setAttribute("viewBox", `${-half} ${-half} ${2 * half} ${2 * half}`)
     svg.setAttribute("role", "img")
     svg.style.setProperty("--thick", `${thick}px`)
-    by("arms").append(box)
+    byId("arms").append(box)
     const at = arm.xy.map(([x, y]) => [x * RADIUS, y * RADIUS])
     for (const [i, j] of arm.links)
       make("line", svg, {class: "link", x1: at[i][0], y1: at[i][1], x2: at[j][0], y2: at[j][1]})
     for (let node = arm.workers; node < at.length; node++) {
       const [x, y] = at[node]
-      make("rect", svg, {class: "disc", x: x - usual, y: y - usual, width: 2 * usual, height: 2 * usual, fill: "none"})
+      make("rect", svg, {class: "disc", x: x - defaultRadius, y: y - defaultRadius, width: 2 * defaultRadius, height: 2 * defaultRadius, fill: "none"})
     }
     const names = make("g", svg)
     const workers = arm.activities.map((_, worker) => {
       const group = make("g", svg, {transform: `translate(${at[worker]})`})
       const disc = make("circle", group, {class: "disc"})
       const ring = make("circle", group, {class: "ring", transform: "rotate(-90)"})
-      const c = usual * 0.7
+      const c = defaultRadius * 0.7
       make("path", group, {class: "cross", d: `M${-c},${-c}L${c},${c}M${-c},${c}L${c},${-c}`})
       const label = make("text", group)
-      if (most <= 16) label.textContent = worker
+      if (maxWorkers <= 16) label.textContent = worker
       const slow = arm.slow.includes(worker) ? make("text", names, {class: "slow"}) : null
       if (slow) slow.textContent = `${worker}, slow`
       return {group, disc, ring, label, slow}
@@ -77,19 +77,19 @@ if (animation) {
     const flights = make("g", svg)
     svg.append(names) // on top
     const longest = arm.messages.there.reduce((most, there, n) => Math.max(most, there - arm.messages.sent[n]), 0)
-    return {arm, at, svg, state, flights, workers, longest, pool: [], sizes: at.map(() => usual)}
+    return {arm, at, svg, state, flights, workers, longest, pool: [], sizes: at.map(() => defaultRadius)}
   }
 
   function drawWorkers(shown, time) {
-    const {arm} = shown, probe = last(arm.probe_s, time), told = {}
+    const {arm} = shown, probe = last(arm.probe_s, time), counts = {}
     shown.workers.forEach(({group, disc, ring, label, slow}, worker) => {
       const {from, to, what} = arm.activities[worker]
-      let place = last(from, time), letter = ""
-      if (place >= 0 && time < to[place]) letter = what[place]
+      let index = last(from, time), letter = ""
+      if (index >= 0 && time < to[index]) letter = what[index]
       else if (time < arm.end_s) letter = "w"
-      told[letter] = (told[letter] || 0) + 1
+      counts[letter] = (counts[letter] || 0) + 1
       const alpha = arm.alpha ? arm.alpha[Math.max(probe, 0)][worker] : null
-      const size = arm.alpha ? radius(alpha || 0) : usual
+      const size = arm.alpha ? radius(alpha || 0) : defaultRadius
       shown.sizes[worker] = size
       const tint = shade(arm.distance ? arm.distance[Math.max(probe, 0)][worker] : null)
       group.setAttribute("class", `worker ${STATES[letter]}`)
@@ -101,14 +101,14 @@ if (animation) {
       const [x, y] = shown.at[worker]
       slow?.setAttribute("transform", `translate(${x * 1.15},${y + (y > 1 ? 1 : -1) * (edge + 4.5)})`)
       if (letter === "c") {
-        const done = (time - from[place]) / (to[place] - from[place])
+        const done = (time - from[index]) / (to[index] - from[index])
         ring.style.strokeDasharray = `${done * around} ${around}`
       } else ring.style.strokeDasharray = ""
     })
     const steps = arm.steps[Math.max(probe, 0)], loss = arm.losses?.[Math.max(probe, 0)]
-    const over = time >= arm.end_s ? "ended · " : ""
+    const over = time >= arm.end_s ? "finished · " : ""
     shown.state.textContent = `${over}${steps.toLocaleString("en")} steps` + (arm.losses ? ` · ${animation.loss} ${short(loss)}` : "")
-    const doing = Object.entries(told).map(([letter, count]) => `${count} ${WORDS[letter]}`).join(", ")
+    const doing = Object.entries(counts).map(([letter, count]) => `${count} ${WORDS[letter]}`).join(", ")
     shown.svg.setAttribute("aria-label", `${arm.name} at ${short(time)} s: ${doing}`)
   }
 
@@ -133,19 +133,19 @@ if (animation) {
     for (let n = used; n < pool.length; n++) pool[n].trail.style.display = pool[n].dot.style.display = "none"
   }
 
-  // The line from the edge of one disc to that of another.
+  // The endpoints of the line between the edges of two discs with radii `first` and `second`.
   function between([x1, y1], [x2, y2], first, second) {
     const length = Math.hypot(x2 - x1, y2 - y1) || 1, dx = (x2 - x1) / length, dy = (y2 - y1) / length
     return [x1 + dx * first, y1 + dy * first, x2 - dx * second, y2 - dy * second]
   }
 
-  // Simulated seconds for each second of the clock on the wall: by default a usual step takes one.
+  // Playback speed in simulated seconds per real second. By default, a typical step plays in about one second.
   function niceSpeed(seconds) {
     const power = 10 ** Math.floor(Math.log10(seconds))
     return power * [1, 2, 5, 10].findLast(each => each * power <= seconds * 1.3)
   }
   const base = niceSpeed(animation.step_s || animation.end_s / 60)
-  const slider = by("time"), clock = by("clock"), play = by("play"), speed = by("speed")
+  const slider = byId("time"), clock = byId("clock"), play = byId("play"), speed = byId("speed")
   for (const factor of [0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 50]) {
     const option = speed.appendChild(document.createElement("option"))
     option.value = factor * base
@@ -155,7 +155,7 @@ if (animation) {
   const digits = Math.max(0, Math.min(9, 2 - Math.floor(Math.log10(base))))
   slider.max = animation.end_s
   slider.step = animation.end_s / 20000
-  if (animation.arms.length <= 2) by("arms").classList.add("few")
+  if (animation.arms.length <= 2) byId("arms").classList.add("few")
   const shown = animation.arms.map(panel)
   let time = slider.value = animation.start_s, running = false, before = 0
 
@@ -201,7 +201,7 @@ if (animation) {
 
   function legend() {
     const icon = (draw, words) => {
-      const item = by("legend").appendChild(document.createElement("span"))
+      const item = byId("legend").appendChild(document.createElement("span"))
       const svg = item.appendChild(document.createElementNS(SVG, "svg"))
       svg.setAttribute("viewBox", "-8 -8 16 16")
       svg.setAttribute("aria-hidden", "true")
@@ -215,30 +215,30 @@ if (animation) {
       make("path", group, {class: "cross", d: "M-3,-3L3,3M-3,3L3,-3"})
     }
     const seen = letter => animation.arms.some(arm => arm.activities.some(each => each.what.includes(letter)))
-    icon(worker("computing", {"stroke-dasharray": "25 38"}), "computing: the arc grows with the step")
+    icon(worker("computing", {"stroke-dasharray": "25 38"}), "computing (the arc shows the step's progress)")
     icon(worker("waiting"), "waiting")
     if (seen("s")) icon(worker("sending"), "in a collective")
     if (seen("d")) icon(worker("down"), "down")
     if (animation.arms.some(arm => arm.messages.sent.length))
       icon(svg => { make("line", svg, {class: "trail", x1: -8, y1: 4, x2: 4, y2: -2}); make("circle", svg, {class: "message", cx: 4, cy: -2, r: 2.6}) },
-        animation.alpha_max ? "message; its area is the weight α in it" : "message")
+        animation.alpha_max ? "message (its area shows the weight α it carries)" : "message")
     if (animation.distance_max) {
-      const item = by("legend").appendChild(document.createElement("span"))
+      const item = byId("legend").appendChild(document.createElement("span"))
       item.append("distance to the mean model x̄")
       const scale = item.appendChild(document.createElement("span"))
       scale.className = "scale"
       scale.appendChild(document.createElement("i")).style.background = `linear-gradient(90deg, ${COLOURS.join(",")})`
-      for (const share of [0, 0.25, 1]) // the colour goes with the square root
+      for (const share of [0, 0.25, 1]) // the colour scale is proportional to the square root
         scale.appendChild(document.createElement("small")).textContent = short(share * animation.distance_max)
     }
   }
   legend()
-  const notes = ["This is the first seed. Weights, distances, steps and losses change at each probe. The trace of a message stays for half a second."]
-  if (animation.alpha_max) notes.unshift("The area of a disc is the worker's weight α" + (animation.arms.every(arm => arm.alpha) ? "." : "; where there are no weights, all are alike."))
+  const notes = ["The animation shows the first seed. Weights, distances, steps and losses are updated at each probe. A message stays visible for half a second after it arrives."]
+  if (animation.alpha_max) notes.unshift("The area of a disc shows the worker's weight α" + (animation.arms.every(arm => arm.alpha) ? "." : "; in arms without weights, all discs are the same size."))
   const cut = animation.arms.filter(arm => arm.all_workers > arm.workers)
-  if (cut.length) notes.push(`Of ${cut.map(arm => `${arm.name} (${arm.all_workers} workers)`).join(", ")} the first ${cut[0].workers} workers are shown, and messages between these.`)
+  if (cut.length) notes.push(`For ${cut.map(arm => `${arm.name} (${arm.all_workers} workers)`).join(", ")}, only the first ${cut[0].workers} workers and the messages between them are shown.`)
   if (animation.left_out) notes.push(`${animation.left_out} more arms are not shown.`)
-  by("animation-note").textContent = notes.join(" ")
+  byId("animation-note").textContent = notes.join(" ")
   draw()
   if (!matchMedia("(prefers-reduced-motion: reduce)").matches) start()
 }

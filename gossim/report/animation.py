@@ -1,4 +1,4 @@
-"""The data of the animation: what each worker does, the messages in flight, and the distances between workers."""
+"""Build the data for the animation: node positions, worker activities, messages in flight and consensus distances."""
 
 from __future__ import annotations
 
@@ -18,35 +18,36 @@ from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..tables.run_data import RunData
 
 MOST_WORKERS = 64
-"""The most workers of an arm that are shown, from the first."""
+"""The maximum number of workers shown per arm. The workers with the lowest indices are shown."""
 
 MOST_ARMS = 12
 
 MOST_CHARACTERS = 1_500_000
-"""The size limit of the animation in the page. If it would be larger, the animation ends earlier."""
+"""The maximum size of the animation's JSON data. A longer animation is truncated in time."""
 
 FRAMES = 20_000
-"""Times are rounded to this fraction of the whole, which is much finer than a pixel of the slider."""
+"""Times are rounded to 1/FRAMES of the duration or finer, which is much less than one pixel of the slider."""
 
 CODES = {"computing": "c", "waiting": "w", "sending": "s", "down": "d"}
 
 SLOW = 1.75
-"""A worker is called slow if its steps take this many times as long as those of the median worker."""
+"""A worker is labelled slow if its mean step time exceeds that of the median worker by more than this factor."""
 
 Animation = dict[str, Any]
 
 
 LAID_OUT = {"grid", "torus", "hypercube", "star", "erdos_renyi", "k_regular"}
-"""Topologies that are easier to recognise in a layout. Others are on a circle. So are graphs from files, which are not
-opened because they may come from somebody else.
+"""The topologies that are drawn with a networkx layout, which makes them easier to recognise.
+
+All others are drawn on a circle. This includes graphs from files, which are not opened because they may be untrusted.
 """
 
 MOST_LINKS_EACH = 6
-"""A graph with more links per worker is not drawn, because it would hide the messages."""
+"""Links are not drawn if the graph has more than this many per worker, because they would hide the messages."""
 
 
 def animation(results: RunData) -> Animation | None:
-    """Return the animation of the first seed for the script of the page, or None if no activity was recorded."""
+    """Return the JSON-serialisable animation data of the first seed, or None if no activity was recorded."""
     recorded = set(results.timeline["arm"])
     arms = [arm for arm in results.scenario.arms if arm in recorded]
     if not arms:
@@ -61,14 +62,14 @@ def animation(results: RunData) -> Animation | None:
 
 
 def script_json(value: Any) -> str:
-    """Return `value` as JSON without spaces. NaN becomes null, and no text can end a script."""
+    """Serialise `value` as compact JSON, with `<` escaped so that no string can close the `<script>` element."""
     return json.dumps(value, separators=(",", ":"), allow_nan=False).replace("<", "\\u003c")
 
 
 def _end_s(results: RunData, arms: list[str]) -> float:
-    """Return the time until which the activities of all these arms are known.
+    """Return the time up to which the activities of all these arms are known.
 
-    If an arm had more activities than were recorded, this is the time of its last one.
+    If an arm's timeline was truncated, this is the end of its last recorded activity.
     """
     full: list[float] = []
     ends: list[float] = []
@@ -94,7 +95,7 @@ def _animation(results: RunData, arms: list[str], end_s: float) -> Animation:
 
 
 def _telling_moment_s(timeline: pd.DataFrame, end_s: float) -> float:
-    """Return an early time at which most workers wait or are down, and a message is under way if there are any."""
+    """Choose the opening frame: an early time with the most idle workers and, if possible, a message in flight."""
     middles = (timeline["start_s"] + timeline["end_s"]) / 2
     early = middles.between(end_s / 20, end_s / 2)
     sent = early & (timeline["activity"] == "message")
@@ -105,7 +106,10 @@ def _telling_moment_s(timeline: pd.DataFrame, end_s: float) -> float:
 
 
 def _states(results: RunData, arm: str, end_s: float) -> tuple[pd.DataFrame, list[int]]:
-    """Return the rows of `workers` that are shown, and the slow workers. The table may be larger than memory."""
+    """Return the displayed rows of the `workers` table, and the slow workers.
+
+    The table is read in chunks because it may not fit in memory.
+    """
     shown, last, last_s = [], [], of_first_seed(results, "probes", arm, ["time_s"])["time_s"].max()
     for piece in results.pieces_of_run("workers", arm, results.scenario.seed):
         shown.append(piece[(piece["worker"] < MOST_WORKERS) & (piece["time_s"] <= end_s)].copy())
@@ -120,17 +124,17 @@ def _slow_workers(states: pd.DataFrame) -> list[int]:
 
 
 def _sentence(results: RunData, name: str) -> str:
-    """Say how much the workers of an arm wait, and how fast they are together."""
+    """Describe the waiting time and total throughput of an arm's workers."""
     last = of_first_seed(results, "probes", name).iloc[-1]
     spent = of_first_seed(results, "activities", name)
     if not last["time_s"] or spent.empty:
         return ""
     rate = f"{float(f'{last.gradient_steps / last.time_s:.2g}'):,g} steps per second"
     if len(spent) == 1:
-        return f"One worker alone takes {rate}."
+        return f"The single worker takes {rate}."
     waiting = (spent["waiting_s"] + spent["sending_s"]).mean() / last["time_s"]
     share = f"{waiting:.0%}" if waiting >= 0.01 else "under 1%"
-    waits = f"Workers wait {share} of the time" if waiting else "Nobody waits"
+    waits = f"Workers wait {share} of the time" if waiting else "Workers never wait"
     return f"{waits}; together they take {rate}."
 
 
@@ -172,19 +176,19 @@ def _arm(results: RunData, name: str, end_s: float) -> Animation:
 
 
 def _times(seconds: pd.Series, end_s: float) -> list[float]:
-    """Round times to visible differences."""
+    """Round times to the precision that the animation can display."""
     unit = end_s / FRAMES
     digits = max(0, -int(np.floor(np.log10(unit)))) if unit > 0 else 0
     return [round(float(each), digits) for each in seconds]
 
 
 def _numbers(values: pd.Series) -> list[float | None]:
-    """Round to four digits; missing and non-finite numbers become null."""
+    """Round to four significant digits. Missing and non-finite values become None."""
     return [float(f"{each:.4g}") if np.isfinite(each) else None for each in values.astype(float)]
 
 
 def _by_worker(states: pd.DataFrame, column: str) -> list[list[float | None]] | None:
-    """Return one row per probe with an entry per worker, or None if the run does not have this column."""
+    """Return one list per probe with one entry per worker, or None if the column was not recorded."""
     if states[column].isna().all():
         return None
     table = states.pivot(index="time_s", columns="worker", values=column)
@@ -192,7 +196,7 @@ def _by_worker(states: pd.DataFrame, column: str) -> list[list[float | None]] | 
 
 
 def _activities(own: pd.DataFrame, end_s: float) -> dict[str, Any]:
-    """Return what a worker does, in order of time: starts, ends and a letter for each."""
+    """Return a worker's activities in chronological order, as start times, end times and one-letter codes."""
     own = own[own["activity"] != "message"].sort_values("start_s")
     return {
         "from": _times(own["start_s"], end_s),
@@ -213,14 +217,19 @@ def _messages(own: pd.DataFrame, nodes: int, end_s: float) -> dict[str, Any]:
 
 
 class Places(NamedTuple):
-    """Positions of the nodes. `xy` has a pair in −1 … 1 for each node, servers last. `links` has pairs of nodes."""
+    """The layout of an arm's nodes.
+
+    Attributes:
+        xy: The coordinates of each node, in [−1, 1]. Servers come last.
+        links: The pairs of nodes to connect with a line.
+    """
 
     xy: list[tuple[float, float]]
     links: list[tuple[int, int]]
 
 
 def places(arm: Arm, seed: int, servers: int) -> Places:
-    """Return the positions of an arm's workers, with its servers in the middle."""
+    """Return the layout of an arm's nodes, with the servers in the centre."""
     links = _links(arm, seed)
     laid_out = arm.topology.name in LAID_OUT and links
     xy = _laid_out(arm.workers, links) if laid_out else _circle(arm.workers)
@@ -237,7 +246,7 @@ def _circle(count: int) -> list[tuple[float, float]]:
 
 
 def _links(arm: Arm, seed: int) -> list[tuple[int, int]]:
-    """Return the links of a graph that never changes and needs no file."""
+    """Return the edges of the arm's graph, or an empty list if it changes over time or is read from a file."""
     if arm.workers == 1 or not arm.topology.is_static or hasattr(arm.topology, "file"):
         return []
     try:

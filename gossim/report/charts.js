@@ -26,7 +26,7 @@ dark.addEventListener("change", () => {
   for (const chart of run.charts) Plotly.relayout(chart.key, look(chart.figure))
 })
 
-run.arms.forEach((line, place) => {
+run.arms.forEach((line, index) => {
   const button = document.getElementById("lines").appendChild(document.createElement("button"))
   button.type = "button"
   button.setAttribute("aria-pressed", "true")
@@ -35,8 +35,8 @@ run.arms.forEach((line, place) => {
     const shown = button.getAttribute("aria-pressed") !== "true"
     button.setAttribute("aria-pressed", shown)
     for (const chart of run.charts) {
-      const own = chart.figure.data.flatMap((trace, n) => trace.meta === place ? [n] : [])
-      if (own.length) Plotly.restyle(chart.key, {visible: shown}, own)
+      const traces = chart.figure.data.flatMap((trace, n) => trace.meta === index ? [n] : [])
+      if (traces.length) Plotly.restyle(chart.key, {visible: shown}, traces)
     }
   })
 })

@@ -1,4 +1,4 @@
-"""The curves of a run as plotly figures, with the mean over seeds and a band."""
+"""The curves of a run as Plotly figures, each showing the mean and range over seeds."""
 
 from __future__ import annotations
 
@@ -23,26 +23,32 @@ from ..units import byte_unit
 DASHES = ("solid", "dash", "dot", "dashdot", "longdash", "longdashdot")
 
 MOST_POINTS = 24_000
-"""The most points of all curves together. Each has at most MOST_EACH, evenly spaced."""
+"""The maximum total number of points in all curves. Each curve has at most MOST_EACH evenly spaced points."""
 
 MOST_EACH = 400
 
 MARKS = (1,), (1, 2, 5), (1, 1.5, 2, 3, 4, 5, 7)
-"""The tick marks of a logarithmic axis in each decade: the first of these that give it between 3 and 8 marks."""
+"""Candidate ticks per decade of a logarithmic axis. The first set that yields 3 to 8 ticks is used."""
 
 SYMBOLS = {"alpha_sum": "Σα", "alpha_in_flight": "α in flight"}
-"""The labels of axes that are not the names of their columns."""
+"""Axis labels that differ from their column names."""
 
 FROM_ZERO = ("alpha_sum", "consensus_distance")
-"""The measures whose axis begins at 0 if it is linear."""
+"""The measures whose axis starts at 0 when it is linear."""
 
 CURVES = 7
-"""The most curves on a page for each arm."""
+"""The number of curves per arm that is assumed when dividing MOST_POINTS among the curves of a page."""
 
 
 class Chart(NamedTuple):
-    """One chart. `note` says what the curves do not show. `has_cursor` says whether a line marks the time of the
-    animation.
+    """One chart of a page.
+
+    Attributes:
+        key: The unique ID of the chart's HTML element.
+        heading: The chart's title.
+        figure: The Plotly figure.
+        note: A remark on what the curves omit.
+        has_cursor: Whether a vertical line marks the current time of the animation.
     """
 
     key: str
@@ -52,17 +58,20 @@ class Chart(NamedTuple):
     has_cursor: bool = False
 
     def data(self) -> dict[str, Any]:
-        """Return the chart's data for the script of the page."""
+        """Return the chart as JSON-serialisable data for the page's script."""
         return {"key": self.key, "cursor": self.has_cursor, "figure": json.loads(self.figure.to_json())}
 
 
 def charts(results: RunData) -> list[Chart]:
-    """Return the curves of a run over all of its time, steps and bytes."""
+    """Return the charts of the whole run, against time, gradient steps and bytes sent."""
     return [chart for chart in _charts(results) if chart is not None]
 
 
 def animation_charts(results: RunData, end_s: float) -> list[Chart]:
-    """Return the curves beside an animation that ends at `end_s`: loss, consensus distance, weight in flight."""
+    """Return the charts next to an animation that ends at `end_s`.
+
+    They show the loss and the consensus distance. If no loss was recorded, they also show the weight in flight.
+    """
     measure = shown_loss(results)
     made = [
         _by_time(results, measure, "Loss"),
@@ -76,18 +85,18 @@ def animation_charts(results: RunData, end_s: float) -> list[Chart]:
 
 
 def over_time(results: RunData) -> list[Chart]:
-    """Return those of the curves loss, consensus distance and Σα against simulated time that the run has."""
+    """Return the charts of loss, consensus distance and Σα against time, omitting those without data."""
     measure = shown_loss(results)
     made = [
-        _by_time(results, measure, f"Loss by {results.time_words}"),
-        _by_time(results, "consensus_distance", f"Consensus distance by {results.time_words}"),
-        _by_time(results, "alpha_sum", "Σα, in flight included"),
+        _by_time(results, measure, f"Loss vs {results.time_words}"),
+        _by_time(results, "consensus_distance", f"Consensus distance vs {results.time_words}"),
+        _by_time(results, "alpha_sum", "Total weight Σα, including messages in flight"),
     ]
     return [chart for chart in made if chart is not None]
 
 
 def arm_lines(results: RunData) -> list[dict[str, str]]:
-    """Return the name, colour and dashes of each arm's line, for the legend of all charts."""
+    """Return the name, colour and dash pattern of each arm, for the legend shared by all charts."""
     return [{"name": arm, **_look(results, arm, place)} for place, arm in enumerate(results.scenario.arms)]
 
 
@@ -98,17 +107,17 @@ def _look(results: RunData, arm: str, place: int) -> dict[str, str]:
 
 def _charts(results: RunData) -> Iterator[Chart | None]:
     measure = shown_loss(results)
-    yield _by_time(results, measure, f"Loss by {results.time_words}")
-    yield _by_count(results, measure, "gradient_steps", "Loss by gradient steps")
-    yield _by_count(results, measure, "bytes_sent", "Loss by bytes sent")
+    yield _by_time(results, measure, f"Loss vs {results.time_words}")
+    yield _by_count(results, measure, "gradient_steps", "Loss vs gradient steps")
+    yield _by_count(results, measure, "bytes_sent", "Loss vs bytes sent")
     for metric in [
         name
         for name in results.probes
         if name.startswith(("test_", "validation_", "own_test_", "worst_test_")) and name != measure
     ]:
-        yield _by_time(results, metric, f"{metric.replace('_', ' ').capitalize()} by {results.time_words}")
-    yield _by_time(results, "consensus_distance", f"Consensus distance by {results.time_words}")
-    yield _by_time(results, "alpha_sum", "Σα, in flight included")
+        yield _by_time(results, metric, f"{metric.replace('_', ' ').capitalize()} vs {results.time_words}")
+    yield _by_time(results, "consensus_distance", f"Consensus distance vs {results.time_words}")
+    yield _by_time(results, "alpha_sum", "Total weight Σα, including messages in flight")
     yield _by_time(results, "alpha_in_flight", "Weight α in flight")
 
 
@@ -141,12 +150,15 @@ def _by_count(results: RunData, measure: str | None, count: str, heading: str) -
     figure.update_xaxes(title=title)
     silent = [arm for arm in results.scenario.arms if not moved.get(arm, True)]
     if silent:
-        note = f"Without {count.replace('_', ' ')}: {', '.join(silent)}. {note}".strip()
+        note = f"Not shown (no {count.replace('_', ' ')}): {', '.join(silent)}. {note}".strip()
     return Chart(f"{measure}_by_{count}", heading, figure, note)
 
 
 def _figure(results: RunData, together: pd.DataFrame, x: str, y: str) -> tuple[go.Figure, str] | None:
-    """Draw a line per arm, and name the arms that are left out because they diverged or their workers always agree."""
+    """Draw one line per arm. Returns the figure and a note on omitted arms, or None if there is nothing to draw.
+
+    An arm is omitted if it diverged or, for the consensus distance, if its workers always agree.
+    """
     shown, log = together, y.endswith("_loss") and bool((together[y] > 0).all())
     if y == "consensus_distance":
         differing = together[together.groupby("arm")[y].transform("max") > 0]
@@ -166,18 +178,20 @@ def _figure(results: RunData, together: pd.DataFrame, x: str, y: str) -> tuple[g
     named = {"Exactly 0 throughout": flat, "Diverged": diverged_arms(results)}
     notes = [f"{what}: {', '.join(arms)}." for what, arms in named.items() if arms]
     if y == "alpha_sum" and results.probes["alpha_lost"].max() > 0:
-        notes.append("The rest is lost, with messages that did not arrive or workers that failed.")
+        notes.append("The remaining weight was lost with undelivered messages or failed workers.")
     return figure, " ".join(notes)
 
 
 def _value_axis(results: RunData, figure: go.Figure, y: str, ends: tuple[float, float], log: bool) -> None:
-    """Label the axis of the measure `y`, whose curves have these ends, and draw its target."""
+    """Set up the y-axis for the measure `y`, whose minimum and maximum are `ends`, and draw the target."""
     label = SYMBOLS.get(y, y.replace("_", " ")) + unit_of(results.scenario, y)
     figure.update_yaxes(title=label, type="log" if log else "linear", rangemode="tozero" if y in FROM_ZERO else None)
     target = results.scenario.target
     goal = target.goal if target is not None and target.measure == y else None
     if goal is not None:
-        free = "bottom" if is_higher_better(results.scenario, y) else "top"  # the side that no curve begins on
+        free = (
+            "bottom" if is_higher_better(results.scenario, y) else "top"
+        )  # the side away from the start of the curves
         text = {"text": f"target {goal:g}", "textposition": "start", "yanchor": free}
         figure.add_hline(y=goal, line={"dash": "dot", "width": 2, "color": "#888888"}, label=text)
     if log:
@@ -186,7 +200,7 @@ def _value_axis(results: RunData, figure: go.Figure, y: str, ends: tuple[float, 
 
 
 def tick_marks(low: float, high: float) -> list[float] | None:
-    """Return the tick marks of a logarithmic axis, or None if plotly's own are better."""
+    """Return the ticks of a logarithmic axis, or None to use Plotly's default ticks."""
     decades = [10.0**power for power in range(math.floor(math.log10(low)), math.ceil(math.log10(high)) + 1)]
     for digits in MARKS:
         found = [digit * decade for decade in decades for digit in digits if low <= digit * decade <= high]
@@ -196,7 +210,7 @@ def tick_marks(low: float, high: float) -> list[float] | None:
 
 
 def _line(results: RunData, figure: go.Figure, arm: str, place: int, own: pd.DataFrame, x: str) -> None:
-    """Return the mean of an arm, and its band if there are several seeds."""
+    """Add an arm's mean to the figure, with a band for the range if the seeds differ."""
     own, look = _thinned(own, len(results.scenario.arms)), _look(results, arm, place)
     mode = "lines" if len(own) > 1 else "markers"  # a line through one point would be invisible
     shared = {"meta": place, "mode": mode, "x": own[x].to_numpy()}
@@ -205,13 +219,13 @@ def _line(results: RunData, figure: go.Figure, arm: str, place: int, own: pd.Dat
         shade = look["color"].replace("rgb", "rgba").replace(")", ",0.18)")
         figure.add_scatter(**edge, y=own["min"].to_numpy())
         figure.add_scatter(**edge, y=own["max"].to_numpy(), fill="tonexty", fillcolor=shade)
-    # plotly interprets some tags and entities in its texts, so names are escaped.
+    # Plotly interprets some HTML tags and entities in labels, so names are escaped.
     name, form = html.escape(arm, quote=False), "%{y:.4g}"
     figure.add_scatter(**shared, y=own["mean"].to_numpy(), name=name, line=look | {"width": 2.5}, hovertemplate=form)
 
 
 def _thinned(own: pd.DataFrame, arms: int) -> pd.DataFrame:
-    """Return the first row, the last, and evenly spaced rows in between, up to the limit of the chart."""
+    """Downsample to evenly spaced rows, including the first and the last, within the point budget of one curve."""
     most = max(20, min(MOST_EACH, MOST_POINTS // (3 * CURVES * arms)))
     if len(own) <= most:
         return own

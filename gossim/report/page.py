@@ -1,4 +1,4 @@
-"""The report as a single HTML page that needs no other file."""
+"""Render the report of a run as a self-contained HTML page."""
 
 from __future__ import annotations
 
@@ -20,14 +20,19 @@ from .animation import animation, script_json
 from .curves import Chart, animation_charts, arm_lines, charts
 
 WORDS = {"accur.": "accuracy", "consens.": "consensus"}
-"""The words that headings of the table abbreviate, because a terminal is narrow."""
+"""The full forms of the words that table headings abbreviate to fit a terminal."""
 
 LARGEST_PAGE = 8_000_000
-"""The largest page, in bytes."""
+"""The maximum size of a report, in bytes."""
 
 
 def write_report(results: RunData, path: Path, lead: str = "") -> None:
-    """Write the report of a run to `path`. `lead` is HTML for its beginning.
+    """Write the report of a run to an HTML file.
+
+    Args:
+        results: The results of the run.
+        path: The output file.
+        lead: HTML to insert at the top of the report. It is not escaped.
 
     Raises:
         InputError: If nothing was recorded, or the file cannot be written.
@@ -40,7 +45,11 @@ def write_report(results: RunData, path: Path, lead: str = "") -> None:
 
 
 def page(results: RunData, lead: str = "") -> str:
-    """Return the report of a run as HTML. All names are escaped, and nothing is loaded. Raises InputError."""
+    """Return the report of a run as HTML. All names are escaped, and the page loads no external resources.
+
+    Raises:
+        InputError: If nothing was recorded.
+    """
     if results.is_empty:
         raise InputError("the run was stopped before it recorded anything: there is nothing to report")
     moving = animation(results)
@@ -67,9 +76,16 @@ def page(results: RunData, lead: str = "") -> str:
 
 
 def animation_page(results: RunData) -> str:
-    """Return the animation alone as a small page, or nothing if no activity was recorded.
+    """Render the animation of a run's first seed as a small, self-contained HTML page.
 
-    In a frame, it sends its height to the page around it, as a message `{animationHeight: pixels}`.
+    When embedded in an `<iframe>`, the page posts its height to the parent page as the message `{animationHeight:
+    pixels}`.
+
+    Args:
+        results: The results of the run.
+
+    Returns:
+        The HTML source, or an empty string if no activity was recorded.
     """
     if (moving := animation(results)) is None:
         return ""
@@ -89,20 +105,22 @@ def film_page(results: RunData) -> str:
 
 
 def asset(name: str) -> str:
+    """Return the contents of an HTML, CSS or JavaScript file of this package."""
     return (files(__package__) / name).read_text(encoding="utf-8")
 
 
 def _about(results: RunData) -> str:
-    """Return a line that says where the numbers come from."""
+    """Return a line with the gossim version, seeds and device, and the status if the run is incomplete."""
     manifest, seeds = results.manifest, results.scenario.seeds
     which = f"seed {seeds[0]}" if len(seeds) == 1 else f"seeds {seeds[0]} to {seeds[-1]}"
     version = manifest.get("versions", {}).get("gossim", "")
     status = manifest.get("status", "")
-    ended = "" if status == "complete" else f" The run is {status}: what was recorded until then is shown."
+    ended = "" if status == "complete" else f" The run's status is '{status}', so the results may be partial."
     return f"gossim {version}, {which}, device {manifest.get('device', 'none')}.{ended}"
 
 
 def html_table(table: ShownTable) -> str:
+    """Render a formatted table as an HTML `<table>`, escaping all text."""
     headings = ["\n".join(WORDS.get(line, line) for line in heading.split("\n")) for heading in table.headings]
     heads = "".join(f'<th scope="col">{_lines(heading)}</th>' for heading in ["arm", *headings])
     rows = "".join(
@@ -118,7 +136,7 @@ def _lines(text: str) -> str:
 
 
 def _boxes(charts: list[Chart]) -> str:
-    """Return a place for each chart, with its heading."""
+    """Return the HTML container of each chart, with its heading and note."""
     return "".join(
         f'<figure class="chart"><figcaption id="{chart.key}-name">{html.escape(chart.heading)}</figcaption>'
         f'<div id="{chart.key}" class="plot" role="group" aria-labelledby="{chart.key}-name"></div>'

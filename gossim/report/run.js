@@ -1,7 +1,7 @@
 "use strict"
 const run = JSON.parse(document.getElementById("run").textContent)
 
-// A piece of the line of an arm, as the charts draw it.
+// A legend swatch: a short line with an arm's colour and dash pattern.
 const DASHES = {solid: "", dash: "9 6", dot: "2.5 4", dashdot: "9 4 2.5 4", longdash: "15 5", longdashdot: "15 5 2.5 5"}
 function sample(line) {
   const holder = document.createElement("span")

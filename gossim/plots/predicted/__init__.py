@@ -37,14 +37,17 @@ FORMULAS: dict[type[Algorithm], Formula] = {
     LocalSGD: LocalSGDFormula(),
     DPSGD: DPSGDFormula(),
 }
-"""The formulas apply to exactly these classes. A subclass may do something else."""
+"""The formula for each algorithm. Only the exact class matches, because a subclass may behave differently."""
 
 
 class Prediction(NamedTuple):
-    """√E‖x_m − x̄‖² at `time_s`. The measured mean distance is below it.
+    """The predicted consensus distance of one arm.
 
-    `assumed` has the assumptions of the formula that this arm violates. `average` says over what the mean of squares is
-    taken, in addition to workers and seeds.
+    Attributes:
+        time_s: Simulated times, in seconds.
+        distance: √E‖x_m − x̄‖² at these times, an upper bound on the expected distance.
+        assumed: The assumptions of the formula that this arm violates.
+        average: How the squares are averaged, in addition to the mean over workers and seeds.
     """
 
     time_s: np.ndarray
@@ -54,10 +57,10 @@ class Prediction(NamedTuple):
 
 
 def predictions(results: RunData) -> tuple[dict[str, Prediction], dict[str, str]]:
-    """Return for each arm the prediction, or the reason why it is missing.
+    """Return two dictionaries by arm name: the predictions, and the reasons why the other arms have none.
 
     Raises:
-        InputError: If an algorithm was not imported.
+        InputError: If a custom algorithm was not imported.
     """
     found, without = {}, {}
     for name, arm in results.scenario.arms.items():
@@ -74,14 +77,14 @@ def predictions(results: RunData) -> tuple[dict[str, Prediction], dict[str, str]
 
 
 def unfit(arm: Arm) -> str | None:
-    """Return why no formula applies to the arm, or None if one does."""
+    """Return the reason why no formula applies to the arm, or None if one applies."""
     plain, network, own = arm.optimizer, arm.network, arm.compute.time_s
     formula = FORMULAS.get(type(arm.algorithm))
     checks = [
         (arm.problem is not None and isinstance(arm.problem.model, Noise), "the problem is not 'noise'"),
         (formula is not None, f"no formula for '{arm.algorithm.name}'"),
-        (arm.workers > 1, "there is one worker"),
-        (not arm.compute.stragglers and not arm.uses_trace, "the workers are not equal"),
+        (arm.workers > 1, "there is only one worker"),
+        (not arm.compute.stragglers and not arm.uses_trace, "the workers are not identical"),
         (
             isinstance(plain, SGDSettings) and not (plain.momentum or plain.weight_decay),
             "the optimizer is not plain SGD",
@@ -101,9 +104,9 @@ def unfit(arm: Arm) -> str | None:
 
 
 def predict(arm: Arm, time_s: np.ndarray, seeds: Sequence[int] = (0,)) -> Prediction:
-    """Return the prediction at these times, for an arm that is not `unfit`.
+    """Return the prediction at the given times. `unfit(arm)` must be None.
 
-    If its graph is random, this is the mean over the graphs of the `seeds`.
+    For a random topology, the prediction is averaged over the graphs of the `seeds`.
     """
     assert arm.problem is not None
     assert isinstance(arm.problem.model, Noise)

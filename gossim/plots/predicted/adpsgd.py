@@ -1,4 +1,4 @@
-"""The consensus distance of `adpsgd`: averaging in pairs, on a graph that does not change."""
+"""The predicted consensus distance of `adpsgd`: pairwise averaging on a static graph."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from .base import Formula, assumed_without_waiting, expected_steps
 from .graphs import contact, over_seeds
 
 LARGEST = 32
-"""The most workers on a graph that is not complete, because the moments of all pairs have M⁴ coefficients."""
+"""The maximum number of workers on a non-complete graph. The moments of all pairs have M⁴ coefficients."""
 
 
 class ADPSGDFormula(Formula):
-    """The formula for AD-PSGD, if steps come at independent random times and messages take no time."""
+    """The formula for AD-PSGD. It assumes that steps occur at independent random times and messages take no time."""
 
     def unfit(self, arm: Arm) -> str | None:
         if isinstance(arm.topology, Complete):

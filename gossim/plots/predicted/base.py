@@ -1,4 +1,4 @@
-"""What a formula for the consensus distance provides."""
+"""The interface of consensus-distance formulas, and the compute and link times that they depend on."""
 
 from __future__ import annotations
 
@@ -16,25 +16,26 @@ from ...scenario.derived import message_bytes
 
 
 class Formula(ABC):
-    """The theoretical E‖x_m − x̄‖² of one algorithm if each step adds noise of variance 1.
+    """The theoretical E‖x_m − x̄‖² of one algorithm when each step adds noise of variance 1.
 
-    `average` describes what is drawn, the root of the formula.
+    Attributes:
+        average: A legend label for the plotted quantity, the square root of the formula.
     """
 
     average: ClassVar[str] = "r.m.s."
 
     @abstractmethod
     def unfit(self, arm: Arm) -> str | None:
-        """Return why the formula does not apply to an arm of its algorithm, or None if it does."""
+        """Return the reason why the formula does not apply to an arm of its algorithm, or None if it applies."""
 
     @abstractmethod
     def squared(self, arm: Arm, time_s: np.ndarray, seeds: Sequence[int]) -> np.ndarray:
         """Compute E‖x_m − x̄‖².
 
         Args:
-            arm: An arm that is not unfit.
-            time_s: Simulated times in seconds.
-            seeds: If the arm's graph is random, the mean is taken over the graphs of these seeds.
+            arm: An arm to which the formula applies.
+            time_s: Simulated times, in seconds.
+            seeds: For a random topology, the result is averaged over the graphs of these seeds.
 
         Returns:
             An array with the shape of `time_s`.
@@ -56,14 +57,12 @@ def frozen_distribution(own: ScipyDistribution) -> Any:
 
 
 def expected_steps(arm: Arm, time_s: np.ndarray) -> np.ndarray:
-    """Return the expected number of steps of all workers together if none of them waits."""
+    """Return the expected total number of steps of all workers, assuming that none of them waits."""
     return arm.workers * time_s / mean_compute_s(arm)
 
 
 def assumed_without_waiting(arm: Arm) -> list[str]:
-    """Return the violated assumptions of a formula for steps at independent random times and messages that take no
-    time.
-    """
+    """Return which of two assumptions the arm violates: exponential step times, and instantaneous messages."""
     own, network = arm.compute.time_s, arm.network
     exponential = (
         isinstance(own, ScipyDistribution) and own.distribution == "expon" and not own.__pydantic_extra__.get("loc")
@@ -73,7 +72,7 @@ def assumed_without_waiting(arm: Arm) -> list[str]:
 
 
 def unlike_links(arm: Arm) -> str | None:
-    """Return why messages do not all take the same time, or None if they do."""
+    """Return the reason why messages do not all take the same time, or None if they do."""
     network = arm.network
     if network is None or not isinstance(network.latency_s, float | int):
         return "the network is not uniform"
@@ -84,7 +83,7 @@ def unlike_links(arm: Arm) -> str | None:
 
 
 def link(arm: Arm) -> Link:
-    """Return the link between any two workers, if all links are alike."""
+    """Return the link between any two workers, assuming that all links are identical."""
     network = arm.network
     assert network is not None
     bandwidth = network.bandwidth_bytes_per_s
@@ -93,5 +92,5 @@ def link(arm: Arm) -> Link:
 
 
 def message_s(arm: Arm) -> float:
-    """Return how long one parameter vector takes between workers, if all links are alike."""
+    """Return the time to send one parameter vector between workers, assuming that all links are identical."""
     return link(arm).latency_s + message_bytes(arm) * link(arm).s_per_byte

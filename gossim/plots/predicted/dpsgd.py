@@ -1,8 +1,8 @@
-"""The consensus distance of `dpsgd`: averaging in rounds by a symmetric mixing matrix that does not change.
+"""The predicted consensus distance of `dpsgd`: rounds of averaging with a static, symmetric mixing matrix.
 
-All workers are assumed to be in the same round. This is true if compute times are constant and links are alike. If
-times are random, a worker waits only for its neighbours, and workers are in different rounds at the same time, which
-the formula ignores.
+The formula assumes that all workers are in the same round, which holds if compute times are constant and links are
+identical. With random compute times, a worker waits only for its neighbours, so workers can be in different rounds at
+the same time. The formula ignores this.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from .base import Formula, mean_compute_s, message_s, unlike_links
 from .graphs import mixing, over_seeds
 
 ROUNDING = 1e-9
-"""A time this close to the end of a round, as a share of the round, counts as its end."""
+"""A time within this fraction of a round from the round's end counts as its end."""
 
 
 class DPSGDFormula(Formula):
-    """The formula for D-PSGD after the rounds that have ended at each time, with all workers in the same round."""
+    """The formula for D-PSGD, evaluated at the number of rounds completed by each time."""
 
     def unfit(self, arm: Arm) -> str | None:
         topology = arm.topology
@@ -32,13 +32,13 @@ class DPSGDFormula(Formula):
             name = topology.name
             return f"the mixing matrix of the topology '{name}' is not symmetric, or not the same in each round"
         if arm.workers > DENSE:
-            return f"all eigenvalues of the mixing matrix are computed for at most {DENSE} workers"
+            return f"the full spectrum of the mixing matrix is computed only for up to {DENSE} workers"
         return unlike_links(arm)
 
     def squared(self, arm: Arm, time_s: np.ndarray, seeds: Sequence[int]) -> np.ndarray:
-        """Return the mean over a round of the squared distance.
+        """Return the squared distance, averaged over the duration of a round.
 
-        From a step until the messages arrive, the step has been taken but the average has not.
+        While the messages are in flight, the gradient step has been applied but the averaging has not.
         """
         assert isinstance(arm.algorithm, DPSGD)
         step_first = arm.algorithm.order == "adapt_then_combine"

@@ -1,6 +1,6 @@
-"""The consensus distance of `gosgd_push` on the complete graph, as a mean over random orders of events.
+"""The predicted consensus distance of `gosgd_push` on the complete graph.
 
-There is no closed form.
+There is no closed form, so the prediction is a Monte Carlo average over random event sequences (sample paths).
 """
 
 from __future__ import annotations
@@ -17,26 +17,28 @@ from ...scenario.arm import Arm
 from .base import Formula, assumed_without_waiting, expected_steps
 
 FOLLOWED_WORKERS, FEWEST_PATHS = 4096, 16
-"""Workers in all paths together, so that there are many paths if there are few workers. The mean square is then
-accurate to about two percent.
+"""The total number of workers over all sample paths, and the minimum number of paths.
+
+Fewer workers therefore get more paths. The mean square is accurate to about two percent.
 """
 
 LARGEST = 512
-"""The most workers. The number of messages until the start is forgotten grows with M; for this number, the computation
-takes about ten seconds.
+"""The maximum number of workers, at which the computation takes about ten seconds.
+
+The number of messages needed to reach the stationary state grows with the number of workers.
 """
 
 SETTLED, LONGEST = 12.0, 16.0
-"""In relaxation times of the second moments. The stationary value is the mean from the first to the second.
+"""The interval over which the stationary value is averaged, in relaxation times of the second moments.
 
-x moves only by convex combinations, so the effect of noise of that age has decayed to e^{-8} or less.
+x is mixed only by convex combinations, so the effect of noise of that age has decayed to e^{-8} or less.
 """
 
 
 class GoSGDPushFormula(Formula):
-    """The prediction for GoSGD by push: a mean over random paths.
+    """The prediction for push GoSGD, averaged over sample paths.
 
-    It assumes that steps come at independent random times and that messages take no time.
+    It assumes that steps occur at independent random times and that messages take no time.
     """
 
     def unfit(self, arm: Arm) -> str | None:
@@ -44,13 +46,11 @@ class GoSGDPushFormula(Formula):
         if not isinstance(arm.topology, Complete):
             return "the topology is not 'complete'"
         if arm.workers > LARGEST:
-            return f"more than {LARGEST} workers: a mean over random paths would take too long"
-        return None if arm.algorithm.push_probability else "nobody pushes"
+            return f"more than {LARGEST} workers: the Monte Carlo estimate would take too long"
+        return None if arm.algorithm.push_probability else "push_probability is 0"
 
     def squared(self, arm: Arm, time_s: np.ndarray, seeds: Sequence[int]) -> np.ndarray:
-        """Return a mean over paths that are as long as the run, or until the start is forgotten. After that, it is
-        stationary.
-        """
+        """Average over sample paths until the process is stationary, and use the stationary value after that."""
         assert isinstance(arm.algorithm, GoSGDPush)
         steps, probability = expected_steps(arm, time_s), arm.algorithm.push_probability
         relaxation = relaxation_steps(arm.workers, probability)
@@ -70,9 +70,9 @@ class GoSGDPushFormula(Formula):
 
 
 def relaxation_steps(workers: int, probability: float) -> float:
-    """Return the steps of all workers in which second moments of differences decay by a factor e.
+    """Return the total number of steps over which the second moments of differences decay by a factor of e.
 
-    This is 1.3 to 2.8 times (M − 1)/p.
+    The result is 1.3 to 2.8 times (M − 1)/p.
     """
     lost = 1 - theory.spectral_radius(theory.push_event, workers, probability)
     return 1 / lost if lost > 1e-10 else math.inf  # smaller numbers are rounding errors, and no run is that long

@@ -1,4 +1,4 @@
-"""The matrices of an arm's graph, which may differ between seeds."""
+"""The mixing and contact matrices of an arm's graph, which may differ between seeds."""
 
 from __future__ import annotations
 
@@ -13,19 +13,20 @@ from ...scenario.arm import Arm
 def over_seeds(
     arm: Arm, seeds: Sequence[int], matrix: Callable[[Topology], np.ndarray], value: Callable[[np.ndarray], np.ndarray]
 ) -> np.ndarray:
-    """Return the mean of `value` over the `matrix` of each seed's graph. It is computed once for equal graphs."""
+    """Return the mean of `value(matrix(graph))` over the graphs of the seeds, evaluating equal matrices only once."""
     matrices = [matrix(arm.topology.build(arm.workers, seed)) for seed in seeds]
-    values = {each.tobytes(): value(each) for each in {own.tobytes(): own for own in matrices}.values()}
-    return np.mean([values[own.tobytes()] for own in matrices], axis=0)
+    distinct = {array.tobytes(): array for array in matrices}
+    values = {key: value(array) for key, array in distinct.items()}
+    return np.mean([values[array.tobytes()] for array in matrices], axis=0)
 
 
 def mixing(topology: Topology) -> np.ndarray:
-    """Return W of x_i ← Σ_j W_ij x_j as a dense matrix."""
+    """Return the mixing matrix W of the update x_i ← Σ_j W_ij x_j as a dense array."""
     return topology.mixing().toarray()
 
 
 def contact(topology: Topology) -> np.ndarray:
-    """Return P_ij, the probability that i chooses j. It is equal for all neighbours."""
+    """Return the matrix of probabilities P_ij that worker i chooses worker j, uniform over the neighbours of i."""
     chosen = np.zeros((topology.workers, topology.workers))
     for worker in range(topology.workers):
         neighbours = topology.neighbours(worker)

@@ -1,10 +1,10 @@
-"""The consensus distance of `local_sgd`, averaged over time.
+"""The predicted consensus distance of `local_sgd`, averaged over time.
 
-Workers only take part in collectives, so the topology does not matter.
+Workers communicate only through collectives, so the topology has no effect.
 
-The distance grows during a round and is 0 after it. With constant compute times, rounds have a constant length too. If
-the interval between probes fits this length, the probes always see the same part of a round, and do not measure the
-mean over time, however long the run.
+The distance grows during a round and is 0 after it. With constant compute times, rounds also have a constant length. If
+the probe interval is commensurate with that length, the probes always sample the same phases of a round and do not
+converge to the time average, however long the run is.
 """
 
 from __future__ import annotations
@@ -24,9 +24,7 @@ from .base import Formula, link, mean_compute_s, unlike_links
 
 
 class LocalSGDFormula(Formula):
-    """The formula for local SGD: a mean over the time of a round, which lasts as long as its slowest worker and the
-    collective.
-    """
+    """The formula for local SGD, averaged over a round: the slowest worker's local steps plus the collective."""
 
     average = "r.m.s., mean over time"
 
@@ -35,7 +33,7 @@ class LocalSGDFormula(Formula):
         if isinstance(own, ScipyDistribution) and (
             own.distribution not in ("expon", "gamma") or own.__pydantic_extra__.get("loc")
         ):
-            return f"the law of a sum of '{own.distribution}' times is not known"
+            return f"the distribution of a sum of '{own.distribution}' times is not known"
         return unlike_links(arm)
 
     def squared(self, arm: Arm, time_s: np.ndarray, seeds: Sequence[int]) -> np.ndarray:
@@ -53,7 +51,7 @@ class LocalSGDFormula(Formula):
 
 
 def sum_of(own: ScipyDistribution, count: int) -> Any:
-    """Return the distribution of the sum of `count` durations: a gamma distribution for exponential and gamma times."""
+    """Return the distribution of the sum of `count` exponential or gamma durations, which is a gamma distribution."""
     given = own.__pydantic_extra__
     shape = given["a"] if own.distribution == "gamma" else 1.0
     return continuous_distributions()["gamma"](a=shape * count, scale=given.get("scale", 1.0))
