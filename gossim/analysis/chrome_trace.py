@@ -52,11 +52,11 @@ def write_trace(results: RunData, path: Path, arm: str | None = None) -> int:
     numbered = [(number, name) for number, name in enumerate(arms, 1) if arm in (None, name)]
     if not any((results.timeline["arm"] == name).any() for _, name in numbered):
         raise InputError(f"{'arm ' + repr(arm) if arm else 'the run'}: no activities were recorded")
-    about = {"title": results.scenario.title, "seed": results.scenario.seed}
+    metadata = {"title": results.scenario.title, "seed": results.scenario.seed}
     arrows = 0
     try:
-        with atomic_path(path) as draft, draft.open("w", encoding="utf-8", newline="\n") as file:
-            file.write('{"displayTimeUnit": "ms", "otherData": ' + _json(about) + ', "traceEvents": [')
+        with atomic_path(path) as temporary, temporary.open("w", encoding="utf-8", newline="\n") as file:
+            file.write('{"displayTimeUnit": "ms", "otherData": ' + _json(metadata) + ', "traceEvents": [')
             separator = "\n"
             for number, name in numbered:
                 for event in trace_events(results, name, number):
@@ -75,19 +75,19 @@ def trace_events(results: RunData, arm: str, process: int) -> Iterator[Event]:
     Tracks are numbered from 1, so worker m has track m + 1. A message is drawn as an arrow only if the timeline covers
     the sender when the message is sent and the receiver when it arrives.
     """
-    first = results.scenario.seed
-    own = {name: results.of_run(name, arm, first) for name in ("timeline", "probes")}
-    if own["timeline"].empty:
+    seed = results.scenario.seed
+    tables = {name: results.of_run(name, arm, seed) for name in ("timeline", "probes")}
+    if tables["timeline"].empty:
         return
     workers = results.scenario.arms[arm].workers
-    servers = _servers(results.scenario.arms[arm], own["timeline"]) if workers > 1 else []
+    servers = _servers(results.scenario.arms[arm], tables["timeline"]) if workers > 1 else []
     tracks = {m: f"worker {m}" for m in range(workers)}
     tracks |= {node: "server" if len(servers) == 1 else f"server {node - workers}" for node in servers}
     yield from _names(process, arm, tracks)
-    slices = [*_activities(own["timeline"], tracks)]
-    until = {event["tid"]: event["end"] for event in sorted(slices, key=lambda event: event["end"])}
-    moved = (*_arrows(own["timeline"], until, process), *_buckets(own["timeline"], process))
-    timed = [*slices, *moved, *_counters(own["probes"])]
+    slices = [*_activities(tables["timeline"], tracks)]
+    track_ends = {event["tid"]: event["end"] for event in sorted(slices, key=lambda event: event["end"])}
+    transfers = (*_arrows(tables["timeline"], track_ends, process), *_buckets(tables["timeline"], process))
+    timed = [*slices, *transfers, *_counters(tables["probes"])]
     timed.sort(key=itemgetter("ts"))  # stable sort: an activity precedes its arrows
     for event in heapq.merge(timed, _weights(results, arm), key=itemgetter("ts")):
         end = event.pop("end", event["ts"])
@@ -109,12 +109,12 @@ def _servers(arm: Arm, timeline: pd.DataFrame) -> list[int]:
 
 def _names(process: int, arm: str, tracks: dict[int, str]) -> Iterator[Event]:
     """Yield the metadata events that name and order the process and its tracks."""
-    about = {"ph": "M", "pid": process, "tid": 0, "ts": 0}
-    yield {**about, "name": "process_name", "args": {"name": arm}}
-    yield {**about, "name": "process_sort_index", "args": {"sort_index": process}}
+    common = {"ph": "M", "pid": process, "tid": 0, "ts": 0}
+    yield {**common, "name": "process_name", "args": {"name": arm}}
+    yield {**common, "name": "process_sort_index", "args": {"sort_index": process}}
     for node, name in tracks.items():
-        yield {**about, "tid": node + 1, "name": "thread_name", "args": {"name": name}}
-        yield {**about, "tid": node + 1, "name": "thread_sort_index", "args": {"sort_index": node}}
+        yield {**common, "tid": node + 1, "name": "thread_name", "args": {"name": name}}
+        yield {**common, "tid": node + 1, "name": "thread_sort_index", "args": {"sort_index": node}}
 
 
 def _activities(timeline: pd.DataFrame, tracks: dict[int, str]) -> Iterator[Event]:
@@ -139,18 +139,18 @@ def _buckets(timeline: pd.DataFrame, process: int) -> Iterator[Event]:
 
     Buckets that overlap in time are shown on separate tracks.
     """
-    under_way = (timeline["activity"] == "message") & timeline["receiver"].isna() & timeline["size_bytes"].notna()
-    for number, row in enumerate(timeline[under_way].itertuples()):
+    is_bucket = (timeline["activity"] == "message") & timeline["receiver"].isna() & timeline["size_bytes"].notna()
+    for number, row in enumerate(timeline[is_bucket].itertuples()):
         bucket = {"name": "bucket", "cat": "collective", "id": _id(process, number), "tid": row.worker + 1}
         yield {**bucket, "ph": "b", "ts": _ns(row.start_s), "args": {"size_bytes": int(row.size_bytes)}}
         yield {**bucket, "ph": "e", "ts": _ns(row.end_s)}
 
 
-def _arrows(timeline: pd.DataFrame, until: dict[int, int], process: int) -> Iterator[Event]:
+def _arrows(timeline: pd.DataFrame, track_ends: dict[int, int], process: int) -> Iterator[Event]:
     messages = timeline[(timeline["activity"] == "message") & timeline["receiver"].notna()]
     for number, row in enumerate(messages.itertuples()):
         start, end, sender, receiver = _ns(row.start_s), _ns(row.end_s), row.worker + 1, int(row.receiver) + 1
-        if start < until.get(sender, 0) and end < until.get(receiver, 0):
+        if start < track_ends.get(sender, 0) and end < track_ends.get(receiver, 0):
             arrow = {"name": "message", "cat": "message", "id": _id(process, number)}
             args = {"receiver": int(row.receiver), "size_bytes": int(row.size_bytes)}
             yield {**arrow, "ph": "s", "tid": sender, "ts": start, "args": args}

@@ -23,7 +23,7 @@ from numpy.typing import ArrayLike
 from ..tables.run_data import RunData
 from .summary import TIME_TO_TARGET, per_seed
 
-POWER, MOST_SEEDS = 0.8, 1000
+POWER, MAX_SEEDS = 0.8, 1000
 CONFIDENCE = 0.95
 
 FINAL_MEASURES = ("train_loss", "test_loss", "test_accuracy")
@@ -69,7 +69,7 @@ def interval(differences: ArrayLike) -> tuple[float, float, float]:
     return mean, float(low), float(high)
 
 
-def seeds_to_show(mean: float, high: float, pairs: int) -> int | None:
+def seeds_needed_for_power(mean: float, high: float, pairs: int) -> int | None:
     """Estimate how many seeds a paired t-test needs to detect the observed difference with 80% power.
 
     The estimate assumes that the true mean and standard deviation equal the observed ones.
@@ -80,17 +80,17 @@ def seeds_to_show(mean: float, high: float, pairs: int) -> int | None:
         pairs: The number of seeds from which the interval was computed.
 
     Returns:
-        The number of seeds, or None if it exceeds `MOST_SEEDS`.
+        The number of seeds, or None if it exceeds `MAX_SEEDS`.
     """
     from scipy.special import stdtrit
 
-    level, seeds = (1 + CONFIDENCE) / 2, np.arange(pairs + 1, MOST_SEEDS + 1)
+    level, seeds = (1 + CONFIDENCE) / 2, np.arange(pairs + 1, MAX_SEEDS + 1)
     deviation = (high - mean) * math.sqrt(pairs) / stdtrit(pairs - 1, level)
     enough = seeds[(stdtrit(seeds - 1, level) + stdtrit(seeds - 1, POWER)) * deviation <= abs(mean) * np.sqrt(seeds)]
     return int(enough[0]) if enough.size else None
 
 
-def ended_runs(results: RunData) -> pd.DataFrame:
+def finished_tasks(results: RunData) -> pd.DataFrame:
     """Return the `per_seed` rows of all tasks that completed, diverged or failed, with a `status` column.
 
     The measures of tasks that diverged or failed are NaN.
@@ -126,7 +126,7 @@ def compare(results: RunData, with_first: bool = False) -> pd.DataFrame:
         - `first_reached`, `second_reached`: the number of seeds in which each arm reached the target.
         - `at_least`, `at_most`: the bounds described above.
     """
-    runs = ended_runs(results)
+    runs = finished_tasks(results)
     rows: list[dict[str, Any]] = []
     arms = results.scenario.arms
     for first, second in itertools.islice(itertools.combinations(arms, 2), len(arms) - 1 if with_first else None):
@@ -145,20 +145,20 @@ def compare(results: RunData, with_first: bool = False) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=list(COLUMNS)).astype(COLUMNS)
 
 
-def _time_ratio(both: pd.DataFrame, goal: str) -> dict[str, Any]:
+def _time_ratio(both: pd.DataFrame, measure: str) -> dict[str, Any]:
     first_s, second_s = both[f"{TIME_TO_TARGET}_1"], both[f"{TIME_TO_TARGET}_2"]
     reached = {"first_reached": first_s.notna().sum(), "second_reached": second_s.notna().sum()}
-    found = {"pairs": 0, "estimate": math.nan, "low": math.nan, "high": math.nan, **reached}
+    result = {"pairs": 0, "estimate": math.nan, "low": math.nan, "high": math.nan, **reached}
     if (first_s == 0).any() or (second_s == 0).any():
-        return found  # the target was met before the first step
+        return result  # the target was met before the first step
     # A run counts as having missed the target only if it was measured until the end.
-    whole = both[[f"{goal}_1", f"{goal}_2"]].notna().all(axis=None)
+    all_measured = both[[f"{measure}_1", f"{measure}_2"]].notna().all(axis=None)
     if first_s.notna().all() and second_s.notna().all():
         log_ratio = np.log(second_s / first_s)
         estimate = np.exp(interval(log_ratio))
-        found |= {"pairs": len(log_ratio), **dict(zip(("estimate", "low", "high"), estimate, strict=True))}
-    elif whole and first_s.notna().all() and second_s.isna().all():
-        found["at_least"] = (both["time_s_2"] / first_s).min()
-    elif whole and second_s.notna().all() and first_s.isna().all():
-        found["at_most"] = (second_s / both["time_s_1"]).max()
-    return found
+        result |= {"pairs": len(log_ratio), **dict(zip(("estimate", "low", "high"), estimate, strict=True))}
+    elif all_measured and first_s.notna().all() and second_s.isna().all():
+        result["at_least"] = (both["time_s_2"] / first_s).min()
+    elif all_measured and second_s.notna().all() and first_s.isna().all():
+        result["at_most"] = (second_s / both["time_s_1"]).max()
+    return result

@@ -21,8 +21,8 @@ def totals(run: RunData) -> pd.DataFrame:
     """Return the final values of the compared measures, indexed by arm and seed, for all completed tasks."""
     key = ["arm", "seed"]
     entries = pd.DataFrame(run.manifest["runs"], columns=[*key, "status", "staleness_steps"]).set_index(key)
-    found = run.probes.groupby(key).last().join(per_seed(run).set_index(key)["idle_share"]).join(entries)
-    return found.loc[found["status"] == "complete", [*RELATIVE, "idle_share"]].astype(float)
+    final = run.probes.groupby(key).last().join(per_seed(run).set_index(key)["idle_share"]).join(entries)
+    return final.loc[final["status"] == "complete", [*RELATIVE, "idle_share"]].astype(float)
 
 
 def how_far_off(first: RunData, second: RunData) -> list[str]:
@@ -35,26 +35,26 @@ def how_far_off(first: RunData, second: RunData) -> list[str]:
     if first.is_real == second.is_real:
         return []
     real, simulated = map(totals, (first, second) if first.is_real else (second, first))
-    both, said = real.index.intersection(simulated.index), []
+    both, lines = real.index.intersection(simulated.index), []
     for arm in first.scenario.arms:
         if not (common := [key for key in both if key[0] == arm]):
-            said.append(f"{arm}: no seed completed in both the real run and the simulation.")
+            lines.append(f"{arm}: no seed completed in both the real run and the simulation.")
             continue
-        was, found = real.loc[common].mean(), simulated.loc[common].mean()
-        off = (found / was - 1)[was > 0].dropna()
+        real_mean, simulated_mean = real.loc[common].mean(), simulated.loc[common].mean()
+        errors = (simulated_mean / real_mean - 1)[real_mean > 0].dropna()
         parts = [
-            f"{off[key]:+z.1%} in {words}"
-            for key, words in RELATIVE.items()
-            if key in off and (key != "time_s" or off[key])
+            f"{errors[key]:+z.1%} in {name}"
+            for key, name in RELATIVE.items()
+            if key in errors and (key != "time_s" or errors[key])
         ]
-        said.append(
+        lines.append(
             f"{arm}: the simulation is off by {', '.join(parts)}; simulated workers wait "
-            f"{found['idle_share']:.1%} of the time, "
-            f"the real workers {was['idle_share']:.1%} ({len(common)} seed{'s' * (len(common) > 1)})."
+            f"{simulated_mean['idle_share']:.1%} of the time, "
+            f"the real workers {real_mean['idle_share']:.1%} ({len(common)} seed{'s' * (len(common) > 1)})."
         )
     entries = (first if first.is_real else second).manifest["runs"]
-    return said + [
-        f"{each['arm']}, real run of seed {each['seed']}: {warning}."
-        for each in entries
-        for warning in each.get("warnings", [])
+    return lines + [
+        f"{entry['arm']}, real run of seed {entry['seed']}: {warning}."
+        for entry in entries
+        for warning in entry.get("warnings", [])
     ]

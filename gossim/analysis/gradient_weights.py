@@ -28,7 +28,7 @@ from ..sim.state.probe_stats import ProbeStats
 from ..sim.world import World
 from ..tables.run_data import RunData
 from .replay import RecordedRun, clock_tables, require_repeated, why_unended
-from .tape import LARGEST_TAPE, NoWeights, Tape
+from .tape import MAX_TAPE_SIZE, NoWeights, Tape
 
 
 class Unrolled(NamedTuple):
@@ -69,7 +69,7 @@ class GradientWeights(NamedTuple):
     initial: float
 
 
-def unroll(arm: Arm, seed: int, limit: int = LARGEST_TAPE) -> Unrolled:
+def unroll(arm: Arm, seed: int, limit: int = MAX_TAPE_SIZE) -> Unrolled:
     """Replay the timing plane of an arm and run a backward pass over its program.
 
     Args:
@@ -92,15 +92,15 @@ def unroll(arm: Arm, seed: int, limit: int = LARGEST_TAPE) -> Unrolled:
             tape.record(world.program.take(), world.clock.now_s)
     assert tape.probe is not None
     rows, stats = tape.probe.rows, tape.probe.stats
-    present = stats.participants
+    participants = stats.participants
     final = (
         [(1.0, rows[-1])]
         if stats.served
-        else [(share, rows[m]) for share, m in zip(stats.shares, present, strict=True)]
+        else [(share, rows[m]) for share, m in zip(stats.shares, participants, strict=True)]
     )
-    found, initial = tape.coefficients(final)
-    known = clock_tables(world, stats)
-    return Unrolled(tape.workers, tape.steps, tape.time_s, tape.used_s, found, initial, stats, known)
+    coefficients, initial = tape.coefficients(final)
+    recorded = clock_tables(world, stats)
+    return Unrolled(tape.workers, tape.steps, tape.time_s, tape.used_s, coefficients, initial, stats, recorded)
 
 
 def rate(arm: Arm, worker: int, step: int, used_s: float) -> float:
@@ -110,7 +110,7 @@ def rate(arm: Arm, worker: int, step: int, used_s: float) -> float:
     return arm.optimizer.of_worker(worker).learning_rate * arm.optimizer.schedule.at(step, now_s)
 
 
-def gradient_weights(name: str, arm: Arm, seed: int, limit: int = LARGEST_TAPE) -> GradientWeights:
+def gradient_weights(name: str, arm: Arm, seed: int, limit: int = MAX_TAPE_SIZE) -> GradientWeights:
     """Compute the gradient weights of an arm.
 
     Raises:
@@ -133,8 +133,8 @@ def of_run(results: RunData, name: str, seed: int) -> GradientWeights:
         raise InputError(f"arm '{name}': no arm has that name{nearest(name, scenario.arms)}")
     if seed not in scenario.seeds:
         raise InputError(f"seed {seed}: must be from {scenario.seed} to {scenario.seeds[-1]}")
-    if why := why_unended(results, name, seed):
-        raise NoWeights(f"arm '{name}', seed {seed}: {why}{'' if results.is_real else ', so it has no final model'}")
+    if reason := why_unended(results, name, seed):
+        raise NoWeights(f"arm '{name}', seed {seed}: {reason}{'' if results.is_real else ', so it has no final model'}")
     with trusting(Trust(imports=scenario.imports)):
         arm = scenario.trusted(scenario.imports).arms[name]
         if isinstance(arm.algorithm, Unimported):
@@ -144,7 +144,7 @@ def of_run(results: RunData, name: str, seed: int) -> GradientWeights:
     return _tables(name, arm, seed, unrolled)
 
 
-def _unrolled(name: str, arm: Arm, seed: int, limit: int = LARGEST_TAPE) -> Unrolled:
+def _unrolled(name: str, arm: Arm, seed: int, limit: int = MAX_TAPE_SIZE) -> Unrolled:
     try:
         return unroll(arm, seed, limit)
     except (InputError, RunError) as error:
@@ -164,16 +164,20 @@ def _tables(name: str, arm: Arm, seed: int, unrolled: Unrolled) -> GradientWeigh
     a = np.divide(eta_a, eta, out=np.where(np.isnan(used_s), 0.0, math.nan), where=eta != 0)
     label = {"arm": name, "seed": seed}
     times = {"time_s": time_s, "used_s": used_s}
-    each = pd.DataFrame({"worker": worker, "step": step, **times, "eta_a": eta_a, "a": a}).assign(**label)
-    by_step = each.groupby("step")
+    gradients = pd.DataFrame({"worker": worker, "step": step, **times, "eta_a": eta_a, "a": a}).assign(**label)
+    by_step = gradients.groupby("step")
     sums = pd.DataFrame(
         {
-            "workers": each["worker"].where(each["used_s"].notna()).groupby(step).nunique().rename_axis("step"),
+            "workers": gradients["worker"]
+            .where(gradients["used_s"].notna())
+            .groupby(step)
+            .nunique()
+            .rename_axis("step"),
             "eta_a_sum": by_step["eta_a"].sum(),
             "a_sum": by_step["a"].sum().where(by_step["a"].count() == by_step.size()),
         }
     )
     sums = sums.reset_index().assign(**label)
     return GradientWeights(
-        with_types("gradient_weights", each), with_types("gradient_weight_sums", sums), unrolled.initial
+        with_types("gradient_weights", gradients), with_types("gradient_weight_sums", sums), unrolled.initial
     )

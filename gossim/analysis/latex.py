@@ -24,10 +24,10 @@ def latex(table: ShownTable) -> str:
     headings = ["arm", *(_text(" ".join(heading.split("\n"))) for heading in table.headings)]
     rows = [[_text(" ".join(label.split("\n"))), *map(_cell, cells)] for label, cells in table.rows]
     frame = pd.DataFrame(rows, columns=range(len(headings)))
-    written: str = frame.to_latex(
+    source: str = frame.to_latex(
         header=headings, index=False, escape=False, column_format="l" + "r" * len(table.headings)
     )
-    return written
+    return source
 
 
 def _cell(text: str) -> str:

@@ -36,33 +36,33 @@ class Search:
         if not over:
             raise InputError("over: must name at least one key, such as {'optimizer.learning_rate': [0.1, 0.3]}")
         self.scenario, self.seeds, self.keys = scenario, seeds, list(over)
-        validates = all(each.measures("validation_loss") for each in (scenario, *scenario.arms.values()))
-        self.loss, target = "validation_loss" if validates else "train_loss", scenario.target
+        has_validation = all(item.measures("validation_loss") for item in (scenario, *scenario.arms.values()))
+        self.loss, target = "validation_loss" if has_validation else "train_loss", scenario.target
         self.metric, self.sign = _metric(scenario, metric or (TIME_TO_TARGET if target else self.loss))
         self.target = {target.measure: target.goal} if target else {}  # the target used in trials
-        if validates and target and part_of(target.measure) == "test":
+        if has_validation and target and part_of(target.measure) == "test":
             self.target = {on_part("validation", target.measure): target.goal}
-        self.first = [each for each in variants(scenario, over) if each.values]
-        self.known = {each.name: each for each in self.first}
+        self.first = [item for item in variants(scenario, over) if item.values]
+        self.known = {item.name: item for item in self.first}
         self.values: dict[str, dict[str, list[Any]]] = {}
-        for each in self.first:
-            for key, value in each.values.items():
-                known = self.values.setdefault(each.arm, {}).setdefault(key, [])
-                known.extend([value] if value not in known else [])
+        for item in self.first:
+            for key, value in item.values.items():
+                grid = self.values.setdefault(item.arm, {}).setdefault(key, [])
+                grid.extend([value] if value not in grid else [])
 
-        self._refuse_unlike()
+        self._require_comparable_trials()
 
-    def _refuse_unlike(self) -> None:
+    def _require_comparable_trials(self) -> None:
         """Raise InputError if the selection metric is not comparable across the trials of an arm.
 
         This is the case if the trials use different loss functions or datasets.
         """
         timed, trial = self.metric == TIME_TO_TARGET, self.trial(self.first)
         for arm in self.values:
-            names = [each.name for each in self.first if each.arm == arm]
-            if unlike := trial.unlike(self.loss if timed else self.metric, names):
-                without = f"if no trial reaches the target, {self.loss} is used, which " if timed else ""
-                rule = f"{without}is not comparable across trials ({unlike}); choose a metric that is"
+            names = [variant.name for variant in self.first if variant.arm == arm]
+            if mismatch := trial.unlike(self.loss if timed else self.metric, names):
+                fallback = f"if no trial reaches the target, {self.loss} is used, which " if timed else ""
+                rule = f"{fallback}is not comparable across trials ({mismatch}); choose a metric that is"
                 raise InputError(f"metric = {self.metric}: {rule}")
 
     def trial(self, arms: Sequence[Variant]) -> Scenario:
@@ -72,12 +72,12 @@ class Search:
 
     def rows(self, results: RunData) -> pd.DataFrame:
         """Return the results of a batch of trials, with one row per variant and seed."""
-        ended = {(entry["arm"], entry["seed"]): entry["status"] for entry in results.manifest["runs"]}
+        statuses = {(entry["arm"], entry["seed"]): entry["status"] for entry in results.manifest["runs"]}
         rows = []
         for _, row in per_seed(results).iterrows():
             variant = self.known[row["arm"]]
             values = {key: variant.values.get(key) for key in self.keys}
-            status = ended.get((row["arm"], row["seed"]), "failed")
+            status = statuses.get((row["arm"], row["seed"]), "failed")
             rows.append({**row, "arm": variant.arm, **values, "status": status, "name": variant.name})
         front = ["arm", *self.keys, "seed", "status"]
         frame = pd.DataFrame(rows)
@@ -87,13 +87,13 @@ class Search:
 
     def best(self, trials: pd.DataFrame) -> dict[str, Variant]:
         """Return the best variant of each arm."""
-        found = {}
+        best = {}
         for arm in self.values:
             ranked = sorted(self._ranked(trials[trials["arm"] == arm]))
             if not ranked:
                 raise NoValueWorks(f"arms.{arm}: diverged or failed at every value; try other values")
-            found[arm] = self.known[ranked[0][-1]]
-        return found
+            best[arm] = self.known[ranked[0][-1]]
+        return best
 
     def _ranked(self, trials: pd.DataFrame) -> Iterator[tuple[float, float, float, int, str]]:
         """Yield a sort key for each variant whose trials all completed.
@@ -101,18 +101,18 @@ class Search:
         The key consists of the number of missed targets, the mean of the metric, the mean final loss, the position in
         the grid, and the variant's name.
         """
-        for place, (name, own) in enumerate(trials.groupby("name", sort=False)):
-            if len(own) < self.seeds or (own["status"] != "complete").any():
+        for position, (name, rows) in enumerate(trials.groupby("name", sort=False)):
+            if len(rows) < self.seeds or (rows["status"] != "complete").any():
                 continue
-            measured = own[self.metric]
+            measured = rows[self.metric]
             mean = self.sign * float(measured.mean()) if measured.notna().any() else 0.0
-            yield float(measured.isna().sum()), mean, float(own[self.loss].mean()), place, str(name)
+            yield float(measured.isna().sum()), mean, float(rows[self.loss].mean()), position, str(name)
 
     def edges(self, best: Mapping[str, Variant]) -> Iterator[tuple[str, str, Any, str]]:
         """Yield `(arm, key, value, "lowest" | "highest")` for each best value on the boundary of a numeric grid."""
         for arm, variant in best.items():
             for key, value in variant.values.items():
-                numbers = [each for each in self.values[arm][key] if _is_number(each)]
+                numbers = [candidate for candidate in self.values[arm][key] if _is_number(candidate)]
                 if len(numbers) == len(self.values[arm][key]) > 1 and value in (min(numbers), max(numbers)):
                     yield arm, key, value, "lowest" if value == min(numbers) else "highest"
 
@@ -121,18 +121,20 @@ class Search:
 
         Each new value is combined with all values of the other keys.
         """
-        todo = []
-        for arm, key, _, which in self.edges(best):
+        added = []
+        for arm, key, _, side in self.edges(best):
             numbers = sorted(self.values[arm][key])
-            further = _next(numbers if which == "highest" else numbers[::-1])
-            if further is None or not self._allowed(arm, best[arm], key, further):
+            next_value = _extrapolate(numbers if side == "highest" else numbers[::-1])
+            if next_value is None or not self._allowed(arm, best[arm], key, next_value):
                 continue
-            others = [each for each in self.known.values() if each.arm == arm and each.values[key] == numbers[0]]
-            further_ones = [variant_of(arm, {**each.values, key: further}, self.keys) for each in others]
-            self.known |= {each.name: each for each in further_ones}
-            todo += further_ones
-            self.values[arm][key].append(further)
-        return todo
+            others = [
+                variant for variant in self.known.values() if variant.arm == arm and variant.values[key] == numbers[0]
+            ]
+            new_variants = [variant_of(arm, {**variant.values, key: next_value}, self.keys) for variant in others]
+            self.known |= {variant.name: variant for variant in new_variants}
+            added += new_variants
+            self.values[arm][key].append(next_value)
+        return added
 
     def _allowed(self, arm: str, variant: Variant, key: str, value: Any) -> bool:
         try:
@@ -148,26 +150,26 @@ class Search:
 
     def warnings(self, best: Mapping[str, Variant], trials: pd.DataFrame) -> list[str]:
         """Return warnings about the reliability of the search result."""
-        found = [
-            f"arm '{arm}': {key} = {value:g} is the {which} value that was tried; a better one may lie beyond it"
-            for arm, key, value, which in self.edges(best)
+        messages = [
+            f"arm '{arm}': {key} = {value:g} is the {side} value that was tried; a better one may lie beyond it"
+            for arm, key, value, side in self.edges(best)
         ]
-        own = trials[trials["chosen"]]
+        chosen = trials[trials["chosen"]]
         for arm in best:
-            if own[own["arm"] == arm][self.metric].isna().all():
-                found.append(f"arm '{arm}': no value reached the target; selected by final {self.loss} instead")
+            if chosen[chosen["arm"] == arm][self.metric].isna().all():
+                messages.append(f"arm '{arm}': no value reached the target; selected by final {self.loss} instead")
         shared = [key for key in self.keys if not key.startswith("arms.")]
         for arm in self.scenario.arms:
             tried = {key.removeprefix(f"arms.{arm}.") for key in self.values.get(arm, ())}
             for key in (key for key in shared if key not in tried):
-                found.append(f"arm '{arm}': overrides {key}; to tune it, rerun with the key arms.{arm}.{key}")
+                messages.append(f"arm '{arm}': overrides {key}; to tune it, rerun with the key arms.{arm}.{key}")
             if not (shared or tried):
-                found.append(f"arm '{arm}': was not tuned, because no key applies to it")
+                messages.append(f"arm '{arm}': was not tuned, because no key applies to it")
         problem = self.scenario.problem
         if part_of(self.measure) == "test" and problem and problem.data:
-            better = "a validation metric" if problem.data.validates else "problem.data.validation = 0.1"
-            found.append(f"values were chosen on test data, so the results are optimistic; use {better} to avoid this")
-        return found
+            remedy = "a validation metric" if problem.data.validates else "problem.data.validation = 0.1"
+            messages.append(f"values were chosen on test data, so the results are optimistic; use {remedy} instead")
+        return messages
 
     @property
     def measure(self) -> str:
@@ -192,17 +194,17 @@ def _metric(scenario: Scenario, metric: str) -> tuple[str, float]:
     return metric, -1.0 if metric in measured and measured[metric].better == "higher" else 1.0
 
 
-def _next(numbers: Sequence[float]) -> float | None:
+def _extrapolate(numbers: Sequence[float]) -> float | None:
     """Extrapolate from the last two numbers: geometrically if all numbers are positive, otherwise linearly.
 
     Returns None if the result is not finite, or rounds to the last integer.
     """
     before, last = numbers[-2:]
-    further = last * (last / before) if min(numbers) > 0 else last + (last - before)
-    if all(isinstance(each, int) for each in numbers):
-        further = round(further)
-        return further if further != last else None
-    return float(f"{further:.6g}") if math.isfinite(further) else None
+    extrapolated = last * (last / before) if min(numbers) > 0 else last + (last - before)
+    if all(isinstance(number, int) for number in numbers):
+        extrapolated = round(extrapolated)
+        return extrapolated if extrapolated != last else None
+    return float(f"{extrapolated:.6g}") if math.isfinite(extrapolated) else None
 
 
 def _is_number(value: Any) -> bool:

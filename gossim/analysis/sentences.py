@@ -8,13 +8,13 @@ from typing import Any
 import pandas as pd
 
 from ..tables.run_data import RunData
-from .comparison import MOST_SEEDS, compare, ended_runs, seeds_to_show
+from .comparison import MAX_SEEDS, compare, finished_tasks, seeds_needed_for_power
 from .summary import TIME_TO_TARGET
 
-FEW_ARMS = 3
+MAX_ARMS_ALL_PAIRS = 3
 """With up to this many arms, all pairs are compared. With more, each arm is compared with the first."""
 
-COARSE = 0.05
+COARSE_RESOLUTION = 0.05
 """The time resolution is reported if the probe interval exceeds this fraction of the time to target."""
 
 ROUNDING = 1e-9
@@ -28,52 +28,52 @@ def sentences(results: RunData) -> list[str]:
     of two arms are not comparable, it uses the first comparable metric. If there is no such metric, the pair is
     omitted.
     """
-    pairs = compare(results, with_first=len(results.scenario.arms) > FEW_ARMS)
-    runs = ended_runs(results)
-    said = []
+    pairs = compare(results, with_first=len(results.scenario.arms) > MAX_ARMS_ALL_PAIRS)
+    runs = finished_tasks(results)
+    lines = []
     for _, rows in pairs.groupby(["first", "second"], sort=False):
         by_measure = {row["measure"]: row for _, row in rows.iterrows()}
         if TIME_TO_TARGET in by_measure:
-            said.append(_Arrival(results, runs, by_measure[TIME_TO_TARGET]).sentence())
+            lines.append(_TimeToTargetSentence(results, runs, by_measure[TIME_TO_TARGET]).sentence())
         else:
             measure = next(name for name in ("test_loss", "train_loss", *by_measure) if name in by_measure)
-            said.append(_difference(by_measure[measure], runs))
-    return said
+            lines.append(_difference(by_measure[measure], runs))
+    return lines
 
 
 def _unmeasured(first: str, second: str, measure: str, runs: pd.DataFrame) -> str | None:
     """Return a sentence if an arm completed but its problem does not define `measure`; otherwise None."""
     measured = runs[runs["status"] == "complete"].groupby("arm")[measure].count()
-    without = [arm for arm in (first, second) if measured.get(arm) == 0]
-    if not without:
+    lacking = [arm for arm in (first, second) if measured.get(arm) == 0]
+    if not lacking:
         return None
-    words = measure.replace("_", " ")
-    who = f"{without[0]} has no {words}" if len(without) == 1 else f"neither has a {words}"
-    return f"{first} and {second} cannot be compared: {who}."
+    name = measure.replace("_", " ")
+    reason = f"{lacking[0]} has no {name}" if len(lacking) == 1 else f"neither has a {name}"
+    return f"{first} and {second} cannot be compared: {reason}."
 
 
 def _difference(row: Any, runs: pd.DataFrame) -> str:
     """Return the sentence about the difference in a final measure, from a row of `compare`."""
-    first, second, words = row["first"], row["second"], row["measure"].replace("_", " ")
+    first, second, name = row["first"], row["second"], row["measure"].replace("_", " ")
     missing = row["seeds"] - row["pairs"]
-    unfinished = f"; in {missing} of {_count(row['seeds'])}, at least one arm did not finish" if missing else ""
+    unfinished = f"; in {missing} of {_seed_count(row['seeds'])}, at least one arm did not finish" if missing else ""
     if not row["pairs"]:
         unmeasured = _unmeasured(first, second, row["measure"], runs)
         return unmeasured or f"{first} and {second} cannot be compared: there is no seed in which both finished."
     if row["estimate"] == 0 and math.isnan(row["low"]):
-        return f"{first} and {second} have the same final {words} ({_count(row['pairs'])}){unfinished}."
+        return f"{first} and {second} have the same final {name} ({_seed_count(row['pairs'])}){unfinished}."
     estimate, low, high = row["estimate"], row["low"], row["high"]
     if low <= 0 <= high:
-        found = f"{estimate:.3g}, {_interval(low, high, '{:.3g}'.format, row['pairs'])}"
-        more = _more_seeds(estimate, high, row["pairs"])
-        return f"{first} vs {second}, final {words}: no significant difference ({found}){more}{unfinished}."
+        details = f"{estimate:.3g}, {_interval(low, high, '{:.3g}'.format, row['pairs'])}"
+        seeds_needed = _seeds_needed(estimate, high, row["pairs"])
+        return f"{first} vs {second}, final {name}: no significant difference ({details}){seeds_needed}{unfinished}."
     side = "lower" if estimate < 0 else "higher"
     low, high = sorted([abs(low), abs(high)])
-    found = _interval(low, high, "{:.3g}".format, row["pairs"])
-    return f"The final {words} of {first} is {abs(estimate):.3g} {side} than that of {second} ({found}){unfinished}."
+    details = _interval(low, high, "{:.3g}".format, row["pairs"])
+    return f"The final {name} of {first} is {abs(estimate):.3g} {side} than that of {second} ({details}){unfinished}."
 
 
-class _Arrival:
+class _TimeToTargetSentence:
     """Builds the sentence that compares the times to target of two arms."""
 
     def __init__(self, results: RunData, runs: pd.DataFrame, row: Any):
@@ -99,7 +99,7 @@ class _Arrival:
             return self._bound(second, first, 1 / row["at_most"])
         if any((self.runs_by_arm[name][TIME_TO_TARGET] == 0).any() for name in self.names):
             return f"{goal} is met before the first step: the times of {first} and {second} cannot be compared."
-        if all(self._ended_without(name) for name in self.names):
+        if all(self._completed_without_reaching(name) for name in self.names):
             ends = " and ".join(dict.fromkeys(self._end(name) for name in self.names))
             seeds = len(self.runs_by_arm[first])
             return f"Neither {first} nor {second} reached {goal} by {ends}" + (
@@ -112,38 +112,40 @@ class _Arrival:
         estimate, low, high, pairs = row["estimate"], row["low"], row["high"], row["pairs"]
         if abs(estimate - 1) <= ROUNDING and math.isnan(low):
             resolution = f"resolution {self.every_s:g} s"
-            return f"{first} and {second} reach {goal} at the same probe{_all(pairs)}; {resolution}."
+            return f"{first} and {second} reach {goal} at the same probe{_in_each_seed(pairs)}; {resolution}."
         if low <= 1 + ROUNDING and high >= 1 - ROUNDING:
-            found = f"{_times(estimate)}×, {_interval(low, high, _times, pairs)}{self._resolution()}"
-            more = _more_seeds(math.log(estimate), math.log(high), pairs)
-            return f"{first} vs {second}, time to {goal}: no significant difference ({found}){more}."
+            details = f"{_format_ratio(estimate)}×, {_interval(low, high, _format_ratio, pairs)}{self._resolution()}"
+            seeds_needed = _seeds_needed(math.log(estimate), math.log(high), pairs)
+            return f"{first} vs {second}, time to {goal}: no significant difference ({details}){seeds_needed}."
         word = "sooner"
         if estimate < 1:
             word, estimate, low, high = "later", 1 / estimate, 1 / high, 1 / low
-        found = f"{_interval(low, high, _times, pairs)}{self._resolution()}"
-        return f"{first} reaches {goal} {_times(estimate)}× {word} than {second} ({found})."
+        details = f"{_interval(low, high, _format_ratio, pairs)}{self._resolution()}"
+        return f"{first} reaches {goal} {_format_ratio(estimate)}× {word} than {second} ({details})."
 
     def _bound(self, sooner: str, never: str, bound: float) -> str:
         decimals = 0 if bound >= 10 else max(2, _decimals(bound))
-        least = math.floor(bound * 10**decimals) / 10**decimals
-        seeds = _all(len(self.runs_by_arm[never]))
+        rounded_down = _format_decimal(math.floor(bound * 10**decimals) / 10**decimals, decimals)
+        seeds = _in_each_seed(len(self.runs_by_arm[never]))
         return (
-            f"{sooner} reaches {self.goal} at least {_plain(least, decimals)}× sooner than {never}{seeds}: "
+            f"{sooner} reaches {self.goal} at least {rounded_down}× sooner than {never}{seeds}: "
             f"{never} had not reached it by {self._end(never)}{self._resolution()}."
         )
 
     def _reached(self, name: str) -> str:
-        own, broken = self.runs_by_arm[name], self._broken(name)
-        reached = own[TIME_TO_TARGET].notna().sum()
-        by = f" by {self._end(name)}" if own["time_s"].notna().any() else ""
-        return f"{name} reached {self.goal} in {reached} of {_count(len(own))}{by}" + (f" ({broken})" if broken else "")
+        runs, failures = self.runs_by_arm[name], self._failures(name)
+        reached = runs[TIME_TO_TARGET].notna().sum()
+        by = f" by {self._end(name)}" if runs["time_s"].notna().any() else ""
+        return f"{name} reached {self.goal} in {reached} of {_seed_count(len(runs))}{by}" + (
+            f" ({failures})" if failures else ""
+        )
 
-    def _ended_without(self, name: str) -> bool:
+    def _completed_without_reaching(self, name: str) -> bool:
         """Return whether all of the arm's tasks completed without reaching the target."""
         ended = bool(self.runs_by_arm[name]["time_s"].notna().any())
-        return ended and not self._arrived(name) and not self._broken(name)
+        return ended and not self._ever_reached(name) and not self._failures(name)
 
-    def _broken(self, name: str) -> str:
+    def _failures(self, name: str) -> str:
         """Describe how many of the arm's tasks diverged or failed. Returns an empty string if none did."""
         statuses = self.runs_by_arm[name]["status"]
         counts = {status: (statuses == status).sum() for status in ("diverged", "failed")}
@@ -157,23 +159,25 @@ class _Arrival:
         return f"the end of its runs, at {end_s.min():.3g} to {end_s.max():.3g} s"
 
     def _resolution(self) -> str:
-        shortest_s = min(self.runs_by_arm[name][TIME_TO_TARGET].mean() for name in self.names if self._arrived(name))
-        return f"; resolution {self.every_s:g} s" if self.every_s > COARSE * shortest_s else ""
+        shortest_s = min(
+            self.runs_by_arm[name][TIME_TO_TARGET].mean() for name in self.names if self._ever_reached(name)
+        )
+        return f"; resolution {self.every_s:g} s" if self.every_s > COARSE_RESOLUTION * shortest_s else ""
 
-    def _arrived(self, name: str) -> bool:
+    def _ever_reached(self, name: str) -> bool:
         return bool(self.runs_by_arm[name][TIME_TO_TARGET].notna().any())
 
 
-def _more_seeds(mean: float, high: float, pairs: int) -> str:
-    seeds = seeds_to_show(mean, high, pairs)
-    count = f"about {seeds:,}" if seeds else f"over {max(pairs, MOST_SEEDS):,}"
+def _seeds_needed(mean: float, high: float, pairs: int) -> str:
+    seeds = seeds_needed_for_power(mean, high, pairs)
+    count = f"about {seeds:,}" if seeds else f"over {max(pairs, MAX_SEEDS):,}"
     return f"; detecting a difference of this size needs {count} seeds"
 
 
-def _interval(low: float, high: float, form: Any, pairs: int) -> str:
+def _interval(low: float, high: float, formatter: Any, pairs: int) -> str:
     if not math.isnan(low):
         dash = "–" if low >= 0 else " to "
-        return f"95% CI {form(low)}{dash}{form(high)}, {pairs} paired seeds"
+        return f"95% CI {formatter(low)}{dash}{formatter(high)}, {pairs} paired seeds"
     return "one paired seed, no interval" if pairs == 1 else f"the same in all {pairs} paired seeds"
 
 
@@ -182,24 +186,24 @@ def _decimals(ratio: float) -> int:
     return 1 + math.ceil(-math.log10(max(abs(ratio - 1), ROUNDING)))
 
 
-def _plain(number: float, decimals: int) -> str:
+def _format_decimal(number: float, decimals: int) -> str:
     """Format a number with at most `decimals` decimals, without trailing zeros."""
     shown = f"{number:,.{decimals}f}"
     return shown.rstrip("0").rstrip(".") if decimals else shown
 
 
-def _times(ratio: float) -> str:
+def _format_ratio(ratio: float) -> str:
     """Format a ratio with two significant digits, or with more if needed to show its difference from 1."""
     if 0.9 < ratio < 1.1:
-        return f"{ratio:.2f}" if f"{ratio:.2f}" != "1.00" else _plain(ratio, _decimals(ratio))
+        return f"{ratio:.2f}" if f"{ratio:.2f}" != "1.00" else _format_decimal(ratio, _decimals(ratio))
     if ratio >= 10:
         return f"{ratio:,.0f}" if ratio < 1e6 else f"{ratio:.2g}"
     return f"{ratio:.1f}" if ratio > 1 else f"{ratio:.2g}"
 
 
-def _count(seeds: int) -> str:
+def _seed_count(seeds: int) -> str:
     return "1 seed" if seeds == 1 else f"{seeds} seeds"
 
 
-def _all(seeds: int) -> str:
+def _in_each_seed(seeds: int) -> str:
     return " (1 seed)" if seeds == 1 else f" in each of {seeds} seeds"

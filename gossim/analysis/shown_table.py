@@ -25,7 +25,7 @@ _MEASURES = {
 }
 """The heading, format string and scale factor of each column."""
 
-_CLOCK_MEASURES = {
+_TIMING_MEASURES = {
     **{name: _MEASURES[name] for name in ("time_s", "gradient_steps", "bytes_sent")},
     "steps_per_s": ("steps\nper s", "{:,.1f}", 1),
     "idle_share": ("idle\n[%]", "{:.1f}", 100),
@@ -68,27 +68,29 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
     with_error = " ± standard error" if (summary["seeds"] > 1).any() else ""
     seeds = format_counts(summary["seeds"])
     caption = f"at the end of the run; mean{with_error} over {seeds} {'seed' if seeds == '1' else 'seeds'}"
-    learned = summary["consensus_distance"].notna().any()
-    caption = "; ".join([caption, *dict.fromkeys(_notes(scenario) if learned else ())])
-    measures = _MEASURES if learned else _CLOCK_MEASURES
+    with_gradients = summary["consensus_distance"].notna().any()
+    caption = "; ".join([caption, *dict.fromkeys(_notes(scenario) if with_gradients else ())])
+    measures = _MEASURES if with_gradients else _TIMING_MEASURES
     for name in scenario.metric_columns:
         if of_mean_model(name) == name or name.startswith("own_test_") or name == "worst_test_loss":
-            measures = {**measures, name: _further(name, summary[name])}
-    money = f"\n[{scenario.currency}]" if scenario.currency else ""
+            measures = {**measures, name: _optional_measure(name, summary[name])}
+    currency = f"\n[{scenario.currency}]" if scenario.currency else ""
     measures = measures | {
-        "cost": (f"cost{money}", "", 1),
+        "cost": (f"cost{currency}", "", 1),
         "energy_kwh": ("energy\n[kWh]", "", 1),
         "goodput": ("goodput\n[%]", "{:.1f}", 100),
-        "cost_to_target": (f"cost to\ntarget{money}", "", 1),
+        "cost_to_target": (f"cost to\ntarget{currency}", "", 1),
         "energy_to_target_kwh": ("energy to\ntarget\n[kWh]", "", 1),
     }
     measures = {name: measures[name] for name in summary if name in measures and summary[name].notna().any()}
-    measures = {name: (head, form or _form(summary[name], 3), scale) for name, (head, form, scale) in measures.items()}
+    measures = {
+        name: (head, form or _column_format(summary[name], 3), scale) for name, (head, form, scale) in measures.items()
+    }
     if "bytes_sent" in measures:
         unit, scale = byte_unit(summary["bytes_sent"].max())
-        measures["bytes_sent"] = (f"sent\n[{unit}]", _form(summary["bytes_sent"] * scale, 2), scale)
+        measures["bytes_sent"] = (f"sent\n[{unit}]", _column_format(summary["bytes_sent"] * scale, 2), scale)
     headings = [heading for heading, _, _ in measures.values()]
-    to_target = scenario.target is not None and learned
+    to_target = scenario.target is not None and with_gradients
     if scenario.target and to_target:
         goal = next((name, value) for name, value in scenario.target.model_dump().items() if value is not None)
         headings.append(f"seconds\nto {goal[0].replace('_', chr(10))} {goal[1]:g}")
@@ -99,11 +101,11 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
     return ShownTable(caption, headings, rows)
 
 
-def _further(name: str, values: pd.Series) -> tuple[str, str, float]:
+def _optional_measure(name: str, values: pd.Series) -> tuple[str, str, float]:
     """Return the heading, format string and scale factor of an optional measure."""
     heading = name.replace("_", "\n", 1 + (of_mean_model(name) != name)).replace("validation\n", "valid.\n")
     heading = heading.replace("worst\n", "worst\ntenth\n")
-    _, form, scale = _MEASURES.get(on_part("test", of_mean_model(name)), ("", _form(values, 4), 1))
+    _, form, scale = _MEASURES.get(on_part("test", of_mean_model(name)), ("", _column_format(values, 4), 1))
     return heading.replace("accuracy", "accur.\n[%]") if scale != 1 else heading, form, scale
 
 
@@ -114,15 +116,15 @@ def _notes(scenario: Scenario) -> Iterator[str]:
     for arm in scenario.arms.values():
         if arm.probe.own_models:
             count = min(arm.workers, arm.probe.own_models_sample or arm.workers)
-            whose = "all" if count == arm.workers else f"a sample of {count:,} of {arm.workers:,}"
-            yield f"own: mean over the local models of {whose} workers"
+            scope = "all" if count == arm.workers else f"a sample of {count:,} of {arm.workers:,}"
+            yield f"own: mean over the local models of {scope} workers"
 
 
 def _in_one_line(text: str) -> str:
     return text.replace("\n", " ")
 
 
-def _form(values: pd.Series, digits: int) -> str:
+def _column_format(values: pd.Series, digits: int) -> str:
     """Return a format string that shows `digits` significant digits of every nonzero value, with 1 to 6 decimals."""
     sizes = values[(values != 0) & np.isfinite(values)].abs()
     decimals = 1 if sizes.empty else min(max(1, digits - 1 - math.floor(math.log10(sizes.min()))), 6)

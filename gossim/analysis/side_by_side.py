@@ -16,7 +16,7 @@ from ..tables.columns import TABLES
 from ..tables.run_data import Origin, RunData
 from .summary import TIME_TO_TARGET, summarise
 
-UNSUITED = re.compile(r"[$\[\]\\\n]")
+INVALID_IN_ARM_NAME = re.compile(r"[$\[\]\\\n]")
 """Characters that are allowed in the name of a run but not in the name of an arm."""
 
 
@@ -30,7 +30,7 @@ def distinct_names(first: Path, second: Path) -> tuple[str, str]:
         raise InputError(f"{second}: cannot compare a run with itself")
     parts = [Path(os.path.abspath(path)).parts for path in (first, second)]
     for count in range(1, 1 + max(map(len, parts))):
-        one, other = (UNSUITED.sub("_", "/".join(own[-count:])) for own in parts)
+        one, other = (INVALID_IN_ARM_NAME.sub("_", "/".join(path_parts[-count:])) for path_parts in parts)
         if one != other:
             break
     return one, other
@@ -66,7 +66,7 @@ class SideBySide(RunData):
         return cls(
             scenario=_scenario(both, names, origins),
             manifest={"runs": _entries(both, origins)},
-            **{name: _together([getattr(run, name) for run in both], origins) for name in TABLES},
+            **{name: _concat_tables([getattr(run, name) for run in both], origins) for name in TABLES},
             both=both,
             names=names,
         )
@@ -84,22 +84,22 @@ class SideBySide(RunData):
 
         The time to target is omitted if the runs have different targets.
         """
-        each = [summarise(run) for run in self.both]
-        rows = [each[place].loc[[arm]].set_axis([name]) for name, (place, arm) in self.origins.items()]
-        together = pd.concat(rows).rename_axis("arm")
+        summaries = [summarise(run) for run in self.both]
+        rows = [summaries[index].loc[[arm]].set_axis([name]) for name, (index, arm) in self.origins.items()]
+        combined = pd.concat(rows).rename_axis("arm")
         if self.scenario.target is None:
-            together = together.drop(columns=["reached", TIME_TO_TARGET, f"{TIME_TO_TARGET}_se"], errors="ignore")
-        return together
+            combined = combined.drop(columns=["reached", TIME_TO_TARGET, f"{TIME_TO_TARGET}_se"], errors="ignore")
+        return combined
 
 
 def _origins(both: tuple[RunData, RunData], names: tuple[str, str]) -> dict[str, Origin]:
     """Map each arm name of the combined run to its source run and original name."""
     arms = dict.fromkeys([*both[0].scenario.arms, *both[1].scenario.arms])
     return {
-        f"{arm} ({names[place]})": Origin(place, arm)
+        f"{arm} ({names[index]})": Origin(index, arm)
         for arm in arms
-        for place in (0, 1)
-        if arm in both[place].scenario.arms
+        for index in (0, 1)
+        if arm in both[index].scenario.arms
     }
 
 
@@ -109,7 +109,7 @@ def _scenario(both: tuple[RunData, RunData], names: tuple[str, str], origins: di
     titles = [f"{name}: {run.title or 'no title'}" for name, run in zip(names, (first, second), strict=True)]
     return first.model_copy(
         update={
-            "arms": {name: both[place].scenario.arms[arm] for name, (place, arm) in origins.items()},
+            "arms": {name: both[index].scenario.arms[arm] for name, (index, arm) in origins.items()},
             "title": first.title if first.title == second.title else "\n".join(titles),
             "target": first.target if first.target == second.target else None,
         }
@@ -119,11 +119,11 @@ def _scenario(both: tuple[RunData, RunData], names: tuple[str, str], origins: di
 def _entries(both: tuple[RunData, RunData], origins: dict[str, Origin]) -> list[dict[str, Any]]:
     """Return the manifest entries of the tasks of both runs, with the combined arm names."""
     names = {origin: name for name, origin in origins.items()}
-    entries = [(place, entry) for place, run in enumerate(both) for entry in run.manifest["runs"]]
-    return [{**entry, "arm": names[Origin(place, entry["arm"])]} for place, entry in entries]
+    entries = [(index, entry) for index, run in enumerate(both) for entry in run.manifest["runs"]]
+    return [{**entry, "arm": names[Origin(index, entry["arm"])]} for index, entry in entries]
 
 
-def _together(tables: list[pd.DataFrame], origins: dict[str, Origin]) -> pd.DataFrame:
+def _concat_tables(tables: list[pd.DataFrame], origins: dict[str, Origin]) -> pd.DataFrame:
     """Concatenate the same table of both runs, in the order of the combined arms."""
-    own = [tables[place].loc[tables[place]["arm"] == arm].assign(arm=name) for name, (place, arm) in origins.items()]
-    return pd.concat(own, ignore_index=True).astype(tables[0].dtypes.to_dict())
+    parts = [tables[index].loc[tables[index]["arm"] == arm].assign(arm=name) for name, (index, arm) in origins.items()]
+    return pd.concat(parts, ignore_index=True).astype(tables[0].dtypes.to_dict())

@@ -61,21 +61,21 @@ def chosen_arms(asked: Iterable[str], arms: Iterable[str]) -> list[str]:
     known = list(arms)
     chosen: list[str] = []
     for text in asked:
-        found = _parted(text.split(","), known)
-        if found is None:
-            wrong = next((part.strip() for part in text.split(",") if part.strip() not in known), text)
-            raise InputError(f"--arms {text}: there is no arm '{wrong}'{nearest(wrong, known)}")
-        chosen += found
+        names = _match_names(text.split(","), known)
+        if names is None:
+            unknown = next((part.strip() for part in text.split(",") if part.strip() not in known), text)
+            raise InputError(f"--arms {text}: there is no arm '{unknown}'{nearest(unknown, known)}")
+        chosen += names
     return list(dict.fromkeys(chosen))
 
 
-def _parted(parts: list[str], known: list[str]) -> list[str] | None:
+def _match_names(parts: list[str], known: list[str]) -> list[str] | None:
     """Rejoin comma-separated parts into known names, trying the longest first. Returns None if that is impossible."""
     if not parts:
         return []
     for count in range(len(parts), 0, -1):
         name = ",".join(parts[:count]).strip()
-        if name in known and (rest := _parted(parts[count:], known)) is not None:
+        if name in known and (rest := _match_names(parts[count:], known)) is not None:
             return [name, *rest]
     return None
 

@@ -28,8 +28,8 @@ FINAL = (
 
 def final_columns(scenario: Scenario) -> list[str]:
     """Return FINAL, with the scenario's metric columns inserted after the accuracy."""
-    place = FINAL.index("test_accuracy") + 1
-    return [*FINAL[:place], *scenario.metric_columns, *FINAL[place:]]
+    position = FINAL.index("test_accuracy") + 1
+    return [*FINAL[:position], *scenario.metric_columns, *FINAL[position:]]
 
 
 TIME_TO_TARGET = "time_to_target_s"
@@ -44,8 +44,8 @@ def to_target_columns(scenario: Scenario) -> dict[str, str]:
 
 def format_counts(counts: pd.Series) -> str:
     """Format the range of some counts, for example as `3` or `2 to 3`."""
-    least, most = int(counts.min()), int(counts.max())
-    return f"{most}" if least == most else f"{least} to {most}"
+    low, high = int(counts.min()), int(counts.max())
+    return f"{high}" if low == high else f"{low} to {high}"
 
 
 def time_to_target(probes: pd.DataFrame, target: Target, higher: bool, column: str = "time_s") -> float:
@@ -73,11 +73,11 @@ def is_higher_better(scenario: Scenario, measure: str) -> bool:
 
 def _idle_share(results: RunData) -> pd.Series:
     """Return the fraction of the workers' time spent waiting rather than computing, by arm and seed."""
-    keys, spent = ["arm", "seed", "worker"], ["busy_s", "waiting_s"]
+    keys, durations = ["arm", "seed", "worker"], ["busy_s", "waiting_s"]
     last: pd.DataFrame | None = None
-    for piece in results.pieces("workers", [*keys, *spent]):
-        own = piece.groupby(keys)[spent].last()
-        last = own if last is None else pd.concat([last, own]).groupby(level=keys).last()
+    for piece in results.pieces("workers", [*keys, *durations]):
+        latest = piece.groupby(keys)[durations].last()
+        last = latest if last is None else pd.concat([last, latest]).groupby(level=keys).last()
     assert last is not None
     total = last.groupby(["arm", "seed"]).sum()
     return total["waiting_s"] / (total["busy_s"] + total["waiting_s"])
@@ -97,8 +97,8 @@ def staleness(exchanges: pd.DataFrame, by: Sequence[str] = ("arm", "seed", "rece
     ages = ["staleness_steps", "staleness_s"]
     merged = exchanges[exchanges["merged"] > 0]
     summed = merged.assign(**{age: merged[age] * merged["merged"] for age in ages})
-    together = summed.groupby(list(by), sort=False, dropna=False)[["merged", *ages]].sum()
-    return together.assign(**{age: together[age] / together["merged"] for age in ages})
+    totals = summed.groupby(list(by), sort=False, dropna=False)[["merged", *ages]].sum()
+    return totals.assign(**{age: totals[age] / totals["merged"] for age in ages})
 
 
 def per_seed(results: RunData) -> pd.DataFrame:
@@ -123,11 +123,11 @@ def per_seed(results: RunData) -> pd.DataFrame:
     higher = target is not None and is_higher_better(results.scenario, target.measure)
     last_probes: dict[Any, pd.Series] = {}
     reached: dict[Any, float] = defaultdict(lambda: math.nan)
-    spent = to_target_columns(results.scenario)
+    to_target = to_target_columns(results.scenario)
     for piece in results.pieces("probes"):
         for key, probes in piece.groupby(["arm", "seed"], sort=False):
             last_probes[key] = probes.iloc[-1]
-            for column, name in spent.items():
+            for column, name in to_target.items():
                 assert target is not None
                 reached[key, name] = np.fmin(reached[key, name], time_to_target(probes, target, higher, column))
     rows, idle = [], _idle_share(results)
@@ -135,8 +135,8 @@ def per_seed(results: RunData) -> pd.DataFrame:
         row = {"arm": arm, "seed": seed, **{name: last[name] for name in final}}
         row["steps_per_s"] = last["gradient_steps"] / last["time_s"] if last["time_s"] else math.nan
         row["idle_share"] = idle[arm, seed]
-        rows.append(row | {name: reached[(arm, seed), name] for name in spent.values()})
-    columns = ["arm", "seed", *final, "steps_per_s", "idle_share", *spent.values()]
+        rows.append(row | {name: reached[(arm, seed), name] for name in to_target.values()})
+    columns = ["arm", "seed", *final, "steps_per_s", "idle_share", *to_target.values()]
     frame = pd.DataFrame(rows, columns=columns)
     order = {name: position for position, name in enumerate(results.scenario.arms)}
     return frame.sort_values(["arm", "seed"], key=lambda c: c.map(order) if c.name == "arm" else c, ignore_index=True)
@@ -152,16 +152,16 @@ def summarise(results: RunData) -> pd.DataFrame:
     """
     runs, status = per_seed(results), pd.DataFrame(results.manifest["runs"], columns=["arm", "seed", "status"])
     finished = runs.merge(status[status["status"] == "complete"], on=["arm", "seed"])
-    rows, spent = [], to_target_columns(results.scenario).values()
+    rows, to_target = [], to_target_columns(results.scenario).values()
     for arm in results.scenario.arms:
-        own = finished[finished["arm"] == arm]
+        arm_runs = finished[finished["arm"] == arm]
         diverged = ((status["arm"] == arm) & (status["status"] == "diverged")).sum()
-        row = {"arm": arm, "seeds": results.scenario.repeats, "finished": len(own), "diverged": int(diverged)}
+        row = {"arm": arm, "seeds": results.scenario.repeats, "finished": len(arm_runs), "diverged": int(diverged)}
         for name in runs.columns[2:]:
-            values = own[name].astype(float)
+            values = arm_runs[name].astype(float)
             if name == TIME_TO_TARGET:
                 row["reached"] = int(values.notna().sum())
-            if name in spent:
+            if name in to_target:
                 values = values if row["reached"] == row["seeds"] else values.iloc[:0]
             with np.errstate(invalid="ignore", over="ignore"):  # an infinite loss has no standard error
                 row[name] = values.mean()

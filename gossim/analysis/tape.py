@@ -11,14 +11,14 @@ from ..algorithms._compression import FragmentFunction
 from ..errors import InputError
 from ..program import INITIAL_ROW, Apply, Combine, Grad, Op, Probe, expanded
 
-LARGEST_TAPE = 20_000_000
+MAX_TAPE_SIZE = 20_000_000
 """The maximum total number of operations and terms.
 
 For GoSGD this corresponds to 4.6 million gradients. At that size, the tape was measured to need 0.4 GB on top of Python
 and its libraries (0.7 GB with the tables) and one to two minutes.
 """
 
-APPLIES = "an operation that is not linear in parameters and gradients, so gradient weights are undefined"
+NONLINEAR = "an operation that is not linear in parameters and gradients, so gradient weights are undefined"
 
 
 class NoWeights(InputError):
@@ -35,7 +35,7 @@ class Tape:
         fragments: The number of model fragments that are exchanged separately.
     """
 
-    def __init__(self, parameters: Collection[int], limit: int = LARGEST_TAPE):
+    def __init__(self, parameters: Collection[int], limit: int = MAX_TAPE_SIZE):
         self.parameters = frozenset(parameters)
         self.limit = limit
         self.outs = array("i")
@@ -84,7 +84,8 @@ class Tape:
         if not isinstance(function, FragmentFunction) or function.function is not None:
             kind = type(function).__name__
             raise NoWeights(
-                f"its program has {APPLIES} ({kind}); Adam, compression and averaging of directions use such operations"
+                f"its program has {NONLINEAR} ({kind}); "
+                "Adam, compression and averaging of directions use such operations"
             )
         self.fragments = function.parts
         self._cuts[len(self.rows)] = function.number
@@ -110,12 +111,12 @@ class Tape:
             self._unused.pop(out, None)
 
     def _unused_in(self, row: int) -> tuple[int, ...]:
-        left = tuple(gradient for gradient in self._unused[row] if math.isnan(self.used_s[gradient]))
-        if left:
-            self._unused[row] = left
+        remaining = tuple(gradient for gradient in self._unused[row] if math.isnan(self.used_s[gradient]))
+        if remaining:
+            self._unused[row] = remaining
         else:
             del self._unused[row]  # when many workers read one mean, only the first has to scan it
-        return left
+        return remaining
 
     def coefficients(self, terms: Sequence[tuple[float, int]]) -> tuple[Sequence[float], float]:
         """Return the coefficient of each gradient in Σ coefficient · row over `terms`, as of the last probe.
@@ -125,29 +126,29 @@ class Tape:
         """
         if self.fragments == 1:
             return self.walk_back(terms)
-        found, initial = zip(*(self.walk_back(terms, number) for number in range(self.fragments)), strict=True)
-        return array("d", map(fmean, zip(*found, strict=True))), fmean(initial)
+        per_fragment, initial = zip(*(self.walk_back(terms, number) for number in range(self.fragments)), strict=True)
+        return array("d", map(fmean, zip(*per_fragment, strict=True))), fmean(initial)
 
     def walk_back(self, terms: Sequence[tuple[float, int]], fragment: int = 0) -> tuple[Sequence[float], float]:
         """Compute `coefficients` for one fragment, in a backward pass over the tape."""
         for term, only in self._cuts.items():
             self.factors[term] = float(only == fragment)
-        owed = [0.0] * (1 + max(self.outs, default=INITIAL_ROW))
+        adjoint = [0.0] * (1 + max(self.outs, default=INITIAL_ROW))
         for coefficient, row in terms:
-            owed[row] += coefficient
-        found = array("d", bytes(8 * len(self.gradients)))
+            adjoint[row] += coefficient
+        result = array("d", bytes(8 * len(self.gradients)))
         gradient = len(self.gradients) - 1
         outs, ends, rows, factors = self.outs, self.ends, self.rows, self.factors
         for number in range(len(outs) - 1, -1, -1):
-            here = gradient >= 0 and self.gradients[gradient] == number
-            gradient -= here
-            coefficient = owed[outs[number]]
+            is_gradient = gradient >= 0 and self.gradients[gradient] == number
+            gradient -= is_gradient
+            coefficient = adjoint[outs[number]]
             if coefficient == 0.0 or number >= self.length:
                 continue
-            owed[outs[number]] = 0.0
-            if here:
-                found[gradient + 1] = coefficient
+            adjoint[outs[number]] = 0.0
+            if is_gradient:
+                result[gradient + 1] = coefficient
                 continue
             for term in range(ends[number - 1] if number else 0, ends[number]):
-                owed[rows[term]] += factors[term] * coefficient
-        return found, owed[INITIAL_ROW]
+                adjoint[rows[term]] += factors[term] * coefficient
+        return result, adjoint[INITIAL_ROW]

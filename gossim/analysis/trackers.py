@@ -31,8 +31,8 @@ class Curve(NamedTuple):
     def folder(self) -> str:
         """The relative path of the log directory, which is unique to this arm and seed."""
         safe = re.sub(r"[^\w.=,()+-]+", "-", self.arm)
-        other = "" if safe == self.arm else f"-{hashlib.sha256(self.arm.encode()).hexdigest()[:8]}"
-        return f"{safe}{other}/seed_{self.seed}"
+        suffix = "" if safe == self.arm else f"-{hashlib.sha256(self.arm.encode()).hexdigest()[:8]}"
+        return f"{safe}{suffix}/seed_{self.seed}"
 
     def rows(self) -> Iterator[dict[str, float]]:
         """Yield the measured scalars of each probe."""

@@ -11,7 +11,7 @@ import param
 from panel.custom import JSComponent
 
 from ..report.curves import Chart
-from .preview import Redrawn
+from .preview import Preview
 from .sliders import Slider
 
 ALL = {"flex": "1 1 600px", "min-width": "0", "max-width": "1200px"}
@@ -43,18 +43,18 @@ class Figures:
         self._animation = AnimationFrame(sizing_mode=WIDE, margin=(0, 10))
         self.layout = panel.Column(self._error, self._animation, self._note, panel.FlexBox(*self._columns), styles=ALL)
 
-    def show(self, found: Redrawn) -> None:
+    def show(self, preview: Preview) -> None:
         """Replace the displayed content with a new preview."""
-        self._animation.param.update(page=found.animation, visible=bool(found.animation))
-        self._note.object = html.escape(found.note)
-        self._error.param.update(object=html.escape(found.error).replace("\n", "<br>"), visible=bool(found.error))
+        self._animation.param.update(page=preview.animation, visible=bool(preview.animation))
+        self._note.object = html.escape(preview.note)
+        self._error.param.update(object=html.escape(preview.error).replace("\n", "<br>"), visible=bool(preview.error))
         # Charts are hidden, not removed: plotly reports an error if a chart disappears while it is drawn.
-        for key in self._charts.keys() - {chart.key for chart in found.charts}:
+        for key in self._charts.keys() - {chart.key for chart in preview.charts}:
             self._charts[key].layout.visible = False
-        for place, chart in enumerate(found.charts):
+        for index, chart in enumerate(preview.charts):
             if chart.key not in self._charts:
                 self._charts[chart.key] = _Pane()
-                self._columns[chart.key == "timeline"].insert(place, self._charts[chart.key].layout)
+                self._columns[chart.key == "timeline"].insert(index, self._charts[chart.key].layout)
             self._charts[chart.key].show(chart)
 
 
@@ -77,12 +77,12 @@ class _Pane:
 class NativeSlider(JSComponent):
     """The browser's native slider, which screen readers can identify by its label.
 
-    `place` is the zero-based index of the selected value. It is updated when the slider is released.
+    `index` is the zero-based index of the selected value. It is updated when the slider is released.
     """
 
     label = param.String()
     labels = param.List(item_type=str)
-    place = param.Integer()
+    index = param.Integer()
 
     _esm = Path(__file__).with_name("slider.js")
     _stylesheets: ClassVar[list[str]] = [
@@ -92,5 +92,5 @@ class NativeSlider(JSComponent):
     @classmethod
     def of(cls, slider: Slider, width: int) -> NativeSlider:
         """Create the widget for a slider, set to its initial value."""
-        place = slider.values.index(slider.start)
-        return cls(label=slider.label, labels=slider.labels(), place=place, width=width, margin=(5, 10))
+        index = slider.values.index(slider.start)
+        return cls(label=slider.label, labels=slider.labels(), index=index, width=width, margin=(5, 10))

@@ -19,7 +19,7 @@ from rich.console import Console
 
 from ..errors import InputError
 from ..scenario.scenario import Scenario, load
-from .preview import LONGER_S, Cancellable, first_arms, measured_budget_s, outcome
+from .preview import LONG_BUDGET_S, Cancellable, first_arms, measured_budget_s, run_preview
 from .sliders import sliders
 
 if TYPE_CHECKING:
@@ -27,17 +27,17 @@ if TYPE_CHECKING:
 
 HOST = "127.0.0.1"
 
-PATIENCE_MS = 600_000
+SESSION_LIFETIME_MS = 600_000
 """How long a session waits for a slow browser. After it expires, the browser would load stylesheets from the internet.
 """
 
 PAUSE_S = 0.3
 """The delay before the longer run starts, in seconds, so that the first figures can reach the browser."""
 
-NARROW = 300
+SIDEBAR_PIXELS = 300
 """The width of the sliders in pixels."""
 
-BESIDE = {"flex": f"0 0 {NARROW}px"}
+SIDEBAR_STYLE = {"flex": f"0 0 {SIDEBAR_PIXELS}px"}
 
 
 def library() -> Any:
@@ -58,8 +58,8 @@ def lab_view(scenario: Scenario | str | Path) -> panel.viewable.Viewable:
         ScenarioError: If the scenario is invalid.
     """
     library()
-    settings = scenario.trusted() if isinstance(scenario, Scenario) else load(scenario)
-    return view(settings, measured_budget_s(settings))
+    resolved = scenario.trusted() if isinstance(scenario, Scenario) else load(scenario)
+    return view(resolved, measured_budget_s(resolved))
 
 
 def serve(scenario: Scenario, port: int, opened: bool) -> None:
@@ -75,7 +75,7 @@ def serve(scenario: Scenario, port: int, opened: bool) -> None:
     """
     panel = library()
     panel.config.raw_css = [files("gossim.interactive").joinpath("page.css").read_text(encoding="utf-8")]
-    interrupted = signal.getsignal(signal.SIGINT)
+    sigint_handler = signal.getsignal(signal.SIGINT)
     budget_s: float
     try:
         server = panel.io.server.get_server(
@@ -85,11 +85,11 @@ def serve(scenario: Scenario, port: int, opened: bool) -> None:
             title="gossim lab",
             start=False,
             show=False,
-            unused_session_lifetime_milliseconds=PATIENCE_MS,
+            unused_session_lifetime_milliseconds=SESSION_LIFETIME_MS,
         )
     except OSError as error:
         raise InputError(f"--port {port}: cannot be used: {error.strerror or error}") from None
-    signal.signal(signal.SIGINT, interrupted)  # Panel's handler would exit as if the program had succeeded
+    signal.signal(signal.SIGINT, sigint_handler)  # Panel's handler would exit as if the program had succeeded
     with Console(stderr=True).status("Measuring how long a run takes"):
         budget_s = measured_budget_s(scenario)
     url = f"http://{HOST}:{server.port}/"
@@ -110,34 +110,38 @@ def view(scenario: Scenario, budget_s: float) -> panel.viewable.Viewable:
 
     from .components import Figures, NativeSlider
 
-    moving = [(slider, NativeSlider.of(slider, NARROW - 20)) for slider in sliders(scenario)]
+    controls = [(slider, NativeSlider.of(slider, SIDEBAR_PIXELS - 20)) for slider in sliders(scenario)]
     arms = panel.widgets.CheckBoxGroup(
         name="arms", options={name: name for name in scenario.arms}, value=first_arms(scenario)
     )
-    shown, latest = Figures(), Cancellable()
+    figures, latest = Figures(), Cancellable()
 
     def redraw(*_: Any) -> None:
         """Show a short run immediately, then a longer one unless a slider moves in the meantime."""
         nonlocal latest
         latest.cancelled = True
         latest = Cancellable()
-        values = {slider.key: slider.values[widget.place] for slider, widget in moving}
-        found = outcome(scenario, values, arms.value, budget_s)
-        shown.show(found if found.is_whole else found._replace(note=f"{found.note} A longer run is in progress …"))
-        if not found.is_whole:
+        values = {slider.key: slider.values[widget.index] for slider, widget in controls}
+        preview = run_preview(scenario, values, arms.value, budget_s)
+        figures.show(
+            preview
+            if preview.is_full_length
+            else preview._replace(note=f"{preview.note} A longer run is in progress …")
+        )
+        if not preview.is_full_length:
             panel.state.onload(partial(lengthen, values, latest))
 
-    async def lengthen(values: dict[str, float], own: Cancellable) -> None:
+    async def lengthen(values: dict[str, float], progress: Cancellable) -> None:
         await asyncio.sleep(PAUSE_S)
         with suppress(asyncio.CancelledError):
-            found = await asyncio.to_thread(outcome, scenario, values, arms.value, LONGER_S, own)
-            if not own.cancelled:
-                shown.show(found)
+            preview = await asyncio.to_thread(run_preview, scenario, values, arms.value, LONG_BUDGET_S, progress)
+            if not progress.cancelled:
+                figures.show(preview)
 
-    for _, widget in moving:
-        widget.param.watch(redraw, "place")
+    for _, widget in controls:
+        widget.param.watch(redraw, "index")
     arms.param.watch(redraw, "value")
     redraw()
     heading = panel.pane.HTML(f"<h1 style='font-size:1.3em'>{html.escape(scenario.title or 'gossim lab')}</h1>")
-    chosen = panel.Column("**arms**", arms, *[widget for _, widget in moving], styles=BESIDE)
-    return panel.Column(heading, panel.FlexBox(chosen, shown.layout), sizing_mode="stretch_width")
+    sidebar = panel.Column("**arms**", arms, *[widget for _, widget in controls], styles=SIDEBAR_STYLE)
+    return panel.Column(heading, panel.FlexBox(sidebar, figures.layout), sizing_mode="stretch_width")

@@ -12,16 +12,16 @@ export function render({ model }) {
     range.setAttribute("aria-valuetext", shown.value)
   }
   const syncFromModel = () => {
-    range.value = model.place
+    range.value = model.index
     updateOutput()
   }
   let pause
   range.addEventListener("input", updateOutput)
   range.addEventListener("change", () => {
     clearTimeout(pause)
-    pause = setTimeout(() => { model.place = range.valueAsNumber }, PAUSE_MS)
+    pause = setTimeout(() => { model.index = range.valueAsNumber }, PAUSE_MS)
   })
-  model.on("place", syncFromModel)
+  model.on("index", syncFromModel)
   syncFromModel()
   return box
 }

@@ -16,13 +16,13 @@ PROBABILITIES = ("push_probability", "pull_probability")
 
 LATENCY, BANDWIDTH = "network.latency_s", "network.bandwidth_bytes_per_s"
 
-MOST_WORKERS = 64
+MAX_WORKERS = 64
 
-WORKERS = (2, 3, 4, 6, 8, 12, 16, 24, 32, 48, MOST_WORKERS)
+WORKERS = (2, 3, 4, 6, 8, 12, 16, 24, 32, 48, MAX_WORKERS)
 FACTORS = (1.0, 1.5, 2.0, 3.0, 5.0, 7.0, 10.0, 20.0, 50.0)
 SHARES = (0.0, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0)
 LATENCIES_S = (0.0, 0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0)
-AROUND = (0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0)
+MULTIPLES = (0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0)
 """Slider values as multiples of the scenario's value."""
 
 
@@ -70,7 +70,7 @@ def apply_sliders(scenario: Scenario, values: Mapping[str, float], arms: Sequenc
     if not arms:
         raise InputError("arms: choose at least one")
     data = scenario.written()
-    data["arms"] = {name: own for name, own in data["arms"].items() if name in arms}
+    data["arms"] = {name: arm_data for name, arm_data in data["arms"].items() if name in arms}
     data["unused"] = "warn"  # settings may refer to workers that exist only in deselected arms
     for key, value in values.items():
         if value != known[key].start or key == "workers":
@@ -83,32 +83,32 @@ def _put(scenario: Scenario, data: dict[str, Any], key: str, value: float) -> No
     if key != "p":
         set_path(data, key, int(value) if key == "workers" else value, "these values")
         return
-    for name, own in data["arms"].items():
+    for name, arm_data in data["arms"].items():
         for parameter in PROBABILITIES:
             if hasattr(scenario.arms[name].algorithm, parameter):
-                own["algorithm"][parameter] = value
+                arm_data["algorithm"][parameter] = value
 
 
 def _sliders(scenario: Scenario) -> Iterator[Slider]:
     dumped = scenario.model_dump(mode="json")
-    several = any(arm.workers > 1 for arm in scenario.arms.values())
-    for place, rule in enumerate(get_path(dumped, "compute.stragglers") or ()):
-        key = f"compute.stragglers.{place}.factor"
-        if isinstance(rule.get("factor"), float) and _followed(dumped, key):
-            which = "" if place == 0 else f" of rule {place}"
-            yield _slider(key, f"straggler slowdown factor{which}", FACTORS, rule["factor"])
+    multi_worker = any(arm.workers > 1 for arm in scenario.arms.values())
+    for index, rule in enumerate(get_path(dumped, "compute.stragglers") or ()):
+        key = f"compute.stragglers.{index}.factor"
+        if isinstance(rule.get("factor"), float) and _is_inherited(dumped, key):
+            suffix = "" if index == 0 else f" of rule {index}"
+            yield _slider(key, f"straggler slowdown factor{suffix}", FACTORS, rule["factor"])
     if (p := _probability(scenario)) is not None:
         yield _slider("p", "p, probability of a push or pull after a step", SHARES, p)
-    if several and _followed(dumped, "workers"):
-        yield _slider("workers", "workers", WORKERS, min(scenario.workers, MOST_WORKERS))
+    if multi_worker and _is_inherited(dumped, "workers"):
+        yield _slider("workers", "workers", WORKERS, min(scenario.workers, MAX_WORKERS))
     for key, label in ((LATENCY, "latency"), (BANDWIDTH, "bandwidth")):
         value = get_path(dumped, key)
-        if several and isinstance(value, float) and value < float("inf") and _followed(dumped, key):
-            values = LATENCIES_S if key == LATENCY else tuple(value * factor for factor in AROUND)
+        if multi_worker and isinstance(value, float) and value < float("inf") and _is_inherited(dumped, key):
+            values = LATENCIES_S if key == LATENCY else tuple(value * factor for factor in MULTIPLES)
             yield _slider(key, label, values, value)
     rate = get_path(dumped, "optimizer.learning_rate")
-    if isinstance(rate, float) and scenario.problem is not None and _followed(dumped, "optimizer.learning_rate"):
-        yield _slider("optimizer.learning_rate", "learning rate", tuple(rate * factor for factor in AROUND), rate)
+    if isinstance(rate, float) and scenario.problem is not None and _is_inherited(dumped, "optimizer.learning_rate"):
+        yield _slider("optimizer.learning_rate", "learning rate", tuple(rate * factor for factor in MULTIPLES), rate)
 
 
 def _slider(key: str, label: str, values: Sequence[float], start: float) -> Slider:
@@ -116,7 +116,7 @@ def _slider(key: str, label: str, values: Sequence[float], start: float) -> Slid
     return Slider(key, label, tuple(sorted({*rounded, start})), start)
 
 
-def _followed(dumped: Mapping[str, Any], path: str) -> bool:
+def _is_inherited(dumped: Mapping[str, Any], path: str) -> bool:
     """Return whether at least one arm uses the top-level value at `path`."""
     return any(get_path(arm, path) == get_path(dumped, path) for arm in dumped["arms"].values())
 

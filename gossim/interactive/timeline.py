@@ -37,13 +37,13 @@ def timeline_chart(results: RunData) -> go.Figure | None:
     end_s = shown_end_s(results)
     bars: list[dict[str, Any]] = []
     axes: dict[str, Any] = {}
-    for place, arm in enumerate(arms, 1):
-        own, workers = _shown(results, arm, end_s)
-        bars += _bars(own, workers, place)
+    for panel, arm in enumerate(arms, 1):
+        intervals, workers = _shown(results, arm, end_s)
+        bars += _bars(intervals, workers, panel)
         names = [str(worker) for worker in workers]
         ticks = {"tickmode": "array", "tickvals": list(range(len(workers))), "ticktext": names}
-        axes[f"yaxis{place}"] = {"title": "worker", "range": [len(workers) - 0.4, -0.6], **ticks}
-        axes[f"xaxis{place}"] = {"range": [0, end_s]}
+        axes[f"yaxis{panel}"] = {"title": "worker", "range": [len(workers) - 0.4, -0.6], **ticks}
+        axes[f"xaxis{panel}"] = {"range": [0, end_s]}
     axes[f"xaxis{len(arms)}"]["title"] = "simulated time [s]"
     for bar in {bar["name"]: bar for bar in reversed(bars)}.values():
         bar["showlegend"] = True
@@ -55,23 +55,23 @@ def timeline_chart(results: RunData) -> go.Figure | None:
 
 def _shown(results: RunData, arm: str, end_s: float) -> tuple[pd.DataFrame, list[int]]:
     """Return the intervals of an arm's displayed workers up to `end_s`, and the indices of those workers."""
-    own = of_first_seed(results, "timeline", arm)
-    workers = shown_workers(own, results.scenario.arms[arm].workers)
-    return own[own["worker"].isin(workers) & (own["start_s"] < end_s)], list(workers)
+    intervals = of_first_seed(results, "timeline", arm)
+    workers = shown_workers(intervals, results.scenario.arms[arm].workers)
+    return intervals[intervals["worker"].isin(workers) & (intervals["start_s"] < end_s)], list(workers)
 
 
-def _bars(own: pd.DataFrame, workers: list[int], place: int) -> Iterator[dict[str, Any]]:
+def _bars(intervals: pd.DataFrame, workers: list[int], panel: int) -> Iterator[dict[str, Any]]:
     """Yield the bars of each activity in one panel."""
     rows = {worker: row for row, worker in enumerate(workers)}
-    for activity, (colour, height, below) in LANES.items():
-        bars = own[own["activity"] == activity]
+    for activity, (colour, height, offset) in LANES.items():
+        bars = intervals[intervals["activity"] == activity]
         if not bars.empty:
             yield {
                 "type": "bar",
                 "orientation": "h",
                 "base": bars["start_s"].to_numpy(),
                 "x": (bars["end_s"] - bars["start_s"]).to_numpy(),
-                "y": bars["worker"].map(rows).to_numpy() + below,
+                "y": bars["worker"].map(rows).to_numpy() + offset,
                 "width": height,
                 "offset": 0,
                 "marker": {"color": colour, "line": {"width": 0.5, "color": "white"}},
@@ -79,6 +79,6 @@ def _bars(own: pd.DataFrame, workers: list[int], place: int) -> Iterator[dict[st
                 "legendgroup": activity,
                 "showlegend": False,
                 "hovertemplate": "%{base:.4g} s + %{x:.4g} s",
-                "xaxis": f"x{place}",
-                "yaxis": f"y{place}",
+                "xaxis": f"x{panel}",
+                "yaxis": f"y{panel}",
             }

@@ -25,7 +25,10 @@ def alpha(results: RunData) -> Figure | None:
     figure, grid = panels(len(arms), width=11, height=4.2)
     for axes, arm in zip(grid, arms, strict=True):
         probes = of_first_seed(results, "probes", arm)
-        held, rest = _held(results, arm, probes["time_s"]), probes[["alpha_in_flight", "alpha_lost"]].to_numpy().T
+        held, rest = (
+            _worker_weights(results, arm, probes["time_s"]),
+            probes[["alpha_in_flight", "alpha_lost"]].to_numpy().T,
+        )
         bands = [*held.to_numpy().T, *rest]
         # Bands that are always zero are omitted from the legend.
         names = [name if band.any() else HIDDEN + name for name, band in zip(("in flight", "lost"), rest, strict=True)]
@@ -46,11 +49,11 @@ def alpha(results: RunData) -> Figure | None:
     for axes in bottom_panels(grid):
         axes.set_xlabel(f"{results.time_words} [s]")
     # The arm with the most bands comes first, so that it determines the order of the legend.
-    named = entries_of(sorted(grid, key=lambda axes: -len(axes.collections)))
-    return finish_figure(figure, named)
+    entries = entries_of(sorted(grid, key=lambda axes: -len(axes.collections)))
+    return finish_figure(figure, entries)
 
 
-def _held(results: RunData, arm: str, times: pd.Series) -> pd.DataFrame:
+def _worker_weights(results: RunData, arm: str, times: pd.Series) -> pd.DataFrame:
     """Return the weight of each worker, with one row per time. Above SHOWN_WORKERS workers, return only the sum."""
     columns = ["time_s", "worker", "alpha"]
     pieces = results.pieces_of_run("workers", arm, results.scenario.seed, columns)
@@ -61,7 +64,7 @@ def _held(results: RunData, arm: str, times: pd.Series) -> pd.DataFrame:
     return summed.groupby(level="time_s").sum().to_frame("all workers")
 
 
-def _slow(results: RunData, arm: str) -> set[int]:
+def _stragglers(results: RunData, arm: str) -> set[int]:
     """Return the workers that the scenario configures as persistent stragglers."""
     rules = [rule for rule in results.scenario.arms[arm].compute.stragglers if isinstance(rule, Persistent)]
     return {worker for rule in rules if rule.factor > 1 for worker in rule.workers or ()}
@@ -69,7 +72,7 @@ def _slow(results: RunData, arm: str) -> set[int]:
 
 def _band_colours(results: RunData, arm: str, columns: list[int | str]) -> list[tuple[float, float, float]]:
     """Return shades of blue for normal workers and shades of red for stragglers."""
-    slow, shades = _slow(results, arm), len(columns) + 3
+    slow, shades = _stragglers(results, arm), len(columns) + 3
     blue, red = colormaps["Blues"], colormaps["Reds"]
     return [
         (red((n + 3) / shades) if column in slow else blue((n + 2) / shades))[:3] for n, column in enumerate(columns)
@@ -79,4 +82,4 @@ def _band_colours(results: RunData, arm: str, columns: list[int | str]) -> list[
 def _band_name(results: RunData, arm: str, column: int | str) -> str:
     if isinstance(column, str):
         return column
-    return f"worker {column} (slow)" if column in _slow(results, arm) else f"worker {column}"
+    return f"worker {column} (slow)" if column in _stragglers(results, arm) else f"worker {column}"

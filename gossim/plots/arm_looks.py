@@ -13,7 +13,7 @@ from .style import points
 COLOURS = ("#0173b2", "#de8f05", "#029e73", "#d55e00", "#cc78bc", "#ca9161", "#fbafe4", "#949494")
 """seaborn's `colorblind` palette."""
 
-FEW_ARMS = len(COLOURS)
+PALETTE_SIZE = len(COLOURS)
 """The number of distinct colours. With more arms, the colours repeat with the next dash pattern."""
 
 DASHES = ("", (4, 1.5), (1, 1), (6, 1.5, 1, 1.5), (9, 2))
@@ -27,10 +27,10 @@ DARKER = 0.6
 """The brightness of the second run's colours relative to the first, so that overlapping lines stay visible."""
 
 
-def _rounds(results: RunData | SweepData) -> dict[str, tuple[int, int]]:
+def _palette_positions(results: RunData | SweepData) -> dict[str, tuple[int, int]]:
     """Return for each arm the number of completed cycles through the palette and the index of its colour."""
     names = list(dict.fromkeys(origin.arm for origin in results.origins.values()))
-    return {arm: divmod(names.index(origin.arm), FEW_ARMS) for arm, origin in results.origins.items()}
+    return {arm: divmod(names.index(origin.arm), PALETTE_SIZE) for arm, origin in results.origins.items()}
 
 
 def arm_colours(results: RunData | SweepData) -> dict[str, tuple[float, ...]]:
@@ -40,8 +40,8 @@ def arm_colours(results: RunData | SweepData) -> dict[str, tuple[float, ...]]:
     """
     hues, origins = [to_rgb(colour) for colour in COLOURS], results.origins
     return {
-        arm: tuple(part * DARKER ** origins[arm].place for part in hues[place])
-        for arm, (_, place) in _rounds(results).items()
+        arm: tuple(part * DARKER ** origins[arm].place for part in hues[index])
+        for arm, (_, index) in _palette_positions(results).items()
     }
 
 
@@ -53,12 +53,12 @@ def arm_dashes(results: RunData | SweepData) -> dict[str, Any]:
     """
     if any(origin.place for origin in results.origins.values()):
         return {arm: ("", SECOND_RUN)[origin.place] for arm, origin in results.origins.items()}
-    return {arm: DASHES[round_ % len(DASHES)] for arm, (round_, _) in _rounds(results).items()}
+    return {arm: DASHES[cycle % len(DASHES)] for arm, (cycle, _) in _palette_positions(results).items()}
 
 
 def arm_markers(results: RunData | SweepData) -> dict[str, str]:
     """Return the marker of each arm. Marker and dash pattern together identify an arm without colour."""
-    return {arm: MARKERS[(round_ + place) % len(MARKERS)] for arm, (round_, place) in _rounds(results).items()}
+    return {arm: MARKERS[(cycle + index) % len(MARKERS)] for arm, (cycle, index) in _palette_positions(results).items()}
 
 
 def arm_look(results: RunData | SweepData, arm: str) -> dict[str, Any]:

@@ -8,10 +8,10 @@ from typing import Any
 from matplotlib.axes import Axes
 from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator
 
-ROOMY = 1000
+MAX_SPAN_FOR_MINOR_LABELS = 1000
 """An axis that spans less than this factor has room for tick labels between the powers of ten."""
 
-NARROW = 3
+MAX_SPAN_FOR_LINEAR_TICKS = 3
 """An axis that spans less than this factor gets linearly spaced ticks, because 1, 2, 3, … would be too few."""
 
 
@@ -23,30 +23,32 @@ def log_scale(axes: Axes) -> None:
 
     def between(value: float, _: int) -> str:
         low, high = sorted(axes.get_ylim())
-        told = high < 10 * low or (high < ROOMY * low and f"{value:.6e}"[:8] in ("2.000000", "5.000000"))
-        return axis_number(value) if told else ""
+        labelled = high < 10 * low or (
+            high < MAX_SPAN_FOR_MINOR_LABELS * low and f"{value:.6e}"[:8] in ("2.000000", "5.000000")
+        )
+        return axis_number(value) if labelled else ""
 
     axes.set(yscale="log")
     axes.yaxis.set_major_formatter(FuncFormatter(lambda value, _: axis_number(value)))
-    axes.yaxis.set_minor_locator(_Between(subs="auto"))
+    axes.yaxis.set_minor_locator(_MinorLogLocator(subs="auto"))
     axes.yaxis.set_minor_formatter(FuncFormatter(between))
 
 
-class _Between(LogLocator):
+class _MinorLogLocator(LogLocator):
     """Locates the minor ticks between the powers of ten."""
 
     def tick_values(self, vmin: float, vmax: float) -> Any:
-        if 0 < vmin < vmax < NARROW * vmin:
+        if 0 < vmin < vmax < MAX_SPAN_FOR_LINEAR_TICKS * vmin:
             return MaxNLocator(8, steps=[1, 2, 5, 10]).tick_values(vmin, vmax)
         return super().tick_values(vmin, vmax)
 
 
 def axis_number(value: float) -> str:
     """Format a tick label, such as 0.05, or 3 × 10⁻⁷ for very small and very large values."""
-    told = f"{value:g}"
-    if not math.isclose(float(told), value, rel_tol=1e-9):  # the axis has a very narrow range
-        told = f"{value:.10g}"
-    mantissa, _, exponent = told.partition("e")
+    text = f"{value:g}"
+    if not math.isclose(float(text), value, rel_tol=1e-9):  # the axis has a very narrow range
+        text = f"{value:.10g}"
+    mantissa, _, exponent = text.partition("e")
     if not exponent:
         return mantissa
     power = f"10^{{{int(exponent)}}}"

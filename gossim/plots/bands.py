@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from .style import present_look
+from .style import current_look
 
 CONFIDENCE = 0.95
 
@@ -35,10 +35,10 @@ def confidence_interval(values: np.ndarray) -> Ends:
     return _around(values, float(stats.t.ppf((1 + CONFIDENCE) / 2, len(values) - 1)) if len(values) > 1 else 0.0)
 
 
-def _around(values: np.ndarray, times: float) -> Ends:
+def _around(values: np.ndarray, multiplier: float) -> Ends:
     mean = np.mean(values, axis=0)
-    half = times * np.std(values, ddof=1, axis=0) / np.sqrt(len(values)) if len(values) > 1 else 0.0
-    return mean - half, mean + half
+    half_width = multiplier * np.std(values, ddof=1, axis=0) / np.sqrt(len(values)) if len(values) > 1 else 0.0
+    return mean - half_width, mean + half_width
 
 
 BANDS: dict[str, tuple[Callable[[Any], Ends], str]] = {
@@ -51,9 +51,9 @@ BANDS: dict[str, tuple[Callable[[Any], Ends], str]] = {
 
 def band_function() -> Callable[[Any], Ends]:
     """Return the function that computes the bounds of the currently selected kind of band."""
-    return BANDS[present_look().band][0]
+    return BANDS[current_look().band][0]
 
 
 def band_caption(seeds: str) -> str:
     """Return the caption of the currently selected kind of band, such as `lowest to highest of 3 seeds`."""
-    return f"{BANDS[present_look().band][1]} {seeds} seeds"
+    return f"{BANDS[current_look().band][1]} {seeds} seeds"

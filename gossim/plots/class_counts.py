@@ -14,21 +14,21 @@ from .names import as_text, shorten_text
 from .panels import bottom_panels, panels
 from .style import title
 
-NUMBERED = 16
+MAX_ANNOTATED = 16
 """With up to this many workers and classes, each cell is annotated with its count."""
 
 
 def class_counts(results: RunData) -> Figure | None:
     """Draw one heatmap per data partition of the first seed. Arms with the same partition share a panel."""
     seed, counts = results.scenario.seed, results.class_counts
-    divisions: dict[bytes, tuple[pd.DataFrame, list[str]]] = {}
-    for arm, own in counts[counts["seed"] == seed].groupby("arm", sort=False):
-        divisions.setdefault(own[["worker", "label", "samples"]].to_numpy().tobytes(), (own, []))[1].append(str(arm))
-    if not divisions:
+    partitions: dict[bytes, tuple[pd.DataFrame, list[str]]] = {}
+    for arm, rows in counts[counts["seed"] == seed].groupby("arm", sort=False):
+        partitions.setdefault(rows[["worker", "label", "samples"]].to_numpy().tobytes(), (rows, []))[1].append(str(arm))
+    if not partitions:
         return None
-    figure, grid = panels(len(divisions), 12, 5.5)
-    for axes, (own, arms) in zip(grid, divisions.values(), strict=True):
-        _cells(axes, own, results.manifest.get("classes", {}).get(arms[0]))
+    figure, grid = panels(len(partitions), 12, 5.5)
+    for axes, (rows, arms) in zip(grid, partitions.values(), strict=True):
+        _cells(axes, rows, results.manifest.get("classes", {}).get(arms[0]))
         axes.set(title=as_text(", ".join(arms)), ylabel="class", xlim=(-0.5, counts["worker"].max() + 0.5))
     for axes in bottom_panels(grid):
         axes.set_xlabel(f"worker; seed {seed}")
@@ -36,16 +36,18 @@ def class_counts(results: RunData) -> Figure | None:
     return finish_figure(figure, {})
 
 
-def _cells(axes: Axes, own: pd.DataFrame, names: list[str] | None) -> None:
-    cells = np.zeros((len(names or ()) or own["label"].max() + 1, own["worker"].max() + 1))
-    cells[own["label"], own["worker"]] = own["samples"]
+def _cells(axes: Axes, rows: pd.DataFrame, names: list[str] | None) -> None:
+    cells = np.zeros((len(names or ()) or rows["label"].max() + 1, rows["worker"].max() + 1))
+    cells[rows["label"], rows["worker"]] = rows["samples"]
     image = axes.imshow(cells, cmap="Blues", vmin=0, aspect="auto", interpolation="nearest")
     axes.figure.colorbar(image, label="training samples", ticks=MaxNLocator(5, integer=True), pad=0.02)
     axes.grid(visible=False)
     for axis in (axes.xaxis, axes.yaxis):
-        axis.set_major_locator(MaxNLocator(NUMBERED, integer=True, min_n_ticks=1))
-    if names and len(names) <= NUMBERED:
+        axis.set_major_locator(MaxNLocator(MAX_ANNOTATED, integer=True, min_n_ticks=1))
+    if names and len(names) <= MAX_ANNOTATED:
         axes.set_yticks(range(len(names)), [as_text(shorten_text(name)) for name in names])
-    for worker, label, count in own[["worker", "label", "samples"]].to_numpy() if max(cells.shape) <= NUMBERED else ():
+    for worker, label, count in (
+        rows[["worker", "label", "samples"]].to_numpy() if max(cells.shape) <= MAX_ANNOTATED else ()
+    ):
         colour = "white" if count > 0.6 * cells.max() else "black"
         axes.text(worker, label, str(count), ha="center", va="center", size="small", color=colour, in_layout=False)

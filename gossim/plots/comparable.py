@@ -20,36 +20,36 @@ def left_out(pair: SideBySide) -> dict[str, str]:
     """
     first, second = (run.scenario for run in pair.runs)
     reasons: dict[str, str] = {}
-    loss = _unlike("losses", first, second, "train_loss")
+    loss = _mismatch("losses", first, second, "train_loss")
     if shown_loss(pair) is None:
         loss = "neither the test loss nor the train loss is available in both runs"
     if loss:
         reasons["loss"] = reasons["loss_by_steps"] = loss
     for metric in requested_metrics(pair)[:1]:  # all are measured on the same data
-        if unlike := _unlike("metrics", first, second, metric):
-            reasons["metrics"] = unlike
+        if mismatch := _mismatch("metrics", first, second, metric):
+            reasons["metrics"] = mismatch
     if _models(first) != _models(second):
-        told = f"{_describe(_models(first))}; {_describe(_models(second))}"
-        distance = f"distances between parameters of different models ({told}) are not comparable"
+        models = f"{_describe(_models(first))}; {_describe(_models(second))}"
+        distance = f"distances between parameters of different models ({models}) are not comparable"
         reasons["consensus_distance"] = reasons["gradient_gap"] = distance
     elif not (pair.probes["consensus_distance"] > 0).any():
         reasons["consensus_distance"] = "in both runs it is 0 throughout, or was not measured"
-    for figure, table, how in (
+    for figure, table, cause in (
         ("gradient_gap", "gaps", "ran without probe.gradient_gap"),
         ("time_shares", "activities", "did not record it"),
     ):
-        without = [name for name, run in zip(pair.names, pair.runs, strict=True) if getattr(run, table).empty]
-        if without:
-            reasons[figure] = ", ".join(f"{name} {how}" for name in without)
+        lacking = [name for name, run in zip(pair.names, pair.runs, strict=True) if getattr(run, table).empty]
+        if lacking:
+            reasons[figure] = ", ".join(f"{name} {cause}" for name in lacking)
     return reasons
 
 
-def _unlike(what: str, first: Scenario, second: Scenario, measure: str) -> str | None:
+def _mismatch(what: str, first: Scenario, second: Scenario, measure: str) -> str | None:
     """Return a message if the runs compute `measure` with different loss functions or datasets; otherwise None."""
     one, other = (
         {
-            str(taken): short(taken)
-            for taken in (arm.problem.taken_of(measure) for arm in run.arms.values() if arm.problem)
+            str(definition): short(definition)
+            for definition in (arm.problem.taken_of(measure) for arm in run.arms.values() if arm.problem)
         }
         for run in (first, second)
     )
@@ -66,10 +66,10 @@ def _models(scenario: Scenario) -> dict[str, str]:
     return dict(_named(p.model, f" on {p.data.name}" if p.data else "") for p in problems)
 
 
-def _named(model: ModelSpec, on: str) -> tuple[str, str]:
+def _named(model: ModelSpec, suffix: str) -> tuple[str, str]:
     """Return the full model configuration, which serves as a key, and a one-line description."""
     data = model.model_dump(mode="json")
-    return f"{data}{on}", f"{short(data)}{on}"
+    return f"{data}{suffix}", f"{short(data)}{suffix}"
 
 
 def _describe(named: dict[str, str]) -> str:

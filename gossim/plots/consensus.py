@@ -47,7 +47,7 @@ def gradient_gap(results: RunData) -> Figure | None:
     return _disagreement(results, means, "gradient_gap", label)
 
 
-def since_apart(together: pd.DataFrame, measure: str) -> pd.DataFrame | None:
+def log_scale_rows(curves: pd.DataFrame, measure: str) -> pd.DataFrame | None:
     """Return the rows that can be drawn on a logarithmic axis.
 
     For each arm, these start at the first time at which the workers differ in every seed.
@@ -60,11 +60,11 @@ def since_apart(together: pd.DataFrame, measure: str) -> pd.DataFrame | None:
         The rows, or None if the axis must be linear because the workers agree again later or differ at fewer than two
             times.
     """
-    least = together.groupby(["arm", "time_s"])[measure].min()
-    apart = least.groupby(level="arm").cummax() > 0
-    if (least[apart] == 0).any() or (apart.groupby(level="arm").sum() < 2).any():
+    minimum = curves.groupby(["arm", "time_s"])[measure].min()
+    apart = minimum.groupby(level="arm").cummax() > 0
+    if (minimum[apart] == 0).any() or (apart.groupby(level="arm").sum() < 2).any():
         return None
-    return together[apart.loc[pd.MultiIndex.from_frame(together[["arm", "time_s"]])].to_numpy()]
+    return curves[apart.loc[pd.MultiIndex.from_frame(curves[["arm", "time_s"]])].to_numpy()]
 
 
 def _disagreement(
@@ -72,40 +72,40 @@ def _disagreement(
 ) -> Figure | None:
     """Plot `measure`, which is 0 if all workers agree. Arms for which it is always 0 appear only in the legend.
 
-    The y-axis is logarithmic if `since_apart` allows it.
+    The y-axis is logarithmic if `log_scale_rows` allows it.
     """
     largest = frame.groupby("arm")[measure].max().dropna()
     agreeing = [arm for arm in results.scenario.arms if largest.get(arm, 0.0) == 0.0]
-    every = by_time(results, frame, measure)
-    together = every[~every["arm"].isin(agreeing)]
-    if together.empty:
+    all_curves = by_time(results, frame, measure)
+    curves = all_curves[~all_curves["arm"].isin(agreeing)]
+    if curves.empty:
         return None
-    positive = since_apart(together, measure)
+    positive = log_scale_rows(curves, measure)
     figure, axes = single_panel()
-    lines(results, together if positive is None else positive, axes, "time_s", measure)
-    axes.set(xlabel="; ".join(filter(None, [f"{results.time_words} [s]", band(together)])), title=title(results))
+    lines(results, curves if positive is None else positive, axes, "time_s", measure)
+    axes.set(xlabel="; ".join(filter(None, [f"{results.time_words} [s]", band(curves)])), title=title(results))
     axes.set(ylabel=label)
-    if every["time_s"].max() > 0:
-        axes.set_xlim(0, every["time_s"].max())
+    if all_curves["time_s"].max() > 0:
+        axes.set_xlim(0, all_curves["time_s"].max())
     if positive is not None:
         log_scale(axes)
     if theory:
         _predicted(results, axes, agreeing)
     for arm in agreeing:
-        if arm in set(every["arm"]):
+        if arm in set(all_curves["arm"]):
             axes.plot([], [], **arm_look(results, arm), label=as_label(f"{arm}: exactly 0 throughout"))
     entries = entries_of([axes])
     return finish_figure(figure, entries)
 
 
-def _predicted(results: RunData, axes: Axes, leave_out: list[str]) -> None:
+def _predicted(results: RunData, axes: Axes, excluded: list[str]) -> None:
     from .predicted import predictions
 
     for arm, prediction in predictions(results)[0].items():
-        if arm in leave_out:
+        if arm in excluded:
             continue
         shown = (prediction.distance > 0) | (axes.get_yscale() == "linear")
-        given = f",\nfor {prediction.assumed}" if prediction.assumed else ""
+        assumptions = f",\nfor {prediction.assumed}" if prediction.assumed else ""
         axes.plot(
             prediction.time_s,
             np.where(shown, prediction.distance, np.nan),
@@ -113,5 +113,5 @@ def _predicted(results: RunData, axes: Axes, leave_out: list[str]) -> None:
             linestyle="--",
             linewidth=points(2.5),
             zorder=3,
-            label=as_label(f"{arm}: theory ({prediction.average}){given}"),
+            label=as_label(f"{arm}: theory ({prediction.average}){assumptions}"),
         )

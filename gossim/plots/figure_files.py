@@ -19,7 +19,7 @@ FORMATS = ("png", "svg")
 
 EVERY_FORMAT = ("png", "svg", "pdf")
 
-MOST_PIXELS = 4000
+MAX_PIXELS = 4000
 """The maximum side length of a PNG, in pixels. Very large figures are saved at a lower resolution."""
 
 
@@ -54,8 +54,8 @@ def write_figures(
         for name, figure in figures.items():
             for suffix in formats:
                 path = folder / f"{name}.{suffix}"
-                with atomic_path(path) as draft:
-                    save(figure, draft, look)
+                with atomic_path(path) as temporary:
+                    save(figure, temporary, look)
                 written.append(path)
     return written
 
@@ -68,13 +68,13 @@ def save(figure: Figure, path: Path, look: Look | None = None) -> None:
         path: The output file. Its extension selects the format, such as `.png`, `.svg` or `.pdf`.
         look: The style options with which the figure was drawn. If None, the current options are used.
     """
-    about: dict[str, Any] = {}
+    metadata: dict[str, Any] = {}
     if path.suffix == ".svg":  # text is stored as outlines, so names are added as metadata
         headline, names = named_in(figure)
-        about = {"Date": None, "Title": headline, "Keywords": names}
+        metadata = {"Date": None, "Title": headline, "Keywords": names}
     if path.suffix == ".pdf":
-        about = {"Title": named_in(figure)[0], "CreationDate": None}
+        metadata = {"Title": named_in(figure)[0], "CreationDate": None}
     with style(look=look), mpl.rc_context(NO_LAYOUT):
-        dpi = min(mpl.rcParams["savefig.dpi"], MOST_PIXELS / max(figure.get_size_inches()))
-        quickly: dict[str, Any] = {"pil_kwargs": {"compress_level": 2}} if path.suffix == ".png" else {}
-        figure.savefig(path, metadata=about, dpi=dpi, **quickly)
+        dpi = min(mpl.rcParams["savefig.dpi"], MAX_PIXELS / max(figure.get_size_inches()))
+        png_options: dict[str, Any] = {"pil_kwargs": {"compress_level": 2}} if path.suffix == ".png" else {}
+        figure.savefig(path, metadata=metadata, dpi=dpi, **png_options)

@@ -33,7 +33,7 @@ _named: WeakKeyDictionary[Figure, tuple[str, list[str]]] = WeakKeyDictionary()
 MARGIN = 8.0
 """The distance between a legend or a line of text and the edge of the figure, in points at slide size."""
 
-PANEL = 0.7
+PANEL_HEIGHT_FRACTION = 0.7
 """The approximate fraction of a figure's height that a single panel occupies."""
 
 
@@ -54,21 +54,21 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
         The same figure.
     """
     _prepare(figure, entries)
-    below, last = 0.0, figure.axes[-1]
+    legend_height, last = 0.0, figure.axes[-1]
     if entries:
-        of_lines = all(isinstance(each, Line2D) for each in entries.values())
-        legend = legend_below(figure, last if of_lines else figure, entries, heading)
-        if of_lines and len(figure.axes) == 1 and not heading and label_ends(figure, last, entries):
+        only_lines = all(isinstance(handle, Line2D) for handle in entries.values())
+        legend = legend_below(figure, last if only_lines else figure, entries, heading)
+        if only_lines and len(figure.axes) == 1 and not heading and label_ends(figure, last, entries):
             legend.set_visible(False)
         else:
-            below = legend.get_window_extent().y1 / figure.dpi
-    _arrange(figure, below, below + _wrap(figure) / 72)
-    longer = _wrap(figure) / 72  # the panels have moved
-    hidden = [_thin(axis) for axes in _with_children(figure) for axis in (axes.xaxis, axes.yaxis)]
-    if longer or any(hidden):
-        _arrange(figure, below, longer)
+            legend_height = legend.get_window_extent().y1 / figure.dpi
+    _arrange(figure, legend_height, legend_height + _wrap(figure) / 72)
+    added_height = _wrap(figure) / 72  # the panels have moved
+    hidden = [_hide_overlapping_ticks(axis) for axes in _with_children(figure) for axis in (axes.xaxis, axes.yaxis)]
+    if added_height or any(hidden):
+        _arrange(figure, legend_height, added_height)
     if label := getattr(figure, "_supxlabel", None):
-        label.set_y(label.get_position()[1] + below / figure.get_figheight())
+        label.set_y(label.get_position()[1] + legend_height / figure.get_figheight())
     with mpl.rc_context(NO_LAYOUT):
         figure.set_layout_engine(None)  # the layout is final and need not be computed for each file
     return figure
@@ -103,10 +103,10 @@ def _with_children(figure: Figure) -> Iterator[Axes]:
 
 def _wrap(figure: Figure) -> float:
     """Wrap titles and axis labels that are too long. Returns the total height of the added lines, in points."""
-    longer, to_points, margin = 0.0, 72 / figure.dpi, points(MARGIN)
+    added_height, to_points, margin = 0.0, 72 / figure.dpi, points(MARGIN)
     width, height = (72 * inches for inches in figure.get_size_inches())
     for axes in _with_children(figure):
-        owner = axes if axes in figure.axes else next(each for each in figure.axes if axes in each.child_axes)
+        owner = axes if axes in figure.axes else next(parent for parent in figure.axes if axes in parent.child_axes)
         box, spec = owner.get_window_extent(), owner.get_subplotspec()
         rows, columns = spec.get_gridspec().get_geometry() if spec else (1, 1)
         middle = to_points * (box.x0 + box.x1) / 2
@@ -114,13 +114,13 @@ def _wrap(figure: Figure) -> float:
         middle = to_points * (box.y0 + box.y1) / 2
         along = min(2 * min(middle, height - middle), height / rows) - 2 * margin
         for text, length in ((axes.title, across), (axes.xaxis.label, across), (axes.yaxis.label, along)):
-            longer += _break(text, length)
+            added_height += _wrap_label(text, length)
     for name, length in (("_suptitle", width), ("_supxlabel", width), ("_supylabel", height)):
-        longer += _break(getattr(figure, name), length - 2 * margin)
-    return longer
+        added_height += _wrap_label(getattr(figure, name), length - 2 * margin)
+    return added_height
 
 
-def _break(text: Text | None, length: float) -> float:
+def _wrap_label(text: Text | None, length: float) -> float:
     before = text.get_text() if text is not None else ""
     if text is None or not before:
         return 0.0
@@ -129,7 +129,7 @@ def _break(text: Text | None, length: float) -> float:
     return 1.2 * size * (text.get_text().count("\n") - before.count("\n"))
 
 
-def _thin(axis: Any) -> bool:
+def _hide_overlapping_ticks(axis: Any) -> bool:
     """Hide overlapping tick labels, minor ticks first. Returns whether any label was hidden."""
     hidden = False
     kept: list[Any] = []
@@ -153,7 +153,7 @@ def _thin(axis: Any) -> bool:
 
 def entries_of(panels: Iterable[Axes]) -> dict[str, Any]:
     """Return the legend entries of all panels, without duplicates."""
-    return {text: line for each in panels for line, text in zip(*each.get_legend_handles_labels(), strict=True)}
+    return {text: line for axes in panels for line, text in zip(*axes.get_legend_handles_labels(), strict=True)}
 
 
 def label_ends(figure: Figure, axes: Axes, entries: Mapping[str, Any]) -> bool:
@@ -167,7 +167,7 @@ def label_ends(figure: Figure, axes: Axes, entries: Mapping[str, Any]) -> bool:
         label: (line.get_transform() - axes.transAxes).transform(line.get_xydata()[-1]) for label, line in drawn.items()
     }
     size, (width, height) = mpl.rcParams["legend.fontsize"], 72 * figure.get_size_inches()
-    gap = 1.3 * size / (PANEL * height)
+    gap = 1.3 * size / (PANEL_HEIGHT_FRACTION * height)
     fits = len(ends) * gap < 1 and all("\n" not in label and text_width(label, size) < width / 4 for label in ends)
     if not fits or not all(x > 0.9 and 0 <= y <= 1 for x, y in ends.values()):
         return False

@@ -17,10 +17,10 @@ from .names import as_label, as_text
 from .panels import bottom_panels, panels, single_panel
 from .style import points, title
 
-SPREAD = 0.995
+COLOUR_QUANTILE = 0.995
 """The quantile of the weights at which the colour scale is clipped, because a few may be far larger than the rest."""
 
-LEVEL = 1e-6
+TOLERANCE = 1e-6
 """A line within this distance of 1 is indistinguishable from the reference line at 1."""
 
 
@@ -29,24 +29,24 @@ def weight_sums(results: RunData, weights: Mapping[str, GradientWeights]) -> Fig
 
     The sum is 1 if the gradients or parameters of all workers are averaged synchronously.
     """
-    weights = {arm: found for arm, found in weights.items() if found.sums["a_sum"].notna().any()}
+    weights = {arm: tables for arm, tables in weights.items() if tables.sums["a_sum"].notna().any()}
     if not weights:
         return None
     figure, axes = single_panel()
     axes.axhline(1, color="0.35", linestyle=":", linewidth=points(2))
-    level = 0
-    for arm, found in weights.items():
+    lines_at_one = 0
+    for arm, tables in weights.items():
         # Keep the steps up to the last one with a used gradient.
-        used = found.sums[found.sums["workers"].iloc[::-1].cumsum().iloc[::-1] > 0]
+        used = tables.sums[tables.sums["workers"].iloc[::-1].cumsum().iloc[::-1] > 0]
         width = 2.5
-        if (used["a_sum"].iloc[:-1].sub(1).abs() < LEVEL).mean() > 0.5:
+        if (used["a_sum"].iloc[:-1].sub(1).abs() < TOLERANCE).mean() > 0.5:
             # If several lines coincide at 1, earlier ones are drawn wider so that they stay visible.
-            width, level = max(2.5, 9 - 3 * level), level + 1
+            width, lines_at_one = max(2.5, 9 - 3 * lines_at_one), lines_at_one + 1
         look = {**arm_look(results, arm), "linewidth": points(width), "markevery": 0.1}
         axes.plot(used["step"], used["a_sum"], label=as_label(arm), **look)
     label = r"$\Sigma_m\,a_m^\tau$ in the final model"
     axes.set(title=title(results), xlabel=r"$\tau$, the worker's own step", ylabel=label)
-    lowest = min(0.0, *(float(found.sums["a_sum"].min()) for found in weights.values()))
+    lowest = min(0.0, *(float(tables.sums["a_sum"].min()) for tables in weights.values()))
     axes.set_ylim(bottom=None if lowest < 0 else 0)
     axes.set_xlim(left=0)
     return finish_figure(figure, entries_of([axes]))
@@ -55,30 +55,30 @@ def weight_sums(results: RunData, weights: Mapping[str, GradientWeights]) -> Fig
 def weight_map(results: RunData, weights: Mapping[str, GradientWeights]) -> Figure | None:
     """Draw a heatmap of the weight a of each gradient, by worker and step. Unused gradients are white."""
     grids = {}
-    for arm, found in weights.items():
-        used = found.gradients[found.gradients["used_s"].notna() & found.gradients["a"].notna()]
+    for arm, tables in weights.items():
+        used = tables.gradients[tables.gradients["used_s"].notna() & tables.gradients["a"].notna()]
         if not used.empty:  # a step can repeat after a restart, so its weights are summed
             grids[arm] = used.groupby(["worker", "step"])["a"].sum().unstack()
     if not grids:
         return None
-    every = [grid.stack() for grid in grids.values()]
-    high = max(float(values.quantile(SPREAD)) for values in every)
-    low = min(0.0, *(float(values.quantile(1 - SPREAD)) for values in every))
+    all_weights = [grid.stack() for grid in grids.values()]
+    high = max(float(values.quantile(COLOUR_QUANTILE)) for values in all_weights)
+    low = min(0.0, *(float(values.quantile(1 - COLOUR_QUANTILE)) for values in all_weights))
     colours: Any = colormaps["magma_r"]
     figure, axes = panels(len(grids), width=13, height=3.2)
-    for place, (arm, grid) in zip(axes, grids.items(), strict=True):
+    for panel, (arm, grid) in zip(axes, grids.items(), strict=True):
         steps = range(int(grid.columns.min()), int(grid.columns.max()) + 1)
         workers = range(results.scenario.arms[arm].workers)
         grid = grid.reindex(index=workers, columns=steps)
         extent = (steps[0] - 0.5, steps[-1] + 0.5, len(workers) - 0.5, -0.5)
         look = {"cmap": colours, "vmin": low, "vmax": high or 1.0}
-        image = place.imshow(grid.to_numpy(), aspect="auto", interpolation="nearest", extent=extent, **look)
-        place.set(title=as_text(arm), ylabel="worker")
-        place.yaxis.set_major_locator(mpl.ticker.MaxNLocator(8, integer=True))
-        place.grid(visible=False)
+        image = panel.imshow(grid.to_numpy(), aspect="auto", interpolation="nearest", extent=extent, **look)
+        panel.set(title=as_text(arm), ylabel="worker")
+        panel.yaxis.set_major_locator(mpl.ticker.MaxNLocator(8, integer=True))
+        panel.grid(visible=False)
     axes[-1].set_xlim(-0.5, max(int(grid.columns.max()) for grid in grids.values()) + 0.5)
-    for place in bottom_panels(axes):
-        place.set_xlabel(r"$\tau$, the worker's own step")
+    for panel in bottom_panels(axes):
+        panel.set_xlabel(r"$\tau$, the worker's own step")
     figure.suptitle(title(results))
     figure.colorbar(image, ax=axes, label=r"$a_m^\tau$ in the final model", extend="both" if low < 0 else "max")
     return finish_figure(figure, {})

@@ -27,13 +27,13 @@ def by_time(results: RunData, frame: pd.DataFrame, measure: str) -> pd.DataFrame
     Returns:
         A table with the columns `arm`, `seed`, `time_s` and `measure`.
     """
-    together = []
-    for arm, own in _usable(results, frame, measure).groupby("arm"):
-        seen = own.pivot(index="time_s", columns="seed", values=measure)
-        until = min(seen[seed].last_valid_index() for seed in seen)
-        shown = seen.ffill().loc[:until].melt(ignore_index=False, value_name=measure)
-        together.append(shown.reset_index().assign(arm=arm))
-    return pd.concat([frame.iloc[:0], *together], ignore_index=True)
+    parts = []
+    for arm, rows in _usable(results, frame, measure).groupby("arm"):
+        by_seed = rows.pivot(index="time_s", columns="seed", values=measure)
+        until = min(by_seed[seed].last_valid_index() for seed in by_seed)
+        shown = by_seed.ffill().loc[:until].melt(ignore_index=False, value_name=measure)
+        parts.append(shown.reset_index().assign(arm=arm))
+    return pd.concat([frame.iloc[:0], *parts], ignore_index=True)
 
 
 def by_steps(results: RunData, frame: pd.DataFrame, measure: str, count: str = "gradient_steps") -> pd.DataFrame:
@@ -45,65 +45,65 @@ def by_steps(results: RunData, frame: pd.DataFrame, measure: str, count: str = "
     Returns:
         A table with the columns `arm`, `seed`, `count` (the total over all workers) and `measure`.
     """
-    together = []
-    for arm, own in _usable(results, frame, measure).groupby("arm"):
+    parts = []
+    for arm, rows in _usable(results, frame, measure).groupby("arm"):
         # If several probes have the same count, keep the last.
-        last = own.groupby(["seed", count])[measure].last()
-        curves = {seed: last[seed] for seed in own["seed"].unique()}
+        last = rows.groupby(["seed", count])[measure].last()
+        curves = {seed: last[seed] for seed in rows["seed"].unique()}
         shortest = min(curves.values(), key=lambda curve: curve.index[-1])
         grid = shortest.index[shortest.index >= max(curve.index[0] for curve in curves.values())].to_numpy()
         for seed, curve in curves.items():
             values = np.interp(grid, curve.index.to_numpy(), curve.to_numpy())
-            together.append(pd.DataFrame({"arm": arm, "seed": seed, count: grid, measure: values}))
-    return pd.concat([frame.iloc[:0], *together], ignore_index=True)
+            parts.append(pd.DataFrame({"arm": arm, "seed": seed, count: grid, measure: values}))
+    return pd.concat([frame.iloc[:0], *parts], ignore_index=True)
 
 
-def lines(results: RunData, together: pd.DataFrame, axes: Axes, x: str, y: str) -> None:
+def lines(results: RunData, curves: pd.DataFrame, axes: Axes, x: str, y: str) -> None:
     """Plot `y` against `x` from curves aligned by `by_time` or `by_steps`, and add legend entries for diverged arms."""
-    by_arm = dict(list(together.groupby("arm")))
-    for place, arm in enumerate(arm for arm in results.scenario.arms if arm in by_arm):
+    by_arm = dict(list(curves.groupby("arm")))
+    for index, arm in enumerate(arm for arm in results.scenario.arms if arm in by_arm):
         seeds, look = by_arm[arm].pivot(index=x, columns="seed", values=y).dropna(), arm_look(results, arm)
-        at, values = seeds.index.to_numpy(float), seeds.to_numpy(float).T
-        marks: dict[str, Any] = {"markevery": ((place % 8 + 1) / 60, 0.14)} if len(at) > 1 else {"clip_on": False}
-        axes.plot(at, values.mean(axis=0), **look, **marks, linewidth=points(2.5), label=as_label(arm))
+        grid, values = seeds.index.to_numpy(float), seeds.to_numpy(float).T
+        marks: dict[str, Any] = {"markevery": ((index % 8 + 1) / 60, 0.14)} if len(grid) > 1 else {"clip_on": False}
+        axes.plot(grid, values.mean(axis=0), **look, **marks, linewidth=points(2.5), label=as_label(arm))
         if len(values) > 1:
-            _shade(axes, at, values, (*look["color"], min(0.2, 0.5 / len(by_arm))))
+            _shade(axes, grid, values, (*look["color"], min(0.2, 0.5 / len(by_arm))))
     for arm in diverged_arms(results):
         axes.plot([], [], **arm_look(results, arm), linewidth=points(2.5), label=as_label(f"{arm}: diverged"))
-    if together[x].max() > 0:
-        axes.set_xlim(0, together[x].max())
+    if curves[x].max() > 0:
+        axes.set_xlim(0, curves[x].max())
 
 
-def _shade(axes: Axes, at: np.ndarray, values: np.ndarray, colour: tuple[float, ...]) -> None:
+def _shade(axes: Axes, grid: np.ndarray, values: np.ndarray, colour: tuple[float, ...]) -> None:
     """Draw the error band of `values`, of shape `(seeds, points)`, behind the lines.
 
     The band extends the axis limits only slightly beyond the data. The confidence interval of two seeds may reach 0,
     which would flatten every curve on a logarithmic axis.
     """
     low, high = band_function()(values)
-    outline = np.column_stack([np.r_[at, at[::-1]], np.r_[low, high[::-1]]])
+    outline = np.column_stack([np.r_[grid, grid[::-1]], np.r_[low, high[::-1]]])
     axes.add_collection(PolyCollection([outline.copy()], facecolor=colour, linewidth=0), autolim=False)
-    least, most = values.min(), values.max()
-    outline[:, 1] = outline[:, 1].clip(least - abs(least) / 3, most + abs(most) / 2)
+    minimum, maximum = values.min(), values.max()
+    outline[:, 1] = outline[:, 1].clip(minimum - abs(minimum) / 3, maximum + abs(maximum) / 2)
     axes.update_datalim(outline)
 
 
-def band(together: pd.DataFrame) -> str:
+def band(curves: pd.DataFrame) -> str:
     """Return the description of the error band for the axis label, or an empty string if every arm has one seed."""
-    counts = together.groupby("arm")["seed"].nunique()
+    counts = curves.groupby("arm")["seed"].nunique()
     return f"band: {band_caption(format_counts(counts))}" if (counts > 1).any() else ""
 
 
-LARGEST_DRAWN = 1e300
+MAX_PLOTTED_VALUE = 1e300
 """The largest value for which matplotlib can compute ticks. A diverging float64 run can exceed it."""
 
 
 def diverged_arms(results: RunData) -> list[str]:
     """Return the arms in which every seed diverged. They have no curves."""
-    ended: dict[str, set[str]] = {arm: set() for arm in results.scenario.arms}
+    statuses: dict[str, set[str]] = {arm: set() for arm in results.scenario.arms}
     for entry in results.manifest["runs"]:
-        ended[entry["arm"]].add(entry["status"])
-    return [arm for arm, how in ended.items() if how == {"diverged"}]
+        statuses[entry["arm"]].add(entry["status"])
+    return [arm for arm, seen in statuses.items() if seen == {"diverged"}]
 
 
 def _usable(results: RunData, frame: pd.DataFrame, measure: str) -> pd.DataFrame:
@@ -112,6 +112,12 @@ def _usable(results: RunData, frame: pd.DataFrame, measure: str) -> pd.DataFrame
     If an arm has no completed seed, the rows recorded so far by its seeds that did not diverge are used instead.
     """
     status = {(entry["arm"], entry["seed"]): entry["status"] for entry in results.manifest["runs"]}
-    whole = {arm for (arm, _), how in status.items() if how == "complete"}
-    shown = [run for run, how in status.items() if how == "complete" or (how != "diverged" and run[0] not in whole)]
-    return frame[pd.MultiIndex.from_frame(frame[["arm", "seed"]]).isin(shown) & (frame[measure].abs() < LARGEST_DRAWN)]
+    completed_arms = {arm for (arm, _), outcome in status.items() if outcome == "complete"}
+    shown = [
+        run
+        for run, outcome in status.items()
+        if outcome == "complete" or (outcome != "diverged" and run[0] not in completed_arms)
+    ]
+    return frame[
+        pd.MultiIndex.from_frame(frame[["arm", "seed"]]).isin(shown) & (frame[measure].abs() < MAX_PLOTTED_VALUE)
+    ]

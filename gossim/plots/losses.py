@@ -19,7 +19,7 @@ from .panels import panel_row, single_panel
 from .style import points, title
 
 PER_WORKER = "mean gradient steps per worker"
-TOGETHER = "gradient steps of all workers together"
+ALL_WORKERS = "gradient steps of all workers together"
 
 
 def loss(results: RunData) -> Figure | None:
@@ -27,26 +27,26 @@ def loss(results: RunData) -> Figure | None:
     measure = shown_loss(results)
     if measure is None:
         return None
-    together = by_time(results, results.probes, measure)
-    if together.empty:
+    curves = by_time(results, results.probes, measure)
+    if curves.empty:
         return None
-    if "validation_loss" in results.probes and len(other := by_time(results, results.probes, "validation_loss")):
-        return _beside_validation(results, {"validation_loss": other, measure: together})
+    if "validation_loss" in results.probes and len(validation := by_time(results, results.probes, "validation_loss")):
+        return _beside_validation(results, {"validation_loss": validation, measure: curves})
     figure, axes = single_panel()
-    lines(results, together, axes, "time_s", measure)
-    _dress(results, axes, measure)
-    axes.set(xlabel="; ".join(filter(None, [f"{results.time_words} [s]", band(together)])), title=title(results))
+    lines(results, curves, axes, "time_s", measure)
+    _format_loss_axis(results, axes, measure)
+    axes.set(xlabel="; ".join(filter(None, [f"{results.time_words} [s]", band(curves)])), title=title(results))
     return finish_figure(figure, entries_of([axes]))
 
 
 def _beside_validation(results: RunData, curves: dict[str, pd.DataFrame]) -> Figure:
     figure, panels = panel_row(2)
-    for axes, (measure, together) in zip(panels, curves.items(), strict=True):
-        lines(results, together, axes, "time_s", measure)
+    for axes, (measure, aligned) in zip(panels, curves.items(), strict=True):
+        lines(results, aligned, axes, "time_s", measure)
     for axes, measure in zip(panels, curves, strict=True):
-        _dress(results, axes, measure)
+        _format_loss_axis(results, axes, measure)
     figure.suptitle(title(results))
-    figure.supxlabel("; ".join(filter(None, [f"{results.time_words} [s]", band(together)])), fontsize="medium")
+    figure.supxlabel("; ".join(filter(None, [f"{results.time_words} [s]", band(aligned)])), fontsize="medium")
     return finish_figure(figure, entries_of(panels))
 
 
@@ -60,23 +60,23 @@ def loss_by_steps(results: RunData) -> Figure | None:
     measure = shown_loss(results)
     if measure is None:
         return None
-    together = by_steps(results, results.probes, measure)
-    if together.empty:
+    curves = by_steps(results, results.probes, measure)
+    if curves.empty:
         return None
-    workers = together["arm"].map({arm: settings.workers for arm, settings in results.scenario.arms.items()})
-    together["steps_per_worker"] = together["gradient_steps"] / workers
+    workers = curves["arm"].map({arm: settings.workers for arm, settings in results.scenario.arms.items()})
+    curves["steps_per_worker"] = curves["gradient_steps"] / workers
     counts = sorted(set(workers))
     if len(counts) > 1:
-        return _two_panels(results, together, measure)
+        return _two_panels(results, curves, measure)
     M = counts[0]
     figure, axes = single_panel()
-    lines(results, together, axes, "steps_per_worker", measure)
-    _dress(results, axes, measure)
+    lines(results, curves, axes, "steps_per_worker", measure)
+    _format_loss_axis(results, axes, measure)
     label = PER_WORKER if M > 1 else "gradient steps"
-    axes.set(xlabel="\n".join(filter(None, [label, band(together)])), title=title(results))
+    axes.set(xlabel="\n".join(filter(None, [label, band(curves)])), title=title(results))
     if M > 1:
         above = axes.secondary_xaxis("top", functions=(partial(np.multiply, M), lambda steps: np.divide(steps, M)))
-        above.set_xlabel(TOGETHER.replace("all", f"all {M}"))
+        above.set_xlabel(ALL_WORKERS.replace("all", f"all {M}"))
     return finish_figure(figure, entries_of([axes]))
 
 
@@ -89,13 +89,13 @@ def loss_by_cost(results: RunData) -> Figure | None:
         for name in labels
         if measure and name in probes
     }
-    if measure is None or all(together.empty for together in curves.values()):
+    if measure is None or all(aligned.empty for aligned in curves.values()):
         return None
     figure = (panel_row(2) if len(curves) == 2 else single_panel())[0]
-    for axes, (name, together) in zip(figure.axes, curves.items(), strict=True):
-        lines(results, together, axes, name, measure)
-        _dress(results, axes, measure)
-        axes.set_xlabel("\n".join(filter(None, [labels[name], band(together)])))
+    for axes, (name, aligned) in zip(figure.axes, curves.items(), strict=True):
+        lines(results, aligned, axes, name, measure)
+        _format_loss_axis(results, axes, measure)
+        axes.set_xlabel("\n".join(filter(None, [labels[name], band(aligned)])))
     figure.suptitle(title(results))
     return finish_figure(figure, entries_of(figure.axes))
 
@@ -108,22 +108,22 @@ def shown_loss(results: RunData) -> str | None:
     return None
 
 
-def _two_panels(results: RunData, together: pd.DataFrame, measure: str) -> Figure:
+def _two_panels(results: RunData, curves: pd.DataFrame, measure: str) -> Figure:
     figure, panels = panel_row(2)
-    labels = {"steps_per_worker": PER_WORKER, "gradient_steps": TOGETHER}
+    labels = {"steps_per_worker": PER_WORKER, "gradient_steps": ALL_WORKERS}
     for axes, steps in zip(panels, labels, strict=True):
-        lines(results, together, axes, steps, measure)
+        lines(results, curves, axes, steps, measure)
     for axes, label in zip(panels, labels.values(), strict=True):
-        _dress(results, axes, measure)
+        _format_loss_axis(results, axes, measure)
         axes.set_xlabel(label)
     if panels[1].get_subplotspec().colspan.start:  # type: ignore[union-attr]
         panels[1].set_ylabel("")
     figure.suptitle(title(results))
-    figure.supxlabel(band(together), fontsize="small")
+    figure.supxlabel(band(curves), fontsize="small")
     return finish_figure(figure, entries_of(panels))
 
 
-def _dress(results: RunData, axes: Axes, measure: str) -> None:
+def _format_loss_axis(results: RunData, axes: Axes, measure: str) -> None:
     """Label the loss axis, make it logarithmic if all values are positive, and draw the target."""
     axes.set(ylabel=f"{measure.replace('_', ' ')} of the mean model{unit_of(results.scenario, measure)}")
     if not any((np.asarray(line.get_ydata(), dtype=float) <= 0).any() for line in axes.get_lines()):

@@ -22,12 +22,12 @@ def metrics(results: RunData) -> Figure | None:
     Like losses, metrics for which lower is better use a logarithmic axis.
     """
     shown = {name: by_time(results, results.probes, name) for name in requested_metrics(results)}
-    shown = {name: together for name, together in shown.items() if not together.empty}
+    shown = {name: curves for name, curves in shown.items() if not curves.empty}
     if not shown:
         return None
     figure, grid = panels(len(shown), 12, 5.5)
-    for axes, (measure, together) in zip(grid, shown.items(), strict=True):
-        lines(results, together, axes, "time_s", measure)
+    for axes, (measure, curves) in zip(grid, shown.items(), strict=True):
+        lines(results, curves, axes, "time_s", measure)
         label_measure(results, axes, measure, f"{measure.replace('_', ' ')} of the mean model")
         axes.set_xlabel("")
     figure.suptitle(title(results))
@@ -50,15 +50,15 @@ def requested_metrics(results: RunData) -> list[str]:
     ]
 
 
-def label_measure(results: RunData, axes: Axes, measure: str, words: str) -> None:
+def label_measure(results: RunData, axes: Axes, measure: str, label: str) -> None:
     """Set the label and scale of a measure's axis, and draw the target if it refers to this measure."""
     scenario = results.scenario
     better = scenario.measured[measure].better if measure in scenario.measured else None
-    axes.set(ylabel=f"{words}{unit_of(scenario, measure)}")
+    axes.set(ylabel=f"{label}{unit_of(scenario, measure)}")
     if better is not None:
         axes.set_ylabel(f"{axes.get_ylabel()}\n({better} is better)")
     values = [np.asarray(line.get_ydata(), dtype=float) for line in axes.get_lines()]
-    if better == "lower" and not any((each <= 0).any() for each in values):
+    if better == "lower" and not any((series <= 0).any() for series in values):
         log_scale(axes)
     if scenario.target is not None and scenario.target.measure == measure:
         goal = scenario.target.goal

@@ -12,13 +12,13 @@ from matplotlib.textpath import text_to_path
 UNPRINTABLE = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 """Control characters, and other characters that XML cannot contain."""
 
-LONGEST = 400
+MAX_LENGTH = 400
 """The maximum displayed length of a name, in characters. Longer names are shortened in the middle."""
 
 HIDDEN = "_"
 """matplotlib omits legend labels that start with this prefix."""
 
-SHOWN = "\u2060"
+WORD_JOINER = "\u2060"
 """A zero-width word joiner. Placed before HIDDEN, it keeps the label in the legend."""
 
 
@@ -38,19 +38,19 @@ def as_label(name: str) -> str:
     `from_label` removes the protection.
     """
     text = as_text(name)
-    return SHOWN + text if text.startswith(HIDDEN) else text
+    return WORD_JOINER + text if text.startswith(HIDDEN) else text
 
 
 def from_label(label: str) -> str:
     """Return the text that a legend shows for a label."""
-    return label.removeprefix(SHOWN)
+    return label.removeprefix(WORD_JOINER)
 
 
 def shorten_text(text: str) -> str:
-    """Return `text`, or its two ends around an ellipsis if it is longer than LONGEST."""
-    if len(text) <= LONGEST:
+    """Return `text`, or its two ends around an ellipsis if it is longer than MAX_LENGTH."""
+    if len(text) <= MAX_LENGTH:
         return text
-    kept = (LONGEST - 3) // 2
+    kept = (MAX_LENGTH - 3) // 2
     return f"{text[:kept]} … {text[-kept:]}"
 
 
@@ -78,7 +78,7 @@ def _wrapped_line(line: str, width: float, size: float) -> str:
         else:
             lines.append(word)
         if text_width(lines[-1], size) > width and "$" not in lines[-1].replace(r"\$", ""):
-            lines[-1:] = _broken(lines[-1], width, size)
+            lines[-1:] = _split_word(lines[-1], width, size)
     return line if len(lines) == 1 else "\n".join(lines)
 
 
@@ -90,7 +90,7 @@ def _words(line: str) -> list[str]:
     return re.findall(r"(?:(?<!\\)\$(?:[^$\\]|\\.)*\$|\S)+", line)
 
 
-def _broken(word: str, width: float, size: float) -> list[str]:
+def _split_word(word: str, width: float, size: float) -> list[str]:
     """Split a word into pieces that are at most `width` wide."""
     characters = max(1, int(len(word) * width / text_width(word, size)))
     while characters > 1:

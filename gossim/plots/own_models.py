@@ -12,7 +12,7 @@ from .metrics import label_measure
 from .panels import panels
 from .style import title
 
-SHOWN = {
+PANELS = {
     "test_loss": ("mean model, on test data", "loss"),
     "own_test_loss": ("local models, on test data", "loss"),
     "own_test_accuracy": ("local models, on test data", "accuracy"),
@@ -26,25 +26,29 @@ def own_models(results: RunData) -> Figure | None:
     probes = results.probes
     if "own_test_loss" not in probes:
         return None
-    curves = {name: rows for name in SHOWN if name in probes and len(rows := by_time(results, probes, name))}
+    curves = {name: rows for name in PANELS if name in probes and len(rows := by_time(results, probes, name))}
     if "own_test_loss" not in curves:
         return None
     figure, grid = panels(len(curves), 12, 3.6)
     grid[1].sharey(grid[0])
-    for axes, (name, together) in zip(grid, curves.items(), strict=True):
-        means = together.groupby(["arm", "time_s"], as_index=False)[[name]].mean()
+    for axes, (name, aligned) in zip(grid, curves.items(), strict=True):
+        means = aligned.groupby(["arm", "time_s"], as_index=False)[[name]].mean()
         lines(results, means.assign(seed=0), axes, "time_s", name)
         if (worst := name.replace("own_", "worst_")) != name:
-            far = by_time(results, probes, worst).groupby(["arm", "time_s"], as_index=False)[[worst]].mean()
-            for arm, own in means.merge(far).groupby("arm"):
+            worst_means = by_time(results, probes, worst).groupby(["arm", "time_s"], as_index=False)[[worst]].mean()
+            for arm, arm_rows in means.merge(worst_means).groupby("arm"):
                 colour = arm_look(results, str(arm))["color"]
-                axes.fill_between(own["time_s"], own[name], own[worst], color=colour, alpha=0.2, linewidth=0)
+                axes.fill_between(
+                    arm_rows["time_s"], arm_rows[name], arm_rows[worst], color=colour, alpha=0.2, linewidth=0
+                )
     for axes, name in zip(grid, curves, strict=True):
-        axes.set_title(SHOWN[name][0])
-        label_measure(results, axes, name, SHOWN[name][1])
+        axes.set_title(PANELS[name][0])
+        label_measure(results, axes, name, PANELS[name][1])
     arms = results.scenario.arms.values()
     sampled = {count for arm in arms if (count := arm.probe.own_models_sample) and count < arm.workers}
-    whom = f"a sample of {' or '.join(map(str, sorted(sampled)))} workers" if sampled else "the workers"
+    population = f"a sample of {' or '.join(map(str, sorted(sampled)))} workers" if sampled else "the workers"
     figure.suptitle(title(results))
-    figure.supxlabel(f"{results.time_words} [s]; band: from the mean of {whom} to their worst tenth", fontsize="medium")
+    figure.supxlabel(
+        f"{results.time_words} [s]; band: from the mean of {population} to their worst tenth", fontsize="medium"
+    )
     return finish_figure(figure, entries_of(grid))

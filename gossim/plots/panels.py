@@ -10,10 +10,10 @@ from matplotlib.figure import Figure
 
 from .style import SLIDE_INCHES, fixed_width, inches
 
-HIGHEST = 40.0
+MAX_HEIGHT_INCHES = 40.0
 """The maximum height of one column of panels, in inches."""
 
-MOST_COLUMNS = 4
+MAX_COLUMNS = 4
 
 
 def single_panel() -> tuple[Figure, Axes]:
@@ -33,7 +33,7 @@ def panel_row(count: int) -> tuple[Figure, list[Axes]]:
 def panels(
     count: int, width: float, height: float | None, ratios: list[float] | None = None
 ) -> tuple[Figure, list[Axes]]:
-    """Create stacked panels with a shared x-axis, split into columns if the stack would be taller than HIGHEST.
+    """Create stacked panels with a shared x-axis, split into columns if they would exceed MAX_HEIGHT_INCHES.
 
     Args:
         count: The number of panels.
@@ -41,10 +41,10 @@ def panels(
         height: The height of each panel, in inches. If None, the heights are derived from `ratios`.
         ratios: The height of each panel, in rows of 0.34 inches.
     """
-    each = [height] * count if height else [ratio * 0.34 for ratio in ratios or []]
-    columns = 1 if fixed_width() else min(math.ceil(sum(each) / HIGHEST), MOST_COLUMNS)
+    panel_heights = [height] * count if height else [ratio * 0.34 for ratio in ratios or []]
+    columns = 1 if fixed_width() else min(math.ceil(sum(panel_heights) / MAX_HEIGHT_INCHES), MAX_COLUMNS)
     rows = math.ceil(count / columns)
-    heights = [max(each[row * columns : (row + 1) * columns]) for row in range(rows)]
+    heights = [max(panel_heights[row * columns : (row + 1) * columns]) for row in range(rows)]
     figure = Figure(figsize=inches(width * (1 + 0.6 * (columns - 1)), 1.5 + sum(heights)))
     return figure, first_panels(
         count, figure.subplots(rows, columns, squeeze=False, sharex=True, height_ratios=heights)

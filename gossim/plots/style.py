@@ -83,7 +83,7 @@ SHOWN_WORKERS = 16
 """The maximum number of workers drawn individually, as rows of a timeline or bands of the α figure."""
 
 
-_STYLED = threading.RLock()
+_STYLE_LOCK = threading.RLock()
 """matplotlib's rcParams are global to the process, so only one thread may draw at a time."""
 
 
@@ -102,13 +102,13 @@ def style(width_inches: float | None = None, look: Look | None = None) -> Iterat
     Returns:
         A context manager for use in a `with` statement.
     """
-    before, looked = _width_inches.set(width_inches), _look.set(look or _look.get())
+    width_token, look_token = _width_inches.set(width_inches), _look.set(look or _look.get())
     try:
         sizes = {key: points(value) for key, value in SIZES.items()}
         installed, latex = set(fontManager.get_font_names()), _look.get().latex
         families = [font for font in LATEX_FONTS if font in installed] if latex else ["sans-serif"]
         with (
-            _STYLED,
+            _STYLE_LOCK,
             matplotlib.style.context(["seaborn-v0_8-whitegrid", sizes]),  # importing seaborn itself takes a second
             mpl.rc_context(
                 {
@@ -128,11 +128,11 @@ def style(width_inches: float | None = None, look: Look | None = None) -> Iterat
         ):
             yield
     finally:
-        _width_inches.reset(before)
-        _look.reset(looked)
+        _width_inches.reset(width_token)
+        _look.reset(look_token)
 
 
-def present_look() -> Look:
+def current_look() -> Look:
     """Return the style options of the current context."""
     return _look.get()
 
@@ -148,9 +148,9 @@ def scale() -> float:
     return COLUMN_SCALE + (1 - COLUMN_SCALE) * min(max(share, 0.0), 1.0)
 
 
-def points(on_a_slide: float) -> float:
+def points(slide_points: float) -> float:
     """Scale a length in points from slide size to the current figure width."""
-    return on_a_slide * scale()
+    return slide_points * scale()
 
 
 def inches(width: float, height: float) -> tuple[float, float]:

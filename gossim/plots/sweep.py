@@ -23,7 +23,7 @@ from .sweep_panels import (
     panel_rows,
     rows_at,
     shown_values,
-    spans,
+    spans_decade,
     values_left_out,
 )
 from .sweep_speedup import draw_speedup
@@ -35,30 +35,33 @@ def draw_sweep(results: SweepData, width_inches: float | None = None, look: Look
     The result is empty if the sweep has more than two keys, has no numeric key, or has no completed task.
     """
     key = axis_key(results)
-    ended = results.table[results.table["status"] == "complete"]
-    measure = _measure(ended)
+    completed = results.table[results.table["status"] == "complete"]
+    measure = _measure(completed)
     if len(results.sweep.keys) > 2 or key is None or measure is None:
         return {}
     other = next((k for k in results.sweep.keys if k != key), None)
     with style(width_inches, look):
-        figures = {"sweep": _figure(results, ended, measure, key, other), "speedup": draw_speedup(results, key, other)}
+        figures = {
+            "sweep": _figure(results, completed, measure, key, other),
+            "speedup": draw_speedup(results, key, other),
+        }
     return {name: figure for name, figure in figures.items() if figure is not None}
 
 
-def _measure(ended: pd.DataFrame) -> str | None:
+def _measure(completed: pd.DataFrame) -> str | None:
     """Choose the measure to plot: time to target if available, else final loss, consensus distance or throughput."""
     candidates = (TIME_TO_TARGET, "test_loss", "train_loss", "consensus_distance", "steps_per_s")
-    return next((name for name in candidates if name in ended and ended[name].notna().any()), None)
+    return next((name for name in candidates if name in completed and completed[name].notna().any()), None)
 
 
-def _figure(results: SweepData, ended: pd.DataFrame, measure: str, key: str, other: str | None) -> Figure:
+def _figure(results: SweepData, completed: pd.DataFrame, measure: str, key: str, other: str | None) -> Figure:
     values = shown_values(results, other) if other else {None: ""}
     figure, grid = panel_rows(len(values))
     for axes, (cell, name) in zip(grid, values.items(), strict=True):
         _panel(results, rows_at(results.table, other, cell) if other else results.table, axes, measure, key)
         axes.set_title(f"{other.rpartition('.')[2]} = {name}" if other else title(results))
         axes.set(xlabel="", ylabel="")
-    _axes(grid[0], results.table[key], ended, measure)
+    _axes(grid[0], results.table[key], completed, measure)
     figure.supxlabel(key + _seeds(results), fontsize="medium")
     figure.supylabel(_label(results, measure), fontsize="medium")
     if other:
@@ -73,25 +76,25 @@ def _panel(results: SweepData, rows: pd.DataFrame, axes: Axes, measure: str, key
     of the runs marks a lower bound instead. The mean at which the key is null is a dotted horizontal line.
     """
     colours = arm_colours(results)
-    whole = (rows["status"] == "complete").groupby([rows[key], rows["arm"]], dropna=False).transform("all")
-    ended, lost = rows[whole], rows[~whole]
-    counts = ended.groupby([key, "arm"], dropna=False)[measure].transform("count")
-    means, late = ended[counts == results.scenario.repeats], ended[counts != results.scenario.repeats]
+    all_complete = (rows["status"] == "complete").groupby([rows[key], rows["arm"]], dropna=False).transform("all")
+    completed, incomplete = rows[all_complete], rows[~all_complete]
+    counts = completed.groupby([key, "arm"], dropna=False)[measure].transform("count")
+    means, missed = completed[counts == results.scenario.repeats], completed[counts != results.scenario.repeats]
     for arm in results.scenario.arms:
         look = arm_look(results, arm)
-        own = means[means["arm"] == arm].set_index(key)[measure]
-        mean_line(axes, own, rows[key].dropna(), np.mean, band_function(), **look)
+        values = means[means["arm"] == arm].set_index(key)[measure]
+        mean_line(axes, values, rows[key].dropna(), np.mean, band_function(), **look)
         axes.plot([], [], **look, label=as_label(arm))
     _at_null(rows_at(means, key, None).groupby("arm")[measure].mean(), axes, colours)
-    how = " or ".join(sorted({*lost["status"]} - {"complete"}))
-    how = how if results.scenario.repeats == 1 else f"a seed {how}"
-    for without, reason in ((late, "not all seeds reached the target"), (lost, how)):
-        for arm in rows_at(without, key, None)["arm"].unique():
+    cause = " or ".join(sorted({*incomplete["status"]} - {"complete"}))
+    cause = cause if results.scenario.repeats == 1 else f"a seed {cause}"
+    for omitted, reason in ((missed, "not all seeds reached the target"), (incomplete, cause)):
+        for arm in rows_at(omitted, key, None)["arm"].unique():
             axes.plot([], [], linestyle="none", label=as_label(f"{arm}, at null:\n{reason}"))
-    missing = lost[[key, "arm"]].dropna().drop_duplicates()
-    crosses(axes, list(zip(missing[key], missing["arm"].map(colours), strict=True)), how)
+    missing = incomplete[[key, "arm"]].dropna().drop_duplicates()
+    crosses(axes, list(zip(missing[key], missing["arm"].map(colours), strict=True)), cause)
     if measure == TIME_TO_TARGET:
-        _triangles(late, axes, key, colours)
+        _triangles(missed, axes, key, colours)
 
 
 def _at_null(means: pd.Series, axes: Axes, colours: dict[str, tuple[float, ...]]) -> None:
@@ -101,8 +104,8 @@ def _at_null(means: pd.Series, axes: Axes, colours: dict[str, tuple[float, ...]]
         axes.plot([], [], color="0.3", linestyle=":", linewidth=points(3), label="at null")
 
 
-def _triangles(late: pd.DataFrame, axes: Axes, key: str, colours: dict[str, tuple[float, ...]]) -> None:
-    ends = late.groupby([key, "arm"])["time_s"].max().reset_index()
+def _triangles(missed: pd.DataFrame, axes: Axes, key: str, colours: dict[str, tuple[float, ...]]) -> None:
+    ends = missed.groupby([key, "arm"])["time_s"].max().reset_index()
     # The size depends on the arm, so that triangles at the same position are nested.
     sizes = [points(10 + 7 * (list(colours).index(arm) % 4)) ** 2 for arm in ends["arm"]]
     edges = [colours[arm] for arm in ends["arm"]]
@@ -121,11 +124,11 @@ def _triangles(late: pd.DataFrame, axes: Axes, key: str, colours: dict[str, tupl
         )
 
 
-def _axes(axes: Axes, places: pd.Series, ended: pd.DataFrame, measure: str) -> None:
+def _axes(axes: Axes, positions: pd.Series, completed: pd.DataFrame, measure: str) -> None:
     """Put the x ticks at the key's values, and make each axis logarithmic if its values span a decade."""
-    number_axis(axes, places)
-    shown = ended[[measure, "time_s"]] if measure == TIME_TO_TARGET else ended[[measure]]
-    if spans(shown.to_numpy(dtype=float)):
+    number_axis(axes, positions)
+    shown = completed[[measure, "time_s"]] if measure == TIME_TO_TARGET else completed[[measure]]
+    if spans_decade(shown.to_numpy(dtype=float)):
         log_scale(axes)
     elif measure == TIME_TO_TARGET:
         axes.set_ylim(0, 1.08 * axes.get_ylim()[1])

@@ -20,13 +20,13 @@ from .names import as_text
 from .panels import first_panels
 from .style import fixed_width, inches, points
 
-COLUMNS = 3
+MAX_COLUMNS = 3
 """The maximum number of panels in a row."""
 
-NARROWEST = 2.5
+MIN_PANEL_INCHES = 2.5
 """The minimum panel width in inches, if the figure width is fixed."""
 
-MANY = 12
+MAX_SHOWN = 12
 """The maximum number of panels per figure and lines per panel. With more values, an evenly spaced subset is shown."""
 
 DECADE = 10
@@ -41,23 +41,23 @@ def axis_key(results: SweepData) -> str | None:
 
 
 def shown_values(results: SweepData, key: str) -> dict[Any, str]:
-    """Map the values of `key`, as stored in the sweep table, to their labels. At most MANY values are returned."""
+    """Map at most MAX_SHOWN values of `key`, as stored in the sweep table, to their labels."""
     named = dict(zip(results.sweep.cells(key), [point.values[key] for point in results.sweep.points], strict=True))
-    places = spread(len(named))
-    return {cell: _called(value) for place, (cell, value) in enumerate(named.items()) if place in places}
+    indices = spread(len(named))
+    return {cell: _value_label(value) for index, (cell, value) in enumerate(named.items()) if index in indices}
 
 
 def spread(count: int) -> set[int]:
-    """Return up to MANY evenly spaced indices in `range(count)`, including the first and the last."""
-    return {round(place) for place in np.linspace(0, count - 1, min(count, MANY))}
+    """Return up to MAX_SHOWN evenly spaced indices in `range(count)`, including the first and the last."""
+    return {round(index) for index in np.linspace(0, count - 1, min(count, MAX_SHOWN))}
 
 
 def values_left_out(results: SweepData, key: str | None) -> str:
     """Return a note for the title if `shown_values` omits some values, and an empty string otherwise."""
     count = len(set(results.sweep.cells(key))) if key else 0
-    if key is None or count <= MANY:
+    if key is None or count <= MAX_SHOWN:
         return ""
-    return f"\n{MANY} of {count} values of {key.rpartition('.')[2]}; sweep.parquet has all"
+    return f"\n{MAX_SHOWN} of {count} values of {key.rpartition('.')[2]}; sweep.parquet has all"
 
 
 def rows_at(frame: pd.DataFrame, key: str, cell: Any) -> pd.DataFrame:
@@ -66,8 +66,8 @@ def rows_at(frame: pd.DataFrame, key: str, cell: Any) -> pd.DataFrame:
 
 
 def panel_rows(count: int) -> tuple[Figure, list[Axes]]:
-    """Create a grid of panels with shared axes and at most COLUMNS panels per row."""
-    columns = min(count, COLUMNS, max(1, int((fixed_width() or 100) / NARROWEST)))
+    """Create a grid of panels with shared axes and at most MAX_COLUMNS panels per row."""
+    columns = min(count, MAX_COLUMNS, max(1, int((fixed_width() or 100) / MIN_PANEL_INCHES)))
     rows = math.ceil(count / columns)
     width, height = 12 if columns == 1 else 5.6 * columns + 1, 6.75 if rows == 1 else 5 * rows + 1
     figure = Figure(figsize=inches(width, height))
@@ -78,7 +78,7 @@ def number_axis(axes: Axes, values: Any) -> None:
     """Put the x ticks at the key's values, and make the axis logarithmic if they span a decade."""
     values = np.unique(np.asarray(values, dtype=float))
     values = values[~np.isnan(values)]
-    if spans(values):
+    if spans_decade(values):
         axes.set_xscale("log")
         axes.xaxis.set_minor_formatter(NullFormatter())
     if 0 < len(values) <= 8:
@@ -86,13 +86,13 @@ def number_axis(axes: Axes, values: Any) -> None:
     axes.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:g}"))
 
 
-def spans(values: Any) -> bool:
+def spans_decade(values: Any) -> bool:
     """Return whether the values, ignoring NaN, are positive and span a decade."""
     present = values[~np.isnan(values)]
     return bool(present.size and present.min() > 0 and present.max() >= DECADE * present.min())
 
 
-def _called(value: Any) -> str:
+def _value_label(value: Any) -> str:
     text = f"{value:g}" if isinstance(value, int | float) and not isinstance(value, bool) else short(value)
     return as_text(text)
 
@@ -100,7 +100,7 @@ def _called(value: Any) -> str:
 def mean_line(
     axes: Axes,
     values: pd.Series,
-    places: Iterable[float],
+    positions: Iterable[float],
     mean: Callable[[pd.Series], float],
     ends: Callable[[pd.Series], Ends],
     **look: Any,
@@ -115,17 +115,17 @@ def mean_line(
         ends: Computes the bounds of the error bar at one position.
         **look: Keyword arguments for `Axes.plot`.
     """
-    at = dict(iter(values.groupby(level=0)))
-    shown = sorted({*places})
+    by_position = dict(iter(values.groupby(level=0)))
+    shown = sorted({*positions})
     axes.plot(
         shown,
-        [mean(at[place]) if place in at else float("nan") for place in shown],
+        [mean(by_position[x]) if x in by_position else float("nan") for x in shown],
         markeredgecolor="white",
         **{"linewidth": points(3), "markersize": points(9), **look},
     )
-    if at:
-        low, high = zip(*map(ends, at.values()), strict=True)
-        axes.vlines(list(at), low, high, colors=[look["color"]])
+    if by_position:
+        low, high = zip(*map(ends, by_position.values()), strict=True)
+        axes.vlines(list(by_position), low, high, colors=[look["color"]])
 
 
 def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str) -> None:
@@ -135,11 +135,11 @@ def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str) -> Non
     """
     if not missing:
         return
-    counts, drawn = Counter(place for place, _ in missing), Counter[float]()
+    counts, drawn = Counter(x for x, _ in missing), Counter[float]()
     distance = min(0.05, 0.4 / max(counts.values()))
     look: dict[str, Any] = {"marker": "x", "s": points(10) ** 2, "linewidths": points(3), "clip_on": False, "zorder": 3}
-    for place, colour in missing:
-        axes.scatter(place, distance * drawn[place], color=colour, transform=axes.get_xaxis_transform(), **look)
-        axes.update_datalim([(place, 0)], updatey=False)
-        drawn[place] += 1
+    for x, colour in missing:
+        axes.scatter(x, distance * drawn[x], color=colour, transform=axes.get_xaxis_transform(), **look)
+        axes.update_datalim([(x, 0)], updatey=False)
+        drawn[x] += 1
     axes.scatter([], [], color="0.3", label=label, **look)

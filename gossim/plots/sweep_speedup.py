@@ -60,7 +60,7 @@ def speedups(results: SweepData) -> pd.DataFrame:
     both["speedup"] = both[TIME_TO_TARGET] / both[f"{TIME_TO_TARGET}_first"]
     counts = both.groupby([*keys, "arm"], dropna=False)["speedup"].transform("count")
     # Sorted by arm, then in the order of the grid.
-    order = both["arm"].map({arm: place for place, arm in enumerate(others)}).sort_values(kind="stable").index
+    order = both["arm"].map({arm: index for index, arm in enumerate(others)}).sort_values(kind="stable").index
     return both.loc[order][counts.loc[order] == results.scenario.repeats][columns].reset_index(drop=True)
 
 
@@ -70,46 +70,46 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
     Lines show geometric means over seeds, and error bars show the range. Crosses mark points without a speedup. Returns
     None if no point has a speedup.
     """
-    found, (first, *others) = speedups(results), results.scenario.arms
-    if found.empty:
+    ratios, (first, *others) = speedups(results), results.scenario.arms
+    if ratios.empty:
         return None
-    arms = [arm for place, arm in enumerate(others) if place in spread(len(others))]
+    arms = [arm for index, arm in enumerate(others) if index in spread(len(others))]
     lines = shown_values(results, other) if other else {None: ""}
     figure, grid = panel_rows(len(arms))
     for axes, arm in zip(grid, arms, strict=True):
-        _panel(results.table, found[found["arm"] == arm], axes, key, other, lines)
+        _panel(results.table, ratios[ratios["arm"] == arm], axes, key, other, lines)
         axes.set(title=as_text(f"{first} against {arm}"), xlabel="", ylabel="")
     log_scale(grid[0])  # for all panels
     number_axis(grid[0], results.table[key])
     seeds = f"   (bars: lowest to highest of {results.scenario.repeats} seeds)" if results.scenario.repeats > 1 else ""
     figure.supxlabel(key + seeds, fontsize="medium")
     figure.supylabel("speedup in time to target (below 1: slower)", fontsize="medium")
-    some = f"\n{len(arms)} of {len(others)} arms" if len(arms) < len(others) else ""
-    figure.suptitle(title(results) + values_left_out(results, other) + some)
+    subset_note = f"\n{len(arms)} of {len(others)} arms" if len(arms) < len(others) else ""
+    figure.suptitle(title(results) + values_left_out(results, other) + subset_note)
     return finish_figure(figure, entries_of(grid), heading=other.rpartition(".")[2] if other else None)
 
 
 def _panel(
-    table: pd.DataFrame, found: pd.DataFrame, axes: Axes, key: str, other: str | None, lines: Mapping[Any, str]
+    table: pd.DataFrame, ratios: pd.DataFrame, axes: Axes, key: str, other: str | None, lines: Mapping[Any, str]
 ) -> None:
     """Draw one line per entry of `lines`. The mean at which `key` is null is a dashed horizontal line."""
-    missing, short = [], key.rpartition(".")[2]
+    missing, short_key = [], key.rpartition(".")[2]
     for (cell, name), colour, marker in zip(
         lines.items(), sns.color_palette("viridis_r", len(lines)), itertools.cycle("osD^vPX"), strict=False
     ):
-        own, every = (rows_at(rows, other, cell) if other else rows for rows in (found, table))
+        line_ratios, line_rows = (rows_at(rows, other, cell) if other else rows for rows in (ratios, table))
         look = {"color": colour if other else sns.color_palette()[0], "marker": marker, "markersize": points(10)}
-        speedup, places = own.set_index(key)["speedup"], every[key].dropna().unique()
-        mean_line(axes, speedup, places, _geometric_mean, lowest_to_highest, **look)
+        speedup, positions = line_ratios.set_index(key)["speedup"], line_rows[key].dropna().unique()
+        mean_line(axes, speedup, positions, _geometric_mean, lowest_to_highest, **look)
         if other:
             axes.plot([], [], linewidth=points(3), label=as_label(name), **look)
-        missing += [(place, look["color"]) for place in places if place not in speedup.index]
-        at_null = rows_at(own, key, None)["speedup"]
+        missing += [(x, look["color"]) for x in positions if x not in speedup.index]
+        at_null = rows_at(line_ratios, key, None)["speedup"]
         if len(at_null):
             axes.axhline(_geometric_mean(at_null), color=look["color"], linestyle="--", linewidth=points(3))
-            axes.plot([], [], color="0.3", linestyle="--", linewidth=points(3), label=f"at {short} = null")
-        elif every[key].isna().any():
-            axes.plot([], [], linestyle="none", label=as_label(f"{name} no speedup at {short} = null".strip()))
+            axes.plot([], [], color="0.3", linestyle="--", linewidth=points(3), label=f"at {short_key} = null")
+        elif line_rows[key].isna().any():
+            axes.plot([], [], linestyle="none", label=as_label(f"{name} no speedup at {short_key} = null".strip()))
     crosses(axes, missing, "no speedup")
     axes.axhline(1, color="0.3", linestyle=":", linewidth=points(2.5))
 

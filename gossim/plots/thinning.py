@@ -27,9 +27,9 @@ def thin_probes(results: RunData) -> RunData:
     seen, kept = dict.fromkeys(counts.index, 0), []
     for piece in results.pieces("probes"):
         for key, probes in piece.groupby(runs, sort=False):
-            places = np.arange(seen[key], seen[key] + len(probes))
+            indices = np.arange(seen[key], seen[key] + len(probes))
             seen[key] += len(probes)
-            kept.append(probes[(places % math.ceil(counts[key] / MOST_PROBES) == 0) | (places == counts[key] - 1)])
-    fewer = copy(results)
-    vars(fewer)["probes"] = pd.concat(kept, ignore_index=True)
-    return fewer
+            kept.append(probes[(indices % math.ceil(counts[key] / MOST_PROBES) == 0) | (indices == counts[key] - 1)])
+    thinned = copy(results)
+    vars(thinned)["probes"] = pd.concat(kept, ignore_index=True)
+    return thinned

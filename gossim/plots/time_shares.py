@@ -20,34 +20,36 @@ from .timeline import ACTIVITIES
 def time_shares(results: RunData) -> Figure | None:
     """Draw each worker's time breakdown over all seeds. Above SHOWN_WORKERS workers, draw only the total."""
     shares = {arm: _shares(results.activities[results.activities["arm"] == arm]) for arm in results.scenario.arms}
-    shares = {arm: own for arm, own in shares.items() if not own.empty}
+    shares = {arm: fractions for arm, fractions in shares.items() if not fractions.empty}
     if not shares:
         return None
     figure, grid = panels(
-        len(shares), width=12, height=None, ratios=[max(len(own), 2) + 1.5 for own in shares.values()]
+        len(shares), width=12, height=None, ratios=[max(len(fractions), 2) + 1.5 for fractions in shares.values()]
     )
-    for axes, (arm, own) in zip(grid, shares.items(), strict=True):
-        _bars(axes, own)
-        axes.set(title=as_text(arm), ylabel="worker", xlim=(0, 1), yticks=range(len(own)), yticklabels=own.index)
-        axes.set_ylim(len(own) - 0.4, -0.6)
+    for axes, (arm, fractions) in zip(grid, shares.items(), strict=True):
+        _bars(axes, fractions)
+        axes.set(
+            title=as_text(arm), ylabel="worker", xlim=(0, 1), yticks=range(len(fractions)), yticklabels=fractions.index
+        )
+        axes.set_ylim(len(fractions) - 0.4, -0.6)
         axes.grid(axis="y", visible=False)
     grid[-1].xaxis.set_major_formatter(PercentFormatter(1))
     counts = results.activities.groupby("arm")["seed"].nunique()
     seeds = f", all {format_counts(counts)} seeds together" if counts.max() > 1 else ""
     for axes in bottom_panels(grid):
-        axes.set_xlabel(f"share of the {results.time_words}{seeds}; in bold, computing")
+        axes.set_xlabel(f"share of the {results.time_words}{seeds}; bold numbers: share spent computing")
     figure.suptitle(title(results))
-    seen = {kind for own in shares.values() for kind in own.columns[own.any()]}
+    seen = {kind for fractions in shares.values() for kind in fractions.columns[fractions.any()]}
     patches = {kind: mpl.patches.Patch(color=colour) for kind, colour in ACTIVITIES.items() if kind in seen}
     return finish_figure(figure, patches)
 
 
-def _shares(own: pd.DataFrame) -> pd.DataFrame:
+def _shares(activities: pd.DataFrame) -> pd.DataFrame:
     """Return one arm's time fractions, with one row per worker and one column per activity.
 
     Workers without any recorded time are omitted.
     """
-    spent = own.groupby("worker")[[f"{kind}_s" for kind in ACTIVITIES]].sum()
+    spent = activities.groupby("worker")[[f"{kind}_s" for kind in ACTIVITIES]].sum()
     spent.columns = pd.Index(ACTIVITIES)
     if len(spent) > SHOWN_WORKERS:
         spent = spent.sum().to_frame(f"all {len(spent)}").T
@@ -55,18 +57,24 @@ def _shares(own: pd.DataFrame) -> pd.DataFrame:
     return spent.div(spent.sum(axis=1), axis=0)
 
 
-def _bars(axes: Axes, own: pd.DataFrame) -> None:
+def _bars(axes: Axes, fractions: pd.DataFrame) -> None:
     """Draw one stacked bar per worker, annotated with the fraction of time spent computing."""
-    left = own["computing"] * 0
+    left = fractions["computing"] * 0
     for kind, colour in ACTIVITIES.items():
         axes.barh(
-            range(len(own)), own[kind], left=left, height=0.75, color=colour, edgecolor="white", linewidth=points(0.8)
+            range(len(fractions)),
+            fractions[kind],
+            left=left,
+            height=0.75,
+            color=colour,
+            edgecolor="white",
+            linewidth=points(0.8),
         )
-        left += own[kind]
-    for place, share in enumerate(own["computing"]):
+        left += fractions[kind]
+    for row, share in enumerate(fractions["computing"]):
         axes.annotate(
             ">99%" if 0.995 <= share < 1 else f"{share:.0%}",
-            (1.01, place),
+            (1.01, row),
             xycoords=("axes fraction", "data"),
             va="center",
             fontsize="small",

@@ -32,9 +32,9 @@ def timeline(results: RunData) -> Figure | None:
     rows = [min(results.scenario.arms[arm].workers, SHOWN_WORKERS) for arm in arms]
     figure, grid = panels(len(arms), width=14, height=None, ratios=[max(count, 2) + 1.5 for count in rows])
     for axes, arm in zip(grid, arms, strict=True):
-        own = of_first_seed(results, "timeline", arm)
-        shown = shown_workers(own, results.scenario.arms[arm].workers)
-        _bars(axes, own[own["start_s"] < end_s], shown)
+        intervals = of_first_seed(results, "timeline", arm)
+        shown = shown_workers(intervals, results.scenario.arms[arm].workers)
+        _bars(axes, intervals[intervals["start_s"] < end_s], shown)
         axes.set(title=as_text(arm), ylabel="worker", xlim=(0, end_s), yticks=range(len(shown)), yticklabels=shown)
         axes.set_ylim(len(shown) - 0.4, -0.6)
         axes.grid(axis="y", visible=False)
@@ -71,7 +71,7 @@ def shown_end_s(results: RunData) -> float:
 
 
 def shown_workers(intervals: pd.DataFrame, workers: int) -> list[int]:
-    """Return the sorted workers to show: all of them or, if there are too many, the slowest and the first few others."""
+    """Return the workers to show, sorted: all of them or, if there are too many, the slowest and the first others."""
     if workers <= SHOWN_WORKERS:
         return list(range(workers))
     computing = intervals[intervals["activity"] == "computing"]
@@ -83,11 +83,11 @@ def shown_workers(intervals: pd.DataFrame, workers: int) -> list[int]:
 
 def _bars(axes: Axes, intervals: pd.DataFrame, shown: list[int]) -> None:
     """Draw one row of intervals per worker, using one collection per activity because separate artists are slow."""
-    place = intervals["worker"].map({worker: index for index, worker in enumerate(shown)})
+    rows = intervals["worker"].map({worker: index for index, worker in enumerate(shown)})
     for activity, colour in [*ACTIVITIES.items(), ("message", MESSAGE)]:
-        own = (intervals["activity"] == activity) & place.notna()
+        selected = (intervals["activity"] == activity) & rows.notna()
         low, high, edge, width = (0.25, 0.45, MESSAGE, 1.5) if activity == "message" else (-0.4, 0.22, "white", 0.8)
-        left, right, row = (column[own].to_numpy() for column in (intervals["start_s"], intervals["end_s"], place))
+        left, right, row = (column[selected].to_numpy() for column in (intervals["start_s"], intervals["end_s"], rows))
         corners = [(left, row + low), (left, row + high), (right, row + high), (right, row + low)]
         boxes = np.stack([np.stack(corner, axis=1) for corner in corners], axis=1)
         axes.add_collection(

@@ -17,10 +17,10 @@ from ..scenario.arm import Arm
 from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..tables.run_data import RunData
 
-MOST_WORKERS = 64
+MAX_WORKERS = 64
 """The maximum number of workers shown per arm. The workers with the lowest indices are shown."""
 
-MOST_ARMS = 12
+MAX_ARMS = 12
 
 MOST_CHARACTERS = 1_500_000
 """The maximum size of the animation's JSON data. A longer animation is truncated in time."""
@@ -42,7 +42,7 @@ LAID_OUT = {"grid", "torus", "hypercube", "star", "erdos_renyi", "k_regular"}
 All others are drawn on a circle. This includes graphs from files, which are not opened because they may be untrusted.
 """
 
-MOST_LINKS_EACH = 6
+MAX_LINKS_PER_WORKER = 6
 """Links are not drawn if the graph has more than this many per worker, because they would hide the messages."""
 
 
@@ -52,13 +52,13 @@ def animation(results: RunData) -> Animation | None:
     arms = [arm for arm in results.scenario.arms if arm in recorded]
     if not arms:
         return None
-    shown = arms[:MOST_ARMS]
+    shown = arms[:MAX_ARMS]
     end_s = _end_s(results, shown)
-    made = _animation(results, shown, end_s)
-    while (size := len(script_json(made))) > MOST_CHARACTERS:
+    data = _animation(results, shown, end_s)
+    while (size := len(script_json(data))) > MOST_CHARACTERS:
         end_s /= max(2, size // MOST_CHARACTERS)
-        made = _animation(results, shown, end_s)
-    return made | {"left_out": len(arms) - len(shown)}
+        data = _animation(results, shown, end_s)
+    return data | {"left_out": len(arms) - len(shown)}
 
 
 def script_json(value: Any) -> str:
@@ -71,30 +71,32 @@ def _end_s(results: RunData, arms: list[str]) -> float:
 
     If an arm's timeline was truncated, this is the end of its last recorded activity.
     """
-    full: list[float] = []
+    truncated: list[float] = []
     ends: list[float] = []
     for arm in arms:
-        own = of_first_seed(results, "timeline", arm)
-        (full if len(own) >= TIMELINE_INTERVALS else ends).append(float(own["end_s"].max()))
-    return min(full) if full else max(ends)
+        intervals = of_first_seed(results, "timeline", arm)
+        (truncated if len(intervals) >= TIMELINE_INTERVALS else ends).append(float(intervals["end_s"].max()))
+    return min(truncated) if truncated else max(ends)
 
 
 def _animation(results: RunData, arms: list[str], end_s: float) -> Animation:
-    made = [_arm(results, arm, end_s) for arm in arms]
-    weights = [alpha for arm in made for row in arm["alpha"] or () for alpha in row if alpha is not None]
-    far = [each for arm in made for row in arm["distance"] or () for each in row if each is not None]
+    arm_data = [_arm(results, arm, end_s) for arm in arms]
+    weights = [alpha for arm in arm_data for row in arm["alpha"] or () for alpha in row if alpha is not None]
+    distances = [
+        distance for arm in arm_data for row in arm["distance"] or () for distance in row if distance is not None
+    ]
     return {
-        "start_s": _telling_moment_s(results.timeline[results.timeline["arm"].isin(arms)], end_s),
+        "start_s": _opening_time_s(results.timeline[results.timeline["arm"].isin(arms)], end_s),
         "end_s": end_s,
         "step_s": _typical_step_s(results, arms),
         "alpha_max": max(weights, default=None),
-        "distance_max": max(far, default=None),
+        "distance_max": max(distances, default=None),
         "loss": (shown_loss(results) or "").replace("_", " "),
-        "arms": made,
+        "arms": arm_data,
     }
 
 
-def _telling_moment_s(timeline: pd.DataFrame, end_s: float) -> float:
+def _opening_time_s(timeline: pd.DataFrame, end_s: float) -> float:
     """Choose the opening frame: an early time with the most idle workers and, if possible, a message in flight."""
     middles = (timeline["start_s"] + timeline["end_s"]) / 2
     early = middles.between(end_s / 20, end_s / 2)
@@ -112,7 +114,7 @@ def _states(results: RunData, arm: str, end_s: float) -> tuple[pd.DataFrame, lis
     """
     shown, last, last_s = [], [], of_first_seed(results, "probes", arm, ["time_s"])["time_s"].max()
     for piece in results.pieces_of_run("workers", arm, results.scenario.seed):
-        shown.append(piece[(piece["worker"] < MOST_WORKERS) & (piece["time_s"] <= end_s)].copy())
+        shown.append(piece[(piece["worker"] < MAX_WORKERS) & (piece["time_s"] <= end_s)].copy())
         last.append(piece[piece["time_s"] == last_s].copy())
     return pd.concat(shown), _slow_workers(pd.concat(last))
 
@@ -139,19 +141,19 @@ def _sentence(results: RunData, name: str) -> str:
 
 
 def _typical_step_s(results: RunData, arms: list[str]) -> float | None:
-    own = results.timeline[results.timeline["arm"].isin(arms) & (results.timeline["activity"] == "computing")]
-    return None if own.empty else float((own["end_s"] - own["start_s"]).median())
+    steps = results.timeline[results.timeline["arm"].isin(arms) & (results.timeline["activity"] == "computing")]
+    return None if steps.empty else float((steps["end_s"] - steps["start_s"]).median())
 
 
 def _arm(results: RunData, name: str, end_s: float) -> Animation:
     arm = results.scenario.arms[name]
-    workers = min(arm.workers, MOST_WORKERS)
-    own = of_first_seed(results, "timeline", name)
-    own = own[(own["start_s"] < end_s) & (own["worker"] < workers)]
+    workers = min(arm.workers, MAX_WORKERS)
+    intervals = of_first_seed(results, "timeline", name)
+    intervals = intervals[(intervals["start_s"] < end_s) & (intervals["worker"] < workers)]
     servers = arm.nodes - arm.workers if arm.workers == workers else 0
-    there = places(arm, results.scenario.seed, servers) if arm.workers == workers else None
-    if there is None:
-        there = Places(_circle(workers), [])
+    layout = node_layout(arm, results.scenario.seed, servers) if arm.workers == workers else None
+    if layout is None:
+        layout = NodeLayout(_circle(workers), [])
     probes = of_first_seed(results, "probes", name)
     probes = probes[probes["time_s"] <= end_s]
     measure = shown_loss(results)
@@ -163,15 +165,15 @@ def _arm(results: RunData, name: str, end_s: float) -> Animation:
         "workers": workers,
         "all_workers": arm.workers,
         "end_s": float(of_first_seed(results, "probes", name)["time_s"].max()),
-        "xy": there.xy,
-        "links": there.links,
+        "xy": layout.xy,
+        "links": layout.links,
         "probe_s": _times(probes["time_s"], end_s),
         "steps": probes["gradient_steps"].tolist(),
         "losses": _numbers(probes[measure]) if measure else None,
         "alpha": _by_worker(states, "alpha"),
         "distance": _by_worker(states, "distance"),
-        "activities": [_activities(own[own["worker"] == worker], end_s) for worker in range(workers)],
-        "messages": _messages(own, len(there.xy), end_s),
+        "activities": [_activities(intervals[intervals["worker"] == worker], end_s) for worker in range(workers)],
+        "messages": _messages(intervals, len(layout.xy), end_s),
     }
 
 
@@ -179,12 +181,12 @@ def _times(seconds: pd.Series, end_s: float) -> list[float]:
     """Round times to the precision that the animation can display."""
     unit = end_s / FRAMES
     digits = max(0, -int(np.floor(np.log10(unit)))) if unit > 0 else 0
-    return [round(float(each), digits) for each in seconds]
+    return [round(float(time_s), digits) for time_s in seconds]
 
 
 def _numbers(values: pd.Series) -> list[float | None]:
     """Round to four significant digits. Missing and non-finite values become None."""
-    return [float(f"{each:.4g}") if np.isfinite(each) else None for each in values.astype(float)]
+    return [float(f"{value:.4g}") if np.isfinite(value) else None for value in values.astype(float)]
 
 
 def _by_worker(states: pd.DataFrame, column: str) -> list[list[float | None]] | None:
@@ -195,28 +197,28 @@ def _by_worker(states: pd.DataFrame, column: str) -> list[list[float | None]] | 
     return [_numbers(row) for _, row in table.iterrows()]
 
 
-def _activities(own: pd.DataFrame, end_s: float) -> dict[str, Any]:
+def _activities(intervals: pd.DataFrame, end_s: float) -> dict[str, Any]:
     """Return a worker's activities in chronological order, as start times, end times and one-letter codes."""
-    own = own[own["activity"] != "message"].sort_values("start_s")
+    intervals = intervals[intervals["activity"] != "message"].sort_values("start_s")
     return {
-        "from": _times(own["start_s"], end_s),
-        "to": _times(own["end_s"], end_s),
-        "what": "".join(CODES[activity] for activity in own["activity"]),
+        "from": _times(intervals["start_s"], end_s),
+        "to": _times(intervals["end_s"], end_s),
+        "what": "".join(CODES[activity] for activity in intervals["activity"]),
     }
 
 
-def _messages(own: pd.DataFrame, nodes: int, end_s: float) -> dict[str, Any]:
-    own = own[(own["activity"] == "message") & (own["receiver"] < nodes)].sort_values("start_s")
+def _messages(intervals: pd.DataFrame, nodes: int, end_s: float) -> dict[str, Any]:
+    intervals = intervals[(intervals["activity"] == "message") & (intervals["receiver"] < nodes)].sort_values("start_s")
     return {
-        "from": own["worker"].tolist(),
-        "to": [int(each) for each in own["receiver"]],
-        "sent": _times(own["start_s"], end_s),
-        "there": _times(own["end_s"], end_s),
-        "alpha": None if own["alpha"].isna().all() else _numbers(own["alpha"]),
+        "from": intervals["worker"].tolist(),
+        "to": [int(receiver) for receiver in intervals["receiver"]],
+        "sent": _times(intervals["start_s"], end_s),
+        "there": _times(intervals["end_s"], end_s),
+        "alpha": None if intervals["alpha"].isna().all() else _numbers(intervals["alpha"]),
     }
 
 
-class Places(NamedTuple):
+class NodeLayout(NamedTuple):
     """The layout of an arm's nodes.
 
     Attributes:
@@ -228,20 +230,20 @@ class Places(NamedTuple):
     links: list[tuple[int, int]]
 
 
-def places(arm: Arm, seed: int, servers: int) -> Places:
+def node_layout(arm: Arm, seed: int, servers: int) -> NodeLayout:
     """Return the layout of an arm's nodes, with the servers in the centre."""
     links = _links(arm, seed)
     laid_out = arm.topology.name in LAID_OUT and links
     xy = _laid_out(arm.workers, links) if laid_out else _circle(arm.workers)
     middle = [(0.0, 0.0)] if servers == 1 else [(0.3 * x, 0.3 * y) for x, y in _circle(servers)]
-    few = len(links) <= MOST_LINKS_EACH * arm.workers and arm.topology.name != "complete"
-    return Places(xy + middle, links if few else [])
+    sparse = len(links) <= MAX_LINKS_PER_WORKER * arm.workers and arm.topology.name != "complete"
+    return NodeLayout(xy + middle, links if sparse else [])
 
 
 def _circle(count: int) -> list[tuple[float, float]]:
     if count == 1:
         return [(0.0, 0.0)]
-    angles = [2 * math.pi * place / count for place in range(count)]
+    angles = [2 * math.pi * index / count for index in range(count)]
     return [(round(math.sin(angle), 4), round(-math.cos(angle), 4)) for angle in angles]
 
 
@@ -262,7 +264,7 @@ def _laid_out(workers: int, links: list[tuple[int, int]]) -> list[tuple[float, f
 
     graph = nx.Graph(links)
     graph.add_nodes_from(range(workers))
-    found = nx.kamada_kawai_layout(graph)
-    xy = np.array([found[worker] for worker in range(workers)])
+    positions = nx.kamada_kawai_layout(graph)
+    xy = np.array([positions[worker] for worker in range(workers)])
     xy -= (xy.max(axis=0) + xy.min(axis=0)) / 2
     return [(round(float(x), 4), round(float(y), 4)) for x, y in xy / np.abs(xy).max()]

@@ -14,7 +14,7 @@ import plotly.graph_objects as go
 
 from ..analysis.summary import is_higher_better
 from ..plots.arm_looks import arm_colours
-from ..plots.consensus import since_apart
+from ..plots.consensus import log_scale_rows
 from ..plots.lines import by_steps, by_time, diverged_arms
 from ..plots.losses import shown_loss, unit_of
 from ..tables.run_data import RunData
@@ -22,10 +22,10 @@ from ..units import byte_unit
 
 DASHES = ("solid", "dash", "dot", "dashdot", "longdash", "longdashdot")
 
-MOST_POINTS = 24_000
-"""The maximum total number of points in all curves. Each curve has at most MOST_EACH evenly spaced points."""
+MAX_POINTS = 24_000
+"""The maximum total number of points in all curves of a page. Longer curves are downsampled evenly."""
 
-MOST_EACH = 400
+MAX_POINTS_PER_CURVE = 400
 
 MARKS = (1,), (1, 2, 5), (1, 1.5, 2, 3, 4, 5, 7)
 """Candidate ticks per decade of a logarithmic axis. The first set that yields 3 to 8 ticks is used."""
@@ -37,7 +37,7 @@ FROM_ZERO = ("alpha_sum", "consensus_distance")
 """The measures whose axis starts at 0 when it is linear."""
 
 CURVES = 7
-"""The number of curves per arm that is assumed when dividing MOST_POINTS among the curves of a page."""
+"""The number of curves per arm that is assumed when dividing MAX_POINTS among the curves of a page."""
 
 
 class Chart(NamedTuple):
@@ -73,36 +73,36 @@ def animation_charts(results: RunData, end_s: float) -> list[Chart]:
     They show the loss and the consensus distance. If no loss was recorded, they also show the weight in flight.
     """
     measure = shown_loss(results)
-    made = [
+    candidates = [
         _by_time(results, measure, "Loss"),
         _by_time(results, "consensus_distance", "Consensus distance"),
         None if measure else _by_time(results, "alpha_in_flight", "Weight α in flight"),
     ]
-    found = [chart for chart in made if chart is not None]
-    for chart in found:
+    available = [chart for chart in candidates if chart is not None]
+    for chart in available:
         chart.figure.update_xaxes(range=[0, end_s], autorange=False)
-    return [chart._replace(key=f"animation_{chart.key}", has_cursor=True) for chart in found]
+    return [chart._replace(key=f"animation_{chart.key}", has_cursor=True) for chart in available]
 
 
 def over_time(results: RunData) -> list[Chart]:
     """Return the charts of loss, consensus distance and Σα against time, omitting those without data."""
     measure = shown_loss(results)
-    made = [
+    candidates = [
         _by_time(results, measure, f"Loss vs {results.time_words}"),
         _by_time(results, "consensus_distance", f"Consensus distance vs {results.time_words}"),
         _by_time(results, "alpha_sum", "Total weight Σα, including messages in flight"),
     ]
-    return [chart for chart in made if chart is not None]
+    return [chart for chart in candidates if chart is not None]
 
 
 def arm_lines(results: RunData) -> list[dict[str, str]]:
     """Return the name, colour and dash pattern of each arm, for the legend shared by all charts."""
-    return [{"name": arm, **_look(results, arm, place)} for place, arm in enumerate(results.scenario.arms)]
+    return [{"name": arm, **_look(results, arm, index)} for index, arm in enumerate(results.scenario.arms)]
 
 
-def _look(results: RunData, arm: str, place: int) -> dict[str, str]:
+def _look(results: RunData, arm: str, index: int) -> dict[str, str]:
     red, green, blue = (round(255 * part) for part in arm_colours(results)[arm])
-    return {"color": f"rgb({red},{green},{blue})", "dash": DASHES[place % len(DASHES)]}
+    return {"color": f"rgb({red},{green},{blue})", "dash": DASHES[index % len(DASHES)]}
 
 
 def _charts(results: RunData) -> Iterator[Chart | None]:
@@ -124,8 +124,8 @@ def _charts(results: RunData) -> Iterator[Chart | None]:
 def _by_time(results: RunData, measure: str | None, heading: str) -> Chart | None:
     if measure is None:
         return None
-    together = by_time(results, results.probes, measure)
-    drawn = _figure(results, together, "time_s", measure)
+    curves = by_time(results, results.probes, measure)
+    drawn = _figure(results, curves, "time_s", measure)
     if drawn is None:
         return None
     figure, note = drawn
@@ -136,45 +136,45 @@ def _by_time(results: RunData, measure: str | None, heading: str) -> Chart | Non
 def _by_count(results: RunData, measure: str | None, count: str, heading: str) -> Chart | None:
     if measure is None:
         return None
-    moved = results.probes.groupby("arm")[count].max() > 0
-    together = by_steps(results, results.probes[results.probes["arm"].map(moved)], measure, count)
+    nonzero = results.probes.groupby("arm")[count].max() > 0
+    curves = by_steps(results, results.probes[results.probes["arm"].map(nonzero)], measure, count)
     title = "gradient steps of all workers"
-    if count == "bytes_sent" and not together.empty:
-        unit, factor = byte_unit(float(together[count].max()))
-        together = together.assign(**{count: together[count] * factor})
+    if count == "bytes_sent" and not curves.empty:
+        unit, factor = byte_unit(float(curves[count].max()))
+        curves = curves.assign(**{count: curves[count] * factor})
         title = f"sent by all workers [{unit}]"
-    drawn = _figure(results, together, count, measure)
+    drawn = _figure(results, curves, count, measure)
     if drawn is None:
         return None
     figure, note = drawn
     figure.update_xaxes(title=title)
-    silent = [arm for arm in results.scenario.arms if not moved.get(arm, True)]
-    if silent:
-        note = f"Not shown (no {count.replace('_', ' ')}): {', '.join(silent)}. {note}".strip()
+    omitted = [arm for arm in results.scenario.arms if not nonzero.get(arm, True)]
+    if omitted:
+        note = f"Not shown (no {count.replace('_', ' ')}): {', '.join(omitted)}. {note}".strip()
     return Chart(f"{measure}_by_{count}", heading, figure, note)
 
 
-def _figure(results: RunData, together: pd.DataFrame, x: str, y: str) -> tuple[go.Figure, str] | None:
+def _figure(results: RunData, curves: pd.DataFrame, x: str, y: str) -> tuple[go.Figure, str] | None:
     """Draw one line per arm. Returns the figure and a note on omitted arms, or None if there is nothing to draw.
 
     An arm is omitted if it diverged or, for the consensus distance, if its workers always agree.
     """
-    shown, log = together, y.endswith("_loss") and bool((together[y] > 0).all())
+    shown, log = curves, y.endswith("_loss") and bool((curves[y] > 0).all())
     if y == "consensus_distance":
-        differing = together[together.groupby("arm")[y].transform("max") > 0]
-        positive = since_apart(differing, y)
+        differing = curves[curves.groupby("arm")[y].transform("max") > 0]
+        positive = log_scale_rows(differing, y)
         shown, log = (differing, False) if positive is None else (positive, True)
     if shown.empty:
         return None
     spread = shown.groupby(["arm", x])[y].agg(["mean", "min", "max"]).reset_index()
     figure = go.Figure()
-    for place, arm in enumerate(results.scenario.arms):
-        own = spread[spread["arm"] == arm]
-        if not own.empty:
-            _line(results, figure, arm, place, own, x)
+    for index, arm in enumerate(results.scenario.arms):
+        rows = spread[spread["arm"] == arm]
+        if not rows.empty:
+            _line(results, figure, arm, index, rows, x)
     _value_axis(results, figure, y, (spread["min"].min(), spread["max"].max()), log)
     figure.update_layout(template="none", hovermode="x unified", showlegend=False)
-    flat = [arm for arm in results.scenario.arms if arm in set(together["arm"]) - set(shown["arm"])]
+    flat = [arm for arm in results.scenario.arms if arm in set(curves["arm"]) - set(shown["arm"])]
     named = {"Exactly 0 throughout": flat, "Diverged": diverged_arms(results)}
     notes = [f"{what}: {', '.join(arms)}." for what, arms in named.items() if arms]
     if y == "alpha_sum" and results.probes["alpha_lost"].max() > 0:
@@ -189,10 +189,10 @@ def _value_axis(results: RunData, figure: go.Figure, y: str, ends: tuple[float, 
     target = results.scenario.target
     goal = target.goal if target is not None and target.measure == y else None
     if goal is not None:
-        free = (
+        anchor = (
             "bottom" if is_higher_better(results.scenario, y) else "top"
         )  # the side away from the start of the curves
-        text = {"text": f"target {goal:g}", "textposition": "start", "yanchor": free}
+        text = {"text": f"target {goal:g}", "textposition": "start", "yanchor": anchor}
         figure.add_hline(y=goal, line={"dash": "dot", "width": 2, "color": "#888888"}, label=text)
     if log:
         low, high = min(ends[0], goal or ends[0]), max(ends[1], goal or ends[1])
@@ -203,30 +203,32 @@ def tick_marks(low: float, high: float) -> list[float] | None:
     """Return the ticks of a logarithmic axis, or None to use Plotly's default ticks."""
     decades = [10.0**power for power in range(math.floor(math.log10(low)), math.ceil(math.log10(high)) + 1)]
     for digits in MARKS:
-        found = [digit * decade for decade in decades for digit in digits if low <= digit * decade <= high]
-        if 3 <= len(found) <= 8:
-            return found
+        ticks = [digit * decade for decade in decades for digit in digits if low <= digit * decade <= high]
+        if 3 <= len(ticks) <= 8:
+            return ticks
     return None
 
 
-def _line(results: RunData, figure: go.Figure, arm: str, place: int, own: pd.DataFrame, x: str) -> None:
+def _line(results: RunData, figure: go.Figure, arm: str, index: int, rows: pd.DataFrame, x: str) -> None:
     """Add an arm's mean to the figure, with a band for the range if the seeds differ."""
-    own, look = _thinned(own, len(results.scenario.arms)), _look(results, arm, place)
-    mode = "lines" if len(own) > 1 else "markers"  # a line through one point would be invisible
-    shared = {"meta": place, "mode": mode, "x": own[x].to_numpy()}
-    if (own["min"] < own["max"]).any():
+    rows, look = _thinned(rows, len(results.scenario.arms)), _look(results, arm, index)
+    mode = "lines" if len(rows) > 1 else "markers"  # a line through one point would be invisible
+    shared = {"meta": index, "mode": mode, "x": rows[x].to_numpy()}
+    if (rows["min"] < rows["max"]).any():
         edge = shared | {"line": {"width": 0}, "hoverinfo": "skip"}
         shade = look["color"].replace("rgb", "rgba").replace(")", ",0.18)")
-        figure.add_scatter(**edge, y=own["min"].to_numpy())
-        figure.add_scatter(**edge, y=own["max"].to_numpy(), fill="tonexty", fillcolor=shade)
+        figure.add_scatter(**edge, y=rows["min"].to_numpy())
+        figure.add_scatter(**edge, y=rows["max"].to_numpy(), fill="tonexty", fillcolor=shade)
     # Plotly interprets some HTML tags and entities in labels, so names are escaped.
-    name, form = html.escape(arm, quote=False), "%{y:.4g}"
-    figure.add_scatter(**shared, y=own["mean"].to_numpy(), name=name, line=look | {"width": 2.5}, hovertemplate=form)
+    name, hover_format = html.escape(arm, quote=False), "%{y:.4g}"
+    figure.add_scatter(
+        **shared, y=rows["mean"].to_numpy(), name=name, line=look | {"width": 2.5}, hovertemplate=hover_format
+    )
 
 
-def _thinned(own: pd.DataFrame, arms: int) -> pd.DataFrame:
+def _thinned(rows: pd.DataFrame, arms: int) -> pd.DataFrame:
     """Downsample to evenly spaced rows, including the first and the last, within the point budget of one curve."""
-    most = max(20, min(MOST_EACH, MOST_POINTS // (3 * CURVES * arms)))
-    if len(own) <= most:
-        return own
-    return own.iloc[np.unique(np.linspace(0, len(own) - 1, most).round().astype(int))]
+    limit = max(20, min(MAX_POINTS_PER_CURVE, MAX_POINTS // (3 * CURVES * arms)))
+    if len(rows) <= limit:
+        return rows
+    return rows.iloc[np.unique(np.linspace(0, len(rows) - 1, limit).round().astype(int))]

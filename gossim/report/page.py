@@ -22,7 +22,7 @@ from .curves import Chart, animation_charts, arm_lines, charts
 WORDS = {"accur.": "accuracy", "consens.": "consensus"}
 """The full forms of the words that table headings abbreviate to fit a terminal."""
 
-LARGEST_PAGE = 8_000_000
+MAX_PAGE_BYTES = 8_000_000
 """The maximum size of a report, in bytes."""
 
 
@@ -52,9 +52,12 @@ def page(results: RunData, lead: str = "") -> str:
     """
     if results.is_empty:
         raise InputError("the run was stopped before it recorded anything: there is nothing to report")
-    moving = animation(results)
-    still, aside = charts(results), animation_charts(results, moving["end_s"]) if moving else []
-    shown = [chart.data() for chart in [*aside, *still]]
+    animation_data = animation(results)
+    static_charts, side_charts = (
+        charts(results),
+        animation_charts(results, animation_data["end_s"]) if animation_data else [],
+    )
+    shown = [chart.data() for chart in [*side_charts, *static_charts]]
     name = results.scenario.title or ", ".join(results.scenario.arms)
     parts = {
         "title": html.escape(name),
@@ -62,10 +65,10 @@ def page(results: RunData, lead: str = "") -> str:
         "about": html.escape(_about(results)),
         "table": html_table(shown_table(summarise(results), results.scenario)),
         "sentences": "".join(f"<li>{html.escape(sentence)}</li>" for sentence in sentences(results)),
-        "animation": asset("animation.html") if moving else "",
-        "beside": _boxes(aside),
-        "charts": _boxes(still),
-        "data": script_json({"animation": moving, "charts": shown, "arms": arm_lines(results)}),
+        "animation": asset("animation.html") if animation_data else "",
+        "beside": _boxes(side_charts),
+        "charts": _boxes(static_charts),
+        "data": script_json({"animation": animation_data, "charts": shown, "arms": arm_lines(results)}),
         "style": asset("page.css"),
         "plotly": get_plotlyjs().replace("</script", "<\\/script"),
         "script": asset("run.js") + asset("charts.js") + asset("animation.js"),
@@ -87,12 +90,12 @@ def animation_page(results: RunData) -> str:
     Returns:
         The HTML source, or an empty string if no activity was recorded.
     """
-    if (moving := animation(results)) is None:
+    if (animation_data := animation(results)) is None:
         return ""
     return Template(asset("animation_page.html")).substitute(
         title=html.escape(results.scenario.title or "gossim"),
         animation=Template(asset("animation.html")).substitute(beside=""),
-        data=script_json({"animation": moving, "arms": arm_lines(results)}),
+        data=script_json({"animation": animation_data, "arms": arm_lines(results)}),
         style=asset("page.css"),
         script=asset("run.js") + asset("animation.js"),
     )
@@ -112,11 +115,11 @@ def asset(name: str) -> str:
 def _about(results: RunData) -> str:
     """Return a line with the gossim version, seeds and device, and the status if the run is incomplete."""
     manifest, seeds = results.manifest, results.scenario.seeds
-    which = f"seed {seeds[0]}" if len(seeds) == 1 else f"seeds {seeds[0]} to {seeds[-1]}"
+    seed_range = f"seed {seeds[0]}" if len(seeds) == 1 else f"seeds {seeds[0]} to {seeds[-1]}"
     version = manifest.get("versions", {}).get("gossim", "")
     status = manifest.get("status", "")
-    ended = "" if status == "complete" else f" The run's status is '{status}', so the results may be partial."
-    return f"gossim {version}, {which}, device {manifest.get('device', 'none')}.{ended}"
+    remark = "" if status == "complete" else f" The run's status is '{status}', so the results may be partial."
+    return f"gossim {version}, {seed_range}, device {manifest.get('device', 'none')}.{remark}"
 
 
 def html_table(table: ShownTable) -> str:

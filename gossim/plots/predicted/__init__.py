@@ -62,23 +62,23 @@ def predictions(results: RunData) -> tuple[dict[str, Prediction], dict[str, str]
     Raises:
         InputError: If a custom algorithm was not imported.
     """
-    found, without = {}, {}
+    predicted, reasons = {}, {}
     for name, arm in results.scenario.arms.items():
         if isinstance(arm.algorithm, Unimported):
             raise InputError(f"arm '{name}': {arm.algorithm.refused()}")
         probed = results.probes[results.probes["arm"] == name]
-        reason = unfit(arm)
+        reason = why_inapplicable(arm)
         if reason or probed.empty:
-            without[name] = reason or "nothing was recorded"
+            reasons[name] = reason or "nothing was recorded"
         else:
             time_s = np.linspace(0.0, float(probed["time_s"].max()), POINTS)
-            found[name] = predict(arm, time_s, sorted(set(probed["seed"])))
-    return found, without
+            predicted[name] = predict(arm, time_s, sorted(set(probed["seed"])))
+    return predicted, reasons
 
 
-def unfit(arm: Arm) -> str | None:
+def why_inapplicable(arm: Arm) -> str | None:
     """Return the reason why no formula applies to the arm, or None if one applies."""
-    plain, network, own = arm.optimizer, arm.network, arm.compute.time_s
+    optimizer, network, compute_time = arm.optimizer, arm.network, arm.compute.time_s
     formula = FORMULAS.get(type(arm.algorithm))
     checks = [
         (arm.problem is not None and isinstance(arm.problem.model, Noise), "the problem is not 'noise'"),
@@ -86,13 +86,13 @@ def unfit(arm: Arm) -> str | None:
         (arm.workers > 1, "there is only one worker"),
         (not arm.compute.stragglers and not arm.uses_trace, "the workers are not identical"),
         (
-            isinstance(plain, SGDSettings) and not (plain.momentum or plain.weight_decay),
+            isinstance(optimizer, SGDSettings) and not (optimizer.momentum or optimizer.weight_decay),
             "the optimizer is not plain SGD",
         ),
-        (plain is not None and plain.one_rate, "the learning rates differ"),
-        (plain is not None and isinstance(plain.schedule, Constant), "the learning rate is not constant"),
+        (optimizer is not None and optimizer.one_rate, "the learning rates differ"),
+        (optimizer is not None and isinstance(optimizer.schedule, Constant), "the learning rate is not constant"),
         (not arm.faults and not (network and network.uneven), "workers fail, or messages are lost or late"),
-        (isinstance(own, float | int | ScipyDistribution), "the mean compute time is not known"),
+        (isinstance(compute_time, float | int | ScipyDistribution), "the mean compute time is not known"),
     ]
     for holds, reason in checks:
         if not holds:
@@ -100,11 +100,11 @@ def unfit(arm: Arm) -> str | None:
     if not math.isfinite(mean_compute_s(arm)):
         return "the mean compute time is not finite"
     assert formula is not None
-    return formula.unfit(arm)
+    return formula.why_inapplicable(arm)
 
 
 def predict(arm: Arm, time_s: np.ndarray, seeds: Sequence[int] = (0,)) -> Prediction:
-    """Return the prediction at the given times. `unfit(arm)` must be None.
+    """Return the prediction at the given times. `why_inapplicable(arm)` must be None.
 
     For a random topology, the prediction is averaged over the graphs of the `seeds`.
     """

@@ -10,22 +10,22 @@ import numpy as np
 from ... import theory
 from ...cluster.topology import Complete
 from ...scenario.arm import Arm
-from .base import Formula, assumed_without_waiting, expected_steps
+from .base import Formula, expected_steps, violated_async_assumptions
 from .graphs import contact, over_seeds
 
-LARGEST = 32
+MAX_WORKERS = 32
 """The maximum number of workers on a non-complete graph. The moments of all pairs have M⁴ coefficients."""
 
 
 class ADPSGDFormula(Formula):
     """The formula for AD-PSGD. It assumes that steps occur at independent random times and messages take no time."""
 
-    def unfit(self, arm: Arm) -> str | None:
+    def why_inapplicable(self, arm: Arm) -> str | None:
         if isinstance(arm.topology, Complete):
             return None
         if not arm.topology.is_static:
             return f"the topology '{arm.topology.name}' changes from round to round"
-        return f"more than {LARGEST} workers in a graph that is not complete" if arm.workers > LARGEST else None
+        return f"more than {MAX_WORKERS} workers in a graph that is not complete" if arm.workers > MAX_WORKERS else None
 
     def squared(self, arm: Arm, time_s: np.ndarray, seeds: Sequence[int]) -> np.ndarray:
         steps = expected_steps(arm, time_s)
@@ -34,4 +34,4 @@ class ADPSGDFormula(Formula):
         return over_seeds(arm, seeds, contact, partial(theory.contact_consensus_after, step_variance=1.0, steps=steps))
 
     def assumed(self, arm: Arm) -> list[str]:
-        return assumed_without_waiting(arm)
+        return violated_async_assumptions(arm)

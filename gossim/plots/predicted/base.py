@@ -25,7 +25,7 @@ class Formula(ABC):
     average: ClassVar[str] = "r.m.s."
 
     @abstractmethod
-    def unfit(self, arm: Arm) -> str | None:
+    def why_inapplicable(self, arm: Arm) -> str | None:
         """Return the reason why the formula does not apply to an arm of its algorithm, or None if it applies."""
 
     @abstractmethod
@@ -48,12 +48,16 @@ class Formula(ABC):
 
 def mean_compute_s(arm: Arm) -> float:
     """Return the mean compute time in seconds."""
-    own = arm.compute.time_s
-    return float(frozen_distribution(own).mean()) if isinstance(own, ScipyDistribution) else float(own)  # type: ignore[arg-type]
+    compute_time = arm.compute.time_s
+    return (
+        float(frozen_distribution(compute_time).mean())
+        if isinstance(compute_time, ScipyDistribution)
+        else float(compute_time)
+    )  # type: ignore[arg-type]
 
 
-def frozen_distribution(own: ScipyDistribution) -> Any:
-    return continuous_distributions()[own.distribution](**own.__pydantic_extra__)
+def frozen_distribution(compute_time: ScipyDistribution) -> Any:
+    return continuous_distributions()[compute_time.distribution](**compute_time.__pydantic_extra__)
 
 
 def expected_steps(arm: Arm, time_s: np.ndarray) -> np.ndarray:
@@ -61,23 +65,25 @@ def expected_steps(arm: Arm, time_s: np.ndarray) -> np.ndarray:
     return arm.workers * time_s / mean_compute_s(arm)
 
 
-def assumed_without_waiting(arm: Arm) -> list[str]:
+def violated_async_assumptions(arm: Arm) -> list[str]:
     """Return which of two assumptions the arm violates: exponential step times, and instantaneous messages."""
-    own, network = arm.compute.time_s, arm.network
+    compute_time, network = arm.compute.time_s, arm.network
     exponential = (
-        isinstance(own, ScipyDistribution) and own.distribution == "expon" and not own.__pydantic_extra__.get("loc")
+        isinstance(compute_time, ScipyDistribution)
+        and compute_time.distribution == "expon"
+        and not compute_time.__pydantic_extra__.get("loc")
     )
-    free = network is not None and network.latency_s == 0 and network.bandwidth_bytes_per_s is None
-    return ["exponential times"] * (not exponential) + ["no latency"] * (not free)
+    instantaneous = network is not None and network.latency_s == 0 and network.bandwidth_bytes_per_s is None
+    return ["exponential times"] * (not exponential) + ["no latency"] * (not instantaneous)
 
 
-def unlike_links(arm: Arm) -> str | None:
+def nonuniform_links(arm: Arm) -> str | None:
     """Return the reason why messages do not all take the same time, or None if they do."""
     network = arm.network
     if network is None or not isinstance(network.latency_s, float | int):
         return "the network is not uniform"
-    even = network.shared == "none" and not network.after_idle_s
-    if even and isinstance(network.bandwidth_bytes_per_s, float | int | None):
+    uniform = network.shared == "none" and not network.after_idle_s
+    if uniform and isinstance(network.bandwidth_bytes_per_s, float | int | None):
         return None
     return "the network is not uniform"
 

@@ -16,7 +16,7 @@ from ...algorithms.dpsgd import DPSGD
 from ...cluster.durations import ScipyDistribution
 from ...cluster.topology.spectral import DENSE, spectrum
 from ...scenario.arm import Arm
-from .base import Formula, mean_compute_s, message_s, unlike_links
+from .base import Formula, mean_compute_s, message_s, nonuniform_links
 from .graphs import mixing, over_seeds
 
 ROUNDING = 1e-9
@@ -26,14 +26,14 @@ ROUNDING = 1e-9
 class DPSGDFormula(Formula):
     """The formula for D-PSGD, evaluated at the number of rounds completed by each time."""
 
-    def unfit(self, arm: Arm) -> str | None:
+    def why_inapplicable(self, arm: Arm) -> str | None:
         topology = arm.topology
         if topology.is_directed or not topology.is_static:
             name = topology.name
             return f"the mixing matrix of the topology '{name}' is not symmetric, or not the same in each round"
         if arm.workers > DENSE:
             return f"the full spectrum of the mixing matrix is computed only for up to {DENSE} workers"
-        return unlike_links(arm)
+        return nonuniform_links(arm)
 
     def squared(self, arm: Arm, time_s: np.ndarray, seeds: Sequence[int]) -> np.ndarray:
         """Return the squared distance, averaged over the duration of a round.

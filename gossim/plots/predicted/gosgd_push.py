@@ -14,21 +14,21 @@ from ... import theory
 from ...algorithms.gosgd_push import GoSGDPush
 from ...cluster.topology import Complete
 from ...scenario.arm import Arm
-from .base import Formula, assumed_without_waiting, expected_steps
+from .base import Formula, expected_steps, violated_async_assumptions
 
-FOLLOWED_WORKERS, FEWEST_PATHS = 4096, 16
+TOTAL_PATH_WORKERS, MIN_PATHS = 4096, 16
 """The total number of workers over all sample paths, and the minimum number of paths.
 
 Fewer workers therefore get more paths. The mean square is accurate to about two percent.
 """
 
-LARGEST = 512
+MAX_WORKERS = 512
 """The maximum number of workers, at which the computation takes about ten seconds.
 
 The number of messages needed to reach the stationary state grows with the number of workers.
 """
 
-SETTLED, LONGEST = 12.0, 16.0
+AVERAGE_FROM, AVERAGE_UNTIL = 12.0, 16.0
 """The interval over which the stationary value is averaged, in relaxation times of the second moments.
 
 x is mixed only by convex combinations, so the effect of noise of that age has decayed to e^{-8} or less.
@@ -41,12 +41,12 @@ class GoSGDPushFormula(Formula):
     It assumes that steps occur at independent random times and that messages take no time.
     """
 
-    def unfit(self, arm: Arm) -> str | None:
+    def why_inapplicable(self, arm: Arm) -> str | None:
         assert isinstance(arm.algorithm, GoSGDPush)
         if not isinstance(arm.topology, Complete):
             return "the topology is not 'complete'"
-        if arm.workers > LARGEST:
-            return f"more than {LARGEST} workers: the Monte Carlo estimate would take too long"
+        if arm.workers > MAX_WORKERS:
+            return f"more than {MAX_WORKERS} workers: the Monte Carlo estimate would take too long"
         return None if arm.algorithm.push_probability else "push_probability is 0"
 
     def squared(self, arm: Arm, time_s: np.ndarray, seeds: Sequence[int]) -> np.ndarray:
@@ -54,19 +54,19 @@ class GoSGDPushFormula(Formula):
         assert isinstance(arm.algorithm, GoSGDPush)
         steps, probability = expected_steps(arm, time_s), arm.algorithm.push_probability
         relaxation = relaxation_steps(arm.workers, probability)
-        long_since = steps > LONGEST * relaxation
-        settled = relaxation * np.linspace(SETTLED, LONGEST, 9) if long_since.any() else np.array([])
-        followed = np.union1d(steps[~long_since], settled)
-        paths = max(FEWEST_PATHS, FOLLOWED_WORKERS // arm.workers)
+        stationary = steps > AVERAGE_UNTIL * relaxation
+        settled = relaxation * np.linspace(AVERAGE_FROM, AVERAGE_UNTIL, 9) if stationary.any() else np.array([])
+        followed = np.union1d(steps[~stationary], settled)
+        paths = max(MIN_PATHS, TOTAL_PATH_WORKERS // arm.workers)
         generator = np.random.default_rng(0)
         mean = theory.push_consensus_paths(arm.workers, probability, followed, paths, generator).mean(axis=0)
-        found = np.interp(steps, followed, mean)
-        if long_since.any():
-            found[long_since] = mean[np.isin(followed, settled)].mean()
-        return found
+        squared = np.interp(steps, followed, mean)
+        if stationary.any():
+            squared[stationary] = mean[np.isin(followed, settled)].mean()
+        return squared
 
     def assumed(self, arm: Arm) -> list[str]:
-        return assumed_without_waiting(arm)
+        return violated_async_assumptions(arm)
 
 
 def relaxation_steps(workers: int, probability: float) -> float:
@@ -74,5 +74,5 @@ def relaxation_steps(workers: int, probability: float) -> float:
 
     The result is 1.3 to 2.8 times (M − 1)/p.
     """
-    lost = 1 - theory.spectral_radius(theory.push_event, workers, probability)
-    return 1 / lost if lost > 1e-10 else math.inf  # smaller numbers are rounding errors, and no run is that long
+    decay = 1 - theory.spectral_radius(theory.push_event, workers, probability)
+    return 1 / decay if decay > 1e-10 else math.inf  # smaller numbers are rounding errors, and no run is that long

@@ -20,7 +20,7 @@ from ...cluster.durations import ScipyDistribution
 from ...cluster.scipy_distributions import continuous_distributions
 from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes
-from .base import Formula, link, mean_compute_s, unlike_links
+from .base import Formula, link, mean_compute_s, nonuniform_links
 
 
 class LocalSGDFormula(Formula):
@@ -28,20 +28,20 @@ class LocalSGDFormula(Formula):
 
     average = "r.m.s., mean over time"
 
-    def unfit(self, arm: Arm) -> str | None:
-        own = arm.compute.time_s
-        if isinstance(own, ScipyDistribution) and (
-            own.distribution not in ("expon", "gamma") or own.__pydantic_extra__.get("loc")
+    def why_inapplicable(self, arm: Arm) -> str | None:
+        compute_time = arm.compute.time_s
+        if isinstance(compute_time, ScipyDistribution) and (
+            compute_time.distribution not in ("expon", "gamma") or compute_time.__pydantic_extra__.get("loc")
         ):
-            return f"the distribution of a sum of '{own.distribution}' times is not known"
-        return unlike_links(arm)
+            return f"the distribution of a sum of '{compute_time.distribution}' times is not known"
+        return nonuniform_links(arm)
 
     def squared(self, arm: Arm, time_s: np.ndarray, seeds: Sequence[int]) -> np.ndarray:
         assert isinstance(arm.algorithm, LocalSGD)
-        own, period = arm.compute.time_s, arm.algorithm.period
+        compute_time, period = arm.compute.time_s, arm.algorithm.period
         longest_s = period * mean_compute_s(arm)
-        if isinstance(own, ScipyDistribution):
-            longest_s, _ = theory.maximum_moments(sum_of(own, period), arm.workers)
+        if isinstance(compute_time, ScipyDistribution):
+            longest_s, _ = theory.maximum_moments(sum_of(compute_time, period), arm.workers)
         collective_s = arm.algorithm.collective.cost(arm.workers, message_bytes(arm), link(arm)).seconds
         mean = theory.local_sgd_consensus(arm.workers, period, 1.0, mean_compute_s(arm), longest_s, collective_s)
         return np.full(len(time_s), mean)
@@ -50,8 +50,8 @@ class LocalSGDFormula(Formula):
         return [] if isinstance(arm.compute.time_s, ScipyDistribution) else ["probes out of step with rounds"]
 
 
-def sum_of(own: ScipyDistribution, count: int) -> Any:
+def sum_of(compute_time: ScipyDistribution, count: int) -> Any:
     """Return the distribution of the sum of `count` exponential or gamma durations, which is a gamma distribution."""
-    given = own.__pydantic_extra__
-    shape = given["a"] if own.distribution == "gamma" else 1.0
-    return continuous_distributions()["gamma"](a=shape * count, scale=given.get("scale", 1.0))
+    parameters = compute_time.__pydantic_extra__
+    shape = parameters["a"] if compute_time.distribution == "gamma" else 1.0
+    return continuous_distributions()["gamma"](a=shape * count, scale=parameters.get("scale", 1.0))

@@ -12,7 +12,7 @@ from scipy import stats
 
 import gossim
 from gossim import Results, Scenario
-from gossim.analysis.comparison import interval, seeds_to_show
+from gossim.analysis.comparison import interval, seeds_needed_for_power
 from gossim.analysis.sentences import _interval
 from support.commands import gossim_command
 from support.runs import results_with
@@ -101,7 +101,7 @@ def test_losses_of_different_functions_are_not_compared() -> None:
     other = replace(results, scenario=Scenario.parse({**data, "target": None}), probes=probes)
     assert list(other.compare()["measure"]) == ["test_accuracy"]
     assert other.sentences() == [
-        "plain ends with test accuracy 0.25 below that of smoothed (the same in all 2 paired seeds)."
+        "The final test accuracy of plain is 0.25 lower than that of smoothed (the same in all 2 paired seeds)."
     ]
     data["arms"]["smoothed"]["problem"] = {"data": {"name": "mnist5k"}}
     other = replace(other, scenario=Scenario.parse({**data, "target": None}))
@@ -133,7 +133,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
     (
         {"times_s": {"gossip": [10.0, 12.0, 9.0], "allreduce": [12.0, 10.0, 9.5]}},
         "gossip vs allreduce, time to test loss 0.25: no significant difference "
-        "(1.02×, 95% CI 0.64–1.6, 3 paired seeds); one of this size needs about 829 seeds.",
+        "(1.02×, 95% CI 0.64–1.6, 3 paired seeds); detecting a difference of this size needs about 829 seeds.",
     ),
     (
         {"times_s": {"gossip": [5.0, 6.0, 6.0], "allreduce": [10.0, 11.0, 12.0]}, "every_s": 1.0},
@@ -145,7 +145,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
     ),
     (
         {"times_s": {"gossip": [5.0, 6.0], "allreduce": [5.0, 6.0]}, "every_s": 1.0},
-        "gossip and allreduce reach test loss 0.25 at the same probe, of one every 1 s in each of 2 seeds.",
+        "gossip and allreduce reach test loss 0.25 at the same probe in each of 2 seeds; resolution 1 s.",
     ),
     (
         {"times_s": {"gossip": [10.0, 20.0, 12.0], "allreduce": [19.0, None, 22.0]}, "end_s": 40.0},
@@ -185,7 +185,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
             "statuses": {"gossip": ["complete"] * 3, "allreduce": ["complete", "complete", "diverged"]},
             "target": False,
         },
-        "gossip ends with test loss 0.05 below that of allreduce (the same in all 2 paired seeds); "
+        "The final test loss of gossip is 0.05 lower than that of allreduce (the same in all 2 paired seeds); "
         "of 3 seeds, 1 did not finish under both.",
     ),
     (
@@ -194,8 +194,8 @@ CASES: list[tuple[dict[str, Any], str]] = [
             "losses": {"gossip": [0.1, 0.2, 0.3], "allreduce": [0.3, 0.2, 0.1]},
             "target": False,
         },
-        "gossip vs allreduce, test loss at the end: no significant difference "
-        "(0, 95% CI -0.497 to 0.497, 3 paired seeds); one of this size needs over 1,000 seeds.",
+        "gossip vs allreduce, final test loss: no significant difference "
+        "(0, 95% CI -0.497 to 0.497, 3 paired seeds); detecting a difference of this size needs over 1,000 seeds.",
     ),
     (
         {"times_s": {"gossip": [10.0, 20.0, 30.0], "allreduce": [10.001, 20.002, 30.0036]}},
@@ -212,7 +212,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
     (
         {"times_s": {"gossip": [10.0, 20.0], "allreduce": [20.0, 10.0]}},
         "gossip vs allreduce, time to test loss 0.25: no significant difference "
-        "(1×, 95% CI 0.00015–6,683, 2 paired seeds); one of this size needs over 1,000 seeds.",
+        "(1×, 95% CI 0.00015–6,683, 2 paired seeds); detecting a difference of this size needs over 1,000 seeds.",
     ),
     (
         {"times_s": {"gossip": [59.9, 59.8], "allreduce": [None, None]}},
@@ -231,7 +231,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
             "statuses": {"gossip": ["complete", "diverged"], "allreduce": ["diverged", "complete"]},
             "target": False,
         },
-        "gossip and allreduce cannot be compared: in no seed did both finish.",
+        "gossip and allreduce cannot be compared: there is no seed in which both finished.",
     ),
 ]
 
@@ -311,7 +311,7 @@ def test_an_interval_has_a_dash_unless_it_has_a_minus(low, shown):
 @pytest.mark.parametrize(("effect", "seeds"), [(0.2, 199), (0.5, 34), (-0.8, 15), (0.01, None)])
 def test_the_seeds_that_show_a_difference_are_those_of_a_paired_t_test(effect, seeds):
     mean, _, high = interval(effect + np.array([-1, 0, 1]))  # with a deviation of 1
-    assert seeds_to_show(mean, high, 3) == seeds
+    assert seeds_needed_for_power(mean, high, 3) == seeds
     counts = np.arange(4, 1001)
     power = stats.nct.sf(stats.t.ppf(0.975, counts - 1), counts - 1, abs(effect) * np.sqrt(counts))
     assert next(iter(counts[power >= 0.8]), None) == seeds

@@ -19,7 +19,7 @@ from gossim.interactive.components import NativeSlider
 
 slider, loss = shown.select(NativeSlider)[0], shown.select(panel.pane.Plotly)[0]
 before = loss.object
-slider.place += 1
+slider.index += 1
 loss.object != before""",
 )
 """The second cell does what moving the first slider does in the browser."""

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from gossim import InputError, Scenario, ScenarioError
-from gossim.interactive.preview import BUDGET_S, outcome, pictures, shorten_scenario
+from gossim.interactive.preview import BUDGET_S, preview_charts, run_preview, shorten_scenario
 from gossim.interactive.sliders import apply_sliders, sliders
 from support.reports import small_run
 from support.runs import estimated_s
@@ -79,7 +79,7 @@ def test_impossible_slider_values_are_explained() -> None:
         apply_sliders(settings, {}, ["rings"])
     with pytest.raises(InputError, match="worker: there is no such slider; did you mean 'workers'"):
         apply_sliders(settings, {"worker": 3.0}, ["ring"])
-    found = outcome(settings, {"workers": 2.0}, ["ring"])
+    found = run_preview(settings, {"workers": 2.0}, ["ring"])
     assert not found.charts
     assert "must be below 2" in found.error
 
@@ -115,7 +115,7 @@ def test_a_run_is_long_enough_for_some_steps_whatever_the_budget() -> None:
 @pytest.mark.system
 def test_pictures_are_those_of_the_run() -> None:
     results = small_run()
-    charts = {chart.key: chart.figure for chart in pictures(results)}
+    charts = {chart.key: chart.figure for chart in preview_charts(results)}
     assert list(charts) == ["test_loss_by_time", "consensus_distance_by_time", "alpha_sum_by_time", "timeline"]
     loss = charts["test_loss_by_time"]
     own = results.probes[results.probes["arm"] == "alone"].groupby("time_s")["test_loss"].mean()
@@ -129,7 +129,7 @@ def test_pictures_are_those_of_the_run() -> None:
 
 
 def test_a_run_that_diverges_shows_what_it_recorded_and_says_why() -> None:
-    found = outcome(scenario(until={"time_s": 60.0}), {"optimizer.learning_rate": 1e12}, ["ring"])
+    found = run_preview(scenario(until={"time_s": 60.0}), {"optimizer.learning_rate": 1e12}, ["ring"])
     assert "diverged" in found.error
 
 
@@ -137,5 +137,5 @@ def test_fewer_workers_than_the_scenarios_are_said() -> None:
     settings = scenario(workers=100, until={"gradient_steps": 200})
     (workers,) = [slider for slider in sliders(settings) if slider.key == "workers"]
     assert (workers.start, workers.values[-1]) == (64, 64)
-    found = outcome(settings, {"workers": workers.start}, ["a.b"])
+    found = run_preview(settings, {"workers": workers.start}, ["a.b"])
     assert found.note.startswith("64 workers, and the scenario has 100.")

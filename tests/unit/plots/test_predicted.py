@@ -10,7 +10,7 @@ import pytest
 
 import gossim
 from gossim import theory
-from gossim.plots.predicted import predict, predictions, unfit
+from gossim.plots.predicted import predict, predictions, why_inapplicable
 from gossim.plots.predicted.gosgd_push import relaxation_steps
 from gossim.testing import trajectory
 from support.commands import gossim_command
@@ -83,7 +83,7 @@ def test_predicted_distances_are_those_of_theory() -> None:
     ],
 )
 def test_arms_without_theory_say_why(change: dict, reason: str) -> None:
-    assert reason in (unfit(only_arm(**{**NOISE, **ARMS["rounds"], **change})) or "")
+    assert reason in (why_inapplicable(only_arm(**{**NOISE, **ARMS["rounds"], **change})) or "")
 
 
 GRAPHS: list[dict[str, Any]] = [{"name": "star"}, {"name": "erdos_renyi", "edge_probability": 0.8}]
@@ -187,7 +187,7 @@ def test_the_work_of_a_prediction_is_bounded(monkeypatch: pytest.MonkeyPatch) ->
         predict(arm, np.linspace(0.0, 1e7, 200))
         assert asked[-1][0] < 16 * 3 * workers  # messages in each path
         assert asked[-1][1] <= 8192  # workers in all of them
-    assert "more than 512 workers" in (unfit(noise_arm(ARMS["push"]["algorithm"], 513)) or "")
+    assert "more than 512 workers" in (why_inapplicable(noise_arm(ARMS["push"]["algorithm"], 513)) or "")
 
 
 def test_the_first_rounds_are_steps() -> None:
@@ -219,7 +219,7 @@ def test_pairs_on_a_ring_are_where_they_are_predicted() -> None:
 
 def test_local_sgd_asks_no_topology() -> None:
     ring = only_arm(**NOISE, **ARMS["rounds"], topology={"name": "ring"})
-    assert unfit(ring) is None
+    assert why_inapplicable(ring) is None
     time_s = np.array([1.0])
     assert predict(ring, time_s).distance == predict(only_arm(**NOISE, **ARMS["rounds"]), time_s).distance
 
@@ -236,6 +236,6 @@ def test_the_terminal_says_where_there_is_none(tmp_path: object) -> None:
 def test_no_formula_is_drawn_for_rates_that_differ() -> None:
     problem = {"model": {"name": "noise", "dim": 3}}
     assert (
-        unfit(only_arm(problem=problem, optimizer={"learning_rate": [0.1, 0.2, 0.0, 0.1]}))
+        why_inapplicable(only_arm(problem=problem, optimizer={"learning_rate": [0.1, 0.2, 0.0, 0.1]}))
         == "the learning rates differ"
     )

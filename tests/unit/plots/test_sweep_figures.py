@@ -15,7 +15,7 @@ from matplotlib.figure import Figure
 
 import gossim
 from gossim.plots.sweep import draw_sweep
-from gossim.plots.sweep_panels import MANY
+from gossim.plots.sweep_panels import MAX_SHOWN
 from gossim.plots.sweep_speedup import speedups
 from support.drawing import figure_of, only
 from support.layout import COLUMN, check
@@ -120,12 +120,12 @@ def test_a_sweep_figure_shows_only_some_of_very_many_values() -> None:
     results = results_of({LATENCY: [0.0, 0.1], PUSH: values}, arrival)
     figures: dict[str, Any] = results.plot()
     panels = [axes.get_title() for axes in figures["sweep"].axes]
-    assert len(panels) == MANY
+    assert len(panels) == MAX_SHOWN
     assert (panels[0], panels[-1]) == ("push_probability = 0.01", "push_probability = 0.3")
-    note = f"\n{MANY} of 30 values of push_probability; sweep.parquet has all"
+    note = f"\n{MAX_SHOWN} of 30 values of push_probability; sweep.parquet has all"
     assert note in figures["sweep"]._suptitle.get_text()
     assert note in figures["speedup"]._suptitle.get_text()
-    assert len(told(figures["speedup"])) == MANY
+    assert len(told(figures["speedup"])) == MAX_SHOWN
     assert max(figures["sweep"].get_size_inches()) < 25
 
 
@@ -134,8 +134,8 @@ def test_a_speedup_figure_shows_only_some_of_very_many_arms() -> None:
     arms = {f"arm{n:02}": {"algorithm": {"name": "allreduce"}} for n in range(20)}
     grid = {LATENCY: [0.0, 0.1]}
     figure: Any = figure_of(results_of(grid, arrival, arms=arms), "speedup")
-    assert len(figure.axes) == MANY
-    assert f"\n{MANY} of 19 arms" in figure._suptitle.get_text()
+    assert len(figure.axes) == MAX_SHOWN
+    assert f"\n{MAX_SHOWN} of 19 arms" in figure._suptitle.get_text()
     assert max(figure.get_size_inches()) < 25
 
 

@@ -17,9 +17,9 @@ import yaml
 import gossim
 from gossim import InputError, Results
 from gossim.report import animation as animations
-from gossim.report.animation import places
+from gossim.report.animation import node_layout
 from gossim.report.curves import tick_marks
-from gossim.report.page import LARGEST_PAGE, animation_page, film_page, page
+from gossim.report.page import MAX_PAGE_BYTES, animation_page, film_page, page
 from support.algorithms import OWN_PUSH
 from support.commands import gossim_command
 from support.reports import EVIL, data_of, small_run
@@ -122,7 +122,7 @@ def test_a_long_animation_ends_earlier_and_the_page_is_small(results, pretend):
     assert cut["end_s"] < whole["end_s"]
     assert len(animations.script_json(cut)) <= animations.MOST_CHARACTERS
     assert max(cut["arms"][0]["probe_s"]) <= cut["end_s"]
-    assert len(page(results)) < LARGEST_PAGE
+    assert len(page(results)) < MAX_PAGE_BYTES
 
 
 def test_the_report_shows_the_first_of_very_many_workers() -> None:
@@ -145,7 +145,7 @@ def test_the_report_of_the_clock_alone_has_no_losses_or_distances() -> None:
 def test_places_are_apart_and_inside(topology: str) -> None:
     more = {"rows": 4} if topology in ("grid", "torus") else {}
     arm = only_arm(workers=16, topology={"name": topology, **more})
-    xy, links = places(arm, 0, 1)
+    xy, links = node_layout(arm, 0, 1)
     assert len(xy) == 17
     assert np.abs(xy).max() <= 1
     assert min(np.hypot(*np.subtract(a, b)) for n, a in enumerate(xy[:16]) for b in xy[:n]) > 0.1
