@@ -96,7 +96,7 @@ def _sliders(scenario: Scenario) -> Iterator[Slider]:
         key = f"compute.stragglers.{index}.factor"
         if isinstance(rule.get("factor"), float) and _is_inherited(dumped, key):
             suffix = "" if index == 0 else f" of rule {index}"
-            yield _slider(key, f"straggler slowdown factor{suffix}", FACTORS, rule["factor"])
+            yield _slider(key, f"slowdown factor{suffix}", FACTORS, rule["factor"])
     if (p := _probability(scenario)) is not None:
         yield _slider("p", "p, probability of a push or pull after a step", SHARES, p)
     if multi_worker and _is_inherited(dumped, "workers"):

@@ -49,11 +49,9 @@ class Formula(ABC):
 def mean_compute_s(arm: Arm) -> float:
     """Return the mean compute time in seconds."""
     compute_time = arm.compute.time_s
-    return (
-        float(frozen_distribution(compute_time).mean())
-        if isinstance(compute_time, ScipyDistribution)
-        else float(compute_time)
-    )  # type: ignore[arg-type]
+    if isinstance(compute_time, ScipyDistribution):
+        return float(frozen_distribution(compute_time).mean())
+    return float(compute_time)  # type: ignore[arg-type]
 
 
 def frozen_distribution(compute_time: ScipyDistribution) -> Any:

@@ -10,7 +10,7 @@ import gossim
 from support.commands import gossim_command
 
 
-def test_without_the_extra_it_is_named_before_anything_runs(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_extra_is_reported_before_anything_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "panel", None)
     ended = gossim_command("lab", "scenarios/straggler.yaml", "--no-open")
     assert ended.returncode == 2
@@ -19,7 +19,7 @@ def test_without_the_extra_it_is_named_before_anything_runs(monkeypatch: pytest.
         gossim.lab("scenarios/straggler.yaml")
 
 
-def test_an_invalid_port_is_refused() -> None:
+def test_an_invalid_port_is_rejected() -> None:
     ended = gossim_command("lab", "scenarios/straggler.yaml", "--port", "70000", "--no-open")
     assert ended.returncode == 2
     assert "Invalid value for '--port'" in ended.stderr

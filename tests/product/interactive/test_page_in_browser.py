@@ -102,12 +102,12 @@ def test_sliders_move_the_pictures_and_nothing_leaves_the_machine(opened: Opened
     opened.wait_for_change(0, "")
     opened.wait_for_change(3, "")
     assert page.frame_locator("iframe").locator(".slow").all_text_contents() == ["3, slow"] * 2
-    page.get_by_text("A longer run follows").wait_for(state="detached")
+    page.get_by_text("A longer run is in progress").wait_for(state="detached")
     assert page.locator(".js-plotly-plot").first.evaluate("plot => plot.layout.xaxis.range[1]") == 100
     assert page.locator(".modebar-btn").count() == 0
     loss, bars = opened.picture(0), opened.picture(3)
-    opened.move("slow factor", "ArrowRight")
-    assert page.get_by_role("slider", name="slow factor").get_attribute("aria-valuetext") == "7"
+    opened.move("slowdown factor", "ArrowRight")
+    assert page.get_by_role("slider", name="slowdown factor").get_attribute("aria-valuetext") == "7"
     opened.wait_for_change(3, bars)
     assert opened.picture(0) != loss
     loss = opened.picture(0)
@@ -121,7 +121,7 @@ def test_sliders_move_the_pictures_and_nothing_leaves_the_machine(opened: Opened
 
 
 @pytest.mark.slow
-def test_values_that_do_not_fit_are_said_in_a_sentence(opened: Opened) -> None:
+def test_incompatible_slider_values_show_an_error_message(opened: Opened) -> None:
     opened.move("workers", "Home")  # two workers, and worker 3 is slow
     said = opened.page.get_by_text("must be below 2: workers are numbered 0 to 1")
     said.wait_for()

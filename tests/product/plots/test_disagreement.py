@@ -54,7 +54,7 @@ def on_page(results: Results, arm: str) -> tuple[str, list[list[float]]]:
         ([[0, 0, 2, 1], [0, 1, 4, 3]], "log", [[2, 3], [3, 2]]),
     ],
 )
-def test_the_mean_over_seeds_has_the_zeros(seeds: list[list[float]], scale: str, points: list[list[float]]) -> None:
+def test_mean_over_seeds_includes_zeros(seeds: list[list[float]], scale: str, points: list[list[float]]) -> None:
     """A logarithmic axis begins when all seeds differ, and is used only if none agrees again."""
     results = probed({"again": seeds, "never": [[0.0] * len(seeds[0])] * 2})
     axes, drawn = curve(results, "again")
@@ -63,7 +63,7 @@ def test_the_mean_over_seeds_has_the_zeros(seeds: list[list[float]], scale: str,
     assert on_page(results, "again") == (scale, points)
 
 
-def test_a_single_probe_is_a_mark() -> None:
+def test_a_single_probe_is_drawn_as_a_marker() -> None:
     results = probed({"once": [[3.0], [5.0]]})
     axes, drawn = curve(results, "once")
     assert drawn == [[0, 4]]

@@ -83,7 +83,7 @@ def move_to(page: Page, time_s: float) -> None:
     )
 
 
-def test_nothing_is_wrong_nothing_is_fetched_and_names_are_texts(opened: Opened, report: Path) -> None:
+def test_page_has_no_errors_fetches_nothing_and_escapes_names(opened: Opened, report: Path) -> None:
     page = opened.page
     assert page.locator(".arm h3").all_inner_texts() == ["push", EVIL, "alone"]
     assert EVIL in page.locator("h1").inner_text()
@@ -179,7 +179,7 @@ def test_the_page_opens_at_a_message_and_moves_unless_the_reader_asks_for_less_m
     assert start_s > 0
     assert page.locator("#arms .message:visible").count() > 0
     assert page.locator("#play").inner_text() == "Play"
-    assert "One worker alone takes" in page.locator(".arm").last.inner_text()
+    assert "The single worker takes" in page.locator(".arm").last.inner_text()
     page.emulate_media(reduced_motion="no-preference")
     page.reload()
     wait_until(page, f"Number(document.getElementById('time').value) > {start_s}")

@@ -63,7 +63,7 @@ def names(events: list[dict[str, Any]]) -> dict[tuple[int, int], str]:
     return {(event["pid"], event["tid"]): event["args"]["name"] for event in events if event["name"] == "thread_name"}
 
 
-def test_every_event_has_what_its_kind_needs(events: list[dict[str, Any]]) -> None:
+def test_every_event_has_the_required_fields(events: list[dict[str, Any]]) -> None:
     needed = {"X": {"dur", "cat"}, "s": {"id", "cat"}, "f": {"id", "cat", "bp"}, "C": {"args"}, "M": {"args"}}
     for event in events:
         assert {"name", "pid", "tid", "ts", *needed[event["ph"]]} <= set(event)
@@ -73,7 +73,7 @@ def test_every_event_has_what_its_kind_needs(events: list[dict[str, Any]]) -> No
             assert all(isinstance(value, float) for value in event["args"].values())
 
 
-def test_times_do_not_go_back_on_any_track(events: list[dict[str, Any]]) -> None:
+def test_timestamps_are_nondecreasing_on_every_track(events: list[dict[str, Any]]) -> None:
     for own in tracks(events, "X", "s", "f", "C").values():
         assert [event["ts"] for event in own] == sorted(event["ts"] for event in own)
 
@@ -184,7 +184,7 @@ def test_runs_without_receivers_have_no_arrows_and_say_so(tmp_path: Path) -> Non
     assert "without the receivers of messages: no arrows" in done.stderr
 
 
-def test_buckets_stand_beside_what_their_workers_compute(tmp_path: Path) -> None:
+def test_buckets_are_shown_alongside_computation(tmp_path: Path) -> None:
     """Two at once, of gloo, from the first of which a worker computes on: each begins and ends by itself."""
     results = gossim.run(scenario(algorithm={"name": "allreduce", "collective": "gloo", "buckets": 4}))
     assert write_trace(results, tmp_path / "trace.json") == 0
@@ -199,7 +199,7 @@ def test_buckets_stand_beside_what_their_workers_compute(tmp_path: Path) -> None
     assert np.array(sorted(found.values())) == pytest.approx(np.array(spans), abs=1e-9)
 
 
-def test_a_run_without_activities_is_refused(tmp_path: Path) -> None:
+def test_a_run_without_activities_is_rejected(tmp_path: Path) -> None:
     run = gossim.run(scenario())
     empty = gossim.Results(**{**vars(run), "timeline": run.timeline.iloc[:0]})
     with pytest.raises(InputError, match="the run: no activities were recorded"):

@@ -52,7 +52,7 @@ def made_up(
     return results_with(scenario, runs, probes=probes, workers=workers)
 
 
-def test_the_interval_covers_the_truth_as_often_as_it_says() -> None:
+def test_interval_has_nominal_coverage() -> None:
     """19 times in 20, for normal differences of which the mean is known: within 5 standard errors of 0.95."""
     rng, trials = np.random.default_rng(7), 2000
     for seeds in (2, 3, 10):
@@ -72,7 +72,7 @@ def test_the_interval_is_scipys_paired_t() -> None:
     assert math.isnan(high)
 
 
-def test_a_difference_within_seeds_is_found_among_seeds_that_differ_more() -> None:
+def test_pairing_detects_a_difference_smaller_than_the_seed_variance() -> None:
     """Seeds differ by far more than the arms do: what is clear within seeds would drown among them."""
     seeds = np.array([0.1, 0.9, 0.4, 1.6, 0.7])
     gap = np.array([0.010, 0.011, 0.009, 0.012, 0.010])
@@ -186,7 +186,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
             "target": False,
         },
         "The final test loss of gossip is 0.05 lower than that of allreduce (the same in all 2 paired seeds); "
-        "of 3 seeds, 1 did not finish under both.",
+        "in 1 of 3 seeds, at least one arm did not finish.",
     ),
     (
         {
@@ -237,7 +237,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
 
 
 @pytest.mark.parametrize(("made", "sentence"), CASES)
-def test_a_comparison_is_said_in_one_sentence(made: dict[str, Any], sentence: str) -> None:
+def test_comparison_sentences(made: dict[str, Any], sentence: str) -> None:
     assert made_up(**made).sentences() == [sentence]
 
 
@@ -259,7 +259,7 @@ def test_many_arms_are_compared_with_the_first() -> None:
 
 
 @pytest.mark.parametrize("goal", [None, 2.0])
-def test_of_an_arm_without_losses_nothing_is_claimed(goal: float | None) -> None:
+def test_no_claim_is_made_about_an_arm_without_losses(goal: float | None) -> None:
     """It finished, and never met a target that nobody measured."""
     alone = {"algorithm": {"name": "sgd"}, "problem": "none"}
     arms = {"a": {"algorithm": {"name": "sgd"}}, "b": alone, "c": alone}
@@ -298,7 +298,7 @@ def test_the_command_ends_with_the_sentences(tmp_path: Any) -> None:
     assert sentence in " ".join(done.stdout.split())
 
 
-def test_no_pairs_count_for_the_time_if_an_arm_never_arrives():
+def test_time_ratio_has_no_pairs_if_an_arm_never_reaches_the_target():
     compared = made_up({"a": [1.0, 2.0], "b": [None, None]}).compare().set_index("measure")
     assert compared.loc["time_to_target_s", "pairs"] == 0
 
@@ -309,7 +309,7 @@ def test_an_interval_has_a_dash_unless_it_has_a_minus(low, shown):
 
 
 @pytest.mark.parametrize(("effect", "seeds"), [(0.2, 199), (0.5, 34), (-0.8, 15), (0.01, None)])
-def test_the_seeds_that_show_a_difference_are_those_of_a_paired_t_test(effect, seeds):
+def test_seeds_needed_match_the_power_of_a_paired_t_test(effect, seeds):
     mean, _, high = interval(effect + np.array([-1, 0, 1]))  # with a deviation of 1
     assert seeds_needed_for_power(mean, high, 3) == seeds
     counts = np.arange(4, 1001)

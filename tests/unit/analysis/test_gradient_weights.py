@@ -100,7 +100,7 @@ def test_weights_are_right_if_workers_fail_and_messages_are_lost(name: str) -> N
 @pytest.mark.parametrize(
     "algorithm", [STREAMING, {**ALGORITHMS["decoupled_diloco"], "average": "mean"}, *map(ALGORITHMS.get, IN_HALVES)]
 )
-def test_each_fragment_has_weights_of_its_own(algorithm: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_fragment_has_separate_weights(algorithm: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
     """Each rebuilds its part of the final model, and the tables have their mean."""
     arm, means = only_arm(algorithm=algorithm, **LOGISTIC), []
     together = gradient_weights("arm", arm, 0).gradients["eta_a"]
@@ -115,7 +115,7 @@ def test_each_fragment_has_weights_of_its_own(algorithm: dict[str, Any], monkeyp
 
 
 @pytest.mark.parametrize("workers", [1, 3, 8])
-def test_synchronous_workers_have_one_mth_each(workers: int) -> None:
+def test_synchronous_workers_each_have_weight_one_over_m(workers: int) -> None:
     found = gradient_weights("arm", only_arm(algorithm=ALGORITHMS["allreduce"], workers=workers), 0)
     used = found.gradients[found.gradients["used_s"].notna()]
     np.testing.assert_allclose(used["a"], 1 / workers, rtol=1e-12)
@@ -131,7 +131,7 @@ def test_averages_that_keep_the_mean_keep_the_sum_of_weights(name: str) -> None:
     np.testing.assert_allclose(sums.loc[sums["workers"] == 4, "a_sum"][:-1], 1, rtol=1e-9)
 
 
-def test_gossip_gives_workers_weights_of_their_own() -> None:
+def test_gossip_gives_workers_different_weights() -> None:
     arm = only_arm(algorithm=ALGORITHMS["gosgd_push"], until={"gradient_steps": 400})
     found = gradient_weights("arm", arm, 0)
     a = found.gradients["a"]
@@ -177,7 +177,7 @@ def test_gosgd_moves_the_weighted_mean_by_each_step_times_its_weight(form, decay
     assert steps >= 100
 
 
-def test_momentum_makes_a_gradient_count_again_and_again() -> None:
+def test_momentum_accumulates_the_weight_of_a_gradient() -> None:
     """1 + μ + μ² + …, as far as the run goes."""
     arm = only_arm(algorithm=ALGORITHMS["sgd"], workers=1, optimizer={"learning_rate": 0.1, "momentum": 0.5})
     a = gradient_weights("arm", arm, 0).gradients["a"]
@@ -277,17 +277,15 @@ def test_a_gradient_with_rate_zero_has_no_weight() -> None:
     np.testing.assert_allclose(sums["a_sum"], [1, math.nan, math.nan, math.nan, math.nan, math.nan, 0])
 
 
-def test_runs_without_gradient_weights_are_refused_with_the_reason() -> None:
+def test_runs_without_gradient_weights_are_rejected_with_the_reason() -> None:
     for sections in ({"algorithm": ALGORITHMS["choco"]}, {"optimizer": OPTIMIZERS["adamw"]}):
         with pytest.raises(NoWeights, match=r"arm 'arm', seed 0: its program has an operation that is not linear"):
             gradient_weights("arm", only_arm(**sections), 0)
-    with pytest.raises(
-        NoWeights, match="too long to be kept whole: after .* gradients, at .* more than 100 operations"
-    ):
+    with pytest.raises(NoWeights, match="too long to store: after .* gradients, at .* more than 100 operations"):
         gradient_weights("arm", only_arm(), 0, limit=100)
     network = {"latency_s": 0.1, "bandwidth_bytes_per_s": None, "message_bytes": 10}
     clock = only_arm(problem="none", network=network)
-    with pytest.raises(NoWeights, match="it has no problem, so there are no gradients"):
+    with pytest.raises(NoWeights, match="it has no `problem` section, so there are no gradients"):
         unroll(clock, 0)
 
 
@@ -323,7 +321,7 @@ def test_a_run_directory_gives_the_weights_of_its_run(run: Path) -> None:
     assert not results.weights("push", 0).gradients.equals(results.weights("push", 1).gradients)
 
 
-def test_what_a_run_has_not_is_refused(run: Path) -> None:
+def test_unknown_arm_or_seed_is_rejected(run: Path) -> None:
     results = gossim.Results.open(run)
     with pytest.raises(InputError, match="arm 'pusch': no arm has that name; did you mean 'push'"):
         results.weights("pusch")
@@ -335,7 +333,7 @@ def test_what_a_run_has_not_is_refused(run: Path) -> None:
         other.weights("push")
 
 
-def test_weights_of_another_run_are_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_weights_of_another_run_are_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Over other links steps and bytes may be the same; α, and who waits for whom, are not."""
     monkeypatch.chdir(tmp_path)
     links = tmp_path / "links.csv"
@@ -368,7 +366,7 @@ def test_weights_of_another_run_are_refused(tmp_path: Path, monkeypatch: pytest.
         ("activities", "waiting_s"),
     ],
 )
-def test_a_clock_that_does_not_repeat_the_run_is_reported_with_the_column(run: Path, which: str, column: str) -> None:
+def test_replay_mismatch_is_reported_with_the_column(run: Path, which: str, column: str) -> None:
     results = gossim.Results.open(run)
     getattr(results, which).loc[:, column] += 1
     with pytest.raises(InputError, match=f"does not repeat the run.*'{column}' of {which}"):
@@ -390,7 +388,7 @@ def test_runs_of_earlier_versions_have_weights(run: Path) -> None:
         (None, "it has not been run"),
     ],
 )
-def test_a_run_without_an_end_has_no_weights(run: Path, status: str | None, wanted: str) -> None:
+def test_an_unfinished_run_has_no_weights(run: Path, status: str | None, wanted: str) -> None:
     results = gossim.Results.open(run)
     runs = results.manifest["runs"]
     (entry,) = [each for each in runs if (each["arm"], each["seed"]) == ("push", 1)]

@@ -68,7 +68,7 @@ def figures_of_each(pair: Any) -> list[dict[str, Any]]:
 
 
 @pytest.mark.system
-def test_arms_of_one_name_stand_together_and_share_a_hue(pair: Any) -> None:
+def test_arms_with_the_same_name_are_adjacent_and_share_a_hue(pair: Any) -> None:
     assert list(pair.scenario.arms) == ARMS
     colours, dashes = colours_of(pair), dashes_of(pair)
     assert colours["push (slow)"] == pytest.approx([0.6 * part for part in colours["push (fast)"]])
@@ -106,7 +106,7 @@ def test_the_axes_say_what_they_show(figures: dict[str, Any]) -> None:
     assert [axes.get_title() for axes in figures["time_shares"].axes] == ARMS
 
 
-def test_the_consensus_distance_is_each_runs(pair: Any, figures: dict[str, Any]) -> None:
+def test_consensus_curves_match_the_individual_runs(pair: Any, figures: dict[str, Any]) -> None:
     for arm in ("push (fast)", "push (slow)"):
         place, name = pair.origins[arm]
         probes = pair.runs[place].probes
@@ -163,10 +163,10 @@ def test_figures_of_two_runs_go_to_out(runs: Path, tmp_path: Path) -> None:
         assert f"--out {taken}: is where a run keeps its own files" in refused.stderr
 
 
-def test_runs_that_cannot_be_compared_are_refused(runs: Path, tmp_path: Path) -> None:
+def test_runs_that_cannot_be_compared_are_rejected(runs: Path, tmp_path: Path) -> None:
     (tmp_path / "other").mkdir()
     for second, message in (
-        (runs / "fast", "fast: is the run that it is to be compared with"),
+        (runs / "fast", "fast: cannot compare a run with itself"),
         (tmp_path / "other", "other: is not a run directory"),
         (tmp_path / "absent", "absent: is not a run directory"),
     ):
@@ -182,7 +182,7 @@ def test_runs_that_cannot_be_compared_are_refused(runs: Path, tmp_path: Path) ->
 def test_different_problems_have_no_figure_in_common_but_time(runs: Path) -> None:
     pair = Results.open(runs / "fast").beside(Results.open(runs / "noise"), ("fast", "noise"))
     reasons = why_not_drawn(pair)
-    assert reasons["loss"] == "the runs do not both have a test loss, nor both a train loss"
+    assert reasons["loss"] == "neither the test loss nor the train loss is available in both runs"
     assert reasons["consensus_distance"].startswith("distances between parameters of different models ({name: log")
     assert set(COMPARED) - {"metrics"} - set(reasons) == {"time_shares"}
     quadratic = {**NOISE, "problem": BASE["problem"]}
@@ -260,20 +260,18 @@ def test_runs_that_were_interrupted_diverged_or_are_older_can_be_compared(runs: 
     assert "the run was stopped before it recorded anything" in done.stderr
 
 
-def test_two_runs_are_named_by_as_much_of_their_paths_as_differs(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_run_names_are_the_shortest_distinct_path_suffixes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for path in ("a/x", "b/x", "b/y$[z]"):
         (tmp_path / path).mkdir(parents=True)
     assert distinct_names(tmp_path / "a/x", tmp_path / "b/x") == ("a/x", "b/x")
     assert distinct_names(tmp_path / "a/x", tmp_path / "b/y$[z]") == ("x", "y__z_")
     monkeypatch.chdir(tmp_path / "a" / "x")
     assert distinct_names(Path("."), Path("../../b/y$[z]")) == ("x", "y__z_")
-    with pytest.raises(InputError, match="x: is the run that it is to be compared with"):
+    with pytest.raises(InputError, match="x: cannot compare a run with itself"):
         distinct_names(Path("."), Path("../x"))
 
 
-def test_two_runs_with_one_name_are_refused(runs: Path) -> None:
+def test_two_runs_with_one_name_are_rejected(runs: Path) -> None:
     fast = Results.open(runs / "fast")
     with pytest.raises(InputError, match="names = a, a: must differ"):
         fast.beside(fast, ("a", "a"))

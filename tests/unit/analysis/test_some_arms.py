@@ -29,7 +29,7 @@ def test_arms_keep_their_colours_when_some_are_left_out(results: Results) -> Non
     }
 
 
-def test_arms_are_named_with_their_commas() -> None:
+def test_arm_names_may_contain_commas() -> None:
     arms = ["a", "b (x=1, y=2)", "b (x=1", "in step, all"]
     assert chosen_arms(["a,b (x=1, y=2)"], arms) == ["a", "b (x=1, y=2)"]
     assert chosen_arms(["in step, all", "a"], arms) == ["in step, all", "a"]

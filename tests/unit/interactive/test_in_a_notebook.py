@@ -31,5 +31,5 @@ def test_a_notebook_shows_sliders_that_change_the_figures() -> None:
     NotebookClient(notebook, timeout=LONGEST_S).execute()
     first, second = (cell.outputs[-1].data for cell in notebook.cells)
     assert "application/vnd.holoviews_exec.v0+json" in first
-    assert "slow factor" in first["text/html"]
+    assert "slowdown factor" in first["text/html"]
     assert second["text/plain"] == "True"

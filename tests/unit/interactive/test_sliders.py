@@ -45,7 +45,7 @@ def test_sliders_are_those_that_change_something() -> None:
     assert "optimizer.learning_rate" not in keys(scenario(**plain, arms=own))
 
 
-def test_every_slider_holds_the_scenarios_own_value() -> None:
+def test_every_slider_includes_the_scenario_value() -> None:
     for slider in sliders(scenario()):
         assert slider.start in slider.values
         assert list(slider.values) == sorted(set(slider.values))
@@ -84,7 +84,7 @@ def test_impossible_slider_values_are_explained() -> None:
     assert "must be below 2" in found.error
 
 
-def test_a_small_scenario_runs_whole() -> None:
+def test_a_small_scenario_is_not_shortened() -> None:
     few = shorten_scenario(scenario(until={"gradient_steps": 40}))
     assert few.note == ""
     assert few.scenario == scenario()
@@ -101,7 +101,7 @@ def test_a_large_scenario_is_cut_to_what_the_budget_allows_and_says_so() -> None
     assert end_s < 5000
     assert few.scenario.repeats == 1
     assert 20 <= end_s / few.scenario.probe.every_s <= 60
-    assert f"This is a smaller run: {end_s:g} of 5000 s of simulated time. One of 3 seeds." in few.note
+    assert f"This is a shortened run: {end_s:g} of 5000 s of simulated time. Showing one of 3 seeds." in few.note
     assert "Losses are measured on 256 samples." in few.note
     assert few.scenario.problem is not None
     assert few.scenario.problem.evaluate.test_samples == 256
@@ -113,7 +113,7 @@ def test_a_run_is_long_enough_for_some_steps_whatever_the_budget() -> None:
 
 
 @pytest.mark.system
-def test_pictures_are_those_of_the_run() -> None:
+def test_preview_charts_match_the_run() -> None:
     results = small_run()
     charts = {chart.key: chart.figure for chart in preview_charts(results)}
     assert list(charts) == ["test_loss_by_time", "consensus_distance_by_time", "alpha_sum_by_time", "timeline"]
@@ -133,9 +133,9 @@ def test_a_run_that_diverges_shows_what_it_recorded_and_says_why() -> None:
     assert "diverged" in found.error
 
 
-def test_fewer_workers_than_the_scenarios_are_said() -> None:
+def test_note_mentions_a_reduced_worker_count() -> None:
     settings = scenario(workers=100, until={"gradient_steps": 200})
     (workers,) = [slider for slider in sliders(settings) if slider.key == "workers"]
     assert (workers.start, workers.values[-1]) == (64, 64)
     found = run_preview(settings, {"workers": workers.start}, ["a.b"])
-    assert found.note.startswith("64 workers, and the scenario has 100.")
+    assert found.note.startswith("Showing 64 workers; the scenario has 100.")

@@ -77,7 +77,7 @@ def test_loss_against_steps_is_the_mean_of_interpolated_seeds(
     np.testing.assert_allclose(line(learned, per_worker, arm), points / [workers, 1])
 
 
-def test_the_steps_are_named_and_the_target_drawn(learned: Results, drawn: dict[str, Any]) -> None:
+def test_step_axes_are_labelled_and_the_target_is_drawn(learned: Results, drawn: dict[str, Any]) -> None:
     figure = drawn["loss_by_steps"]
     per_worker, together = figure.axes
     assert per_worker.get_xlabel() == "mean gradient steps per worker"
@@ -177,7 +177,7 @@ def test_the_figure_of_a_single_worker_has_one_axis_of_steps() -> None:
         (9e-8, 3e-7, ["$9 \\times 10^{-8}$", "$10^{-7}$", "$2 \\times 10^{-7}$", "$3 \\times 10^{-7}$"]),
     ],
 )
-def test_a_logarithmic_axis_has_numbers_one_can_read(low: float, high: float, labels: list[str]) -> None:
+def test_log_axis_has_readable_tick_labels(low: float, high: float, labels: list[str]) -> None:
     axes = Figure().add_subplot()
     axes.plot([low, high])
     log_scale(axes)

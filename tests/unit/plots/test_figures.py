@@ -99,7 +99,7 @@ CASES = [
 
 @pytest.mark.system
 @pytest.mark.parametrize(("count", "figures", "width"), CASES)
-def test_texts_in_figures_cover_nothing_and_are_not_cut(
+def test_figure_labels_do_not_overlap_and_are_not_clipped(
     recorded: Results, count: int, figures: list[str], width: float | None
 ) -> None:
     names = [f"gosgd_push (factor={n})" for n in range(count)]
@@ -113,7 +113,7 @@ def test_texts_in_figures_cover_nothing_and_are_not_cut(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("width", [None, COLUMN])
-def test_names_are_text_whatever_is_in_them(recorded: Results, width: float | None, tmp_path: Path) -> None:
+def test_special_characters_in_names_are_escaped(recorded: Results, width: float | None, tmp_path: Path) -> None:
     odd = {"title": "$x$ costs $5 & <more> than $y$, " + "a long title " * 12, "target": None}
     figures = drawn(renamed(recorded, ODD, **odd), ["loss", "time_shares"], width)
     for name, figure in figures.items():
@@ -128,7 +128,7 @@ def test_names_are_text_whatever_is_in_them(recorded: Results, width: float | No
 
 
 @pytest.mark.system
-def test_control_characters_are_no_part_of_a_file(recorded: Results, tmp_path: Path) -> None:
+def test_control_characters_are_not_written_to_figure_files(recorded: Results, tmp_path: Path) -> None:
     names = ["nul\x00 and \x1b[31m", "\ufffe", "plain"]
     for name, figure in drawn(renamed(recorded, names, title="\x00 a \x07"), ["loss", "timeline"]).items():
         save(figure, tmp_path / f"{name}.svg")
@@ -171,7 +171,7 @@ def test_a_picture_of_very_many_panels_has_a_bounded_size(tmp_path: Path) -> Non
 
 
 @pytest.mark.system
-def test_losses_without_a_logarithm_have_a_linear_axis(recorded: Results) -> None:
+def test_nonpositive_losses_use_a_linear_axis(recorded: Results) -> None:
     """Negative, constant, infinite, and none at all; one probe."""
     few = renamed(recorded, ["one", "two"], target=None)
     measured = few.probes["test_loss"]
@@ -191,7 +191,7 @@ def test_losses_without_a_logarithm_have_a_linear_axis(recorded: Results) -> Non
 
 @pytest.mark.slow
 @pytest.mark.parametrize("width", WIDTHS)
-def test_nothing_is_covered_or_cut_in_figures_of_weights_and_theory(width: float | None) -> None:
+def test_weight_and_theory_labels_do_not_overlap_and_are_not_clipped(width: float | None) -> None:
     push = {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}
     problem = {"problem": {"model": {"name": "noise", "dim": 25}}, "compute": {"time_s": 0.1}}
     arms = {"_push & <b>": push, **{f"gosgd_push (factor={n})": push for n in range(3)}}

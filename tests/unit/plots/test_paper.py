@@ -43,7 +43,7 @@ def results(run_dir: Path) -> Results:
     return Results.open(run_dir)
 
 
-def test_bands_are_what_they_are_called() -> None:
+def test_error_bands_match_their_definitions() -> None:
     values = pd.Series([1.0, 2.0, 4.5])
     assert BANDS["range"][0](values) == (1.0, 4.5)
     error = scipy.stats.sem(values)
@@ -111,7 +111,7 @@ def unnamed(svg: Path) -> str:
         (["--arms", "push", "--compare", "."], "--arms and --compare"),
     ],
 )
-def test_wrong_options_of_figures_are_refused_and_nothing_written(
+def test_invalid_figure_options_are_rejected_and_nothing_is_written(
     options: list[str], message: str, run_dir: Path, tmp_path: Path
 ) -> None:
     done = gossim_command("plot", run_dir, *options, "--out", tmp_path / "out")
@@ -121,7 +121,7 @@ def test_wrong_options_of_figures_are_refused_and_nothing_written(
 
 
 @pytest.mark.system
-def test_letters_of_latex_only_where_asked_for(results: Results, tmp_path: Path) -> None:
+def test_latex_font_is_used_only_on_request(results: Results, tmp_path: Path) -> None:
     figures = {}
     for latex in (False, True):
         look = Look(latex=latex)
@@ -188,7 +188,7 @@ def test_results_become_a_latex_table(results: Results) -> None:
     assert "%" not in re.sub(r"\\%", "", table)
 
 
-def test_names_in_latex_are_texts() -> None:
+def test_names_are_escaped_in_latex() -> None:
     evil = "a_b & 50% #1 {x} ~ ^2 <script>"
     data = {**BASE, "until": {"time_s": 0.3}, "arms": {evil: BASE["arms"]["arm"]}}
     table = gossim.run(gossim.Scenario.parse(data)).to_latex()

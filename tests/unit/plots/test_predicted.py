@@ -71,12 +71,15 @@ def test_predicted_distances_are_those_of_theory() -> None:
     [
         ({"problem": {"model": {"name": "quadratic"}}}, "the problem is not 'noise'"),
         ({"optimizer": {"learning_rate": 0.1, "momentum": 0.9}}, "the optimizer is not plain SGD"),
-        ({"compute": {"time_s": 0.1, "stragglers": [{"workers": [1], "factor": 2.0}]}}, "the workers are not equal"),
+        (
+            {"compute": {"time_s": 0.1, "stragglers": [{"workers": [1], "factor": 2.0}]}},
+            "the workers are not identical",
+        ),
         ({"compute": {"time_s": {"distribution": "lognorm", "s": 1.0}}}, "a sum of 'lognorm' times is not known"),
         ({"algorithm": {"name": "sgp"}}, "no formula for 'sgp'"),
         ({"algorithm": {"name": "dpsgd"}, "topology": {"name": "static_exponential"}}, "is not symmetric"),
         ({"algorithm": {"name": "dpsgd"}, "topology": MATCHINGS}, "or not the same in each round"),
-        ({"algorithm": {"name": "dpsgd"}, "workers": 1025}, "for at most 1024 workers"),
+        ({"algorithm": {"name": "dpsgd"}, "workers": 1025}, "only for up to 1024 workers"),
         ({"algorithm": {"name": "dpsgd"}, "network": FAIR}, "the network is not uniform"),
         ({"algorithm": {"name": "adpsgd"}, "topology": MATCHINGS}, "'matchings' changes from round to round"),
         ({"algorithm": {"name": "adpsgd"}, "topology": {"name": "ring"}, "workers": 33}, "more than 32 workers"),
@@ -93,7 +96,7 @@ GRAPHS: list[dict[str, Any]] = [{"name": "star"}, {"name": "erdos_renyi", "edge_
 @pytest.mark.parametrize("topology", GRAPHS)
 @pytest.mark.parametrize("latency_s", [0.0, 0.06, 0.25])
 @pytest.mark.parametrize("order", ["combine_then_adapt", "adapt_then_combine"])
-def test_averaging_on_a_graph_is_where_it_is_predicted(topology: dict, latency_s: float, order: str) -> None:
+def test_averaging_on_a_graph_matches_the_prediction(topology: dict, latency_s: float, order: str) -> None:
     """Mean over time of the mean square: rounds of 0.1 s and the message, and in part of each x that is not averaged
     yet. Over the seeds' own graphs."""
     sections = NOISE | {
@@ -159,7 +162,7 @@ def test_push_is_predicted_where_mixing_is_slow(workers: int, probability: float
     ("workers", "probability"),
     [(2, 0.3), pytest.param(16, 0.01, marks=pytest.mark.slow), pytest.param(16, 1.0, marks=pytest.mark.slow)],
 )
-def test_spells_called_stationary_are_stationary(workers: int, probability: float) -> None:
+def test_stationary_averaging_interval_is_stationary(workers: int, probability: float) -> None:
     """Twice as long after the start, nothing has changed."""
     relaxation = relaxation_steps(workers, probability)
     arm = noise_arm({"name": "gosgd_push", "push_probability": probability}, workers)
@@ -190,7 +193,7 @@ def test_the_work_of_a_prediction_is_bounded(monkeypatch: pytest.MonkeyPatch) ->
     assert "more than 512 workers" in (why_inapplicable(noise_arm(ARMS["push"]["algorithm"], 513)) or "")
 
 
-def test_the_first_rounds_are_steps() -> None:
+def test_prediction_for_the_first_rounds_is_a_step_function() -> None:
     sections = NOISE | ARMS["mixed"] | {"compute": {"time_s": 0.1}}
     found = predict(only_arm(**sections), np.array([0.05, 0.1, 0.15, 0.3])).distance ** 2
     # On a ring of four the eigenvalues are 1, 1/3, 1/3 and -1/3.
@@ -199,7 +202,7 @@ def test_the_first_rounds_are_steps() -> None:
     assert predict(only_arm(**sections), np.array([0.3])).assumed == ""
 
 
-def test_a_drawn_graph_is_that_of_its_seed() -> None:
+def test_prediction_uses_the_random_graph_of_the_seed() -> None:
     sections = NOISE | {"workers": 8, "compute": {"time_s": 0.1}, "algorithm": {"name": "dpsgd"}}
     arm = only_arm(**sections, topology={"name": "erdos_renyi", "edge_probability": 0.8})
     each = [predict(arm, np.array([9.0]), [seed]).distance[0] ** 2 for seed in (0, 1, 1)]
@@ -208,7 +211,7 @@ def test_a_drawn_graph_is_that_of_its_seed() -> None:
 
 
 @pytest.mark.slow
-def test_pairs_on_a_ring_are_where_they_are_predicted() -> None:
+def test_pairwise_averaging_on_a_ring_matches_the_prediction() -> None:
     arm = only_arm(**NOISE | {"workers": 6, "until": {"time_s": 20.0}, "probe": {"every_s": 0.21}}, **ARMS["ring"])
     mean, error = over_time(arm, 8, begin_s=5.0)
     expected = predict(arm, np.array([5.0, 20.0])).distance ** 2 / 25
@@ -217,7 +220,7 @@ def test_pairs_on_a_ring_are_where_they_are_predicted() -> None:
     assert error < mean / 20
 
 
-def test_local_sgd_asks_no_topology() -> None:
+def test_local_sgd_prediction_ignores_the_topology() -> None:
     ring = only_arm(**NOISE, **ARMS["rounds"], topology={"name": "ring"})
     assert why_inapplicable(ring) is None
     time_s = np.array([1.0])
@@ -225,7 +228,7 @@ def test_local_sgd_asks_no_topology() -> None:
 
 
 @pytest.mark.system
-def test_the_terminal_says_where_there_is_none(tmp_path: object) -> None:
+def test_command_reports_arms_without_a_prediction(tmp_path: object) -> None:
     gossim.run(scenario(until={"time_s": 1.0}), out=f"{tmp_path}/out")
     with only("loss"):
         drawn = gossim_command("plot", f"{tmp_path}/out", "--theory")

@@ -94,7 +94,7 @@ def test_the_figure_says_if_not_every_seed_with_null_reached_the_target() -> Non
         return {"time_to_target_s": math.nan} if lost else arrival(values, arm, seed)
 
     figure: Any = figure_of(results_of({BANDWIDTH: [None, 1000]}, late), "sweep")
-    assert told(figure) == ["push", "together", "at null", "together, at null:\nnot by every seed"]
+    assert told(figure) == ["push", "together", "at null", "together, at null:\nnot all seeds reached the target"]
 
 
 @pytest.mark.system
@@ -154,7 +154,7 @@ def test_every_panel_of_the_speedup_has_geometric_means() -> None:
         assert (axes.get_yscale(), axes.get_xscale()) == ("log", "log")
 
 
-def test_values_of_several_kinds_have_panels_of_their_own() -> None:
+def test_values_of_mixed_types_get_separate_panels() -> None:
     distribution = {"distribution": "expon", "scale": 0.1}
     results = results_of({"compute.time_s": [0.1, distribution], LATENCY: [0.0, 0.1]}, arrival)
     titles = [axes.get_title() for axes in figure_of(results, "sweep").axes]
@@ -261,7 +261,7 @@ def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value() -> None:
 @pytest.mark.parametrize(
     ("arms", "width"), [(2, COLUMN), *(pytest.param(*case, marks=pytest.mark.slow) for case in [(24, None), *MORE])]
 )
-def test_texts_in_sweep_figures_cover_nothing_and_are_not_cut(arms: int, width: float | None) -> None:
+def test_sweep_figure_labels_do_not_overlap_and_are_not_clipped(arms: int, width: float | None) -> None:
     own = {f"_push (factor={n})": {"algorithm": {"name": "allreduce"}} for n in range(arms)}
     grid = {LATENCY: [0.0, 0.1, 0.11, 0.12]} | ({BANDWIDTH: [None, 1000]} if arms == 2 else {})
     figures = draw_sweep(results_of(grid, arrival, arms=own), width)

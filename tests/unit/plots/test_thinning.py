@@ -12,7 +12,7 @@ from support.scenarios import scenario
 
 
 @pytest.mark.parametrize("workers", [4, 17])
-def test_a_long_run_is_drawn_by_evenly_spaced_probes(workers, pretend):
+def test_long_runs_are_downsampled_to_evenly_spaced_probes(workers, pretend):
     run = gossim.run(scenario(workers=workers, until={"time_s": 3.1}, probe={"every_s": 0.1}, repeats=2))
     assert thin_probes(run) is run
     pretend.limits(drawn_probes=8)

@@ -44,7 +44,7 @@ def test_table_sentences_and_scenario_are_in_the_page(results: Results, text: st
     assert html.escape(results.scenario.to_yaml()) in text
 
 
-def test_names_are_texts(text: str) -> None:
+def test_names_are_escaped(text: str) -> None:
     assert EVIL not in text
     assert html.escape(EVIL) in text
     assert [line["name"] for line in data_of(text)["arms"]] == ["push", EVIL, "alone"]
@@ -133,7 +133,7 @@ def test_the_report_shows_the_first_of_very_many_workers() -> None:
     assert max(arm["messages"]["to"] + arm["messages"]["from"], default=0) < 64
 
 
-def test_the_report_of_the_clock_alone_has_no_losses_or_distances() -> None:
+def test_timing_only_report_has_no_losses_or_distances() -> None:
     data = data_of(page(gossim.run(gossim.Scenario.parse({**BASE, "until": {"time_s": 1.0}}), gradients=False)))
     (arm,) = data["animation"]["arms"]
     assert (arm["losses"], arm["distance"]) == (None, None)
@@ -142,7 +142,7 @@ def test_the_report_of_the_clock_alone_has_no_losses_or_distances() -> None:
 
 
 @pytest.mark.parametrize("topology", ["complete", "ring", "star", "grid", "hypercube", "torus", "one_peer_exponential"])
-def test_places_are_apart_and_inside(topology: str) -> None:
+def test_node_positions_are_separated_and_within_bounds(topology: str) -> None:
     more = {"rows": 4} if topology in ("grid", "torus") else {}
     arm = only_arm(workers=16, topology={"name": topology, **more})
     xy, links = node_layout(arm, 0, 1)
@@ -153,7 +153,7 @@ def test_places_are_apart_and_inside(topology: str) -> None:
 
 
 @pytest.mark.system
-def test_the_command_writes_beside_the_tables_and_where_it_says(tmp_path: Path) -> None:
+def test_report_command_writes_to_the_run_directory_or_to_out(tmp_path: Path) -> None:
     out = tmp_path / "run"
     gossim.run(gossim.Scenario.parse({**BASE, "until": {"time_s": 0.5}}), out=out)
     done = gossim_command("report", out, cwd=tmp_path)
@@ -174,7 +174,7 @@ def test_the_command_writes_beside_the_tables_and_where_it_says(tmp_path: Path) 
         (["report", "run", "--out", "no/page.html"], "cannot be written: No such file"),
     ],
 )
-def test_a_report_that_cannot_be_written_is_refused(arguments: list[str], message: str, tmp_path: Path) -> None:
+def test_a_report_that_cannot_be_written_is_rejected(arguments: list[str], message: str, tmp_path: Path) -> None:
     gossim.run(gossim.Scenario.parse({**BASE, "until": {"time_s": 0.5}}), out=tmp_path / "run")
     (tmp_path / "run" / "folder.html").mkdir()
     done = gossim_command(*arguments, cwd=tmp_path)
@@ -207,7 +207,7 @@ def test_a_run_without_records_has_no_report(results: Results, tmp_path: Path) -
     assert not list(tmp_path.iterdir())
 
 
-def test_an_algorithm_of_somebody_else_is_shown_and_not_imported(folder: Path) -> None:
+def test_report_does_not_import_a_custom_algorithm(folder: Path) -> None:
     code = OWN_PUSH + "    name: str = 'theirs:Mine'\n"
     (folder / "theirs.py").write_text(code)
     arm = {"algorithm": {"name": "theirs:Mine", "push_probability": 0.5}}
