@@ -17,12 +17,15 @@ CELLS = (
     """import panel
 from gossim.interactive.components import NativeSlider
 
-slider, loss = shown.select(NativeSlider)[0], shown.select(panel.pane.Plotly)[0]
+slider, loss = shown.select(NativeSlider)[-1], shown.select(panel.pane.Plotly)[0]
 before = loss.object
 slider.index += 1
 loss.object != before""",
 )
-"""The second cell does what moving the first slider does in the browser."""
+"""The second cell moves the learning-rate slider, as the browser would.
+
+That slider changes the loss even on a busy machine, where the preview can be too short for a straggler to matter.
+"""
 
 
 def test_a_notebook_shows_sliders_that_change_the_figures() -> None:
