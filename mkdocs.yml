@@ -41,21 +41,29 @@ nav:
   - Gallery: gallery.md
   - Use:
       - Your cluster: your_cluster.md
+      - Getting advice: advice.md
+      - Step times: step_times.md
+      - Links and calibration: links.md
+      - Input files and units: input_files.md
       - Your own data and network: your_own_problem.md
       - Your own algorithm: write_your_own_algorithm.md
+      - Worker methods: worker_methods.md
+      - Algorithm recipes: algorithm_recipes.md
+      - Algorithm capabilities: algorithm_capabilities.md
       - Which algorithm: algorithms.md
       - On real machines: real.md
       - Coming from …: coming_from.md
       - Scenario reference: scenario.md
       - Commands: commands.md
       - Results: recorded.md
+      - Comparing and plotting: comparing.md
       - Stop, resume, scale out: reliability.md
   - Understand:
       - FAQ and limits: faq.md
       - Validation: validation.md
       - Performance: performance.md
       - How it works: architecture.md
-      - What is promised: stable.md
+      - Compatibility: stable.md
       - Changes: changes.md
   - Teach:
       - Teaching: teaching.md
@@ -75,8 +83,9 @@ nav:
       - Topologies: api/topologies.md
       - Problems: api/problems.md
       - Optimizers and schedules: api/optimizers.md
-      - What a worker can do: api/worker.md
+      - Worker and base classes: api/worker.md
       - Testing an algorithm: api/testing.md
+      - Custom analyses and figures: api/analysis.md
       - Theory: api/theory.md
 
 validation:

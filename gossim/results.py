@@ -202,7 +202,7 @@ class SweepResults(SweepData):
     """The results of a sweep.
 
     `table` has one row per point, arm and seed. Its columns are the swept keys, `arm`, `seed`, `status` (`complete`,
-    `diverged` or `failed`), and those of `gossim.analysis.summary.per_seed` at the last probe. `errors` maps the `name`
+    `diverged` or `failed`), and those of `gossim.analysis.per_seed` at the last probe. `errors` maps the `name`
     of each failed point to its error message. `sweep` holds the swept keys and the points.
     """
 

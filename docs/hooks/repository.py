@@ -13,7 +13,7 @@ FRAME = r"""<iframe id="film" title="\1" src="\2" style="width: 100%; height: 60
 <script>
 addEventListener("message", ({source, data}) => {
   const frame = document.getElementById("film")
-  if (source === frame.contentWindow) frame.style.height = `${data.filmHeight + 1}px`
+  if (source === frame.contentWindow) frame.style.height = `${(data.animationHeight ?? data.filmHeight) + 1}px`
 })
 </script>"""
 

@@ -189,7 +189,7 @@ class Quantize(Compression):
     """
 
     name: Literal["quantize"] = "quantize"
-    bits: Annotated[int, Bounds("a whole number from 2 to 16", ge=2, le=16), AS_WHOLE]
+    bits: Annotated[int, Bounds("an integer from 2 to 16", ge=2, le=16), AS_WHOLE]
     chunk: Count = 512
 
     def bits_of(self, numbers: int, number_bits: int) -> int:

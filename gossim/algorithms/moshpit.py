@@ -35,7 +35,7 @@ class Moshpit(WithCollective):
     waits_for: ClassVar[str] = "its group"
     sends_parameters: ClassVar[bool] = True
     name: Literal["moshpit"] = "moshpit"
-    group_size: Annotated[int, Bounds("a whole number >= 2", ge=2), AS_WHOLE]
+    group_size: Annotated[int, Bounds("an integer >= 2", ge=2), AS_WHOLE]
     period: Count = 1
 
     def unfit(self, settings: Settings) -> str | None:

@@ -46,7 +46,7 @@ class NoLoCo(InRounds):
     outer_momentum: Fraction01 = 0.5
     outer_rate: NonNegative = 0.7
     consensus_rate: NonNegative = 0.7
-    group_size: Annotated[int, Bounds("a whole number >= 2", ge=2), AS_WHOLE] = 2
+    group_size: Annotated[int, Bounds("an integer >= 2", ge=2), AS_WHOLE] = 2
 
     def unfit_topology(self, settings: Settings) -> str | None:
         return None

@@ -34,7 +34,7 @@ class Prague(WithCollective):
     waits_for: ClassVar[str] = "its group"
     sends_parameters: ClassVar[bool] = True
     name: Literal["prague"] = "prague"
-    group_size: Annotated[int, Bounds("a whole number >= 2", ge=2), AS_WHOLE]
+    group_size: Annotated[int, Bounds("an integer >= 2", ge=2), AS_WHOLE]
     period: Count = 1
     lead: Index | None = None
 

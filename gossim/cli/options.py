@@ -161,4 +161,6 @@ def say_what_is_read(path: Path, quiet: bool) -> None:
         print(f"reading {path}", file=sys.stderr, flush=True)
 
 
-Jobs = Annotated[int | None, typer.Option(metavar="N", min=1, help="Number of parallel runs  [default: one per core]")]
+Jobs = Annotated[
+    int | None, typer.Option(metavar="N", min=1, help="Number of parallel runs  [default: one per core, or per GPU]")
+]

@@ -19,7 +19,8 @@ from typing import Any, NamedTuple
 from ..analysis.search import NoValueWorks
 from ..errors import InputError, ProcessLost, RunError, located_error
 from ..estimates.cost import cost
-from ..estimates.machine import cores, machine_bytes
+from ..estimates.limits import processors
+from ..estimates.machine import machine_bytes
 from ..files.atomic import write_text
 from ..files.guards import path_errors
 from ..files.lock import locked
@@ -159,7 +160,18 @@ class Ranking:
                     shutil.rmtree(self.out / benchmark / name)
                 write_text(self.out / benchmark / f"{name}.json", json.dumps({"asked": request}))
             with closing(
-                self._compute_scores(min(jobs or int(min(cores(), machine_bytes() / PROCESS_BYTES)), len(self.missing)))
+                self._compute_scores(
+                    min(
+                        jobs
+                        or int(
+                            min(
+                                processors(data.get("device", "auto") for data in self.rules.tasks.values()),
+                                machine_bytes() / PROCESS_BYTES,
+                            )
+                        ),
+                        len(self.missing),
+                    )
+                )
             ) as scored:
                 for (benchmark, name), score in scored:
                     stored = {"asked": self.missing[benchmark, name], "score": score._asdict()}

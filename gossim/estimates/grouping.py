@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from typing import NamedTuple, TypeVar
 
+from ..algorithms import Capability, capabilities_of
 from ..process.call_cache import call_cache
 from ..scenario.arm import Arm
 from ..scenario.derived import parameter_bytes
@@ -51,7 +52,7 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
         not (arm.problem and arm.optimizer)
         or arm.workers == 1
         or len(set(arm.batch_sizes)) > 1
-        or ":" in arm.algorithm.name
+        or Capability.STATELESS not in capabilities_of(arm.algorithm)
     ):
         return None
     row_bytes, (workers, size_bytes) = parameter_bytes(arm), ROOM[device]

@@ -9,6 +9,7 @@ import torch
 
 from ..errors import Diverged, RunError, error_line
 from ..problems.problem import Problem
+from ..process.memory import is_out_of_memory
 from ..program import Op, Probe
 from ..tables.probe_rows import Measurements
 from .division import Division
@@ -42,6 +43,7 @@ class Gathered(NamedTuple):
 
     probes: dict[int, Measurements | None]
     broke: str | None
+    out_of_memory: bool = False
 
 
 class Divided:
@@ -89,7 +91,7 @@ class Divided:
                 broke = error
             self._send(stage.sends, broken=broke is not None)
         said = None if broke is None else str(broke) if isinstance(broke, RunError) else error_line(broke)
-        self._record(self.exchange.all(Gathered(self._found, said)))
+        self._record(self.exchange.all(Gathered(self._found, said, broke is not None and is_out_of_memory(broke))))
 
     def values(self, rows: Sequence[int]) -> torch.Tensor:
         """Return these rows, of shape `(rows, dim)`, in the first process, and an empty tensor in the others."""
@@ -172,4 +174,4 @@ class Divided:
             if self.exchange.rank == 0:
                 self.recorder.observed.add(probe.stats, numbers)
         if broke := next((each.broke for each in found if each.broke is not None), None):
-            raise RunError(broke)
+            raise (MemoryError if any(each.out_of_memory for each in found) else RunError)(broke)

@@ -22,6 +22,8 @@ from ..optimizers.adam import AdamStep, SquaredAverage
 from ..problems.counter_random import mix, uniforms
 from .cosine import block_top_k, cosine, inverse_cosine
 
+__all__ = ["FUNCTIONS", "columns"]
+
 
 def apply(functions: Sequence[Any], *rows: torch.Tensor) -> torch.Tensor:
     """Apply `functions`, all of the same type, one per row of a batch: `(count, dim)` for each argument → `(count,

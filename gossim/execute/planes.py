@@ -85,7 +85,6 @@ class Gradients:
 
         self.exchange = exchange
         executors: dict[str, Any] = {"batched": Batched, "reference": Reference}
-        executor = "reference" if executor == "real" else executor  # how each real process computes
         if executor not in executors:
             raise InputError(f"executor = {executor!r}: must be one of {', '.join(executors)}")
         self.executor = executors[executor]

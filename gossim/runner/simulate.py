@@ -16,6 +16,7 @@ from ..program import Op
 from ..program.lanes import ByLane, ops_in_lane
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes, steps_limit, window_size
+from ..sim.core.summary import Summary
 from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..sim.network.transport import Machines
 from ..sim.world import World
@@ -89,8 +90,9 @@ def _run_planes(task: Task, resources: Resources, progress: Progress, record: Re
             _run_windows(task, resources, progress, world, plane, record)
         finally:
             with watch.share("writing"):
-                add_totals(world, entry)
-                record.end(world)
+                summary = world.summary()
+                add_totals(summary, entry)
+                record.end(summary)
 
 
 def _run_windows(
@@ -190,8 +192,9 @@ class _Member:
     def end(self, status: dict[str, Any], raised: BaseException | None = None) -> Outcome:
         entry = {"arm": self.task.name, "seed": self.task.seed, **status}
         if self.world:
-            add_totals(self.world, entry)
-            self.record.end(self.world)
+            summary = self.world.summary()
+            add_totals(summary, entry)
+            self.record.end(summary)
         self.outcome = Outcome(entry, self.record.recorded(), raised)
         return self.outcome
 
@@ -266,11 +269,11 @@ def _threads(task: Task, threads: int | None) -> AbstractContextManager[None]:
     return threads_for_torch(count)
 
 
-def add_totals(world: World, entry: dict[str, Any]) -> None:
+def add_totals(summary: Summary, entry: dict[str, Any]) -> None:
     """Add the final statistics of the timing plane to the manifest's `entry`."""
-    entry["staleness_steps"], entry["staleness_s"] = world.staleness()
-    entry["messages_lost"] = world.network.messages_lost
-    steps = world.gradient_steps
-    entry["messages_per_step"] = world.network.messages_sent / steps if steps else None
-    if warnings := overload_warnings(world):
+    entry["staleness_steps"], entry["staleness_s"] = summary.staleness_steps, summary.staleness_s
+    entry["messages_lost"] = summary.messages_lost
+    steps = summary.gradient_steps
+    entry["messages_per_step"] = summary.messages_sent / steps if steps else None
+    if warnings := overload_warnings(summary):
         entry["warnings"] = warnings

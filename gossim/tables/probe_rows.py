@@ -95,7 +95,6 @@ class Observations:
 
 def exchanges(summary: Summary) -> Iterator[Row]:
     """Yield the rows of the table `exchanges` for one task, sorted by sender and receiver."""
-    summary = getattr(summary, "summary", lambda: summary)()  # a caller may still pass the world
     for pair in summary.pairs:
         yield {
             "sender": pair.sender,
@@ -112,7 +111,6 @@ def exchanges(summary: Summary) -> Iterator[Row]:
 
 def activities(summary: Summary) -> Iterator[Row]:
     """Yield the rows of the table `activities` for one task, one per worker."""
-    summary = getattr(summary, "summary", lambda: summary)()  # a caller may still pass the world
     up, down, duration_s = summary.uplinks, summary.downlinks, summary.duration_s
     for worker in range(summary.workers):
         yield {

@@ -63,7 +63,6 @@ class Recording:
 
     def end(self, summary: Summary) -> None:
         """Build the tables `exchanges`, `activities` and `timeline` from the summary of the stopped simulation."""
-        summary = getattr(summary, "summary", lambda: summary)()  # a caller may still pass the world
         label = self.observed.label
         for name, rows in (("exchanges", exchanges(summary)), ("activities", activities(summary))):
             self.ended[name] = table(name, (label | row for row in rows))

@@ -24,7 +24,6 @@ def overload_warnings(summary: Summary) -> list[str]:
 
     The most overloaded links come first. Those beyond `MAX_NAMED_LINKS` are only counted.
     """
-    summary = getattr(summary, "summary", lambda: summary)()  # a caller may still pass the world
     seconds = summary.duration_s
     overloaded = []
     for name, sent_bytes, rate in _link_loads(summary):

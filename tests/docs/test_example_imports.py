@@ -101,9 +101,7 @@ def test_examples_use_only_public_names(path: Path) -> None:
 
 def test_product_tests_import_only_public_names_from_partly_public_packages() -> None:
     """tests/ruff.toml bans the private packages, but cannot distinguish names within a package."""
-    pattern = re.compile(
-        r"^ *(?:from|import) gossim\.(?:analysis|plots|report)\b[^(\n]*(?:\([^)]*\))?", re.M
-    )
+    pattern = re.compile(r"^ *(?:from|import) gossim\.(?:analysis|plots|report)\b[^(\n]*(?:\([^)]*\))?", re.M)
     lines = [line for path in (ROOT / "tests" / "product").rglob("*.py") for line in pattern.findall(source_of(path))]
     assert private_references("\n".join(lines), public_names(), dotted=False) == []
 

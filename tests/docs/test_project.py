@@ -79,7 +79,18 @@ def test_every_make_target_that_is_named_exists(page: str) -> None:
     assert wanted.get(page, set()) <= named
 
 
-PUBLIC = ("gossim", "gossim.schema", "gossim.testing", "gossim.theory", "gossim.profiling")
+PUBLIC = (
+    "gossim",
+    "gossim.schema",
+    "gossim.testing",
+    "gossim.theory",
+    "gossim.profiling",
+    "gossim.algorithms",
+    "gossim.execute.functions",
+    "gossim.analysis",
+    "gossim.plots",
+    "gossim.report",
+)
 
 
 @pytest.mark.parametrize("module", PUBLIC)
@@ -91,7 +102,8 @@ def test_every_public_name_is_documented(module: str) -> None:
     (row,) = re.findall(rf"^\| `{module}` \| (.*) \|$", page, re.MULTILINE)
     for name in names:
         thing = getattr(importlib.import_module(module), name)
-        assert inspect.getdoc(thing) or not callable(thing), f"{module}.{name} has no docstring"
+        is_type_alias = hasattr(thing, "__origin__")
+        assert inspect.getdoc(thing) or not callable(thing) or is_type_alias, f"{module}.{name} has no docstring"
         # The page of closed forms is made from the package: it has them all.
         assert f"`{name}`" in row or module == "gossim.theory", f"{module}.{name} is not on the page"
     if module != "gossim.theory":

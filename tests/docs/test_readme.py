@@ -47,7 +47,7 @@ def straggler(tmp_path_factory: pytest.TempPathFactory) -> tuple[gossim.Results,
 
 def test_the_sections_that_are_shown_are_valid(tmp_path: Path) -> None:
     stragglers, network, pairs, collective = blocks(page("scenario"), "yaml")
-    mine, recorded, over_time, trace = blocks(page("your_cluster"), "yaml")
+    mine, recorded, trace, over_time = blocks(page("your_cluster") + page("step_times") + page("links"), "yaml")
     two_level = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(pairs))
     bandwidth: Any = present(two_level.arms["allreduce"].network).bandwidth_bytes_per_s
     assert bandwidth.between == 1e7

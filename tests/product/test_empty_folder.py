@@ -69,7 +69,7 @@ def test_tuning_a_dictionary_shows_progress_and_names_the_untuned_arms(capsys):
     arms = ARMS | {"ring": ARMS["ring"] | {"optimizer": {"learning_rate": 0.1}}}
     found = gossim.tune({**BASE, "arms": arms}, {"optimizer.learning_rate": [0.0, 0.1]}, seeds=1)
     assert found.chosen == {"together": {"optimizer.learning_rate": 0.1}}
-    assert re.search("seed 1: .*arm 'ring': keeps its own optimizer.learning_rate", capsys.readouterr().err, re.DOTALL)
+    assert re.search("seed 1: .*arm 'ring': overrides optimizer.learning_rate", capsys.readouterr().err, re.DOTALL)
     assert [name for name in dir(gossim) if name[0] != "_"] == gossim.__all__
 
 
@@ -127,4 +127,4 @@ def test_classes_of_a_notebook_or_script_run_in_several_processes(where, tmp_pat
     (tmp_path / "script.py").write_text(SCRIPT)
     done = ran([sys.executable, *(["-c", SCRIPT] if where == "typed" else ["script.py"])], tmp_path)
     assert done.returncode == 0, done.stderr
-    assert "Alone: was defined again" in done.stdout
+    assert "Alone: was redefined" in done.stdout

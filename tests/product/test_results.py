@@ -465,7 +465,7 @@ def test_an_arm_that_cannot_begin_does_not_stop_the_others(tmp_path: Path) -> No
     [
         ({"compute.time_s": 1e300}, "must be at most 1e100"),
         ({"network.latency_s": 1e300}, "must be at most 1e100"),
-        ({"compute.time_s": 1e-13}, "must be >= 1e-12, a picosecond, by which the clock counts"),
+        ({"compute.time_s": 1e-13}, "must be >= 1e-12, a picosecond, the resolution of the clock"),
         ({"until.time_s": 1e300}, "must be at most 1e100"),
     ],
 )

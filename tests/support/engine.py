@@ -79,12 +79,12 @@ def probes_of(world):
 
 def table_rows(world, table):
     """Return the rows of the table `exchanges` or `activities` after a run."""
-    return list(getattr(probe_rows, table)(world))
+    return list(getattr(probe_rows, table)(world.summary()))
 
 
 def link_warnings(world):
     """Return the warnings about links that carried more than they can."""
-    return utilisation.overload_warnings(world)
+    return utilisation.overload_warnings(world.summary())
 
 
 def bytes_of_a_message(arm):

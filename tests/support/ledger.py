@@ -30,4 +30,5 @@ def ledger(arm: Arm, seed: int, with_gradients: bool, window: int) -> Any:
 
 def recorded(world: World) -> tuple[Any, ...]:
     """Return what a world has recorded at the end of its run, except probes and intervals."""
-    return list(exchanges(world)), list(activities(world)), world.network.messages_lost, world.staleness()
+    summary = world.summary()
+    return list(exchanges(summary)), list(activities(summary)), world.network.messages_lost, world.staleness()

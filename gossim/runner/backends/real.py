@@ -145,8 +145,9 @@ def _computing(task: Task, device: torch.device) -> Iterator[None]:
 def _add_timing(controller: Controller, record: Recording, entry: dict[str, Any]) -> None:
     """Record the tables and warnings that do not depend on parameter values."""
     world, warnings = controller.world, [*controller.lost.values(), *controller.unended()[:1]]
-    add_totals(world, entry)
-    record.end(world)
+    summary = world.summary()
+    add_totals(summary, entry)
+    record.end(summary)
     names = [column.name for column in TIMES]
     rows = (
         dict(zip(names, (record.arm, record.seed, *row), strict=True)) for _, *row in controller.journal.read("time")

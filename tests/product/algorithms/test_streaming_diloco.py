@@ -154,7 +154,7 @@ def test_incompatible_fragments_are_rejected(setting: dict[str, Any], rule: str)
             "fragments = 6: more than the 5 numbers of a vector",
         ),
         ({"name": "decoupled_diloco", "period": 6, "fragments": 6, "quorum": 1}, "fragments = 6: more than the 5 num"),
-        ({"name": "allreduce", "buckets": 41}, "buckets = 41: 41 buckets of 40 bytes are more than 40"),
+        ({"name": "allreduce", "buckets": 41}, "buckets = 41: would split 40 bytes into 41 buckets; the limit is 40"),
     ],
 )
 def test_vectors_too_short_for_their_parts_are_rejected_before_the_run(

@@ -78,7 +78,7 @@ def test_overrides_appear_in_the_name_of_the_run_directory(small: Path) -> None:
 
 BAD = [
     ("run absent.yaml", "absent.yaml: 1 problem\n  cannot be read: No such file or directory"),
-    ("run small.yaml --set workers=0", "workers = 0: must be a whole number >= 1"),
+    ("run small.yaml --set workers=0", "workers = 0: must be an integer >= 1"),
     ("run small.yaml --set wrokers=3", "wrokers = 3: unknown key; did you mean 'workers'?"),
     ("run small.yaml --set workers", "--set workers: must be KEY=VALUE"),
     ("run small.yaml --set 'workers=[1'", "the value is not valid YAML"),
@@ -93,7 +93,7 @@ BAD = [
     ("run small.yaml --real --cluster auto", "neither --jobs nor --cluster"),
     ("run small.yaml --real --split", "does not accept --split"),
     ("run small.yaml --out small.yaml", "small.yaml: is not a directory"),
-    ("run small.yaml --out .", "holds other files and no run"),
+    ("run small.yaml --out .", "is not empty and is not a run directory"),
     ("run broken.yaml", "broken.yaml: 1 problem\n  line 1, column 9: not valid YAML"),
     ("validate broken.yaml", "broken.yaml: 1 problem"),
     ("plot .", ".: is not a run directory"),

@@ -43,5 +43,5 @@ def test_an_invalid_distribution_parameter_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "wrong.yaml"
     text = (ROOT / "scenarios" / "straggler.yaml").read_text(encoding="utf-8")
     path.write_text(text.replace("{distribution: lognorm, s: 0.25", "{distribution: lognorm, s: -0.25"))
-    with pytest.raises(ScenarioError, match="scipy refuses these parameters of lognorm"):
+    with pytest.raises(ScenarioError, match="scipy rejects these parameters of lognorm"):
         gossim.load(path)

@@ -150,7 +150,7 @@ def test_goodput_is_that_of_the_closed_form():
         ({"network": {"places": {"us": 3}}}, "has 3 of 4 workers"),
         ({"network": {"places": {"us": 6}}}, "places has 6 workers"),
         ({"until": {"cost": 3}}, "needs prices.worker_per_hour"),
-        ({"watts": [1, 2]}, "one for each of 4"),
+        ({"watts": [1, 2]}, "one value for each of 4"),
         ({"prices": {"worker_per_hour": 1, "between_regions_per_gb": 1}}, "regions or places"),
         ({"compute": {"time_s": {"per_sample_s": 1}}}, "samples_per_gradient"),
     ],

@@ -33,7 +33,7 @@ def test_a_matrix_gives_each_directed_link_its_latency(tmp_path: Path) -> None:
     ("content", "message"),
     [
         ("0,1\n1,0\n", "has 2 rows, and there are 4 workers"),
-        ("0,1\n1\n", "line 2: has 1 columns, and the file has 2 rows"),
+        ("0,1\n1\n", "line 2: has 1 columns, but the file has 2 rows"),
         ("0,-1\n1,0\n", "line 1, column 2: '-1': must be a number of seconds >= 0"),
         ("0,x\n1,0\n", "line 1, column 2: 'x'"),
         ("", "is empty"),

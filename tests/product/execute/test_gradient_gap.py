@@ -142,7 +142,7 @@ def test_the_figure_has_a_line_for_each_arm() -> None:
 def test_without_a_problem_it_is_refused() -> None:
     network = {"latency_s": 0.1, "bandwidth_bytes_per_s": None, "message_bytes": 10}
     for key in ("gradient_gap", "layers"):
-        with pytest.raises(ScenarioError, match=f"probe.{key} = true: there is no problem"):
+        with pytest.raises(ScenarioError, match=f"probe.{key} = true: cannot be measured without a `problem`"):
             scenario(problem="none", network=network, probe={"every_s": 1.0, key: True})
 
 

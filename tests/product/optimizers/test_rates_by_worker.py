@@ -142,8 +142,8 @@ def test_points_of_a_sweep_and_set_may_be_lists() -> None:
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({"optimizer": {"learning_rate": [0.1, 0.2]}}, "learning_rate = .*: must have one for each of 4 workers"),
-        ({"optimizer": {"learning_rate": []}}, "learning_rate = .*: must have one for each of 4 workers, and has 0"),
+        ({"optimizer": {"learning_rate": [0.1, 0.2]}}, "learning_rate = .*: must have one value for each of 4 workers"),
+        ({"optimizer": {"learning_rate": []}}, "learning_rate = .*: must have one value for each of 4 workers, but has 0"),
         ({"optimizer": {"learning_rate": [0.1, 0.2, -1, 0.1]}}, r"optimizer.learning_rate.2 = -1: must be >= 0"),
         ({"optimizer": {"learning_rate": "fast"}}, "optimizer.learning_rate = fast: must be a number"),
         (
@@ -159,7 +159,7 @@ def test_invalid_lists_of_rates_are_refused(changes: dict[str, Any], said: str) 
 
 @pytest.mark.parametrize("name", COMMON)
 def test_algorithms_with_a_common_step_refuse_different_rates(name: str) -> None:
-    with pytest.raises(ScenarioError, match=rf"optimizer.learning_rate = .*: '{name}' .*has one learning rate"):
+    with pytest.raises(ScenarioError, match=rf"optimizer.learning_rate = .*: '{name}' .*needs a single learning rate"):
         listed(name)
 
 

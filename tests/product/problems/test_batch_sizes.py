@@ -76,8 +76,8 @@ def test_a_trace_takes_as_long_as_each_workers_samples(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("more", "said"),
     [
-        ({"problem": [3, 4]}, r"problem.batch_size = \[3, 4\]: must have one for each of 4 workers, and has 2"),
-        ({"problem": [3, 4, 0, 1]}, r"problem.batch_size.2 = 0: must be a whole number >= 1"),
+        ({"problem": [3, 4]}, r"problem.batch_size = \[3, 4\]: must have one value for each of 4 workers, but has 2"),
+        ({"problem": [3, 4, 0, 1]}, r"problem.batch_size.2 = 0: must be an integer >= 1"),
         ({"problem": SIZES, "until": {"epochs": 2}}, "until.epochs = 2.*epochs cannot be counted"),
     ],
 )

@@ -144,5 +144,7 @@ def test_unsuitable_settings_for_regression_are_refused(data: dict[str, Any], mo
 
 def test_a_target_of_accuracy_is_refused() -> None:
     own = {"model": {"name": "linear"}, "data": {"name": "diabetes"}, "batch_size": 4}
-    with pytest.raises(ScenarioError, match="test_accuracy = 0.9: problem.data = diabetes with these metrics has none"):
+    with pytest.raises(
+        ScenarioError, match="test_accuracy = 0.9: problem.data = diabetes with these metrics has no such measure"
+    ):
         scenario(problem=own, target={"test_accuracy": 0.9})

@@ -120,13 +120,13 @@ def test_tune_never_looks_at_test_data_if_there_is_a_validation_part(folder):
         found = gossim.tune(asked, {"optimizer.learning_rate": [0.01, 3.0]}, seeds=1, metric=metric)
         return *found.chosen["arm"].values(), found.criterion, "test data" in " ".join(found.warnings)
 
-    assert tuned() == (3.0, "validation loss at the end", False)
+    assert tuned() == (3.0, "final validation loss", False)
     assert tuned(target={"test_loss": 0.2}) == (3.0, "time to validation loss 0.2", False)
-    assert tuned("test_loss") == (0.01, "test loss at the end", True)
+    assert tuned("test_loss") == (0.01, "final test loss", True)
 
 
 @pytest.mark.parametrize("measure", ["test_loss", "validation_loss"])
 def test_the_table_says_if_the_target_looks_at_test_data(folder, measure):
     Path("s.yaml").write_text(scenario(problem=problem(validation=0.1), target={measure: 2}).to_yaml())
     status, said = command("run", "s.yaml", "--jobs", "1")
-    assert (status, "looks at test data" in " ".join(said.split())) == (0, measure == "test_loss")
+    assert (status, "is measured on test data" in " ".join(said.split())) == (0, measure == "test_loss")

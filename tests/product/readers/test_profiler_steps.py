@@ -140,7 +140,7 @@ def test_a_damaged_gzip_file_and_an_unusable_output_are_rejected(tmp_path: Path)
     (tmp_path / "a.json.gz").write_bytes(gzip.compress(trace(event(1, 0.0)).encode())[:-9])
     for files, out, message in [
         (["a.json.gz"], "steps.csv", "a.json.gz: cannot be read"),
-        (["a.json"], "a.json", "--out a.json: is one of the files to be read"),
+        (["a.json"], "a.json", "--out a.json: is one of the input files"),
         (["a.json"], "s.yaml", "--out s.yaml: must end in .csv"),
         (["a.json"], ".", "--out .: is not a regular file"),
         (["a.json"], "absent/steps.csv", "--out absent/steps.csv: there is no folder absent"),

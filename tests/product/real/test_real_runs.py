@@ -124,7 +124,7 @@ def test_gossip_continues_without_a_lost_worker(number, why):
 
 @pytest.mark.system
 @pytest.mark.parametrize(
-    ("name", "rule"), [("allreduce", "cannot go on without it"), ("adpsgd", "must have a timeout_s")]
+    ("name", "rule"), [("allreduce", "cannot continue without it"), ("adpsgd", "must have a timeout_s")]
 )
 def test_other_algorithms_fail_with_partial_results_if_a_worker_is_lost(name, rule, tmp_path):
     settings = scenario(**QUICK, workers=2, until={"time_s": 60}, algorithm=ALGORITHMS[name])
@@ -186,7 +186,11 @@ def test_ranks_by_hand_and_under_torchrun(tmp_path):
         ({}, {"real": True, "verify": True, "gradients": False}, "has no gradients"),
         ({"workers": 5000}, {"real": True}, "5001 processes"),
         ({"compute": {"time_s": "measured"}}, {}, "needs --real with gradients, or --times-of"),
-        ({"compute": {"time_s": "measured", "stragglers": [{"workers": [0], "factor": 2}]}}, {}, "only the machines"),
+        (
+            {"compute": {"time_s": "measured", "stragglers": [{"workers": [0], "factor": 2}]}},
+            {},
+            "uses only measured times",
+        ),
     ],
 )
 def test_unsupported_real_runs_are_rejected(sections, options, rule):

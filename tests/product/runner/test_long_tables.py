@@ -103,5 +103,5 @@ def test_a_long_table_with_a_row_twice_is_rejected(tmp_path: Path) -> None:
     assert len(Results.open(tmp_path).workers) == len(workers)
     workers.loc[ROWS] = workers.loc[ROWS - 1]
     workers.to_parquet(path, index=False)
-    with pytest.raises(InputError, match="two rows of the same worker at the same time"):
+    with pytest.raises(InputError, match="two rows for the same worker at the same time"):
         Results.open(tmp_path)

@@ -123,14 +123,14 @@ BAD: list[tuple[Any, list[str]]] = [
     ({"work..ers": [4]}, ["sweep.work..ers: must be a dotted key"]),
     ({"seed": [1, 2]}, ["sweep.seed: cannot be swept: for more seeds use repeats"]),
     ({"repeats": [1, 2]}, ["sweep.repeats: cannot be swept: every point has the same seeds"]),
-    ({"sweep": [{}]}, ["sweep.sweep: cannot be swept: a point is one run"]),
+    ({"sweep": [{}]}, ["sweep.sweep: cannot be swept: each point is a single run"]),
     (
         {"network.latency_s": [0.1], "network": [{"latency_s": 0.2, "bandwidth_bytes_per_s": None}]},
-        ["sweep.network: cannot be swept beside network.latency_s: one is a part of the other"],
+        ["sweep.network: cannot be swept together with network.latency_s: one contains the other"],
     ),
     (
         {"network": [{"latency_s": 0.2}], "network.latency_s": [0.1]},
-        ["sweep.network.latency_s: cannot be swept beside network: one is a part of the other"],
+        ["sweep.network.latency_s: cannot be swept together with network: one contains the other"],
     ),
     ({"arms": [{}]}, ["sweep.arms: cannot be swept: every point has the same arms"]),
     ({"arms.psh.workers": [1]}, ["sweep.arms.psh.workers: unknown arm 'psh'; did you mean 'push'?"]),
@@ -140,10 +140,10 @@ BAD: list[tuple[Any, list[str]]] = [
         ["arms.push.algorithm.push_probabilty = 0.5: unknown key; did you mean 'push_probability'?"],
     ),
     ({"compute.stragglers.0.factor": [2]}, ["compute.stragglers = {'0': {factor: 2}}: must be a list"]),
-    ({"workers": [4, 0], PUSH: [0.1, 0.2]}, ["workers = 0: must be a whole number >= 1"]),
+    ({"workers": [4, 0], PUSH: [0.1, 0.2]}, ["workers = 0: must be an integer >= 1"]),
     (
         {"workers": [4, 0], PUSH: [0.1, 1.4]},
-        [f"{PUSH} = 1.4: must be in [0, 1]", "workers = 0: must be a whole number >= 1"],
+        [f"{PUSH} = 1.4: must be in [0, 1]", "workers = 0: must be an integer >= 1"],
     ),
     (
         {"workers": [2, 4], "compute.stragglers": [[], [{"workers": [3], "factor": 5}]]},

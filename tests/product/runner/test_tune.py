@@ -76,7 +76,7 @@ def test_a_key_of_one_arm_tunes_it_alone() -> None:
 def test_a_best_value_at_the_edge_causes_a_warning_or_wider_search() -> None:
     told = tune(scenario(), {RATE: [0.001, 0.002]}, seeds=1)
     rule = "is the highest value that was tried; a better one may lie beyond it"
-    alone = f"arm 'fixed': keeps its own {RATE}; to tune it, start again with the key arms.fixed.{RATE}"
+    alone = f"arm 'fixed': overrides {RATE}; to tune it, rerun with the key arms.fixed.{RATE}"
     assert told.warnings == [f"arm 'push': {RATE} = 0.002 {rule}", alone]
     wider = tune(scenario(), {RATE: [0.01, 0.04]}, seeds=1, widen=True)
     tried = sorted(set(wider.trials[RATE]))
@@ -101,7 +101,7 @@ def test_time_to_the_target_counts_by_default_and_values_that_reach_it_come_firs
     assert found.chosen["push"][RATE] == times.idxmin()
     never = tune(scenario(target={"train_loss": 1e-30}), {RATE: [0.001, 0.03]}, seeds=1)
     assert never.chosen["push"][RATE] == 0.03
-    assert any("reached the target at no value" in warning for warning in never.warnings)
+    assert any("no value reached the target" in warning for warning in never.warnings)
 
 
 def test_the_directory_holds_the_run_and_trials_and_is_reused(tmp_path: Path) -> None:
@@ -148,10 +148,10 @@ def test_keys_that_cannot_be_tuned_are_rejected(over: Any, options: Any, message
 def test_no_arm_is_tuned_by_a_loss_that_the_values_change() -> None:
     problem = {"model": {"name": "logistic"}, "data": {"name": "digits"}, "batch_size": 8}
     over = {"problem.loss": ["cross_entropy", "own:focal"]}
-    with pytest.raises(InputError, match="metric = train_loss: does not mean the same in all trials"):
+    with pytest.raises(InputError, match="metric = train_loss: is not comparable across trials"):
         tune(scenario(problem=problem), over)
     goal = {"test_accuracy": 0.9}
-    with pytest.raises(InputError, match="metric = time_to_target_s: where no trial reaches the target, train_loss"):
+    with pytest.raises(InputError, match="metric = time_to_target_s: if no trial reaches the target, train_loss"):
         tune(scenario(problem=problem, target=goal), over)
     with pytest.raises(InputError, match="own:focal.*cannot be imported"):  # the metric is accepted
         tune(scenario(problem=problem, target=goal), over, metric="test_accuracy")

@@ -57,13 +57,13 @@ MISTAKES = [
     ("compute.time_s", {"distribution": "lognorm", "scale": 1}, "lognorm needs s"),
     ("compute.time_s", {"distribution": "expon", "s": 1}, "expon has no parameter 's'"),
     ("compute.time_s", {"distribution": "expon", "scale": "x"}, "compute.time_s.scale = x: must be a number"),
-    ("compute.time_s", {"distribution": "expon", "scale": -1}, "scipy refuses these parameters of expon"),
+    ("compute.time_s", {"distribution": "expon", "scale": -1}, "scipy rejects these parameters of expon"),
     (
         "compute.time_s",
         {"distribution": "norm", "loc": 1, "scale": 0.1},
-        "norm reaches down to -infinity, and a time cannot be negative; use lognorm, gamma",
+        "norm has values down to -infinity, but a time cannot be negative; use lognorm, gamma",
     ),
-    ("compute.time_s", {"distribution": "uniform", "loc": -0.5}, "uniform reaches down to -0.5"),
+    ("compute.time_s", {"distribution": "uniform", "loc": -0.5}, "uniform has values down to -0.5"),
     (
         "compute.stragglers",
         [{"workers": [4], "factor": 2}],

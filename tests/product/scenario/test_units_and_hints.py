@@ -39,7 +39,7 @@ def test_the_points_of_a_sweep_are_numbers():
     ("network.latency_ms=5", "write `latency_s: 5 ms`"),
     ("network.bandwidth_mbps=100", "write `bandwidth_bytes_per_s: 100 Mbit/s`"),
     ("network.bandwidth=100", "'bandwidth_bytes_per_s' takes bytes per second"),
-    ("network.bandwidth_bytes_per_s=", "a value is empty, as when a variable is not set"),
+    ("network.bandwidth_bytes_per_s=", "a value is empty, as when a shell variable is not set"),
     ("network.bandwidth_bytes_per_s={up: , down: 5}", "a value is empty"),
     ("compute.time_s={distribution: lognorm, s: 0,25}", "write 0.25 for 0,25"),
     ("seeds=5", "did you mean 'repeats'"),

@@ -124,9 +124,11 @@ def test_a_message_is_as_large_as_the_parameters_or_as_stated() -> None:
 def test_a_scenario_without_a_problem_needs_a_message_size() -> None:
     with pytest.raises(ScenarioError, match="network.message_bytes: is required if there is no problem"):
         scenario(problem="none", network={"latency_s": 0, "bandwidth_bytes_per_s": None})
-    with pytest.raises(ScenarioError, match=r"until.epochs = 1.0: no problem has no data|until.epochs = 1: "):
+    with pytest.raises(
+        ScenarioError, match=r"until.epochs = 1.0: a timing-only scenario has no data|until.epochs = 1: "
+    ):
         scenario(problem="none", network=NETWORK, until={"epochs": 1})
-    with pytest.raises(ScenarioError, match="target.test_loss = 1.0: no problem has none"):
+    with pytest.raises(ScenarioError, match="target.test_loss = 1.0: a timing-only scenario has no such measure"):
         scenario(problem="none", network=NETWORK, target={"test_loss": 1.0})
     with pytest.raises(ScenarioError, match="optimizer: is required if there is a problem"):
         scenario(optimizer=None)

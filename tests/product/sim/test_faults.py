@@ -325,7 +325,7 @@ def test_synchronous_workers_have_the_same_x_however_rounds_end(
 
 
 def test_a_blocked_run_stops_and_names_the_missing_worker() -> None:
-    message = r"at 0.6 s workers 0, 1, 3 wait for worker 2, down for good: give the algorithm a timeout_s"
+    message = r"at 0.6 s workers 0, 1, 3 wait for worker 2, permanently down: set the algorithm's timeout_s"
     with pytest.raises(RunError, match=message):
         steps_of(world_of(synchronous(faults=[crash(2, 0.55)])))
     # With a backup worker nobody need wait: first for worker 3, which takes 0.101 s, and then for worker 2.
@@ -413,7 +413,7 @@ def test_messages_not_completely_sent_before_a_crash_are_lost() -> None:
         ),
         (
             {"name": "crash", "workers": [0], "at_s": 1, "back_after_s": 2, "parameters": "fetch"},
-            "faults.0.parameters = fetch: unknown way to come back; did you mean 'fetched'",
+            "faults.0.parameters = fetch: unknown recovery mode; did you mean 'fetched'",
         ),
         ({"name": "churn", "mean_up_s": 1, "mean_down_s": 0, "parameters": "kept"}, "mean_down_s = 0.*: must be >= 1e"),
         ({"name": "churn", "mean_up_s": 1, "mean_down_s": 1}, "faults.0.parameters: is required"),
@@ -583,6 +583,6 @@ def test_a_returning_worker_answers_no_requests() -> None:
 
 def test_outages_that_overlap_without_end_are_reported() -> None:
     churn = {"name": "churn", "mean_up_s": 0.001, "mean_down_s": 100.0, "parameters": "kept"}
-    with pytest.raises(RunError, match=r"worker \d: its outages overlap without end"):
+    with pytest.raises(RunError, match=r"worker \d: its outages keep overlapping"):
         world_of(only_arm(faults=[churn] * 3, until={"gradient_steps": 10}))
     steps_of(world_of(only_arm(algorithm={"name": "sgd"}, faults=[churn] * 3, until={"time_s": 10.0})))

@@ -291,7 +291,7 @@ NETWORK = {"latency_s": 0.01, "bandwidth_bytes_per_s": 1e5, "sharing": "none"}
         ({"resend": "yes"}, "network.resend = 'yes'|network.resend = yes"),
         ({"jitter_s": 0.1}, "network.jitter_s = 0.1: must be a mapping"),
         ({"bandwidth_bytes_per_s": -1}, "network.bandwidth_bytes_per_s = -1.*: must be > 0"),
-        ({"bandwidth_bytes_per_s": "1 Gbit"}, "bandwidth_bytes_per_s = 1 Gbit: 'Gbit' is no unit of rate"),
+        ({"bandwidth_bytes_per_s": "1 Gbit"}, "bandwidth_bytes_per_s = 1 Gbit: 'Gbit' is not a unit of rate"),
         ({"bandwidth_bytes_per_s": {"up": 1e6}, "sharing": "none"}, "network.bandwidth_bytes_per_s.down: is required"),
         (
             {"bandwidth_bytes_per_s": {"up": 0, "down": 1}, "sharing": "none"},
@@ -312,7 +312,7 @@ NETWORK = {"latency_s": 0.01, "bandwidth_bytes_per_s": 1e5, "sharing": "none"}
         ),
         (
             {"partitions": [{"from_s": 0, "until_s": 1, "groups": [[0]]}]},
-            "network.partitions.0 = .*: must have at least two groups",
+            "network.partitions.0 = .*: must have at least two non-empty groups",
         ),
         (
             {"partitions": [{"from_s": 0, "until_s": 1, "groups": [[0], [0, 1]]}]},

@@ -166,8 +166,8 @@ def test_every_collective_runs_without_a_barrier(name: str) -> None:
 @pytest.mark.parametrize(
     ("algorithm", "sections", "message"),
     [
-        ({"buckets": 25_000_000}, {}, "buckets = 25000000: must be a whole number from 1 to 10,000, of buckets, or"),
-        ({"buckets": 0.0}, {}, "buckets = 0.0: must be a whole number from 1"),
+        ({"buckets": 25_000_000}, {}, "buckets = 25000000: must be a bucket count .an integer from 1 to 10,000. or"),
+        ({"buckets": 0.0}, {}, "buckets = 0.0: must be a bucket count .an integer from 1"),
         ({"buckets": 4, "backward_share": 0.0}, {}, "backward_share = 0.0: must be in \\(0, 1\\]"),
         ({"buckets": 4, "backup": 1}, {}, "buckets = 4: starts before the participants are known"),
         ({"buckets": 4, "timeout_s": 1.0}, {}, "buckets = 4: starts before the participants are known"),

@@ -92,7 +92,7 @@ def under_way(tmp_path: Path) -> Iterator[Path]:
 
 def test_a_second_run_in_the_same_directory_is_rejected(under_way: Path) -> None:
     for force in (False, True):
-        with pytest.raises(InputError, match="another gossim is writing here; wait for its end or choose another"):
+        with pytest.raises(InputError, match="another gossim is writing here; wait for it to finish or choose another"):
             gossim.run(asked(seed=5), out=under_way, force=force)
     assert Results.open(under_way).scenario.seed == 0
 
@@ -483,17 +483,17 @@ DAMAGE: dict[str, tuple[Callable[[Path], Any], str]] = {
     "runs a mapping": (in_manifest(lambda m: m.update(runs={"a": 1})), "must be a list"),
     "a run a text": (in_manifest(lambda m: m["runs"].append("x")), "runs.2 = x: must be a mapping"),
     "no arm": (in_manifest(lambda m: m["runs"][0].pop("arm") and None), "runs.0.arm: is required"),
-    "seed a text": (in_manifest(lambda m: m["runs"][0].update(seed="0")), "runs.0.seed = '0': must be a whole number"),
-    "seed a list": (in_manifest(lambda m: m["runs"][0].update(seed=[0])), "must be a whole number"),
-    "seed nan": (in_manifest(lambda m: m["runs"][0].update(seed=float("nan"))), "must be a whole number"),
-    "arm a number": (in_manifest(lambda m: m["runs"][0].update(arm=1)), "runs.0.arm = 1: must be a text"),
-    "arm null": (in_manifest(lambda m: m["runs"][0].update(arm=None)), "must be a text"),
+    "seed a text": (in_manifest(lambda m: m["runs"][0].update(seed="0")), "runs.0.seed = '0': must be an integer"),
+    "seed a list": (in_manifest(lambda m: m["runs"][0].update(seed=[0])), "must be an integer"),
+    "seed nan": (in_manifest(lambda m: m["runs"][0].update(seed=float("nan"))), "must be an integer"),
+    "arm a number": (in_manifest(lambda m: m["runs"][0].update(arm=1)), "runs.0.arm = 1: must be a string"),
+    "arm null": (in_manifest(lambda m: m["runs"][0].update(arm=None)), "must be a string"),
     "run unknown": (in_manifest(lambda m: m["runs"][0].update(status="ok")), "runs.0.status = ok: must be"),
     "lag a text": (in_manifest(lambda m: m["runs"][0].update(staleness_s="x")), "staleness_s = x: must be a number"),
     "twice": (in_manifest(lambda m: m["runs"].append(m["runs"][0])), "has arm 'allreduce' with seed 0 twice"),
     "other arm": (in_manifest(lambda m: m["runs"][0].update(arm="x")), "there is no arm 'x' with seed 0"),
     "other seed": (in_manifest(lambda m: m["runs"][0].update(seed=9)), "there is no arm 'allreduce' with seed 9"),
-    "recorded": (in_manifest(lambda m: m.update(recorded="2")), "recorded = '2': must be a whole number"),
+    "recorded": (in_manifest(lambda m: m.update(recorded="2")), "recorded = '2': must be an integer"),
     "versions": (in_manifest(lambda m: m.update(versions=[1])), "versions = [1]: must be a mapping"),
     "cut": (cut("probes.parquet", 600), "the run's tables cannot be read: probes.parquet"),
     "cut short": (cut("workers.parquet", 3), "the run's tables cannot be read: workers.parquet"),

@@ -210,7 +210,7 @@ def test_all_gather_of_compressed_vectors_takes_the_expected_time() -> None:
         ({"name": "downpour", "compression": "none", "error_feedback": 1.0}, {}, "needs a compression"),
         ({"name": "downpour", "error_feedback": 1.5}, {}, "error_feedback = 1.5"),
         ({**ALGORITHMS["decoupled_diloco"], "error_feedback": 0.5}, {}, "error_feedback = 0.5: must be 0, because"),
-        ({"name": "downpour", "compression": {"name": "quantize", "bits": 1}}, {}, "bits = 1: must be a whole number"),
+        ({"name": "downpour", "compression": {"name": "quantize", "bits": 1}}, {}, "bits = 1: must be an integer"),
     ],
 )
 def test_incompatible_compression_is_rejected(algorithm: dict[str, Any], more: dict[str, Any], rule: str) -> None:

@@ -165,7 +165,7 @@ def test_gossim_trace_writes_the_trace_of_every_arm(tmp_path: Path) -> None:
     assert "--arm nobody: must be one of gosgd_push, dpsgd" in wrong.stderr
     for taken, told in (
         (tmp_path / "s.yaml", "must end in .json"),
-        (out / "manifest.json", "is a file of a run's own"),
+        (out / "manifest.json", "would overwrite a file of a run"),
     ):
         refused = gossim_command("trace", out, "--out", taken)
         assert (refused.returncode, told in refused.stderr.replace("\n", " ")) == (2, True)
@@ -181,7 +181,7 @@ def test_runs_without_receivers_have_no_arrows_and_say_so(tmp_path: Path) -> Non
     pd.read_parquet(path).drop(columns=list(LATER["timeline"])).to_parquet(path, index=False)
     done = gossim_command("trace", tmp_path)
     assert done.returncode == 0
-    assert "without the receivers of messages: no arrows" in done.stderr
+    assert "without the receivers of messages, so the trace has no arrows" in done.stderr
 
 
 def test_buckets_are_shown_alongside_computation(tmp_path: Path) -> None:

@@ -329,7 +329,7 @@ def test_unknown_arm_or_seed_is_rejected(run: Path) -> None:
         results.weights("push", 2)
     other = gossim.Results.open(run)
     other.probes.loc[:, "bytes_sent"] += 1
-    with pytest.raises(InputError, match="does not repeat the run; has a file changed"):
+    with pytest.raises(InputError, match="does not reproduce the run.*An input file or the version"):
         other.weights("push")
 
 
@@ -348,7 +348,7 @@ def test_weights_of_another_run_are_rejected(tmp_path: Path, monkeypatch: pytest
         refused = gossim_command("weights", "run", "--arm", name, cwd=tmp_path)
         assert refused.returncode == 2
         errors = " ".join(refused.stderr.split())
-        assert f"arm '{name}', seed 0: its clock does not repeat the run; has a file changed, or a version?" in errors
+        assert f"arm '{name}', seed 0: the replay does not reproduce the run. It differs in" in errors
         assert differs in errors, errors
 
 
@@ -369,7 +369,7 @@ def test_weights_of_another_run_are_rejected(tmp_path: Path, monkeypatch: pytest
 def test_replay_mismatch_is_reported_with_the_column(run: Path, which: str, column: str) -> None:
     results = gossim.Results.open(run)
     getattr(results, which).loc[:, column] += 1
-    with pytest.raises(InputError, match=f"does not repeat the run.*'{column}' of {which}"):
+    with pytest.raises(InputError, match=f"does not reproduce the run.*'{column}' of {which}"):
         results.weights("push")
 
 

@@ -160,7 +160,7 @@ def test_figures_of_two_runs_go_to_out(runs: Path, tmp_path: Path) -> None:
     for taken in (runs / "slow" / "figures", runs / "fast" / "figures", runs / "noise"):
         refused = gossim_command("plot", runs / "fast", "--compare", runs / "slow", "--out", taken)
         assert refused.returncode == 2
-        assert f"--out {taken}: is where a run keeps its own files" in refused.stderr
+        assert f"--out {taken}: contains the files of a run" in refused.stderr
 
 
 def test_runs_that_cannot_be_compared_are_rejected(runs: Path, tmp_path: Path) -> None:
@@ -175,7 +175,7 @@ def test_runs_that_cannot_be_compared_are_rejected(runs: Path, tmp_path: Path) -
         assert message in done.stderr
     done = gossim_command("plot", runs / "fast", "--compare", runs / "slow", "--theory")
     assert done.returncode == 2
-    assert "--theory and --compare: draw the theory of one run at a time" in done.stderr
+    assert "--theory and --compare: cannot be combined; draw the theory of one run at a time" in done.stderr
     assert not (runs / "fast" / "figures" / "compared_with_other").exists()
 
 
@@ -243,7 +243,7 @@ def test_runs_that_were_interrupted_diverged_or_are_older_can_be_compared(runs: 
     with only("loss", "time_shares"):
         done = gossim_command("plot", runs / "slow", "--compare", damaged)
     assert done.returncode == 0, done.stderr
-    assert "fast: status 'interrupted'; what was recorded until then is shown" in done.stderr
+    assert "fast: status 'interrupted'; showing the partial results" in done.stderr
     assert "no figure time_shares: fast did not record it" in done.stderr
     assert "1 diverged" in done.stdout
     pair = Results.open(runs / "slow").beside(Results.open(damaged), ("slow", "fast"))

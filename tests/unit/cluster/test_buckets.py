@@ -57,7 +57,7 @@ def test_ddp_buckets_use_the_model_tensors_or_warn():
             compute={"time_s": 1.0},
         )
         timeline = gossim.run(described, gradients=False).timeline.query("worker == 0 and size_bytes > 0")
-        return list(timeline["size_bytes"]), "equal parts are assumed" in str(described.warnings)
+        return list(timeline["size_bytes"]), "the first bucket is assumed to be 1 MiB" in str(described.warnings)
 
     assert buckets(None, message_bytes="60 MiB") == ([size * 2**20 for size in (1, 25, 25)], True)
     mlp = {"model": {"name": "mlp", "hidden": [400, 400]}, "data": {"name": "digits"}, "batch_size": 2}

@@ -89,7 +89,7 @@ def test_calibrate_prints_residuals_and_a_valid_network_section(tmp_path: Path) 
     rows[2] = (*rows[2][:3], rows[2][3] * 1.5)
     done = gossim_command("calibrate", written(tmp_path, rows), "--bandwidth", "6.25e6")
     assert done.returncode == 0, done.stderr
-    assert "at the worst" in done.stderr
+    assert "r.m.s., worst" in done.stderr
     section: dict[str, Any] = yaml.safe_load(done.stdout)["network"]
     assert scenario(network=section).arms["arm"].network is not None
     exact = gossim_command("calibrate", written(tmp_path, times()), "--bandwidth", "50 Mbit/s")
@@ -112,7 +112,7 @@ def test_a_measurement_that_the_fit_does_not_explain_causes_a_warning(tmp_path: 
 def test_without_requests_the_overhead_is_part_of_the_latency(tmp_path: Path) -> None:
     rows = [row for row in times() if row[0] == "point_to_point"]
     done = gossim_command("calibrate", written(tmp_path, rows))
-    assert "latency_s holds message_overhead_s too" in done.stderr
+    assert "latency_s includes message_overhead_s" in done.stderr
     assert yaml.safe_load(done.stdout)["network"] == {
         "latency_s": 0.0053, "bandwidth_bytes_per_s": 6e6, "sharing": "fair",
     }  # fmt: skip
@@ -127,8 +127,8 @@ def test_without_requests_the_overhead_is_part_of_the_latency(tmp_path: Path) ->
             HEADER + "allreduces,4,1000,1\n",
             "line 2: operation = 'allreduces': unknown operation; did you mean 'allreduce'",
         ),
-        (HEADER + "allreduce,1,1000,1\n", "line 2: workers = '1': must be a whole number >= 2"),
-        (HEADER + "allreduce,4,1.5,1\n", "line 2: size_bytes = '1.5': must be a whole number > 0"),
+        (HEADER + "allreduce,1,1000,1\n", "line 2: workers = '1': must be an integer >= 2"),
+        (HEADER + "allreduce,4,1.5,1\n", "line 2: size_bytes = '1.5': must be an integer > 0"),
         (HEADER + "allreduce,4,1000,0\n", "line 2: seconds = '0': must be a number > 0"),
         (HEADER + "allreduce,4,1000,1\nallreduce,4,9000,1\n", "the times do not grow with the size"),
         (HEADER + "allreduce,4,1000,1\n", "needs at least two sizes of point_to_point or allreduce, but found 1"),

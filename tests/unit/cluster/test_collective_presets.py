@@ -129,7 +129,7 @@ def test_measured_times_are_interpolated_linearly(tmp_path: Path) -> None:
     ("content", "message"),
     [
         ("size_bytes,time\n1,1\n", "column time: states no unit"),
-        ("size_bytes,seconds\n1.5,1\n", "line 2: size_bytes = '1.5': must be a whole number > 0"),
+        ("size_bytes,seconds\n1.5,1\n", "line 2: size_bytes = '1.5': must be an integer > 0"),
         ("size_bytes,seconds\n1,0\n", "line 2: seconds = '0': must be a number > 0"),
         ("operation,size_bytes,seconds\npoint_to_point,1,1\n", "has no all-reduces"),
         ("size_bytes,seconds\n", "has no rows under its header"),

@@ -47,7 +47,7 @@ def test_outages_are_read_from_a_file_in_order(tmp_path: Path) -> None:
         ("worker,down_s\n1,5\n", "has no column 'up_s'"),
         ("worker,down_s,up_s\n1,5,4\n", r"line 2: up_s = '4': must be above down_s, '5'"),
         ("worker,down_s,up_s\n1,-5,4\n", r"line 2: down_s = '-5': must be a number of seconds >= 0"),
-        ("worker,down_s,up_s\none,5,6\n", r"line 2: worker = 'one': must be a whole number"),
+        ("worker,down_s,up_s\none,5,6\n", r"line 2: worker = 'one': must be an integer"),
         (
             "worker,down_s,up_s\n1,7,8\n0,5,\n1,5,\n",
             r"line 2: down_s = 7: worker 1 is permanently down from 5 s \(line 4",

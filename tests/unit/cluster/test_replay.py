@@ -116,7 +116,7 @@ def test_recorded_times_are_read_in_their_unit(tmp_path: Path) -> None:
 def test_wrapping_around_causes_a_warning(tmp_path: Path) -> None:
     told = scenario(workers=2, until={"time_s": 10.0}, compute={"time_s": replay(tmp_path)}).warnings
     assert len(told) == 1
-    assert "has 1.5 s of worker 0, and the run may last 10 s; its times are repeated" in told[0]
+    assert "has 1.5 s of steps for worker 0, but the run may last 10 s; its times are repeated" in told[0]
     for enough in ({"until_s": 1.5}, {"until_s": 10.0, "at_end": "stop"}):
         until_s = enough.pop("until_s")
         compute = {"time_s": replay(tmp_path, **enough)}
@@ -136,12 +136,12 @@ def test_no_more_steps_are_expected_than_were_recorded(tmp_path: Path) -> None:
         (STEPS, {"worker": "steps"}, "has no column 'steps'; did you mean 'step'?"),
         ("rank,seconds\n0,1\n2,1\n", {}, "has no times of worker 1, and there are 2 workers"),
         ("rank,seconds\n1,1\n2,1\n", {}, "worker 0, and there are 2 workers (are they numbered from 1 here?)"),
-        ("rank,seconds\n0.5,1\n", {}, "line 2: rank = '0.5': must be a whole number >= 0"),
-        ("rank,seconds\n-1,1\n", {}, "line 2: rank = '-1': must be a whole number >= 0"),
+        ("rank,seconds\n0.5,1\n", {}, "line 2: rank = '0.5': must be an integer >= 0"),
+        ("rank,seconds\n-1,1\n", {}, "line 2: rank = '-1': must be an integer >= 0"),
         ("rank,seconds\n0,1\n1,0\n", {}, "line 3: seconds = '0': must be a number > 0"),
         ("rank,seconds\n0,1\n1,\n", {}, "line 3: seconds = '': must be a number > 0"),
         ("rank,seconds\n", {}, "has no rows under its header"),
-        ("rank,ms\n0,1\n1,1\n", {"column": "ms", "unit": "s"}, "and `unit: s` another"),
+        ("rank,ms\n0,1\n1,1\n", {"column": "ms", "unit": "s"}, "which contradicts `unit: s`"),
         (STEPS, {"at_end": "stay"}, "unknown at_end"),
         (STEPS, {"columns": "seconds"}, "unknown key; did you mean 'column'?"),
         (STEPS, {"unit": "MB/s"}, "is not a known unit"),

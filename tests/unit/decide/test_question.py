@@ -30,5 +30,5 @@ def test_machines_are_assigned_to_the_right_workers(tmp_path):
     assert read(tmp_path, "host,rank,seconds\na,0,1\na,1,1\nb,0,2\n") == ["a/0", "a/1", "b/0"]
     places = {"places": {"europe": 1, "us": 2}}
     assert read(tmp_path, "host,seconds\nparis,1\niowa,1\nohio,1\n", network=places) == ["iowa", "ohio", "paris"]
-    with pytest.raises(InputError, match="only grow"):
+    with pytest.raises(InputError, match="only increase"):
         read(tmp_path, "time,host,step_ms\n" + "".join(f"{1000 + n},a,100\n" for n in range(20)))

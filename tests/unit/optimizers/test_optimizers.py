@@ -313,14 +313,14 @@ MISTAKES = [
 
 SCHEDULE_MISTAKES = [
     ({"name": "cosin", "over_s": 1}, "optimizer.schedule.name = cosin: unknown name; did you mean 'cosine'?"),
-    ({"over_s": 1}, "optimizer.schedule = {over_s: 1}: must be a mapping that says by its `name`"),
+    ({"over_s": 1}, "optimizer.schedule = {over_s: 1}: must be a mapping with the key `name`"),
     ({"name": "cosine"}, "optimizer.schedule = {name: cosine}: must have exactly one of over_steps, over_s"),
     (
         {"name": "step", "over_s": 1, "over_steps": 3},
         "optimizer.schedule = {name: step, over_s: 1, over_steps: 3}: must have exactly one of over_steps, over_s",
     ),
     ({"name": "step", "over_s": 0}, "optimizer.schedule.over_s = 0: must be >= 1e-9, a nanosecond"),
-    ({"name": "step", "over_steps": 1.5}, "optimizer.schedule.over_steps = 1.5: must be a whole number"),
+    ({"name": "step", "over_steps": 1.5}, "optimizer.schedule.over_steps = 1.5: must be an integer"),
     ({"name": "step", "over_s": 1, "factor": 2}, "optimizer.schedule.factor = 2: must be in [0, 1]"),
     ({"name": "constant", "over_s": 1}, "optimizer.schedule.over_s = 1: unknown key"),
     (

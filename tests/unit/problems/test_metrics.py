@@ -365,9 +365,9 @@ def test_the_direction_is_that_of_the_metric() -> None:
 
 
 def test_a_target_whose_direction_nobody_says_is_refused() -> None:
-    with pytest.raises(ScenarioError, match="test_auc = 0.7: which way is better"):
+    with pytest.raises(ScenarioError, match="test_auc = 0.7: needs a direction"):
         scenario(problem={**DIGITS, "metrics": [f"{HERE}:auc"]}, target={"test_auc": 0.7})
-    with pytest.raises(ScenarioError, match=r"test_ac = 0.7: .* has none; did you mean 'test_auc'"):
+    with pytest.raises(ScenarioError, match=r"test_ac = 0.7: .* has no such measure; did you mean 'test_auc'"):
         scenario(problem={**DIGITS, "metrics": [f"{HERE}:auc"]}, target={"test_ac": 0.7})
     with pytest.raises(ScenarioError, match="target.tst_loss = 1.*: unknown key; did you mean 'test_loss'"):
         scenario(problem=DIGITS, target={"tst_loss": 1})
@@ -385,7 +385,7 @@ def test_an_undefined_metric_is_an_empty_cell() -> None:
 def test_arms_that_mean_different_things_by_one_column_are_refused() -> None:
     one, other = ({**DIGITS, "metrics": [{"name": f"{HERE}:auc", "better": way}]} for way in ("lower", "higher"))
     algorithm = {"name": "gosgd_push", "push_probability": 0.5}
-    with pytest.raises(ScenarioError, match="arms.b.problem.metrics.0 = .*test_auc has another unit"):
+    with pytest.raises(ScenarioError, match="arms.b.problem.metrics.0 = .*test_auc has a different unit"):
         scenario(problem=one, arms={"a": {"algorithm": algorithm}, "b": {"algorithm": algorithm, "problem": other}})
 
 

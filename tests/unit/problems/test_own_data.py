@@ -226,7 +226,7 @@ def test_a_text_in_utf_16_is_refused(tmp_path: Path) -> None:
         ("a,a,kind\n1,1,0\n", {}, "two columns 'a'"),
         ("kind\n1\n", {}, "no column besides 'kind'"),
         ("a,kind\n", {}, "no rows under its header"),
-        ("0.5,1\n" * 6, {"target": "1"}, r"line 1: has only numbers \(0.5, 1\), and must be a header"),
+        ("0.5,1\n" * 6, {"target": "1"}, r"line 1: has only numbers \(0.5, 1\), but must be a header"),
         ("0,1\n" * 6, {"target": "1"}, "line 1: has only numbers"),
         ("a,kind\n1,0\n1,1\n1,0\n", {"standardize": True}, "column 'a' is the same on all lines"),
         ("a,kind\n" + "0.1,0\n0.1,1\n" * 50, {"standardize": True}, "column 'a' is the same on all lines"),
@@ -553,6 +553,6 @@ def test_the_list_of_data_says_task_outputs_and_shape() -> None:
     names, *_, tasks = listed_columns("data")
     shown = dict(zip(names, tasks, strict=True))
     assert shown["digits"] == "classification\n10 classes\n(1, 8, 8)\n1,437 samples"
-    assert shown["autompg"] == "regression\n1 number\n(7,)\n313 samples"
+    assert shown["autompg"] == "regression\n1 output\n(7,)\n313 samples"
     assert shown["text"].startswith("tokens\n256 classes\n(context,)")
-    assert shown["npz"] == "classification or regression or tokens\nas the file has it"
+    assert shown["npz"] == "classification or regression or tokens\ngiven by the file"

@@ -132,9 +132,9 @@ def test_measurements_are_converted_to_the_unit_of_the_key(tmp_path: Path) -> No
         (computing, "s/sample", {}, "compute.time_s.column = s/sample: states an unknown unit"),
         (computing, "it/s", {}, "is a rate in .*: write the reciprocals"),
         (computing, "ticks", {}, "compute.time_s.column = ticks: states no unit in .*; state it with `unit: s`"),
-        (computing, "t", {"unit": "MB/s"}, "compute.time_s.unit = MB/s: is no unit of time"),
+        (computing, "t", {"unit": "MB/s"}, "compute.time_s.unit = MB/s: is not a unit of time"),
         (sending, "seconds", {}, "up.column = seconds: states a unit other than .*, which is not a rate"),
-        (factor, "ms", {}, "stragglers.0.factor.column = ms: says ms, in .*, and a factor has no unit"),
+        (factor, "ms", {}, "stragglers.0.factor.column = ms: states the unit ms for .*, but a factor has no unit"),
         (factor, "x", {"unit": "s"}, "stragglers.0.factor.unit = .*: .*a factor has no unit"),
     ]:
         with pytest.raises(ScenarioError, match=message):

@@ -171,7 +171,7 @@ def test_the_command_runs_resumes_and_combines_with_set(small: Path) -> None:
         (["--vary", "workers="], "--vary workers=: must give at least one value"),
         (["--vary", "workers=2,[3"], "the values must be valid YAML"),
         (["--vary", "workers=2", "--vary", "workers=3"], "'workers' is already varied"),
-        (["--vary", "workers=2,3", "--set", "workers=4"], "--vary workers: workers is set too"),
+        (["--vary", "workers=2,3", "--set", "workers=4"], "--vary workers: workers is also set to a single value"),
         (["--vary", "wrokers=2,3"], "wrokers = 2: unknown key; did you mean 'workers'?"),
     ],
 )

@@ -333,8 +333,8 @@ def test_a_topology_that_does_not_keep_the_mean_says_why(written: dict[str, Any]
 MISTAKES: list[tuple[Any, int, str]] = [
     ("rnig", 4, "topology = rnig: unknown name; did you mean 'ring'?"),
     ({"name": "toru"}, 4, "topology.name = toru: unknown name; did you mean 'torus'?"),
-    (3, 4, "topology = 3: must be a mapping that says by its `name`"),
-    ({"degree": 4}, 4, "topology = {degree: 4}: must be a mapping that says by its `name`"),
+    (3, 4, "topology = 3: must be a mapping with the key `name`"),
+    ({"degree": 4}, 4, "topology = {degree: 4}: must be a mapping with the key `name`"),
     ({"name": "ring", "degree": 4}, 4, "topology.degree = 4: unknown key"),
     ({"name": "ring", "mixing": "lasy"}, 4, "topology.mixing = lasy: unknown mixing; did you mean 'lazy'?"),
     (
@@ -343,7 +343,7 @@ MISTAKES: list[tuple[Any, int, str]] = [
         "topology.mixing = lazy: unknown mixing; valid: push_sum, uniform",
     ),
     ({"name": "grid", "rows": 3}, 8, "rows: 3}: 8 workers cannot form 3 equal rows"),
-    ({"name": "torus", "rows": 0}, 8, "topology.rows = 0: must be a whole number >= 1"),
+    ({"name": "torus", "rows": 0}, 8, "topology.rows = 0: must be an integer >= 1"),
     ("hypercube", 12, "needs a power of two as the number of workers, not 12"),
     ("k_regular", 4, "topology.degree: is required"),
     ({"name": "k_regular", "degree": 4}, 4, "4 workers cannot have degree 4: each has only 3 others"),
