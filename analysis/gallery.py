@@ -1,7 +1,7 @@
-"""Run every scenario, and write docs/gallery.md with its pictures: `make gallery`.
+"""Run every bundled scenario and write docs/gallery.md with its figures: `make gallery`.
 
-Runs in runs/gallery are used again; delete one to repeat it. The sentences are in gallery.toml. Their numbers are
-filled in, so check afterwards that the words still agree with them.
+Existing runs in runs/gallery are reused; delete one to repeat it. The descriptions are templates in gallery.toml.
+Only their numbers are filled in, so check afterwards that the text still agrees with them.
 """
 
 from __future__ import annotations
@@ -49,12 +49,12 @@ NUMBERS = {
     "distance": ("consensus_distance", "{:.3g}"),
     "steps": ("gradient_steps", "{:,.0f}"),
 }
-"""What a sentence can name, with its column in the summary and its format."""
+"""The placeholders of a description, each with its summary column and its number format."""
 
 
 @dataclass(frozen=True)
 class Entry:
-    """A scenario, as gallery.toml describes it."""
+    """The entry of one scenario in gallery.toml."""
 
     name: str
     result: str
@@ -63,7 +63,7 @@ class Entry:
     options: Sequence[str] = ()
 
     def cost(self) -> dict[str, float]:
-        """Return the processor time and the peak memory of the command, after running it if that is still to do."""
+        """Return the CPU time and peak memory of the command. Runs it unless its results already exist."""
         out, file = RUNS / self.name, RUNS / f"{self.name}.json"
         if not (out.exists() and file.exists()):
             arguments = [
@@ -79,17 +79,17 @@ class Entry:
             process = subprocess.Popen(
                 [sys.executable, "-m", "gossim", *arguments], cwd=ROOT / "scenarios"
             )
-            _, status, used = os.wait4(process.pid, 0)
+            _, status, usage = os.wait4(process.pid, 0)
             if status:
                 sys.exit(f"{self.name} failed")
-            peak = used.ru_maxrss * (1 if sys.platform == "darwin" else 1024)
+            peak = usage.ru_maxrss * (1 if sys.platform == "darwin" else 1024)
             file.write_text(
-                json.dumps({"processor_s": used.ru_utime + used.ru_stime, "memory_bytes": peak})
+                json.dumps({"processor_s": usage.ru_utime + usage.ru_stime, "memory_bytes": peak})
             )
         return json.loads(file.read_text())
 
     def section(self) -> str:
-        """Write the picture, and return the text."""
+        """Write the scenario's figure and return its section of the page."""
         cost, out, numbers = self.cost(), RUNS / self.name, {}
         if self.command == "sweep":
             sweep = gossim.sweep(self.name, out=out)  # only reads the points, because all have finished
@@ -97,7 +97,7 @@ class Entry:
         else:
             results = gossim.Results.open(out)
             if results.scenario.to_data() != gossim.load(self.name).to_data():
-                sys.exit(f"{out}: the scenario has changed since; delete this run")
+                sys.exit(f"{out}: the scenario has changed since this run; delete the directory")
             summary = results.summary()
             numbers = {
                 key: summary[name].dropna().map(form.format)
@@ -116,7 +116,7 @@ class Entry:
 
 
 def write_picture(figure: Figure, name: str) -> None:
-    """Write a PNG with a palette, which takes a third of the bytes."""
+    """Write a figure as a palette PNG, which is a third of the size of a full-colour one."""
     full = io.BytesIO()
     figure.savefig(full, format="png", dpi=90)
     Image.open(full).convert("RGB").quantize(method=Image.Quantize.MAXCOVERAGE).save(
@@ -125,7 +125,7 @@ def write_picture(figure: Figure, name: str) -> None:
 
 
 def write_front_page() -> None:
-    """Write the picture and the animation of the README."""
+    """Write the timeline figure and the animation that the README shows."""
     first = gossim.load("straggler").override({"repeats": 1, "until.time_s": 20, "probe.every_s": 0.1})
     results, arms = gossim.run(first), ["gosgd_push", "allreduce"]
     write_picture(results.plot(arms=arms, titled=False)["timeline"], "timeline")

@@ -1,8 +1,8 @@
-"""Run the notebooks of analysis/ and write each as a page of the site, with its output and its figures.
+"""Run the notebooks in analysis/ and convert each to a documentation page with its outputs and figures.
 
-The notebooks are stored without outputs, so that a diff shows only what somebody changed. A page has the text,
-the outputs and the code of the cells with the tag `shown`. Its figures are files in a folder of the same name.
-`make docs` needs only the pages.
+The notebooks are stored without outputs to keep diffs small. A page contains the text, all outputs, and the code
+of the cells tagged `shown`. Its figures are written to a directory with the name of the notebook. `make docs` uses
+only the generated pages and does not run the notebooks.
 """
 
 from __future__ import annotations
@@ -40,67 +40,67 @@ OUTPUT = """{%- extends 'markdown/index.md.j2' -%}
 {{ output.data['text/plain'] }}
 ```
 {% endblock data_text %}"""
-"""A template that puts printed text into blocks that look different from code."""
+"""A template that styles printed output differently from code."""
 
 PANDAS = re.compile(r"<div>\s*<style scoped>.*?</style>\s*<table .*?>(.*?</table>)\s*</div>", re.DOTALL)
-"""A pandas table in HTML with its own style sheet."""
+"""Matches a pandas table in HTML, including its embedded style sheet."""
 
 
 def execute(path: Path) -> nbformat.NotebookNode:
     """Run all cells from top to bottom, in the directory of the notebook.
 
-    The kernel uses the Python that runs this file, whatever other kernels are installed.
+    The kernel uses the Python interpreter that runs this script, even if other kernels are installed.
 
     Returns:
         The notebook with its outputs.
 
     Raises:
-        CellExecutionError: If a cell fails. The message has the cell and its traceback.
+        CellExecutionError: If a cell fails. The message contains the cell and its traceback.
     """
     notebook = nbformat.read(path, as_version=4)
-    # Without folders to search for kernels, jupyter_client uses ipykernel's own, which runs sys.executable.
+    # With no kernel directories, jupyter_client uses ipykernel's default kernel, which runs sys.executable.
     kernel = AsyncKernelManager(
         kernel_name="python3", kernel_spec_manager=KernelSpecManager(kernel_dirs=[])
     )
-    where = {"metadata": {"path": str(path.parent)}}
+    resources = {"metadata": {"path": str(path.parent)}}
     return NotebookClient(
-        notebook, km=kernel, timeout=CELL_TIMEOUT_S, resources=where, coalesce_streams=True
+        notebook, km=kernel, timeout=CELL_TIMEOUT_S, resources=resources, coalesce_streams=True
     ).execute()
 
 
-def _plain_table(found: re.Match[str]) -> str:
-    """Return a table of pandas without its style, and with a line for each row."""
-    return "<table>" + re.sub(r'\n *(?=<(?!tr))|(?<=\n) +| style="[^"]*"', "", found[1])
+def _plain_table(match: re.Match[str]) -> str:
+    """Return a pandas table without its styles, with one line per row."""
+    return "<table>" + re.sub(r'\n *(?=<(?!tr))|(?<=\n) +| style="[^"]*"', "", match[1])
 
 
 def page(executed: nbformat.NotebookNode, name: str) -> tuple[str, dict[str, bytes]]:
-    """Return the notebook as Markdown, and its figures as PNG files by their path relative to the page."""
-    places = {"output_files_dir": name, "unique_key": "cell"}
-    written, resources = MarkdownExporter(raw_template=OUTPUT).from_notebook_node(executed, places)
+    """Return the notebook as Markdown, and its figures as PNG bytes keyed by their path relative to the page."""
+    options = {"output_files_dir": name, "unique_key": "cell"}
+    markdown, resources = MarkdownExporter(raw_template=OUTPUT).from_notebook_node(executed, options)
     figures = {}
 
-    def figure(place: re.Match[str]) -> str:
-        """Name a figure after its cell, because its number changes when a cell is added before it."""
-        cell = executed.cells[int(place["cell"])].id
-        path = f"{name}/{cell}{'' if place['more'] == '0' else '-' + place['more']}.png"
-        figures[path] = resources["outputs"][place["path"]]
+    def figure(match: re.Match[str]) -> str:
+        """Name a figure after the id of its cell, which is stable when other cells are inserted."""
+        cell = executed.cells[int(match["cell"])].id
+        path = f"{name}/{cell}{'' if match['output'] == '0' else '-' + match['output']}.png"
+        figures[path] = resources["outputs"][match["path"]]
         return f"![{cell.replace('-', ' ')}]({path})"
 
-    written = re.sub(
-        r"!\[png\]\((?P<path>\S+/cell_(?P<cell>\d+)_(?P<more>\d+)\.png)\)", figure, written
+    markdown = re.sub(
+        r"!\[png\]\((?P<path>\S+/cell_(?P<cell>\d+)_(?P<output>\d+)\.png)\)", figure, markdown
     )
-    written = PANDAS.sub(_plain_table, written)
-    title, _, rest = written.strip().partition("\n")
-    source = f"*Notebook `analysis/{name}.ipynb` has all of the code. [How to open it](../teaching.md#notebooks).*"
+    markdown = PANDAS.sub(_plain_table, markdown)
+    title, _, rest = markdown.strip().partition("\n")
+    source = f"*Notebook `analysis/{name}.ipynb` contains the complete code. [How to open it](../teaching.md#notebooks).*"
     text = "\n".join(line.rstrip() for line in f"{title}\n\n{source}\n{rest}\n".split("\n"))
     return re.sub(r"\n{3,}", "\n\n", text), figures
 
 
 def main(
     paths: Annotated[
-        list[Path] | None, typer.Argument(help="Notebooks  [default: all of analysis/]")
+        list[Path] | None, typer.Argument(help="Notebooks  [default: all in analysis/]")
     ] = None,
-    out: Annotated[Path, typer.Option(help="Where the pages go.")] = PAGES,
+    out: Annotated[Path, typer.Option(help="Output directory for the pages.")] = PAGES,
 ) -> None:
     """Run notebooks and write their pages and figures."""
     for path in paths or sorted(NOTEBOOKS.glob("*.ipynb")):

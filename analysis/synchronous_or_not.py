@@ -1,12 +1,12 @@
-"""Run the experiment "Do we need asynchronous SGD?", and print its two tables.
+"""Run the experiment "Do we need asynchronous SGD?" and print its two tables.
 
-Limits: all workers have the same data, buffers are not tuned, and one seed chooses among coarse learning rates. Three
-seeds cannot show differences below some thirty per cent. The loss of gossip is that of the workers' mean, which has
-less noise than the parameters of a server.
+The first table has the time ratios that arXiv:2602.03802 derives for fixed compute times. The second has the
+simulated seconds to the target. For each regime of compute times, the learning rate of every arm of
+scenarios/synchronous_or_not.yaml is tuned on one trial seed, and the arm then runs with it on three other seeds.
 
-The first table has the ratios that arXiv:2602.03802 computes for fixed times. The second has the simulated seconds to
-the target: for each regime of computing times, the learning rate of every arm of scenarios/synchronous_or_not.yaml is
-tuned on a trial seed, and the arm then runs with it on three other seeds.
+Limitations: the data are IID, buffer sizes are not tuned, and a single seed selects from a coarse grid of learning
+rates. Three seeds cannot resolve differences below about 30%. Gossip is evaluated on the mean of the workers'
+parameters, which is less noisy than the parameters of a server.
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ def untuned() -> gossim.Scenario:
     return gossim.Scenario.parse(data, str(SCENARIO))
 
 
-def slowed(factors: Sequence[float], **more: Any) -> dict[str, Any]:
-    """Return changes of the scenario with which a gradient takes worker i `factors[i]` · 0.1 s."""
+def slowed(factors: Sequence[float], **overrides: Any) -> dict[str, Any]:
+    """Return scenario overrides with which worker i takes `factors[i]` · 0.1 s per gradient."""
     rules = [
         {"workers": [worker], "factor": factor} for worker, factor in enumerate(factors) if factor != 1
     ]
-    return {"compute.stragglers": rules, **more}
+    return {"compute.stragglers": rules, **overrides}
 
 
 REGIMES: dict[str, tuple[list[float], dict[str, Any]]] = {
@@ -50,16 +50,18 @@ REGIMES: dict[str, tuple[list[float], dict[str, Any]]] = {
     "half 10× slower": ([1.0] * (WORKERS // 2) + [10.0] * (WORKERS // 2), {"probe.every_s": 0.2}),
     "messages take 10 gradients": ([1.0] * WORKERS, {"network.latency_s": 1.0, "probe.every_s": 1.0}),
 }
-"""For each regime, the time of each worker's gradient in units of 0.1 s, and other changes of the scenario."""
+"""For each regime, each worker's time per gradient in units of 0.1 s, and further scenario overrides."""
 
 
 def ratios(times: Sequence[float], noise: float) -> tuple[float, float]:
-    """Return how many times longer two methods take than an optimal one: the best m-synchronous, and full
-    synchronisation.
+    """Return the time complexity of two synchronous methods relative to that of an optimal method.
 
     Args:
         times: The time τ of one gradient, for each worker.
-        noise: s = σ²/ε.
+        noise: s = σ²/ε, the gradient variance divided by the target accuracy.
+
+    Returns:
+        The ratio when waiting for the m fastest workers with the best m, and when waiting for all.
     """
     tau, count = sorted(times), range(1, len(times) + 1)
     optimal = min((sum(1 / t for t in tau[:m]) / m) ** -1 * (1 + noise / m) for m in count)
@@ -85,11 +87,11 @@ def main(
         seconds = per_seed(tuned.results).set_index("arm")["time_to_target_s"]
         cells = []
         for arm in base.arms:
-            own, rate = seconds.loc[arm], tuned.chosen[arm]["optimizer.learning_rate"]
+            times, rate = seconds.loc[arm], tuned.chosen[arm]["optimizer.learning_rate"]
             reached = (
-                f"{own.mean():.1f} ± {own.sem():.1f}"
-                if own.notna().all()
-                else f"{own.notna().sum()} of 3"
+                f"{times.mean():.1f} ± {times.sem():.1f}"
+                if times.notna().all()
+                else f"{times.notna().sum()} of 3"
             )
             cells.append(f"{reached} ({rate:g})")
         print(f"| {regime} | {' | '.join(cells)} |", flush=True)
