@@ -91,7 +91,7 @@ def page(executed: nbformat.NotebookNode, name: str) -> tuple[str, dict[str, byt
     )
     markdown = PANDAS.sub(_plain_table, markdown)
     title, _, rest = markdown.strip().partition("\n")
-    source = f"*Notebook `analysis/{name}.ipynb` contains the complete code. [How to open it](../teaching.md#notebooks).*"
+    source = f"*Notebook `analysis/{name}.ipynb` has the full code. [How to open it](../teaching.md#notebooks).*"
     text = "\n".join(line.rstrip() for line in f"{title}\n\n{source}\n{rest}\n".split("\n"))
     return re.sub(r"\n{3,}", "\n\n", text), figures
 
