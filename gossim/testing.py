@@ -233,7 +233,8 @@ def trajectory(
     Returns:
         The finished world, the statistics of each probe, and the probed parameters as one tensor `(M, dim)` per probe.
     """
-    from .execute.batched import Batched
+    from .execute.batched import batched_executor
+    from .execute.recorder import stacked
     from .problems.build import build, device_named
 
     assert arm.problem is not None
@@ -242,10 +243,10 @@ def trajectory(
 
     def measure(probed: Any, probe_stats: Any) -> None:
         stats.append(probe_stats)
-        rows.append(probed.clone())
+        rows.append(stacked(probed))
 
     world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), **more)
-    numeric = (executor or Batched)(problem, measure)
+    numeric = (executor or batched_executor)(problem, measure)
     for ops in world.windows(window, 10**9):
         numeric.run(ops)
     return world, stats, rows

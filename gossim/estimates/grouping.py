@@ -11,6 +11,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from typing import NamedTuple, TypeVar
 
 from ..algorithms import Capability, capabilities_of
+from ..problems.models._base import LARGE_ROW_BYTES
 from ..process.call_cache import call_cache
 from ..scenario.arm import Arm
 from ..scenario.derived import parameter_bytes
@@ -59,7 +60,7 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
     most = min(MOST_RUNS, min(workers, size_bytes // row_bytes) // arm.workers)
     estimate = cost(arm, dim=row_bytes * 8 // arm.number_bits)
     is_slow = device == "cpu" and estimate.work_s - estimate.clock_s > LONGEST_STEP_S * estimate.steps
-    if most < 2 or estimate.steps < LEAST_STEPS or is_slow:
+    if most < 2 or row_bytes >= LARGE_ROW_BYTES[device] or estimate.steps < LEAST_STEPS or is_slow:
         return None
     rate = None if isinstance(arm.optimizer.learning_rate, tuple) else {"optimizer": {"learning_rate"}}
     return BatchingKey(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 import numpy as np
@@ -13,16 +13,13 @@ from ..profiling import Stopwatch, Unwatched
 from ..program import INITIAL_ROW, Apply, Combine, Grad, LocalSteps, Op
 from ..program.lanes import ByLane, fields_in_lane
 from .functions import apply
+from .large_rows import LargeRows
+from .recorder import OnProbe
 from .schedule import Batch, Schedule, Tenant
-
-OnProbe = Callable[[torch.Tensor, Any], None]
-"""Called at each probe, in order, with the probed rows, `(workers, dim)`, and its facts."""
+from .tiled import MANY_TERMS
 
 Window = tuple[Tenant, Sequence[Op], Sequence[int] | None]
 """The operations of a tenant, and the rows that are still read after them; None if any may be."""
-
-MANY_TERMS = 4
-"""A combination with more terms is computed by its own matrix product."""
 
 
 class ParameterBuffer:
@@ -156,8 +153,9 @@ class ParameterBuffer:
 class Batched:
     """Executes the windows of one program, in a bank of its own."""
 
-    def __init__(self, problem: Problem, measure: OnProbe):
+    def __init__(self, problem: Problem, measure: OnProbe, watch: Stopwatch | Unwatched | None = None):
         self.buffer = ParameterBuffer(problem)
+        self.buffer.watch = watch or Unwatched()
         self.tenant = self.buffer.admit(problem.initial(), [measure])
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
@@ -171,3 +169,8 @@ class Batched:
     def restore(self, rows: Sequence[int], values: torch.Tensor) -> None:
         """Set these rows to `values`, `(rows, dim)`."""
         self.buffer.write(self.tenant, rows, values)
+
+
+def batched_executor(problem: Problem, measure: OnProbe, watch: Stopwatch | None = None) -> Batched | LargeRows:
+    """Return the implementation of the batched executor that suits the size of the model."""
+    return (LargeRows if getattr(problem, "large_rows", False) else Batched)(problem, measure, watch)

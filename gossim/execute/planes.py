@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 import numpy as np
 
 from ..errors import InputError, RunError
+from ..process.call_cache import call_cache
 from ..process.gc_control import collector_resting
 from ..process.global_rng import PROCESS
 from ..profiling import Stopwatch
@@ -22,17 +23,30 @@ if TYPE_CHECKING:  # torch
     from .divided import RowExchange
 
 
+class Snapshot(NamedTuple):
+    """The contents of some rows, for a checkpoint.
+
+    Attributes:
+        copies: For each row that has the same content as an earlier one, that earlier row.
+        blocks: The contents of the other rows, in order, as arrays of shape `(rows, dim)`. Large rows are yielded one
+            at a time, so that saving them takes no additional memory.
+    """
+
+    copies: dict[int, int]
+    blocks: Iterable[np.ndarray]
+
+
 class Plane(Protocol):
     """Executes the windows of a program, inside `tuned`."""
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         """Execute a window. Of all rows, only those that are `live` are read after it."""
 
-    def values(self, rows: Sequence[int]) -> np.ndarray:
-        """Return the contents of these rows, `(rows, dim)`."""
+    def snapshot(self, rows: Sequence[int]) -> Snapshot:
+        """Return the contents of these rows. They are valid until the next window is executed."""
 
     def restore(self, rows: Sequence[int], values: np.ndarray) -> None:
-        """Set these rows to `values`, `(rows, dim)`."""
+        """Set these rows to `values`, `(rows, dim)`, whose memory the plane may keep and change."""
 
     def tuned(self) -> AbstractContextManager[None]: ...
 
@@ -59,8 +73,8 @@ class _ProbesOnly:
             if isinstance(op, Probe):
                 self.observed.add(op.stats)
 
-    def values(self, rows: Sequence[int]) -> np.ndarray:
-        return np.zeros((len(rows), 0))
+    def snapshot(self, rows: Sequence[int]) -> Snapshot:
+        return Snapshot({}, [np.zeros((len(rows), 0))])
 
     def restore(self, rows: Sequence[int], values: np.ndarray) -> None:
         """Do nothing, because there are no rows."""
@@ -80,19 +94,18 @@ class Gradients:
         exchange: RowExchange | None = None,
     ):
         from ..problems.device import device_name, device_named
-        from .batched import Batched
+        from .batched import batched_executor
         from .reference import Reference
 
         self.exchange = exchange
-        executors: dict[str, Any] = {"batched": Batched, "reference": Reference}
+        executors: dict[str, Any] = {"batched": batched_executor, "reference": Reference}
         if executor not in executors:
             raise InputError(f"executor = {executor!r}: must be one of {', '.join(executors)}")
         self.executor = executors[executor]
         if stopwatch is not None:
-            from .profiled import ProfiledBatched, ProfiledReference
+            from .profiled import profiled
 
-            timed = {"batched": ProfiledBatched, "reference": ProfiledReference}[executor]
-            self.executor = partial(timed, stopwatch)
+            self.executor = partial(profiled, executor, stopwatch)
         self.devices = {arm.device: device_named(arm.device) for arm in arms.values()}
         first = next(iter(self.devices.values()))
         self.device, self.device_name = first.type, device_name(first)
@@ -100,9 +113,7 @@ class Gradients:
 
     def check(self, arm: Arm, seeds: Sequence[int]) -> None:
         """Raise InputError unless the arm's model and data can be loaded and fit together."""
-        from ..problems.build import check_gradients, check_partitions
-        from ..problems.checks.check import unused_parameters
-        from .runtime import repeatable, threads_for
+        from ..problems.build import check_partitions
 
         assert arm.problem is not None
         device = self.devices[arm.device]
@@ -112,16 +123,32 @@ class Gradients:
         if division not in self.divided:
             check_partitions(arm.problem, arm.workers, seeds)
             self.divided.append(division)
-        with PROCESS, repeatable(device, "float32"):  # TF32 would exceed the tolerances of the checks
-            problem = self.problem(arm, seeds[0])
-            with threads_for(problem):
-                check_gradients(problem)
-                spare = unused_parameters(problem) if getattr(arm.optimizer, "weight_decay", 0) else []
+        decays = bool(getattr(arm.optimizer, "weight_decay", 0))
+        key = ("checked", self._key(arm, seeds[0]), arm.workers, decays)
+        if key not in call_cache():
+            call_cache()[key] = self._check_model(arm, seeds[0], decays)
+        spare = call_cache()[key]
         if spare:
             raise InputError(
                 f"problem.model: the loss does not depend on '{spare[0]}', to which torch's optimizers apply no weight "
                 "decay; remove it, or set optimizer.weight_decay to 0"
             )
+
+    def _check_model(self, arm: Arm, seed: int, decays: bool) -> list[str]:
+        """Run the start-up checks. Returns the unused parameters if the optimizer `decays` weights."""
+        from ..problems.checks.check import check_gradients, unused_parameters
+        from .runtime import repeatable, threads_for
+
+        with PROCESS, repeatable(self.devices[arm.device], "float32"):  # TF32 would exceed the tolerances
+            problem = self.problem(arm, seed)
+            with threads_for(problem):
+                check_gradients(problem)
+                return unused_parameters(problem) if decays else []
+
+    def _key(self, arm: Arm, seed: int) -> tuple[Any, ...]:
+        """Identify the problem of an arm. The structure of a custom model may depend on the seed."""
+        assert arm.problem is not None
+        return arm.problem.model_dump_json(), arm.dtype, arm.device, None if arm.problem.model.known else seed
 
     def plane(self, arm: Arm, seed: int, observed: Observations) -> Plane:
         from .divided import Divided
@@ -140,7 +167,10 @@ class Gradients:
 
         assert arm.problem is not None
         with PROCESS, one_thread():  # initial parameters must not depend on the number of cores
-            return build(arm.problem, arm.workers, seed, arm.dtype, self.devices[arm.device], like)
+            key, device = ("method", self._key(arm, seed)), self.devices[arm.device]
+            problem = build(arm.problem, arm.workers, seed, arm.dtype, device, like, call_cache().get(key))
+        call_cache()[key] = getattr(problem, "method", None)
+        return problem
 
 
 class Executed:
@@ -178,9 +208,11 @@ class Executed:
         with PROCESS, threads_for(self.problem), repeatable(self.problem.device, self.dtype):
             self.executor.run(ops, live)
 
-    def values(self, rows: Sequence[int]) -> np.ndarray:
-        values: np.ndarray = self.executor.values(rows).cpu().numpy()
-        return values
+    def snapshot(self, rows: Sequence[int]) -> Snapshot:
+        if not hasattr(self.executor, "copies"):
+            return Snapshot({}, [self.executor.values(rows).cpu().numpy()])
+        copies = self.executor.copies(rows)
+        return Snapshot(copies, (self.executor.values([row]).cpu().numpy() for row in rows if row not in copies))
 
     def restore(self, rows: Sequence[int], values: np.ndarray) -> None:
         import torch

@@ -11,9 +11,10 @@ from typing import Any
 
 import torch
 
-from ..problems.problem import Factor, Losses, Numbers, Problem
+from ..problems.problem import Factor, Losses, Numbers, Problem, Tensors
 from ..profiling import Stopwatch
-from .batched import Batched, OnProbe
+from .batched import batched_executor
+from .recorder import OnProbe, Rows
 from .reference import Reference
 
 
@@ -24,7 +25,7 @@ class TimedGradients(Problem):
         self.watch, self.problem = watch, problem
         self.dim, self.dtype, self.device = problem.dim, problem.dtype, problem.device
         self.large_operations, self.piece_bytes = problem.large_operations, problem.piece_bytes
-        self.needs_autograd = problem.needs_autograd
+        self.needs_autograd, self.large_rows = problem.needs_autograd, problem.large_rows
 
     @property
     def layers(self) -> dict[str, int]:
@@ -41,6 +42,10 @@ class TimedGradients(Problem):
         with self.watch.share("gradients"):
             return self.problem.gradients(x, workers, steps)
 
+    def write_gradients(self, x: Tensors, workers: Numbers, steps: Numbers, out: Tensors) -> None:
+        with self.watch.share("gradients"):
+            self.problem.write_gradients(x, workers, steps, out)
+
     def descend(self, x: torch.Tensor, workers: Numbers, steps: Numbers, keep: Factor, rate: Factor) -> None:
         with self.watch.share("gradients"):
             self.problem.descend(x, workers, steps, keep, rate)
@@ -49,22 +54,14 @@ class TimedGradients(Problem):
         return self.problem.losses(x)
 
 
-class ProfiledBatched(Batched):
-    def __init__(self, watch: Stopwatch, problem: Problem, measure: OnProbe):
-        super().__init__(TimedGradients(watch, problem), _timed(watch, measure))
-        self.buffer.watch = settle_with(watch, problem.device)
-
-
-class ProfiledReference(Reference):
-    """A reference executor with a stopwatch; there is nothing to schedule."""
-
-    def __init__(self, watch: Stopwatch, problem: Problem, measure: OnProbe):
-        super().__init__(TimedGradients(watch, problem), _timed(watch, measure))
-        settle_with(watch, problem.device)
+def profiled(executor: str, watch: Stopwatch, problem: Problem, measure: OnProbe) -> Any:
+    """Return the executor with this name, `batched` or `reference`, timed by a stopwatch."""
+    timed = TimedGradients(settle_with(watch, problem.device), problem), _timed(watch, measure)
+    return batched_executor(*timed, watch) if executor == "batched" else Reference(*timed)
 
 
 def _timed(watch: Stopwatch, measure: OnProbe) -> OnProbe:
-    def timed(rows: torch.Tensor, stats: Any) -> None:
+    def timed(rows: Rows, stats: Any) -> None:
         with watch.share("probes"):
             measure(rows, stats)
 

@@ -2,18 +2,31 @@
 
 from __future__ import annotations
 
+import itertools
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from typing import Any
 
 import numpy as np
 import torch
 
 from ..errors import Diverged
+from ..problems.device import is_gpu
 from ..problems.metrics import Measure
 from ..problems.problem import Problem
+from ..problems.threads import one_thread
 from ..settings import ProbeSettings, Settings
 from ..sim.state.probe_stats import ProbeStats
 from ..tables.probe_rows import Measurements, Observations
+
+Rows = torch.Tensor | Sequence[torch.Tensor]
+"""Parameter vectors: a tensor of shape `(rows, dim)`, or a list of tensors of shape `(dim,)`."""
+
+OnProbe = Callable[[Rows, Any], None]
+"""Called at each probe, in order, with the probed rows and the statistics of the timing plane."""
+
+WHOLE_ELEMENTS, TILE_ELEMENTS, MIN_COLUMNS = 2**22, 2**18, 64
+"""Rows with more than `WHOLE_ELEMENTS` in total are converted to float64 in tiles of columns of about this size."""
 
 
 class Recorder:
@@ -38,42 +51,61 @@ class Recorder:
     def of(cls, problem: Problem, observed: Observations, arm: Settings, seed: int) -> Recorder:
         return cls(problem, observed, arm.probe, arm.probe.scored_workers(arm.workers, seed), arm.custom_measures)
 
-    def measure(self, rows: torch.Tensor, stats: ProbeStats) -> None:
+    def measure(self, rows: Rows, stats: ProbeStats) -> None:
         """Record a probe of `rows`. Raises Diverged, and records nothing, if the measurements are not finite."""
         self.observed.add(stats, self.measured(rows, stats))
 
-    def measured(self, rows: torch.Tensor, stats: ProbeStats) -> Measurements:
+    def measured(self, rows: Rows, stats: ProbeStats) -> Measurements:
         """Measure `rows`, `(workers, dim)`, or `(workers + 1, dim)` with a server's.
 
         These are the distances from the mean of the workers that are up, each with its share, and the losses of this
         mean or of the server's parameters. Raises Diverged if they are not finite.
         """
         present = stats.participants
-        # Offsets from the first row, so that equal rows have a distance of exactly 0, whatever their number.
-        first = rows[present[0]].double()
         model = rows[-1] if stats.served else None
         rows = rows[: len(stats.by_worker.steps)]
-        offsets = rows.to(torch.float64, copy=True).sub_(first)
-        among = offsets if len(present) == len(rows) else offsets[present]
-        if stats.counts_for is None:
-            drift = among.mean(dim=0)
-        else:
-            drift = torch.tensor(stats.shares, dtype=among.dtype, device=among.device) @ among
-        mean = first + drift
-        offsets.sub_(drift)  # in place, as above: with many rows, a copy takes longer than the arithmetic
-        distances = torch.linalg.vector_norm(offsets, dim=1).tolist()
-        losses = self.problem.losses(mean.to(rows.dtype) if model is None else model)
+        mean, distances, layers = self._spread(rows, stats)
+        losses = self.problem.losses(mean if model is None else model)
         if losses.diverged or not all(map(math.isfinite, distances)):
             raise Diverged(stats.time_s, stats.gradient_steps)
         measured = Measurements(distances, losses.columns())
         if self.probe.gradient_gap:
-            measured = measured._replace(gaps=self._gaps(rows, mean.to(rows.dtype), stats))
+            measured = measured._replace(gaps=self._gaps(rows, mean, stats))
         if self.probe.layers:
-            measured = measured._replace(layers=self._layers(offsets[present]))
+            measured = measured._replace(layers=layers)
         scored = sorted(self.scored.intersection(present)) if self.scored else []
         if own := {m: self.problem.own_losses(rows[m].clone(), m).columns() for m in scored}:
             measured = measured._replace(losses=losses.columns() | self._over_workers(own), own_models=[*own.items()])
         return measured
+
+    def _spread(self, rows: Rows, stats: ProbeStats) -> tuple[torch.Tensor, list[float], dict[str, float]]:
+        """Return the mean of the workers that are up, the distance of each worker from it, and that of each layer.
+
+        The distance of a layer is the mean over the workers that are up, and is computed only for `probe.layers`.
+        """
+        present, mean, dim = stats.participants, torch.empty_like(rows[0]), len(rows[0])
+        shares = None if stats.counts_for is None else mean.new_tensor(stats.shares, dtype=torch.float64)
+        tile = TILE_ELEMENTS * (64 if is_gpu(mean.device) else 1)
+        width = dim if len(rows) * dim <= WHOLE_ELEMENTS else max(MIN_COLUMNS, tile // len(rows))
+        layers = self.problem.layers if self.probe.layers else {}
+        spans = dict(zip(layers, itertools.pairwise([0, *itertools.accumulate(layers.values())]), strict=True))
+        norms, layer_norms = [], {name: list[torch.Tensor]() for name in layers}
+        with one_thread():
+            for begin in range(0, dim, width):
+                offsets = _columns(rows, slice(begin, begin + width))
+                # Offsets from the first row, so that equal rows have a distance of exactly 0, whatever their number.
+                first = offsets[present[0]].clone()
+                offsets.sub_(first)
+                among = offsets if len(present) == len(rows) else offsets[present]
+                drift = among.mean(dim=0) if shares is None else shares @ among
+                mean[begin : begin + width] = first + drift
+                norms.append(torch.linalg.vector_norm(offsets.sub_(drift), dim=1))
+                for name, (start, stop) in spans.items():
+                    if start < begin + width and begin < stop:
+                        part = offsets[present, max(start - begin, 0) : stop - begin]
+                        layer_norms[name].append(torch.linalg.vector_norm(part, dim=1))
+        by_layer = {name: float(_joined(parts).mean()) if parts else 0.0 for name, parts in layer_norms.items()}
+        return mean, _joined(norms).tolist(), by_layer
 
     def _over_workers(self, own: dict[int, dict[str, float | None]]) -> dict[str, float]:
         """Return the mean of each score over the workers, and over the worst tenth of them, rounded up."""
@@ -86,7 +118,7 @@ class Recorder:
                 found[f"worst_{column}"] = sign * float(np.sort(sign * values)[-math.ceil(len(values) / 10) :].mean())
         return found
 
-    def _gaps(self, rows: torch.Tensor, mean: torch.Tensor, stats: ProbeStats) -> list[tuple[float, float]]:
+    def _gaps(self, rows: Rows, mean: torch.Tensor, stats: ProbeStats) -> list[tuple[float, float]]:
         """Return ‖∇L^m(x_m) − ∇L^m(x̄)‖ and ‖∇L^m(x̄)‖ on each worker's next minibatch.
 
         Gradients depend only on (seed, worker, step), so the worker's own gradient on the same minibatch is not
@@ -94,15 +126,30 @@ class Recorder:
         """
         present = stats.participants
         steps = [stats.by_worker.gradients[worker] for worker in present]
-        # Two calls with the same shape, so that equal parameters have equal gradients, to the bit.
-        own = self.problem.gradients(rows[present], present, steps).double()
-        common = self.problem.gradients(mean.expand(len(present), -1).contiguous(), present, steps).double()
-        gaps, norms = (torch.linalg.vector_norm(g, dim=1).tolist() for g in (own - common, common))
-        return list(zip(gaps, norms, strict=True))
+        # Two calls with the same shape, so that equal parameters have exactly equal gradients.
+        count, gaps = 1 if self.problem.large_rows else len(present), list[tuple[float, float]]()
+        for first in range(0, len(present), count):
+            workers, own_steps = present[first : first + count], steps[first : first + count]
+            local = self.problem.gradients(
+                torch.stack([rows[worker] for worker in workers]), workers, own_steps
+            ).double()
+            common = self.problem.gradients(mean.expand(len(workers), -1).contiguous(), workers, own_steps).double()
+            gaps += zip(*(torch.linalg.vector_norm(g, dim=1).tolist() for g in (local - common, common)), strict=True)
+        return gaps
 
-    def _layers(self, offsets: torch.Tensor) -> dict[str, float]:
-        """Return the mean over workers of the norm of each part of `offsets` from the mean, `(workers, dim)`."""
-        layers = self.problem.layers
-        parts = offsets.split(list(layers.values()), dim=1)
-        distances = [float(torch.linalg.vector_norm(part, dim=1).mean()) for part in parts]
-        return dict(zip(layers, distances, strict=True))
+
+def stacked(rows: Rows) -> torch.Tensor:
+    """Return a copy of `rows` as one tensor."""
+    return rows.clone() if isinstance(rows, torch.Tensor) else torch.stack(list(rows))
+
+
+def _columns(rows: Rows, columns: slice) -> torch.Tensor:
+    """Return a float64 copy of some columns of all rows."""
+    if isinstance(rows, torch.Tensor):
+        return rows[:, columns].to(torch.float64, copy=True)
+    return torch.stack([row[columns] for row in rows]).double()
+
+
+def _joined(norms: list[torch.Tensor]) -> torch.Tensor:
+    """Return the norm of each row, given its norms on all tiles."""
+    return norms[0] if len(norms) == 1 else torch.linalg.vector_norm(torch.stack(norms), dim=0)

@@ -5,9 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-import numpy as np
-import torch
-
 from ..errors import Diverged
 from ..problems.problem import Problem
 from ..process.global_rng import PROCESS
@@ -16,9 +13,9 @@ from ..program import Op
 from ..scenario.arm import Arm
 from ..tables.probe_rows import Observations
 from .batched import ParameterBuffer
-from .planes import Executed, Gradients
+from .planes import Executed, Gradients, Snapshot
 from .profiled import TimedGradients, settle_with
-from .recorder import Recorder
+from .recorder import Recorder, Rows
 from .runtime import repeatable, threads_for
 
 
@@ -30,7 +27,7 @@ class Lane:
     def __init__(self, buffer: ParameterBuffer, clock: int, lane: int, recorder: Recorder):
         self.buffer, self.clock, self.lane, self.recorder = buffer, clock, lane, recorder
 
-    def measure(self, rows: torch.Tensor, stats: Any) -> None:
+    def measure(self, rows: Rows, stats: Any) -> None:
         try:
             if self.diverged is None:
                 with self.buffer.watch.share("probes"):
@@ -38,9 +35,9 @@ class Lane:
         except Diverged as error:
             self.diverged = error
 
-    def values(self, rows: Sequence[int]) -> np.ndarray:
-        """Return the contents of these rows, `(rows, dim)`."""
-        return self.buffer.read(self.buffer.tenants[self.clock], rows, self.lane).cpu().numpy()
+    def snapshot(self, rows: Sequence[int]) -> Snapshot:
+        """Return the contents of these rows, for a checkpoint."""
+        return Snapshot({}, [self.buffer.read(self.buffer.tenants[self.clock], rows, self.lane).cpu().numpy()])
 
 
 class SharedBuffer:

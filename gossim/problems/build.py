@@ -11,7 +11,7 @@ from .data import load_data, worker_indices
 from .data._precision import require_float32_precision
 from .device import device_named as device_named
 from .device import repeatable
-from .gradients.supervised import SupervisedProblem
+from .gradients.supervised import Method, SupervisedProblem
 from .models.noise import Noise
 from .models.quadratic import Quadratic
 from .problem import NoiseProblem, Problem, QuadraticProblem
@@ -30,11 +30,17 @@ def check_partitions(settings: ProblemSettings, workers: int, seeds: Iterable[in
 
 
 def build(
-    settings: ProblemSettings, workers: int, seed: int, dtype: str, device: torch.device, like: Problem | None = None
+    settings: ProblemSettings,
+    workers: int,
+    seed: int,
+    dtype: str,
+    device: torch.device,
+    like: Problem | None = None,
+    method: Method | None = None,
 ) -> Problem:
     """Build the problem for `workers` workers and a seed. Raises InputError if model and data do not fit.
 
-    A problem `like` it, with the same settings, lends its samples.
+    A problem `like` it, with the same settings, lends its samples. A known `method` saves the trial gradients.
     """
     spec, kind = settings.model, DTYPES[dtype]
     if isinstance(spec, Noise):
@@ -55,4 +61,4 @@ def build(
     learning = settings.loss_function(), settings.measured_metrics
     assigned = worker_indices(settings.data, workers, seed)
     with repeatable(device, "float32"):  # its trial gradients are compared with tolerances that TF32 would exceed
-        return SupervisedProblem(spec, samples, *learning, assigned, drawing, seed)
+        return SupervisedProblem(spec, samples, *learning, assigned, drawing, seed, method)

@@ -20,6 +20,8 @@ from .tolerance import identical, is_close
 
 Numbers = Sequence[int] | np.ndarray
 
+Tensors = Sequence[torch.Tensor]
+
 Factor = float | torch.Tensor
 """A number, or one for each row, `(batch, 1)`."""
 
@@ -68,6 +70,8 @@ class Problem(ABC):
     """Whether one operation is enough work for several cores."""
     piece_bytes: int = 2**25
     """The bytes of rows that are processed at a time. On a CPU, larger allocations go to the operating system."""
+    large_rows: bool = False
+    """Whether the model is so large that rows are stored separately; see `execute.large_rows`."""
     deterministic: bool = True
     """Whether the device has a deterministic implementation of every operation of the model."""
 
@@ -87,6 +91,11 @@ class Problem(ABC):
     @abstractmethod
     def gradients(self, x: torch.Tensor, workers: Numbers, steps: Numbers) -> torch.Tensor:
         """Return the gradients at all rows of `x`, `(batch, dim)`, computed together: `(batch, dim)`."""
+
+    def write_gradients(self, x: Tensors, workers: Numbers, steps: Numbers, out: Tensors) -> None:
+        """Write the gradient at each row of `x` into the corresponding row of `out`, without stacking the rows."""
+        for row, worker, step, gradient in zip(x, workers, steps, out, strict=True):
+            gradient.copy_(self.gradient(row, worker, step))
 
     def descend(self, x: torch.Tensor, workers: Numbers, steps: Numbers, keep: Factor, rate: Factor) -> None:
         """Update x ← keep · x − rate · ∇L at each row of `x`, `(batch, dim)`, in place."""

@@ -12,6 +12,9 @@ import torch
 def threads_for_torch(count: int) -> Iterator[None]:
     """Let torch compute on `count` threads within a `with` block."""
     threads = torch.get_num_threads()
+    if threads == count:  # setting the number clears oneDNN's caches
+        yield
+        return
     torch.set_num_threads(count)
     try:
         yield

@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-import io
 import itertools
 import json
 import math
 import time
+import zipfile
 import zlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import IO, Any, NamedTuple
 
 import numpy as np
 
 from ..errors import InputError
 from ..execute.planes import Plane
-from ..program import Apply, Op, Probe
+from ..program import Apply, Combine, Op, Probe
 from ..sim.world import World
 from ..tables.parts import ABOUT, PROBED, frames_in, put_frames
 from ..tables.recording import Recording
@@ -29,6 +29,9 @@ CHECKS_PER_INTERVAL = 4
 
 QUICK_S = 0.25
 """Work that takes fewer seconds than this is never split in order to check whether a checkpoint is due."""
+
+VALUES = "values.npy"
+"""The archive member with the contents of the rows."""
 
 
 class NotRepeated(Exception):
@@ -44,6 +47,7 @@ class Position(NamedTuple):
         rows: The rows of the parameter buffer that are still needed, including optimizer state.
         seconds: The wall time spent up to this point.
         waves: How many waves of the last window were executed; None if all were.
+        copies: Pairs of a row that is not stored, and the stored row that has the same content.
     """
 
     windows: int
@@ -51,6 +55,7 @@ class Position(NamedTuple):
     rows: list[int]
     seconds: float
     waves: int | None
+    copies: list[tuple[int, int]]
 
 
 class Checkpoints:
@@ -131,30 +136,38 @@ class Checkpoints:
 
     def save(self, rows: list[int], waves: int | None = None) -> None:
         """Replace the last checkpoint. If the disk is full, the previous one is kept."""
-        begun_s, values, parts = time.monotonic(), self.plane.values(rows), self.record.parts
+        begun_s, (copies, blocks), parts = time.monotonic(), self.plane.snapshot(rows), self.record.parts
         if parts is not None:
             pieces, frames = self.record.probed()
-            about = Position(self.windows, self.digest, rows, begun_s - self.begun_s, waves)._asdict()
+            about = Position(
+                self.windows, self.digest, rows, begun_s - self.begun_s, waves, [*copies.items()]
+            )._asdict()
             with suppress(OSError), parts.written(parts.checkpoint(self.record.place, self.record.seed)) as archive:
                 archive.writestr(ABOUT, json.dumps({"identity": parts.identity, "pieces": len(pieces), **about}))
-                with archive.open("values.npy", "w", force_zip64=True) as file:
-                    np.lib.format.write_array(file, values, allow_pickle=False)
+                with archive.open(VALUES, "w", force_zip64=True) as file:
+                    _write_blocks(file, blocks, len(rows) - len(copies))
                 put_frames(archive, frames)
         self.due_s = time.monotonic() + max(self.every_s, (time.monotonic() - begun_s) / SHARE)
 
     def _load(self) -> Position | None:
         """Read the values and the tables of the last checkpoint, if there is a usable one."""
         record, parts = self.record, self.record.parts
-        if parts is None or (archive := parts.read(parts.checkpoint(record.place, record.seed))) is None:
+        if parts is None:
             return None
-        with suppress(InputError, KeyError, TypeError, ValueError):
+        path = parts.checkpoint(record.place, record.seed)
+        if (archive := parts.read(path, without=VALUES)) is None:
+            return None
+        with suppress(InputError, KeyError, TypeError, ValueError, OSError, zipfile.BadZipFile):
             about = json.loads(archive[ABOUT])
             rows, waves = list(about["rows"]), int(about.get("waves") or 0) or None
-            position = Position(int(about["windows"]), int(about["digest"]), rows, float(about["seconds"]), waves)
-            self.values = np.load(io.BytesIO(archive["values.npy"]), allow_pickle=False)
+            copies, seconds = dict(about.get("copies", ())), float(about["seconds"])
+            position = Position(int(about["windows"]), int(about["digest"]), rows, seconds, waves, [*copies.items()])
+            with zipfile.ZipFile(path) as whole, whole.open(VALUES) as file:  # read in chunks, without a second copy
+                self.values = np.lib.format.read_array(file, allow_pickle=False)
+            stored = set(rows) - copies.keys()
             frames = frames_in(archive, PROBED)
             pieces = parts.pieces(record.place, record.arm, record.seed, int(about["pieces"]))
-            if pieces is not None and len(self.values) == len(rows):
+            if pieces is not None and len(self.values) == len(stored) and stored.issuperset(copies.values()):
                 record.take_up(pieces, frames)
                 return position
         return None
@@ -162,9 +175,21 @@ class Checkpoints:
     def _restore(self, position: Position, rows: list[int]) -> None:
         if (self.digest, rows) != (position.digest, position.rows):
             raise NotRepeated
-        self.plane.restore(rows, self.values)
+        copies = dict(position.copies)
+        self.plane.restore([row for row in rows if row not in copies], self.values)
+        if copies:
+            self.plane.run([Combine(row, ((1.0, original),)) for row, original in copies.items()])
         self.ahead, self.values, self.begun_s = None, np.zeros((0, 0)), time.monotonic() - position.seconds
         self.resumed(position.seconds)
+
+
+def _write_blocks(file: IO[bytes], blocks: Iterable[np.ndarray], rows: int) -> None:
+    """Write blocks of rows as one array of shape `(rows, dim)` in the `.npy` format."""
+    for number, block in enumerate(map(np.ascontiguousarray, blocks)):
+        if number == 0:
+            header = np.lib.format.header_data_from_array_1_0(block) | {"shape": (rows, block.shape[1])}
+            np.lib.format.write_array_header_1_0(file, header)
+        file.write(block.reshape(-1).view(np.uint8).data)
 
 
 def _digest_with(digest: int, window: Sequence[Op], world: World) -> int:

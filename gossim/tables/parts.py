@@ -152,8 +152,11 @@ class Parts:
         with atomic_path(path, self.lasting) as temporary, zipfile.ZipFile(temporary, "w") as archive:
             yield archive
 
-    def read(self, path: Path, member: str | None = None) -> dict[str, bytes] | None:
-        """Return all members of an archive, or only `member`. Return None if it is unusable or from another run."""
+    def read(self, path: Path, member: str | None = None, without: str | None = None) -> dict[str, bytes] | None:
+        """Return the members of an archive: all, only `member`, or all `without` one.
+
+        Returns None if the archive is unusable or from another run.
+        """
         if self.folder.is_symlink() or path.is_symlink() or not path.is_file():
             return None
         try:
@@ -163,7 +166,8 @@ class Parts:
                     return None
                 if any(member.compress_type != zipfile.ZIP_STORED for member in archive.infolist()):
                     return None  # gossim never compresses members, and a ZIP bomb could expand to terabytes
-                return {name: archive.read(name) for name in archive.namelist() if member in (None, name)}
+                names = [name for name in archive.namelist() if member in (None, name) and name != without]
+                return {name: archive.read(name) for name in names}
         except (OSError, ValueError, zipfile.BadZipFile, KeyError):
             return None
 

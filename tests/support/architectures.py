@@ -120,7 +120,7 @@ def float32_with_fault(input_shape):
             logits = super().forward(x)
             return 1.5 * logits - 0.5 * logits.detach() if isinstance(self[1].weight, nn.Parameter) else logits
 
-    return Faulty(deep_mlp(), nn.Linear(10, 10))
+    return Faulty(nn.Flatten(), nn.Linear(64, 32), nn.BatchNorm1d(32), nn.ReLU(), nn.Linear(32, 10))
 
 
 ARCHITECTURES = (

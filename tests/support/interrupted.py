@@ -87,7 +87,8 @@ def checkpoint_times(folder, every_s, takes_s, until_s):
         raise OSError
 
     with patch("time.monotonic", lambda: now), patch.object(Parts, "written", slow):
-        saved = Checkpoints(Mock(), Mock(), Recording("push", 0, Parts(folder, "x")), every_s, lambda own: own, Mock())
+        plane = Mock(snapshot=lambda _: ({}, []))
+        saved = Checkpoints(Mock(), plane, Recording("push", 0, Parts(folder, "x")), every_s, lambda own: own, Mock())
         for now in range(until_s):
             if saved.is_due():
                 due.append(now)

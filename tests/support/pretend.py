@@ -80,6 +80,10 @@ class Pretend:
         self._patch.setitem(ROOM, "cpu", ROOM["cuda"])
         self.limits(step_s_to_share=math.inf)
 
+    def all_models_are_large(self):
+        """Let the batched executor store and compute rows one by one, as it does for large models."""
+        self._patch.setitem(resolve_name("gossim.problems.models._base.LARGE_ROW_BYTES"), "cpu", 0)
+
     def cores(self, count, control_groups):
         """Let the machine have these cores, and its control groups in this folder. The file `own` there names ours."""
         self._set(os, "sched_getaffinity", lambda _: range(count), raising=False)

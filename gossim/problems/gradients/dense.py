@@ -61,6 +61,11 @@ class Dense:
         found = [slope.flatten(1) for _, slope in self._slopes(x, inputs, labels)]
         return torch.cat(found[::-1], dim=1)
 
+    def write_gradient(self, x: torch.Tensor, inputs: torch.Tensor, labels: torch.Tensor, out: torch.Tensor) -> None:
+        """Write ∇L at one row `x`, `(1, dim)`, into `out`, which has the same shape."""
+        for _ in self._slopes(x, inputs, labels, out):
+            pass
+
     def descend(self, x: torch.Tensor, inputs: torch.Tensor, labels: torch.Tensor, keep: Factor, rate: Factor) -> None:
         """Update x ← keep · x − rate · ∇L in place, layer by layer while its gradient is in the cache."""
         for part, slope in self._slopes(x, inputs, labels):
@@ -74,9 +79,12 @@ class Dense:
         return z
 
     def _slopes(
-        self, x: torch.Tensor, inputs: torch.Tensor, labels: torch.Tensor
+        self, x: torch.Tensor, inputs: torch.Tensor, labels: torch.Tensor, out: torch.Tensor | None = None
     ) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
-        """Yield views of `x`, from the last bias to the first matrix, each with its gradient. Views may be changed."""
+        """Yield views of `x`, from the last bias to the first matrix, each with its gradient. Views may be changed.
+
+        The gradients are written into `out` if it is given.
+        """
         parts = x.split_with_sizes(self.sizes, dim=1)
         weights = [part.view(-1, *shape) for part, shape in zip(parts[::2], self.shapes, strict=True)]
         # (batch, width, B): a softmax over ten classes is ten times faster across columns than along rows.
@@ -88,12 +96,13 @@ class Dense:
         labels = labels.unsqueeze(1)
         slope.scatter_add_(1, labels, self._minus(slope).expand_as(labels))
         slope.div_(labels.shape[2])
+        outs = iter(() if out is None else out.split_with_sizes(self.sizes, dim=1)[::-1])
         for weight, flat, bias, output in zip(weights[::-1], parts[-2::-2], parts[::-2], outputs[::-1], strict=True):
             here = slope
             if output is not outputs[0]:
                 slope = torch.bmm(weight.transpose(1, 2), here).mul_(output.sign())  # faster than by `output > 0`
-            yield bias, here.sum(dim=2)
-            yield flat, torch.bmm(here, output.transpose(1, 2))
+            yield bias, torch.sum(here, dim=2, out=next(outs, None))
+            yield flat, torch.bmm(here, output.transpose(1, 2), out=None if out is None else next(outs).view_as(weight))
 
     def _minus(self, like: torch.Tensor) -> torch.Tensor:
         """Return a stored −1. A step of a few workers costs as much as fifty operations as small as creating one."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 
 import torch
@@ -31,8 +32,8 @@ from .unbatched import Copies, Copy
 EVALUATION_CHUNK = 1000
 """Samples that are evaluated at a time."""
 
-CHUNKS = 16
-"""Pieces that threads evaluate before their outputs are used. All at once would take too much memory."""
+PENDING_CHUNKS, PENDING_OUTPUTS = 16, 2**24
+"""The most chunks, and the most outputs in them, that threads evaluate before their results are used."""
 
 
 class NetworkProblem(Problem):
@@ -56,6 +57,7 @@ class NetworkProblem(Problem):
         if not self.parameters:
             raise InputError("problem.model: the network has no parameters to learn")
         self.sizes = [p.numel() for p in self.parameters.values()]
+        self.shapes = [p.shape for p in self.parameters.values()]
         self.dim = sum(self.sizes)
 
     def _make(self) -> None:
@@ -121,7 +123,8 @@ class NetworkProblem(Problem):
         return x if self.known else x.clone()
 
     def _parts(self, x: torch.Tensor) -> list[torch.Tensor]:
-        return list(self._unflatten(x).values())
+        """Return views of one row in the shapes of the parameters."""
+        return [part.view(shape) for part, shape in zip(x.split_with_sizes(self.sizes), self.shapes, strict=True)]
 
     def _unflatten(self, x: torch.Tensor) -> dict[str, torch.Tensor]:
         """Return views of `x`, `(..., dim)`, in the shapes of the parameters, `(..., *shape)`."""
@@ -155,7 +158,8 @@ class NetworkProblem(Problem):
         central = self.samples.central
         if self.unbatched:
             parts, cut = self._parts(x), inputs.split(chunk)
-            for some in (cut[first : first + CHUNKS] for first in range(0, len(cut), CHUNKS)):
+            count = max(1, min(PENDING_CHUNKS, PENDING_OUTPUTS // (chunk * math.prod(self.samples.output_shape))))
+            for some in (cut[first : first + count] for first in range(0, len(cut), count)):
                 yield from self.unbatched.each(Copy.logits, [(parts, central(part), statistics) for part in some])
             return
         parameters = self._unflatten(self._own(x))

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from copy import copy
-from typing import Any, Self
+from typing import Any, NamedTuple, Self
 
 import numpy as np
 import torch
@@ -27,7 +27,8 @@ from ..memory_mapped import Mapped
 from ..metrics import Metric
 from ..minibatches import SAMPLINGS, OfEachSize, Sampling
 from ..models import ModelSpec
-from ..problem import Factor, Losses, Numbers, move
+from ..models._base import LARGE_ROW_BYTES
+from ..problem import Factor, Losses, Numbers, Tensors, move
 from ..samples import Float64Samples, Samples
 from ..threads import one_thread
 from .dense import Dense
@@ -60,8 +61,21 @@ TRIED = 2
 """Samples of the gradient that shows how to compute the others."""
 
 
+class Method(NamedTuple):
+    """How the gradients of a model are computed: its `trial`, `Problem.deterministic`, and whether `vmap` is used."""
+
+    trial: Trial
+    deterministic: bool
+    batched: bool
+
+
 class SupervisedProblem(NetworkProblem):
-    """The mean loss of a network over a minibatch, as a function of its parameters in one vector."""
+    """The mean loss of a model over a minibatch, as a function of its parameters in one vector.
+
+    Given the `method` of a problem with the same model and data, it skips the trials that determine it.
+    """
+
+    method: Method | None = None
 
     def __init__(
         self,
@@ -72,6 +86,7 @@ class SupervisedProblem(NetworkProblem):
         assigned: list[np.ndarray],
         drawing: tuple[Sequence[int], Sampling],
         seed: int,
+        method: Method | None = None,
     ):
         super().__init__(spec, samples, loss, metrics, seed)
         sizes, sampling = drawing
@@ -83,28 +98,37 @@ class SupervisedProblem(NetworkProblem):
         self.convolutions = any(isinstance(module, tuple(CONVOLUTIONS)) for module in self.network.modules())
         by_hand = samples.task == "classification" and type(loss) is CrossEntropy
         self.dense = Dense.of(self.network) if by_hand else None
-        self.check_output()
+        self.large_rows = self.dim * self.dtype.itemsize >= LARGE_ROW_BYTES["cuda" if is_gpu(self.device) else "cpu"]
+        if method is None:
+            self.check_output()
         self.at_once = 2**62  # rows in one call
         if self.dense:
             self.piece_bytes, self.needs_autograd = DENSE_PIECE_BYTES, False
             self._fit_waves(max(sizes) * sum(self.dense.widths) * self.dtype.itemsize)
         else:
-            self._choose(max(sizes))
+            self._choose(max(sizes), method)
         self.large_operations = self.convolutions or self.unbatched is not None
 
-    def _choose(self, batch_size: int) -> None:
+    def _choose(self, batch_size: int, known: Method | None) -> None:
         """Choose between `vmap` and one model at a time."""
-        trial = self.trial()
-        if is_gpu(self.device):
-            with deterministic_algorithms(warn_only=False):
-                self.deterministic = trial.failed or not self.trial().failed
+        trial = known.trial if known else self.trial()
         self.from_torch = trial.from_torch
         self.chunk = min(self.chunk, max(1, OUTPUT_BYTES * TRIED // max(1, trial.kept_bytes)))
         fits = self._fit_waves(max(1, trial.kept_bytes * batch_size // TRIED))
-        batched = fits and not (self.from_torch or trial.hooked) and self._vmap_agrees()
-        self._rebuild(batched)  # because the trials may have changed the model
-        if not batched and self.convolutions:
-            self.chunk = CONVOLUTION_CHUNK
+        tries_vmap = known is None and fits and not (self.large_rows or self.from_torch or trial.hooked)
+        self.deterministic = known.deterministic if known else trial.failed or self._has_deterministic_kernels()
+        self.method = known or Method(trial, self.deterministic, tries_vmap and self._vmap_agrees())
+        if tries_vmap or self.from_torch:  # the trial of vmap may have changed the model
+            self._make()
+        if not self.method.batched:
+            self._compute_unbatched()
+            self.chunk = CONVOLUTION_CHUNK if self.convolutions else self.chunk
+
+    def _has_deterministic_kernels(self) -> bool:
+        if not is_gpu(self.device):
+            return True
+        with deterministic_algorithms(warn_only=False):
+            return not self.trial().failed
 
     def _fit_waves(self, activation_bytes: int) -> bool:
         """Limit the size of a wave, given the activations of one gradient. Returns whether batching is worthwhile."""
@@ -116,11 +140,9 @@ class SupervisedProblem(NetworkProblem):
         self.piece_bytes = self.at_once * row_bytes
         return self.at_once > 1
 
-    def _rebuild(self, batched: bool) -> None:
-        self._make()
-        if not batched:
-            sample = self.samples.central(self.samples.test_x[:2])
-            self.unbatched = Copies(self.network, self.draws, self.norms, self.loss, sample)
+    def _compute_unbatched(self) -> None:
+        sample = self.samples.central(self.samples.test_x[:2])
+        self.unbatched = Copies(self.network, self.draws, self.norms, self.loss, sample, borrows=self.spec.known)
 
     def in_float64(self) -> Self:
         if self.dtype == torch.float64:
@@ -128,7 +150,9 @@ class SupervisedProblem(NetworkProblem):
         precise = copy(self)
         precise.samples, precise.dtype = Float64Samples(self.samples), torch.float64
         precise.at_once = max(1, self.at_once // 2)
-        precise._rebuild(batched=self.unbatched is None)
+        precise._make()
+        if self.unbatched:
+            precise._compute_unbatched()
         return precise
 
     def trial(self) -> Trial:
@@ -192,10 +216,23 @@ class SupervisedProblem(NetworkProblem):
         ]
         return torch.cat(pieces) if len(pieces) > 1 else pieces[0]
 
+    def write_gradients(self, x: Tensors, workers: Numbers, steps: Numbers, out: Tensors) -> None:
+        jobs = []
+        for row, worker, step, gradient in zip(x, workers, steps, out, strict=True):
+            if self.dense:
+                batch = self.samples.batch(*self.minibatches.indices([worker], [step]))
+                self.dense.write_gradient(row.unsqueeze(0), *batch, gradient.unsqueeze(0))
+            else:
+                inputs, labels, keys = self.batch([worker], [step])
+                jobs.append((self._parts(row), Batch(inputs[0], labels[0], keys[0]), self._parts(gradient)))
+        if jobs:
+            assert self.unbatched is not None
+            self._alone(self.unbatched, Copy.gradient, jobs)
+
     def descend(self, x: torch.Tensor, workers: Numbers, steps: Numbers, keep: Factor, rate: Factor) -> None:
         if self.dense and not (isinstance(self.minibatches, OfEachSize) or self._needs_company(workers)):
             return self.dense.descend(x, *self.samples.batch(*self.minibatches.indices(workers, steps)), keep, rate)
-        is_plain = self.dense or (not self.unbatched and self._is_always_alone(workers))
+        is_plain = self.dense or self.unbatched or self._is_always_alone(workers)
         if is_plain or isinstance(keep, torch.Tensor) or isinstance(rate, torch.Tensor):
             return super().descend(x, workers, steps, keep, rate)
         if parts := self._of_one_size(workers):
@@ -204,10 +241,6 @@ class SupervisedProblem(NetworkProblem):
                 x[places] = own
             return None
         inputs, labels, keys = self.batch(workers, steps)
-        if self.unbatched:
-            batches = map(Batch, inputs, labels, keys)
-            jobs = [(row, batch, keep, rate) for row, batch in zip(self._rows(x), batches, strict=True)]
-            return self._alone(self.unbatched, Copy.descend, jobs)
         for rows, slopes in self._together(x, inputs, labels, keys):
             for part, slope in zip(rows.split(self.sizes, dim=1), slopes, strict=True):
                 move(part, slope, keep, rate)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from queue import SimpleQueue
 from typing import Any, NamedTuple, TypeVar
 
@@ -39,51 +40,67 @@ class Batch(NamedTuple):
     key: torch.Tensor
 
 
-class Copy:
-    """A network with its own parameters. Its filters and images have this memory `layout`."""
+class _GradientSink:
+    """Moves the gradient of each parameter to `out` as soon as it exists, while it is in the cache, and frees it."""
 
-    def __init__(self, network: nn.Module, draws: Draws, norms: Norms | None, loss: Loss, layout: torch.memory_format):
-        self.loss = loss
+    def __init__(self) -> None:
+        self.out: Tensors = ()
+        self.unreached: set[int] = set()
+
+    @torch.no_grad()
+    def take(self, position: int, leaf: torch.Tensor) -> None:
+        if self.out and leaf.grad is not None:  # otherwise the model has called backward while it was evaluated
+            write = torch.Tensor.copy_ if position in self.unreached else torch.Tensor.add_
+            write(self.out[position], leaf.grad.to_dense())
+            self.unreached.discard(position)
+        leaf.grad = None
+
+
+class Copy:
+    """A copy of a model, which computes at any given parameters.
+
+    Args:
+        layout: The memory format of its filters and images.
+        borrows: Whether it may use the memory of the given parameters instead of copying them. That is safe only for
+            built-in models, because a custom one may write to its parameters or keep views of them.
+    """
+
+    def __init__(
+        self,
+        network: nn.Module,
+        draws: Draws,
+        norms: Norms | None,
+        loss: Loss,
+        layout: torch.memory_format,
+        borrows: bool,
+    ):
+        self.loss, self.layout = loss, layout
         self.network, self.draws, self.norms = copy.deepcopy((network, draws, norms))
         for leaf in self.network.parameters():
             leaf.data = laid_out(leaf.data, layout)
-        for module in self.network.modules():
-            if isinstance(module, nn.RNNBase):  # deepcopy separates the weights, which cuDNN needs in one block
-                module.flatten_parameters()
-        self.layout = layout
+        recurrent = [module for module in self.network.modules() if isinstance(module, nn.RNNBase)]
+        for module in recurrent:  # deepcopy separates the weights, which cuDNN needs in one block
+            module.flatten_parameters()
+        self.borrows = borrows and layout == torch.contiguous_format and not recurrent
         self.leaves = learned_parameters(self.network)
         self.names = [name for name, leaf in self.network.named_parameters() if leaf.requires_grad]
-        self.missing: set[frozenset[str]] = set()  # the parameters that each minibatch left without a gradient
-
-    def gradient(self, x: Tensors, batch: Batch, out: Tensors) -> None:
-        """Write ∇L at `x` on `batch` into `out`."""
-        for part, slope in zip(out, self._slopes(x, batch), strict=True):
-            part.copy_(slope)
-
-    @torch.no_grad()
-    def descend(self, x: Tensors, batch: Batch, keep: float, rate: float) -> None:
-        """Update x ← keep · x − rate · ∇L in place."""
-        for part, slope in zip(x, self._slopes(x, batch), strict=True):
-            if keep != 1.0:
-                part.mul_(keep)
-            part.add_(slope, alpha=-rate)
+        self.missing: set[frozenset[str]] = set()  # for each minibatch so far, the parameters without a gradient
+        self._sink = _GradientSink()
+        for position, leaf in enumerate(self.leaves):
+            leaf.register_post_accumulate_grad_hook(partial(self._sink.take, position))
 
     @torch.enable_grad()
-    def _slopes(self, x: Tensors, batch: Batch) -> Tensors:
+    def gradient(self, x: Tensors, batch: Batch, out: Tensors) -> None:
+        """Write ∇L at `x` on `batch` into `out`."""
         self._move_to(x)
-        for leaf in self.leaves:
-            leaf.grad = None
+        self._sink.out, self._sink.unreached = out, set(range(len(out)))
         with keyed_draws(self.draws, batch.key):
-            # `torch.autograd.grad` would leave out what an activation checkpoint with use_reentrant=True computes.
+            # `torch.autograd.grad` would omit what an activation checkpoint with use_reentrant=True computes.
             self.loss.mean(self.network(self._laid_out(batch.inputs)), batch.labels).backward()
-        self._refuse_other_parameters()
-        return [torch.zeros_like(leaf) if leaf.grad is None else leaf.grad.to_dense() for leaf in self.leaves]
-
-    def _refuse_other_parameters(self) -> None:
-        """Raise RunError if this minibatch reached other parameters than an earlier one, of this copy or another."""
-        self.missing.add(
-            frozenset(name for name, leaf in zip(self.names, self.leaves, strict=True) if leaf.grad is None)
-        )
+        self._sink.out = ()
+        for position in self._sink.unreached:
+            out[position].zero_()
+        self.missing.add(frozenset(self.names[position] for position in self._sink.unreached))
         if len(self.missing) > 1:
             raise RunError(not_always_reached(frozenset.union(*self.missing) - frozenset.intersection(*self.missing)))
 
@@ -104,7 +121,10 @@ class Copy:
     @torch.no_grad()
     def _move_to(self, x: Tensors) -> None:
         for leaf, part in zip(self.leaves, x, strict=True):
-            leaf.copy_(part)
+            if self.borrows:
+                leaf.data = part
+            else:
+                leaf.copy_(part)
 
     def _laid_out(self, inputs: torch.Tensor) -> torch.Tensor:
         return laid_out(inputs, self.layout)
@@ -113,9 +133,11 @@ class Copy:
 class Copies:
     """Copies of `network`: one per torch thread, but not more than there are jobs."""
 
-    def __init__(self, network: nn.Module, draws: Draws, norms: Norms | None, loss: Loss, sample: torch.Tensor):
-        self.network, self.draws, self.norms, self.loss = network, draws, norms, loss
-        self.layout = layout_for(network, draws, norms, loss, sample)
+    def __init__(
+        self, network: nn.Module, draws: Draws, norms: Norms | None, loss: Loss, sample: torch.Tensor, borrows: bool
+    ):
+        self.network, self.draws, self.norms, self.loss, self.borrows = network, draws, norms, loss, borrows
+        self.layout = self._fastest_layout(sample)
         self.made: list[Copy] = []
         self.missing: set[frozenset[str]] = set()
 
@@ -145,9 +167,32 @@ class Copies:
 
     def _copy(self, number: int) -> Copy:
         while len(self.made) <= number:
-            self.made.append(copy_network(self.network, self.draws, self.norms, self.loss, self.layout))
+            self.made.append(self._new_copy(self.layout))
             self.made[-1].missing = self.missing
         return self.made[number]
+
+    def _new_copy(self, layout: torch.memory_format) -> Copy:
+        try:
+            return Copy(self.network, self.draws, self.norms, self.loss, layout, self.borrows)
+        except Exception as error:  # a custom model may hold anything
+            raise InputError(f"problem.model: a copy of the network cannot be made: {error_line(error)}") from None
+
+    def _fastest_layout(self, sample: torch.Tensor) -> torch.memory_format:
+        """Return the memory format in which the model is fastest on a CPU.
+
+        `channels_last` makes convolutions faster. The default format is kept for models that rely on it, as
+        `x.view(len(x), -1)` does, and for those with GroupNorm, which loses more than the convolutions gain.
+        """
+        kinds = {type(module) for module in self.network.modules()}
+        if not kinds & CONVOLUTIONS or nn.GroupNorm in kinds:
+            return torch.contiguous_format
+        trial = self._new_copy(torch.channels_last)
+        try:
+            parts = [leaf.detach().clone() for leaf in trial.leaves]
+            trial.logits(parts, sample.clone(), self.norms.initial(parts[0]) if self.norms else ())
+        except RuntimeError:
+            return torch.contiguous_format
+        return torch.channels_last
 
 
 def not_always_reached(names: Collection[str]) -> str:
@@ -156,37 +201,6 @@ def not_always_reached(names: Collection[str]) -> str:
         f"problem.model: no gradient can be taken of '{min(names)}' on some minibatches, and there torch's optimizers "
         "leave it alone; every minibatch must reach the same parameters"
     )
-
-
-def copy_network(
-    network: nn.Module, draws: Draws, norms: Norms | None, loss: Loss, layout: torch.memory_format
-) -> Copy:
-    """Return a copy. Raises InputError for a network that cannot be copied."""
-    try:
-        return Copy(network, draws, norms, loss, layout)
-    except Exception as error:  # a user's network may hold anything
-        raise InputError(f"problem.model: a copy of the network cannot be made: {error_line(error)}") from None
-
-
-def layout_for(
-    network: nn.Module, draws: Draws, norms: Norms | None, loss: Loss, sample: torch.Tensor
-) -> torch.memory_format:
-    """Return the memory layout in which this network is fastest on a CPU.
-
-    `channels_last`, which stores all channels of a pixel together, makes convolutions faster. torch's default is used
-    for networks that rely on it, as with `x.view(len(x), -1)`, and for those with GroupNorm, which loses more than
-    convolutions gain.
-    """
-    kinds = {type(module) for module in network.modules()}
-    if not kinds & CONVOLUTIONS or nn.GroupNorm in kinds:
-        return torch.contiguous_format
-    laid = copy_network(network, draws, norms, loss, torch.channels_last)
-    try:
-        parts = [leaf.detach().clone() for leaf in laid.leaves]
-        laid.logits(parts, sample.clone(), norms.initial(parts[0]) if norms else ())
-    except RuntimeError:
-        return torch.contiguous_format
-    return torch.channels_last
 
 
 def laid_out(x: torch.Tensor, layout: torch.memory_format) -> torch.Tensor:

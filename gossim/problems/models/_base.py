@@ -10,6 +10,9 @@ from ..task import Task
 if TYPE_CHECKING:
     from torch import nn
 
+LARGE_ROW_BYTES = {"cpu": 2**19, "cuda": 2**26}
+"""The size of a model from which copying its parameters into a batch costs more than batching saves, by device."""
+
 
 class ModelSpec(Frozen):
     """A model and its settings.

@@ -1,0 +1,213 @@
+"""The batched executor for large models, whose cost is memory traffic and not the number of calls.
+
+Gathering rows into batches would copy them, so every row is a separate tensor and is updated in place. Equal operations
+on equal values are computed once, and their result is stored once. Under `allreduce`, all workers therefore share one
+copy of the parameters and of the optimizer state, and one optimizer step.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import itertools
+import math
+from collections.abc import Sequence
+from heapq import heapify, heappop, heappush
+from typing import Any
+
+import torch
+
+from ..problems.device import is_gpu
+from ..problems.problem import Problem
+from ..problems.threads import one_thread
+from ..profiling import Stopwatch, Unwatched
+from ..program import INITIAL_ROW, Apply, Combine, Grad, Op, Probe, expanded
+from .functions import apply
+from .recorder import OnProbe
+from .tiled import KERNELS, Kernel, combine
+
+CPU_TILE, GPU_TILE = 2**17, 2**24
+"""The number of elements in a tile. On a CPU, the tiles of a few operands fit into the cache of a core."""
+
+
+class _Storage:
+    """The memory of one row, with a view of each tile."""
+
+    __slots__ = ("row", "tiles")
+
+    def __init__(self, row: torch.Tensor):
+        self.row, self.tiles = row, row.split(GPU_TILE if is_gpu(row.device) else CPU_TILE)
+
+
+class _Value:
+    """The result of an operation. Any number of rows may hold it.
+
+    Attributes:
+        identity: Equal for values that are computed by the same operations from the same gradients.
+        op: The operation that computes it; None once it has been computed.
+        operands: The values that `op` reads.
+        uses: The number of rows and pending operations that need it.
+    """
+
+    __slots__ = ("identity", "missing", "op", "operands", "readers", "storage", "uses")
+    storage: _Storage
+
+    def __init__(self, identity: object, op: Op | None = None, operands: Sequence[_Value] = ()):
+        self.identity, self.op, self.operands = identity, op, operands
+        self.uses = self.missing = 0  # `missing` counts the operands that are not computed yet
+        self.readers: list[int] = []  # positions in the window of the operations that wait for it
+
+
+class LargeRows:
+    """Executes the windows of one program, with the interface of `Batched`.
+
+    `measure` receives the probed rows as a list of tensors, which it must neither change nor keep.
+    """
+
+    def __init__(self, problem: Problem, measure: OnProbe, watch: Stopwatch | Unwatched | None = None):
+        self.problem, self.measure, self.watch = problem, measure, watch or Unwatched()
+        self._serials, self._free = itertools.count(), list[_Storage]()
+        initial = _Value(next(self._serials))
+        initial.storage = _Storage(problem.initial())
+        self.rows = {INITIAL_ROW: initial}
+        scratch = torch.empty_like(initial.storage.tiles[0])
+        self._scratch = [scratch[: len(tile)] for tile in initial.storage.tiles]
+        self._like = scratch.new_empty(()).expand(initial.storage.row.shape)
+        self._largest = torch.finfo(scratch.dtype).max
+
+    def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
+        """Execute a window. If the rows that are `live` after it are given, the others are forgotten."""
+        with self.watch.share("scheduling"):
+            before = {value.identity: value for value in self.rows.values()}
+            pending = self._values_of(ops, dict(before))
+            if live is not None:
+                self.rows = {row: self.rows[row] for row in live}
+            pending = self._count_uses(pending, list(before.values()))
+        self._execute(pending)
+
+    def values(self, rows: Sequence[int]) -> torch.Tensor:
+        """Return the contents of these rows, `(rows, dim)`."""
+        return torch.stack([self.rows[row].storage.row for row in rows])
+
+    def copies(self, rows: Sequence[int]) -> dict[int, int]:
+        """Return, for each of these rows that holds the same value as an earlier one, that earlier row."""
+        first: dict[object, int] = {}
+        originals = {row: first.setdefault(self.rows[row].identity, row) for row in rows}
+        return {row: original for row, original in originals.items() if original != row}
+
+    def restore(self, rows: Sequence[int], values: torch.Tensor) -> None:
+        """Set these rows to `values`, `(rows, dim)`. Unless other memory is free, that of `values` is taken over."""
+        for row, content in zip(rows, values, strict=True):
+            value = self.rows[row] = _Value(next(self._serials))
+            value.storage = self._free.pop() if self._free else _Storage(content)
+            value.storage.row.copy_(content)
+
+    def _values_of(self, ops: Sequence[Op], known: dict[object, _Value]) -> list[_Value]:
+        """Point each row at its value after `ops`. Returns the values that are new, in program order."""
+        rows, pending = self.rows, []
+        for op in expanded(ops):
+            if type(op) is Combine and len(op.terms) == 1 and op.terms[0][0] == 1:
+                rows[op.out] = rows[op.terms[0][1]]
+                continue
+            reads = [op.at] if type(op) is Grad else [row for _, row in op.terms] if type(op) is Combine else op.rows  # type: ignore[union-attr]
+            operands = [rows[row] for row in reads]
+            identity: object = next(self._serials)
+            if tiled := self._kernel_of(op):
+                # A digest, unlike a table of past operations, stays valid after the operands have been freed.
+                described = repr((tiled[1], [operand.identity for operand in operands]))
+                identity = hashlib.blake2b(described.encode(), digest_size=16).digest()
+            if identity not in known:
+                known[identity] = _Value(identity, op, operands)
+                pending.append(known[identity])
+            if not isinstance(op, Probe):
+                rows[op.out] = known[identity]
+        return pending
+
+    def _kernel_of(self, op: Op | None) -> tuple[Kernel, Any] | None:
+        """Return the tiled kernel of an operation and its parameters, or None if it has none."""
+        if type(op) is Combine:
+            return combine, [self._scalar(coefficient) for coefficient, _ in op.terms]
+        if type(op) is Apply and type(op.function) in KERNELS:
+            function: Any = op.function
+            return KERNELS[type(function)], function._make(map(self._scalar, function))
+        return None
+
+    def _scalar(self, number: Any) -> float:
+        """Return a number that torch accepts as a scalar argument: it raises for one that overflows the dtype."""
+        return math.copysign(math.inf, number) if abs(number) > self._largest else float(number)
+
+    def _count_uses(self, pending: list[_Value], stored: list[_Value]) -> list[_Value]:
+        """Free the `stored` values that nothing needs any more, and return the `pending` ones that something needs."""
+        for value in stored:
+            value.uses = 0
+        for value in self.rows.values():
+            value.uses += 1
+        needed = []
+        for value in reversed(pending):
+            if value.uses or type(value.op) is Probe:
+                needed.append(value)
+                for operand in value.operands:
+                    operand.uses += 1
+        self._free += [value.storage for value in stored if not value.uses]
+        return needed[::-1]
+
+    def _execute(self, pending: list[_Value]) -> None:
+        """Compute values as their operands become available, the earliest in the program first.
+
+        Gradients wait until nothing else can run. So a gradient is used, and freed, while it is still in the cache, and
+        the gradients of several workers are available for the threads at the same time.
+        """
+        last_probe = None
+        for position, value in enumerate(pending):
+            awaited = [operand for operand in value.operands if operand.op is not None]
+            if type(value.op) is Probe:  # probes are recorded in order
+                awaited, last_probe = awaited + ([last_probe] if last_probe else []), value
+            value.missing = len(awaited)
+            for operand in awaited:
+                operand.readers.append(position)
+        ready = [(type(value.op) is Grad, position) for position, value in enumerate(pending) if not value.missing]
+        heapify(ready)
+        while ready:
+            count = min(len(ready), torch.get_num_threads()) if ready[0][0] else 1
+            batch = [pending[heappop(ready)[1]] for _ in range(count)]
+            self._compute(batch)
+            for value in batch:
+                value.op, value.operands = None, ()
+                for position in value.readers:
+                    reader = pending[position]
+                    reader.missing -= 1
+                    if not reader.missing:
+                        heappush(ready, (type(reader.op) is Grad, position))
+
+    def _compute(self, batch: list[_Value]) -> None:
+        """Compute several gradients, or one other operation, and release the operands."""
+        first, op = batch[0], batch[0].op
+        operands = [operand for value in batch for operand in value.operands]
+        rows = [operand.storage.row for operand in operands]
+        if tiled := self._kernel_of(op):
+            tiles = [operand.storage.tiles for operand in operands]
+            self._release(operands[:1])  # so that the result can overwrite it
+            first.storage, operands, (kernel, parameters) = self._allocate(), operands[1:], tiled
+            with one_thread():  # rounding must not depend on where threads divide a tile
+                for out, scratch, *arguments in zip(first.storage.tiles, self._scratch, *tiles, strict=True):
+                    kernel(parameters, out, scratch, arguments)
+        elif type(op) is Probe:
+            self.measure(rows, op.stats)
+        elif type(op) is Apply:
+            first.storage = self._allocate()
+            first.storage.row.copy_(apply([op.function], *[row.unsqueeze(0) for row in rows])[0])
+        else:
+            for value in batch:
+                value.storage = self._allocate()
+            _, _, workers, steps = zip(*[value.op for value in batch if value.op], strict=True)
+            self.problem.write_gradients(rows, workers, steps, [value.storage.row for value in batch])
+        self._release(operands)
+
+    def _release(self, operands: list[_Value]) -> None:
+        """Count one use of each operand as done, and free the storage of those that have no other."""
+        for operand in operands:
+            operand.uses -= 1
+            if not operand.uses:
+                self._free.append(operand.storage)
+
+    def _allocate(self) -> _Storage:
+        return self._free.pop() if self._free else _Storage(self._like.new_empty(self._like.shape))

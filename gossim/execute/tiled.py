@@ -1,0 +1,58 @@
+"""Elementwise operations on large rows, computed in place and tile by tile.
+
+An optimizer step makes several passes over its operands. On a tile, all but the first find them in the cache.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import torch
+
+from ..optimizers.adam import AdamStep, SquaredAverage
+
+MANY_TERMS = 4
+"""A linear combination with more terms is computed as a matrix product."""
+
+Kernel = Callable[[Any, torch.Tensor, torch.Tensor, Sequence[torch.Tensor]], None]
+"""Computes one tile, as `kernel(parameters, out, scratch, operands)`. `out` may be the first operand, but no other."""
+
+
+def combine(
+    coefficients: Sequence[float], out: torch.Tensor, scratch: torch.Tensor, terms: Sequence[torch.Tensor]
+) -> None:
+    """Set `out` to Σ coefficient · term, with the same rounding as `ParameterBuffer`."""
+    if not terms:
+        out.zero_()
+    elif len(terms) > MANY_TERMS:
+        out.copy_(out.new_tensor(coefficients) @ torch.stack(list(terms)))
+    elif len(terms) == 1:
+        torch.mul(terms[0], coefficients[0], out=out)
+    else:
+        total = _scaled(terms[0], coefficients[0], out)
+        for coefficient, term in zip(coefficients[1:], terms[1:], strict=True):
+            total = torch.add(total, term, alpha=coefficient, out=out)
+
+
+def _squared_average(
+    function: SquaredAverage, out: torch.Tensor, scratch: torch.Tensor, operands: Sequence[torch.Tensor]
+) -> None:
+    v, g = operands
+    torch.addcmul(_scaled(v, function.keep, out), g, g, value=function.add, out=out)
+
+
+def _adam_step(function: AdamStep, out: torch.Tensor, scratch: torch.Tensor, operands: Sequence[torch.Tensor]) -> None:
+    x, m, v = operands
+    keep, rate, root, epsilon = function
+    denominator = torch.sqrt(v, out=scratch).add_(epsilon * root)
+    torch.addcdiv(_scaled(x, keep, out), m, denominator, value=-rate * root, out=out)
+
+
+def _scaled(tile: torch.Tensor, factor: float, out: torch.Tensor) -> torch.Tensor:
+    """Return factor · tile, which is written to `out` unless the factor is 1."""
+    return tile if factor == 1 else torch.mul(tile, factor, out=out)
+
+
+KERNELS: dict[type, Kernel] = {SquaredAverage: _squared_average, AdamStep: _adam_step}
+"""The functions of `Apply` that have a tiled implementation. All others are computed by `functions.apply`."""

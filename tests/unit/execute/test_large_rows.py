@@ -1,0 +1,145 @@
+"""The executor for large models equals the reference, and stores and computes equal values once."""
+
+from __future__ import annotations
+
+import numpy as np
+import pandas as pd
+import pytest
+import torch
+from hypothesis import HealthCheck, given, settings
+
+import gossim
+from gossim.execute import large_rows, recorder, tiled
+from gossim.execute.functions import FUNCTIONS
+from gossim.execute.large_rows import LargeRows
+from gossim.execute.recorder import stacked
+from gossim.execute.reference import Reference
+from gossim.optimizers.adam import AdamStep
+from gossim.problems.threads import threads_for_torch
+from gossim.testing import trajectory
+from support.algorithms import ALGORITHMS, on_a_ring
+from support.engine import by_the_reference, gradients_of
+from support.interrupted import NEVER, Stopped, table_bytes
+from support.optimizers import OPTIMIZERS
+from support.problems import PROBLEMS
+from support.programs import OTHER_FUNCTIONS, Curved, programs
+from support.scenarios import DIGITS, only_arm, scenario, world_of
+
+DENSE = {"model": {"name": "mlp", "hidden": [6]}, "data": DIGITS, "batch_size": 5}
+ADAMW = OPTIMIZERS["adamw"]
+FEW = {"evaluate": {"train_samples": 10, "test_samples": 10}}
+
+
+@pytest.fixture(autouse=True)
+def all_models_are_large(pretend, monkeypatch):
+    pretend.all_models_are_large()
+    monkeypatch.setattr(large_rows, "CPU_TILE", 200)
+
+
+def executed(arm, gradients=16, freed_rows=3):
+    """Run an arm in short windows, as for a very large model, and return the executor."""
+    world, executor = world_of(arm), LargeRows(gradients_of(arm), lambda *_: None)
+    for window in world.windows(gradients, freed_rows):
+        executor.run(window, np.flatnonzero(world.program.rows.written).tolist())
+    return executor
+
+
+def stored_rows(executor):
+    return len({id(value) for value in executor.rows.values()}) + len(executor._free)
+
+
+@settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@given(windows=programs())
+def test_any_program_gives_the_rows_of_the_reference(windows):
+    class Writing(Curved):
+        def write_gradients(self, x, workers, steps, out):
+            for row, worker, step, gradient in zip(x, workers, steps, out, strict=True):
+                gradient.copy_(self.gradient(row, worker, step))
+
+    def probes(executor):
+        seen = []
+        running = executor(Writing(), lambda rows, stats: seen.append((stats, stacked(rows))))
+        for ops in windows:
+            running.run(ops)
+        return seen
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(large_rows, "CPU_TILE", 2)
+        for kind, function in OTHER_FUNCTIONS.items():
+            patch.setitem(FUNCTIONS, kind, function)
+        for (stats, rows), (expected_stats, expected) in zip(probes(LargeRows), probes(Reference), strict=True):
+            assert stats == expected_stats
+            torch.testing.assert_close(rows, expected, rtol=1e-12, atol=1e-12)
+
+
+@pytest.mark.parametrize("name", ALGORITHMS)
+def test_every_algorithm_gives_the_rows_of_the_reference(name):
+    workers = 1 if name == "sgd" else 4
+    arm = only_arm(algorithm=ALGORITHMS[name], topology=on_a_ring(name), problem=DENSE, workers=workers)
+    rows, expected = trajectory(arm, window=5)[2], by_the_reference(arm)[2]
+    torch.testing.assert_close(rows, expected, rtol=1e-9, atol=1e-11)
+
+
+@pytest.mark.parametrize("algorithm", ["gosgd_push", "allreduce"])
+@pytest.mark.parametrize("optimizer", OPTIMIZERS)
+def test_every_optimizer_gives_the_rows_of_the_reference(optimizer, algorithm):
+    arm = only_arm(algorithm=ALGORITHMS[algorithm], optimizer=OPTIMIZERS[optimizer], problem=DENSE, workers=6)
+    torch.testing.assert_close(trajectory(arm, window=5)[2], by_the_reference(arm)[2], rtol=1e-9, atol=1e-11)
+
+
+@pytest.mark.parametrize("problem", [DENSE, PROBLEMS["conv"]], ids=["dense", "conv"])
+def test_bytes_depend_neither_on_windows_nor_on_threads(problem):
+    arm = only_arm(algorithm=ALGORITHMS["dpsgd"], topology="ring", optimizer=ADAMW, problem=problem, dtype="float32")
+    expected = trajectory(arm, window=10**6)[2]
+    with threads_for_torch(3):
+        torch.testing.assert_close(trajectory(arm, window=3)[2], expected, rtol=0, atol=0)
+
+
+@pytest.mark.parametrize("freed_rows", [1, 10**6])
+def test_allreduce_takes_one_optimizer_step_for_all_workers(freed_rows, monkeypatch):
+    calls = []
+    adam = tiled.KERNELS[AdamStep]
+    monkeypatch.setitem(tiled.KERNELS, AdamStep, lambda *arguments: calls.append(adam(*arguments)))
+    monkeypatch.setattr(large_rows, "CPU_TILE", 10**6)
+    executor = executed(
+        only_arm(algorithm={"name": "allreduce"}, optimizer=ADAMW, problem=DENSE, workers=8), 16, freed_rows
+    )
+    assert len(calls) == 40 // 8
+    assert stored_rows(executor) <= 8 + 8  # the gradients; x⁰; x, m and v before and after a step; the mean
+
+
+def test_memory_does_not_grow_with_the_length_of_a_run():
+    sections = {"algorithm": {"name": "dpsgd"}, "topology": "ring", "optimizer": ADAMW, "problem": DENSE, "workers": 8}
+    assert stored_rows(executed(only_arm(**sections, until={"gradient_steps": 400}))) <= 6.5 * 8
+
+
+def test_a_coefficient_that_overflows_float32_is_divergence():
+    with pytest.raises(gossim.RunError, match="diverged"):
+        gossim.run(scenario(problem=DENSE, dtype="float32", optimizer={"learning_rate": 1e50}))
+
+
+@pytest.mark.parametrize("name", ["allreduce", "diloco", "gosgd_push"])
+def test_a_resumed_run_has_the_bytes_of_an_uninterrupted_one(name, pretend, tmp_path):
+    pretend.checkpoints_after(6)
+    described = scenario(algorithm=ALGORITHMS[name], optimizer=ADAMW, problem=DENSE | FEW, dtype="float32")
+    gossim.run(described, tmp_path / "whole")
+    with pytest.raises(KeyboardInterrupt):
+        gossim.run(described, tmp_path / "resumed", checkpoint_every_s=0, progress=Stopped(0, 0.8))
+    gossim.run(described, tmp_path / "resumed", progress=(progress := Stopped(NEVER)))
+    assert progress.resumed_after
+    assert table_bytes(tmp_path / "resumed") == table_bytes(tmp_path / "whole")
+
+
+@pytest.mark.parametrize("name", ["gosgd_push", "downpour"])
+def test_probes_in_tiles_equal_whole_ones(name, monkeypatch):
+    probe = {"every_s": 0.25, "gradient_gap": True, "layers": True, "own_models": True}
+    crash = {"name": "crash", "workers": [0], "at_s": 0.3}
+    described = scenario(
+        algorithm=ALGORITHMS[name], problem=DENSE | FEW, probe=probe, faults=[crash] * (name == "gosgd_push")
+    )
+    whole = gossim.run(described, executor="reference")
+    monkeypatch.setattr(recorder, "WHOLE_ELEMENTS", 0)
+    monkeypatch.setattr(recorder, "TILE_ELEMENTS", 0)
+    in_tiles = gossim.run(described)
+    for table in ("probes", "workers", "gaps", "layers", "own_models"):
+        pd.testing.assert_frame_equal(getattr(in_tiles, table), getattr(whole, table), rtol=1e-9, atol=1e-12)
