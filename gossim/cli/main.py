@@ -16,6 +16,7 @@ from ..process.console import configure_streams, new_console
 from ..process.gc_control import collect_seldom
 from .advise import advise_command
 from .calibrate import calibrate_command
+from .doctor import doctor_command
 from .ending import handle_signals
 from .import_ import import_command
 from .joined import follow_rank_0
@@ -68,6 +69,7 @@ for command in (
     weights_command,
     import_command,
     calibrate_command,
+    doctor_command,
 ):
     app.command(command.__name__.removesuffix("_command"))(command)
 

@@ -1,0 +1,78 @@
+"""`gossim doctor`."""
+
+from __future__ import annotations
+
+import platform
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from .. import __version__
+from ..errors import RunError
+from ..process.console import new_console
+from ..units import readable_bytes
+
+if TYPE_CHECKING:
+    import torch
+
+
+def doctor_command(
+    device: Annotated[str, typer.Option(metavar="D", help="The device to test: auto, cpu or cuda.")] = "auto",
+) -> None:
+    """Show the device, cores and memory that gossim will use, and test them.
+
+    Short runs of an MLP, a CNN and a transformer are compared with the reference executor on the CPU, and timed. The
+    exit status is 1 if one of them fails or disagrees.
+    """
+    from rich import box
+    from rich.table import Table
+
+    from ..doctor import MODELS, TOLERANCES, WORKERS, diagnose
+    from ..problems.device import device_named
+
+    selected, console = device_named(device), new_console(highlight=False, markup=False)
+    for label, value in _machine(selected, device).items():
+        console.print(f"{label:<8}{value}", soft_wrap=True)
+    table, faults = Table("model", "result", box=box.HORIZONTALS, pad_edge=False), []
+    for heading in (*(f"error in\n{dtype}" for dtype in TOLERANCES), "steps/s", "reference\nsteps/s"):
+        table.add_column(heading, justify="right")
+    for model in MODELS:
+        with console.status(f"training the {model}"):
+            result = diagnose(model, selected.type)
+        if isinstance(result, str):
+            faults.append(f"{model}: {result}")
+            table.add_row(model, "FAILED")
+            continue
+        faults += [f"{model}: {fault}" for fault in result.faults]
+        errors = [f"{error:.0e}" if error else "0" for error in result.errors.values()]
+        rates = f"{result.steps_per_s:,.0f}", f"{result.reference_steps_per_s:,.0f}"
+        table.add_row(model, "DISAGREES" if result.faults else "agrees", *errors, *rates)
+    console.print(table)
+    console.print(
+        f"Each run has {WORKERS} workers. An error is the largest relative difference of a loss or consensus distance "
+        "from the CPU reference in float64. Speeds are for float32."
+    )
+    if faults:
+        raise RunError("\n".join([f"do not trust results from the device {selected.type}:", *faults]))
+
+
+def _machine(device: torch.device, requested: str) -> dict[str, str]:
+    """Describe the software and hardware that a run would use."""
+    import torch
+
+    from ..estimates.machine import cores, machine_bytes
+    from ..problems.device import device_name, gpu_memory, is_gpu
+
+    described = f"{device.type} ({device_name(device)})"
+    if is_gpu(device):
+        free, total = map(readable_bytes, gpu_memory(device))
+        described += f", {free} of {total} free; visible GPUs: {torch.cuda.device_count()}"
+    elif requested == "auto":
+        has_cuda = torch.backends.cuda.is_built()
+        described += "; PyTorch finds no GPU" if has_cuda else "; this build of PyTorch has no CUDA support"
+    return {
+        "gossim": f"{__version__}, Python {platform.python_version()}, PyTorch {torch.__version__}",
+        "device": described,
+        "cores": str(cores()),
+        "memory": readable_bytes(machine_bytes()),
+    }
