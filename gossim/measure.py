@@ -1,13 +1,13 @@
-"""Measure messages and all-reduces of a real cluster, for `gossim calibrate`.
+"""Measure the message and all-reduce times of a real cluster for `gossim calibrate`, or time a model's gradients.
 
     torchrun --nproc-per-node 4 -m gossim.measure --out times.csv
 
-Run this under torchrun on the machines that you want to measure; rank 0 writes the file. The times are those of gloo
-over TCP, or of another `--backend` of torch.distributed.
+Run this on the machines that you want to measure; rank 0 writes the file. It measures gloo over TCP, unless `--backend`
+selects another backend of torch.distributed.
 
     python -m gossim.measure --scenario mine.yaml
 
-This times the gradients of a scenario's network on this machine, and prints a `compute:` section.
+This times the gradients of a scenario's model on this machine, and prints a `compute:` section.
 """
 
 from __future__ import annotations
@@ -33,10 +33,10 @@ from .schema.quantities import in_unit
 
 SIZES = (1_000, 10_000, 100_000, 1_000_000, 10_000_000)
 IDLE_S = 0.5
-"""Pause in seconds. It is longer than TCP's retransmission timeout, after which a connection starts slowly again."""
+"""The idle time in seconds. It exceeds TCP's retransmission timeout, after which a connection returns to slow start."""
 
 LEAST_S = 1e-9
-"""Time that is reported for a message that takes no longer than a request."""
+"""The time reported for a message that is measured to be no slower than a request."""
 
 
 class Timing(NamedTuple):
@@ -49,7 +49,7 @@ class Timing(NamedTuple):
 
 
 def measure_cluster(arguments: Sequence[str] | None = None) -> None:
-    """Measure, and write the file. Raises SystemExit with status 2 for bad input."""
+    """Run `python -m gossim.measure` with these arguments. Exits with status 2 on invalid input."""
     options = _parser().parse_args(arguments)
     try:
         if options.scenario:
@@ -72,7 +72,7 @@ def measure_cluster(arguments: Sequence[str] | None = None) -> None:
 
 @one_call()
 def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> str:
-    """Time gradients of a plain torch loop, and return both forms of `compute.time_s` that fit them best, as YAML."""
+    """Time the gradients of a plain PyTorch loop, fit both forms of `compute.time_s`, and return them as YAML."""
     from scipy.optimize import nnls
 
     from .problems.build import DTYPES
@@ -84,10 +84,10 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
 
     scenario = load(file)
     if (problem := scenario.problem) is None or problem.data is None:
-        raise InputError(f"{file}: has no network with data, whose gradients could be timed")
+        raise InputError(f"{file}: has no model with data, so there are no gradients to time")
     counts = sorted({*(sizes or (max(2, round(max(8, *scenario.batch_sizes) * 2.0**n)) for n in range(-2, 4)))})
     if len(counts) < 2 or min(*counts, repeats) < 1:
-        raise InputError("--batch-sizes needs two different ones; they and --repeats must be at least 1")
+        raise InputError("--batch-sizes needs at least two different values; they and --repeats must be at least 1")
     problem.require_samples()
     samples = Samples(load_data(problem.data), problem.data.crop, DTYPES[scenario.dtype], device_named(scenario.device))
     times = np.array([time_gradient(problem.built(), problem.loss_function(), samples, n, repeats) for n in counts])
@@ -99,7 +99,7 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
         f"compute:\n  time_s: {{fixed_s: {fixed_s:.3e}, per_sample_s: {sample_s:.3e}}}{_off(terms @ fitted)}",
     ]
     if abs(terms @ fitted - 1).max() > 0.2:
-        lines.append("# A poor fit: measure on an idle machine, with more --repeats, and --batch-sizes near yours.")
+        lines.append("# Poor fit: measure on an idle machine, with more --repeats and with --batch-sizes near yours.")
     try:
         rates = [problem.gradient_flops(count) for count in counts] / times
     except InputError as error:
@@ -113,13 +113,12 @@ def _off(ratios: np.ndarray) -> str:
 
 
 def measure_operations(sizes: Sequence[int], repeats: int, backend: str = "gloo") -> Iterator[Timing]:
-    """Yield `repeats` times of each operation on rank 0. The other ranks take part; the times that they yield mean
-    nothing.
+    """Yield repeated timings of each operation. All ranks must call this, but only rank 0's timings are valid.
 
-    - request: a message of 8 bytes; half of the time from rank 0 to rank 1 and back.
-    - point_to_point: a vector one way. A request comes back, and its time is subtracted.
-    - after_idle: the same after a pause.
-    - allreduce: measured from the moment at which the last rank has begun.
+    - request: an 8-byte message, timed as half of a round trip between ranks 0 and 1.
+    - point_to_point: a vector sent one way. It is acknowledged with a request, whose time is subtracted.
+    - after_idle: the same for the largest vector, after the connection has been idle.
+    - allreduce: timed from the moment when the last rank starts it.
     """
     device = _local_gpu() if backend == "nccl" else torch.device("cpu")
     workers, request = dist.get_world_size(), torch.zeros(1, dtype=torch.float64, device=device)
@@ -141,9 +140,9 @@ def measure_operations(sizes: Sequence[int], repeats: int, backend: str = "gloo"
 
 
 def _round_trip_s(there: torch.Tensor, back: torch.Tensor, idle_s: float = 0.0) -> float:
-    """Return the seconds in which one vector goes from rank 0 to rank 1 and another comes back.
+    """Return the time, in seconds, to send one tensor from rank 0 to rank 1 and receive another in reply.
 
-    Before that, both go once, and then the connection is idle for `idle_s`.
+    The timed round trip follows a warm-up round trip and a pause of `idle_s`.
     """
     rank, begun_s = dist.get_rank(), 0.0
     for silence_s in (0.0, idle_s):
@@ -160,14 +159,12 @@ def _round_trip_s(there: torch.Tensor, back: torch.Tensor, idle_s: float = 0.0) 
 
 
 def _there_s(vector: torch.Tensor, request: torch.Tensor, requests: list[float], idle_s: float = 0.0) -> float:
-    """Return the seconds that `vector` takes from rank 0 to rank 1: a round trip with a request, minus the time of the
-    request.
-    """
+    """Return the one-way time of `vector` in seconds: a round trip, minus the median time of the reply."""
     return max(_round_trip_s(vector, request, idle_s) - median(requests), LEAST_S)
 
 
 def _all_reduce_s(vector: torch.Tensor) -> float:
-    """Return the seconds of an all-reduce since the last rank began: the shortest time of any rank."""
+    """Return the time of an all-reduce in seconds, from when the last rank starts: the minimum over all ranks."""
     dist.barrier()
     begun_s = time.perf_counter()
     dist.all_reduce(vector)
@@ -181,7 +178,9 @@ def _local_gpu() -> torch.device:
     """Return the GPU of this rank. Raises InputError if it has none, because NCCL needs one for each rank."""
     rank, gpus = int(os.environ.get("LOCAL_RANK", 0)), torch.cuda.device_count()
     if rank >= gpus:
-        raise InputError(f"--backend nccl: local rank {rank} needs its own GPU, and {gpus} are visible; use gloo")
+        raise InputError(
+            f"--backend nccl: local rank {rank} needs a separate GPU, but only {gpus} are visible; use gloo"
+        )
     return torch.device("cuda", rank)
 
 
@@ -200,7 +199,7 @@ def _check(options: argparse.Namespace) -> None:
     if "RANK" not in os.environ or "WORLD_SIZE" not in os.environ:
         raise InputError("run it under torchrun: torchrun --nproc-per-node 4 -m gossim.measure --out times.csv")
     if int(os.environ["WORLD_SIZE"]) < 2:
-        raise InputError("there is one process, and so nothing to measure: --nproc-per-node 2 or more")
+        raise InputError("there is only one process, so there is nothing to measure; use --nproc-per-node 2 or more")
     if options.repeats < 1 or min(options.sizes) < 8:
         raise InputError("--repeats must be at least 1, and each of --sizes at least 8 bytes")
     if not options.out.parent.is_dir():
@@ -210,7 +209,7 @@ def _check(options: argparse.Namespace) -> None:
 
 
 def size_bytes(text: str) -> int:
-    """Return the bytes in `1000`, `1e3` or `1kB`. Raises ValueError."""
+    """Parse a size such as `1000`, `1e3` or `1kB` as a number of bytes. Raises ValueError."""
     size = float(in_unit(text, "B"))
     if not size.is_integer():
         raise ValueError(text)
@@ -220,16 +219,22 @@ def size_bytes(text: str) -> int:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m gossim.measure", description=(__doc__ or "").partition("\n")[0])
     what = parser.add_mutually_exclusive_group(required=True)
-    what.add_argument("--scenario", metavar="FILE", help="time the gradients of its network instead")
-    what.add_argument("--out", type=Path, metavar="FILE", help="a CSV file for gossim calibrate")
-    parser.add_argument(
-        "--sizes", type=size_bytes, nargs="+", default=list(SIZES), metavar="BYTES", help="of the vectors"
+    what.add_argument("--scenario", metavar="FILE", help="time the gradients of this scenario's model")
+    what.add_argument(
+        "--out", type=Path, metavar="FILE", help="time the network, and write this CSV file for gossim calibrate"
     )
     parser.add_argument(
-        "--batch-sizes", type=int, nargs="+", metavar="N", help="by default around that of the scenario"
+        "--sizes", type=size_bytes, nargs="+", default=list(SIZES), metavar="BYTES", help="the message sizes to measure"
     )
-    parser.add_argument("--repeats", type=int, default=20, metavar="N", help="of each measurement")
-    parser.add_argument("--backend", choices=["gloo", "nccl"], default="gloo", help="of torch.distributed")
+    parser.add_argument(
+        "--batch-sizes",
+        type=int,
+        nargs="+",
+        metavar="N",
+        help="the batch sizes to time (default: six around the scenario's)",
+    )
+    parser.add_argument("--repeats", type=int, default=20, metavar="N", help="how often to repeat each measurement")
+    parser.add_argument("--backend", choices=["gloo", "nccl"], default="gloo", help="the torch.distributed backend")
     return parser
 
 

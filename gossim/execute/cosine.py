@@ -12,7 +12,7 @@ import torch
 from ..algorithms._blocks import BlockTopKFunction, CosineFunction, InverseCosineFunction, Tiling
 
 ROUNDINGS = 32
-"""The error of a transform and its inverse, in rounding errors of the largest number of a block."""
+"""The error bound of a DCT and its inverse, in units of machine epsilon times the largest entry of a block."""
 
 
 def cosine(functions: Sequence[CosineFunction], v: torch.Tensor) -> torch.Tensor:
@@ -28,7 +28,11 @@ def inverse_cosine(functions: Sequence[InverseCosineFunction], u: torch.Tensor, 
 
 
 def _by_tensor(compute: Callable[..., torch.Tensor], functions: Sequence[Any], v: torch.Tensor) -> torch.Tensor:
-    """Compute row by row, so that rounding, and with it the choice of coefficients, does not depend on the batch."""
+    """Apply `compute` to each tensor of each row.
+
+    Rows are processed one at a time, so that rounding, and hence the choice of top coefficients, does not depend on the
+    batch.
+    """
     rows = []
     for f, row in zip(functions, v, strict=True):
         tilings = f.blocks.tilings(len(row))

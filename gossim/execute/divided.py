@@ -1,4 +1,4 @@
-"""The executor of one process when several processes run one program together."""
+"""The executor that each process uses when one run is divided among several processes."""
 
 from __future__ import annotations
 
@@ -18,27 +18,28 @@ from .slots import Parcel
 
 
 class RowExchange(Protocol):
-    """The connection of this process with the others. It has the number `rank`, and there are `ranks` processes."""
+    """A process's connection to the others. `rank` is its index, and `ranks` is the number of processes."""
 
     rank: int
     ranks: int
 
     def send(self, rank: int, rows: torch.Tensor) -> None:
-        """Send rows to another process, without waiting until it receives them. The rows must not change afterwards."""
+        """Send rows to another process without blocking. The tensor must not be modified afterwards."""
 
     def receive(self, rank: int, rows: torch.Tensor) -> None:
-        """Wait for rows of another process, and write them into `rows`. They arrive in the order of sending."""
+        """Block until rows arrive from another process, and write them into `rows`. Order is preserved."""
 
     def all(self, mine: Any) -> list[Any]:
-        """Exchange one object per process. Returns the objects of all processes, in the order of their ranks."""
+        """All-gather: contribute one object, and return the objects of all processes in rank order."""
 
 
 class Gathered(NamedTuple):
     """The results of one process for one window.
 
     Attributes:
-        probes: The measurements of each probe that it evaluated, by number; None if the run had diverged.
-        broke: The error that stopped it, if there was one.
+        probes: The measurements of each probe that the process evaluated, by index in the window. An entry is None if
+            the run had diverged.
+        broke: The message of the error that stopped the process, if any.
     """
 
     probes: dict[int, Measurements | None]
@@ -52,10 +53,10 @@ class Divided:
     All processes call the same methods in the same order, and raise the same errors.
 
     Args:
-        executor: `Batched` or `Reference`, which runs the operations of this process.
-        recorder: Measures probes. The first process adds them to the tables.
-        workers: The number of workers in all processes together.
-        exchange: The connection with the other processes.
+        executor: `Batched` or `Reference`, which runs this process's operations.
+        recorder: Evaluates probes. Rank 0 adds the results to the tables.
+        workers: The total number of workers.
+        exchange: The connection to the other processes.
     """
 
     def __init__(
@@ -87,14 +88,14 @@ class Divided:
             try:
                 if broke is None:
                     self.own.run(stage.ops)
-            except Exception as error:  # the other processes wait for rows; they learn of it after the window
+            except Exception as error:  # reported after the window, because other processes wait for rows
                 broke = error
             self._send(stage.sends, broken=broke is not None)
         said = None if broke is None else str(broke) if isinstance(broke, RunError) else error_line(broke)
         self._record(self.exchange.all(Gathered(self._found, said, broke is not None and is_out_of_memory(broke))))
 
     def values(self, rows: Sequence[int]) -> torch.Tensor:
-        """Return these rows, of shape `(rows, dim)`, in the first process, and an empty tensor in the others."""
+        """Gather these rows, `(rows, dim)`, on rank 0. Other ranks return an empty tensor."""
         rank, places = self.exchange.rank, self._places(rows)
         slots = [self.division.banks[rank].slot_of[rows[place]] for place in places[rank]]
         mine = self.own.values(slots) if slots else self._room(0)
@@ -112,7 +113,7 @@ class Divided:
         return whole
 
     def restore(self, rows: Sequence[int], values: torch.Tensor) -> None:
-        """Set these rows to `values`, of shape `(rows, dim)`, which only the first process needs to have."""
+        """Set these rows to `values`, `(rows, dim)`. Only rank 0 needs to have the values; it scatters them."""
         rank, slots = self.exchange.rank, self.division.move(rows)
         mine = self._room(len(slots[rank]))
         if rank and slots[rank]:
@@ -121,11 +122,11 @@ class Divided:
             for other, places in enumerate(self._places(rows)):
                 if other and places:
                     self.exchange.send(other, values[places])
-            mine = values[: len(mine)]  # its own come first
+            mine = values[: len(mine)]  # the rows of rank 0 come first
         self.own.restore(slots[rank], mine)
 
     def _places(self, rows: Sequence[int]) -> list[list[int]]:
-        """Return for each process the positions in `rows` of the rows that it holds."""
+        """Return, for each process, the positions in `rows` of the rows that it owns."""
         homes = [self.division.homes[row] for row in rows]
         return [[place for place, home in enumerate(homes) if home == rank] for rank in range(self.exchange.ranks)]
 
@@ -134,12 +135,12 @@ class Divided:
         return torch.empty(rows, problem.dim, dtype=problem.dtype, device=problem.device)
 
     def _refuse_others(self, ops: Sequence[Op]) -> None:
-        """Raise RunError unless all processes have the same window. Hashes of numbers are the same in every process."""
+        """Raise RunError unless all processes have the same window. Python's hashes of numbers are not randomized."""
         digests = self.exchange.all(hash(tuple([op for op in ops if not isinstance(op, Probe)])))
         if different := [rank for rank, digest in enumerate(digests) if digest != digests[0]]:
             raise RunError(
-                f"window {self.windows}: the clock of process {different[0]} differs from that of process 0: do both "
-                "machines have the same versions and files?"
+                f"window {self.windows}: the simulation of process {different[0]} differs from that of process 0: do "
+                "both machines have the same versions and files?"
             )
 
     def _receive(self, parcels: Sequence[Parcel], broken: bool) -> None:
@@ -150,7 +151,7 @@ class Divided:
                 self.own.restore(parcel.put, rows)
 
     def _send(self, parcels: Sequence[Parcel], broken: bool) -> None:
-        """Send these rows. A process that has failed sends arbitrary numbers, because the others wait for rows."""
+        """Send these rows. A failed process sends uninitialized data, so that the others do not block forever."""
         for parcel in parcels:
             self.exchange.send(
                 parcel.receiver, self._room(len(parcel.taken)) if broken else self.own.values(parcel.taken)
@@ -164,7 +165,7 @@ class Divided:
             self._found[number] = None
 
     def _record(self, found: Sequence[Gathered]) -> None:
-        """Add the probes of a window to the tables, in order, up to the first that was not measured."""
+        """Add a window's probes to the tables in order, stopping at the first one that was not evaluated."""
         measured = {number: probe for each in found for number, probe in each.probes.items()}
         for number, probe in enumerate(self._probes):
             if number not in measured:

@@ -1,7 +1,7 @@
-"""Divides one program among several processes, each of which holds the rows of its own workers.
+"""Divide one program among several processes, each of which holds the rows of a subset of the workers.
 
-All processes have the same program, so each can compute the whole division without communicating. Operations run in the
-phases of the batched executor. A process sends a row directly after the phase that writes it, and waits for a row only
+All processes have the same program, so each computes the whole division without communicating. Operations are ordered
+by phase (see `Phases`). A process sends a row right after the phase that writes it, and waits for a row only just
 before the phase that reads it.
 """
 
@@ -19,14 +19,15 @@ from .schedule import WAVE
 from .slots import ParameterBuffer, Parcel
 
 AT_LAST = 1 << 100
-"""The phase, after all others of a window, in which rows are sent for probes. They are measured in the next."""
+"""The phase, after all others in a window, in which rows are sent for deferred probes. These run in the next phase."""
 
 
 @dataclass
 class Stage:
     """The work of a process between two waits: receive rows, run `ops`, send rows.
 
-    In `ops`, rows are slots of the process's own bank, and the facts of a probe are its number in the window.
+    In `ops`, rows are replaced by slots of the local parameter buffer, and the `stats` of a probe by its index in the
+    window.
     """
 
     receives: list[Parcel] = field(default_factory=list)
@@ -35,26 +36,26 @@ class Stage:
 
 
 class Future(NamedTuple):
-    """What happens in the window after an operation.
+    """How the rows of an operation are used in the rest of the window.
 
     Attributes:
         rank: The process that uses the result next, or None.
-        changes: Whether a row that the operation reads is written later.
-        spent: The rows whose present content nothing reads later.
+        changes: Whether a row that the operation reads is overwritten later.
+        spent: The input rows whose current content is not read again.
     """
 
     rank: int | None
     changes: bool
     spent: list[int]
     is_last: bool
-    """Whether nothing reads or changes any of its rows later in the window."""
+    """Whether none of the input rows is read or overwritten later in the window."""
 
 
 class Division:
     """Divides the windows of a program among `ranks` processes.
 
-    Each process has a block of consecutive workers, and computes their gradients and local steps. Any other operation
-    runs in the process that holds most of the rows that it reads; in a tie, in the process that needs the result.
+    Each process computes the gradients and local steps of a contiguous block of workers. Any other operation runs in
+    the process that holds most of its input rows; ties go to the process that needs the result.
     """
 
     def __init__(self, workers: int, ranks: int):
@@ -74,7 +75,7 @@ class Division:
             reads, out = rows_of(op)
             if isinstance(op, Grad | LocalSteps):
                 rank = self.rank_of[op.worker]
-            elif isinstance(op, Probe):  # in turns, because evaluating the model takes time
+            elif isinstance(op, Probe):  # round-robin, because evaluating the model is expensive
                 rank = self._probes % len(self.banks)
                 op, probes, self._probes = op._replace(stats=probes), probes + 1, self._probes + 1
             else:
@@ -83,7 +84,7 @@ class Division:
             first = phases.of(op)
             if isinstance(op, LocalSteps):
                 first -= (op.steps - 1) * WAVE
-            elif isinstance(op, Probe) and future.is_last:  # nobody waits while others evaluate the model
+            elif isinstance(op, Probe) and future.is_last:  # deferred, so that no process waits for it
                 ready, first = [AT_LAST] * len(reads), AT_LAST + 1
             slots = [self._read(rank, row, since, first) for row, since in zip(reads, ready, strict=True)]
             if out is not None:
@@ -99,14 +100,14 @@ class Division:
         return found
 
     def move(self, rows: Sequence[int]) -> list[list[int]]:
-        """Divide these rows among the processes, and drop all others. Returns their slots in each process."""
+        """Distribute these rows evenly among the processes, and drop all others. Return their slots in each process."""
         self.homes = {row: place * len(self.banks) // len(rows) for place, row in enumerate(rows)}
         for buffer in self.banks:
             buffer.drop(list(buffer.slot_of))
         return [[buffer.put(row) for row in rows if self.homes[row] == rank] for rank, buffer in enumerate(self.banks)]
 
     def _futures(self, ops: Sequence[Op]) -> Iterator[Future]:
-        """Return the future of each operation, found by going through the window backwards."""
+        """Return the `Future` of each operation, computed in a backward pass over the window."""
         next_rank: dict[int, int] = {}
         written: set[int] = set()
         read: set[int] = set()
@@ -135,7 +136,7 @@ class Division:
     def _place(self, reads: Sequence[int], out: int, future: Future) -> int:
         """Return the process that computes `out`."""
         if len(reads) == 1 and future.rank is not None and not future.changes:
-            return future.rank  # each process makes its own copies of a row that many read, such as a mean
+            return future.rank  # copy a widely read row, such as a mean, in the process that needs it
         held = [sum(self._holds(rank, row) for row in reads) for rank in range(len(self.banks))]
         for rank in (future.rank, self.homes.get(out)):
             if rank is not None and held[rank] == max(held):
@@ -146,7 +147,7 @@ class Division:
         return self.homes[row] == rank or row in self.banks[rank].came
 
     def _read(self, rank: int, row: int, written: int, phase: int) -> int:
-        """Return the slot from which process `rank` reads a row in `phase`. If another process has it, it is sent."""
+        """Return the slot from which process `rank` reads a row in `phase`. If it is remote, schedule a transfer."""
         home, buffer = self.homes[row], self.banks[rank]
         if home == rank:
             return buffer.slot_of[row]
@@ -165,7 +166,7 @@ class Division:
         self.homes[row] = rank
 
     def _stages(self, rank: int, placed: Sequence[tuple[int, Op]]) -> list[Stage]:
-        """Divide the work of a process into stages, wherever it has to receive or send rows."""
+        """Split the work of a process into stages at each point where it receives or sends rows."""
         sends: dict[int, list[Parcel]] = defaultdict(list)
         receives: dict[int, list[Parcel]] = defaultdict(list)
         needed: dict[int, int] = {}
@@ -188,7 +189,7 @@ class Division:
         return stages
 
     def _end_window(self) -> None:
-        """Drop the copies of rows that another process holds."""
+        """Drop the local copies of rows that another process owns."""
         for rank, buffer in enumerate(self.banks):
             buffer.end_window()
             buffer.drop([row for row in buffer.slot_of if self.homes[row] != rank])
@@ -206,7 +207,7 @@ def rows_of(op: Op) -> tuple[Sequence[int], int | None]:
 
 
 def renumber_rows(op: Op, reads: Sequence[int], out: int) -> Op:
-    """Return the same operation, which reads the rows `reads` and writes the row `out`."""
+    """Return a copy of the operation that reads the rows `reads` and writes the row `out`."""
     if isinstance(op, LocalSteps):
         return op._replace(row=out)
     if isinstance(op, Grad):
@@ -219,5 +220,5 @@ def renumber_rows(op: Op, reads: Sequence[int], out: int) -> Op:
 
 
 def steps_of(op: LocalSteps, phase: int) -> list[tuple[int, Op]]:
-    """Return local steps as single operations, each with its phase. The first one is in `phase`."""
+    """Split local steps into one operation per step, each with its phase, starting at `phase`."""
     return [(phase + step * WAVE, op._replace(first=op.first + step, steps=1)) for step in range(op.steps)]

@@ -1,4 +1,8 @@
-"""Computes the functions of `Apply` on batches of rows. Workers at different steps share one call."""
+"""Batched tensor implementations of the functions that `Apply` operations name.
+
+Each implementation takes a list of function objects, one per row, followed by one tensor `(count, dim)` per argument.
+Workers with different function parameters, for example at different Adam steps, therefore share one call.
+"""
 
 from __future__ import annotations
 
@@ -26,9 +30,7 @@ __all__ = ["FUNCTIONS", "columns"]
 
 
 def apply(functions: Sequence[Any], *rows: torch.Tensor) -> torch.Tensor:
-    """Apply `functions`, all of the same type, one per row of a batch: `(count, dim)` for each argument → `(count,
-    dim)`.
-    """
+    """Apply one function per row. All must have the same type; each argument and the result are `(count, dim)`."""
     return FUNCTIONS[type(functions[0])](functions, *rows)
 
 
@@ -57,8 +59,9 @@ def random_k(functions: Sequence[RandomKFunction], v: torch.Tensor) -> torch.Ten
 
 
 def _only(row: torch.Tensor, rank: torch.Tensor, fraction: float, function: Any = None) -> torch.Tensor:
-    """Return `row`, `(dim,)`, with zeros everywhere but where `rank` is among the ⌈fraction · dim⌉ largest. A function
-    is applied to what is left, in the order of places.
+    """Keep the ⌈fraction · dim⌉ entries of `row`, `(dim,)`, with the largest `rank`, and set the others to zero.
+
+    If `function` is given, it is applied to the kept entries, in index order.
     """
     places = torch.topk(rank, kept_count(fraction, len(row))).indices
     if function is None:
@@ -78,7 +81,7 @@ def quantize(functions: Sequence[QuantizeFunction], v: torch.Tensor) -> torch.Te
 
 
 def _quantized(f: QuantizeFunction, row: torch.Tensor, u: torch.Tensor) -> torch.Tensor:
-    """Return `row`, `(dim,)`, rounded with the random numbers `u`."""
+    """Quantize `row`, `(dim,)`, with stochastic rounding, using the uniform random numbers `u`."""
     levels = 2 ** (f.bits - 1) - 1
     chunk = min(f.chunk, len(row))
     chunks = nn.functional.pad(row, (0, -len(row) % chunk)).view(-1, chunk)
@@ -115,8 +118,9 @@ def nonzero(functions: Sequence[NonzeroFunction], v: torch.Tensor) -> torch.Tens
 
 
 def columns(functions: Sequence[tuple[float, ...]], like: torch.Tensor) -> torch.Tensor:
-    """Return the parameters of `functions`, one column each: `(parameters, count, 1)`, with the dtype and device of
-    `like`.
+    """Stack the fields of `functions` into a tensor `(fields, count, 1)` with the dtype and device of `like`.
+
+    Unpacking the result gives one column per field, which broadcasts against rows of shape `(count, dim)`.
     """
     return torch.tensor(functions, dtype=like.dtype, device=like.device).T.unsqueeze(2)
 
@@ -137,4 +141,4 @@ FUNCTIONS: dict[type, Callable[..., torch.Tensor]] = {
     BlockTopKFunction: block_top_k,
     InverseCosineFunction: inverse_cosine,
 }
-"""Computes each type of function. The arguments must not be changed, because they may be the rows themselves."""
+"""The implementation of each function type. It must not modify its arguments, which may be views of live rows."""

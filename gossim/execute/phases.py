@@ -1,4 +1,4 @@
-"""When operations may run if each row has one place, as in processes that divide a run, and in checkpoints."""
+"""Order operations into phases when rows are updated in place, as divided runs and checkpoints require."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from .schedule import WAVE
 
 
 class Phases:
-    """The earliest phase in which each operation may run: after the writes that it needs, and before its inputs are
-    overwritten.
+    """Assigns each operation, in program order, the earliest phase in which it can run.
 
-    Gradients run only in phases that are multiples of WAVE. So workers whose chains of combinations differ in length
-    still compute their gradients in the same wave.
+    An operation runs after the writes of its inputs, and after all earlier reads and writes of its output. Gradients
+    run only in phases that are multiples of WAVE, so that workers compute their gradients in the same wave even if
+    their chains of linear combinations differ in length.
     """
 
     def __init__(self, rows: int):

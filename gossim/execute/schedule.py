@@ -1,7 +1,8 @@
-"""Orders the operations of a window into batches, and gives each value a slot of the bank.
+"""Group the operations of a window into batches, and assign each value a slot in the parameter buffer.
 
-Every write makes a new *value*, and a row only names one. So a copy costs nothing, and an operation waits only for what
-it reads. A slot is used again after the last batch that reads its value, which keeps the bank in the cache.
+As in static single assignment form, every write creates a new *value*, and a row is only a name for a value. A copy is
+therefore free, and an operation waits only for its inputs. A slot is reused after the last batch that reads its value,
+which keeps the buffer small enough to stay in the cache.
 """
 
 from __future__ import annotations
@@ -18,17 +19,17 @@ import numpy as np
 from ..program import Apply, Combine, Grad, LocalSteps, Op, Probe
 
 WAVE = 1 << 32
-"""Phases between one wave of gradients and the next: more than any chain of combinations in a window."""
+"""The number of phases between two waves of gradients. It exceeds any chain of linear combinations in a window."""
 
 
 @dataclass(eq=False)
 class Tenant:
-    """A program that has rows in a bank.
+    """A program whose rows are stored in a parameter buffer, which it may share with other programs.
 
     Attributes:
-        rows: The slot of each row; while a window is scheduled, its value.
-        measures: For each lane, what to call at a probe.
-        first_worker: The number of its worker 0 in the bank's problem.
+        rows: The slot of each row. While a window is being scheduled, the value of each row instead.
+        measures: The callback that evaluates a probe, for each lane.
+        first_worker: The index of the program's worker 0 in the buffer's combined problem.
     """
 
     rows: dict[int, int]
@@ -40,12 +41,13 @@ class Batch(NamedTuple):
     """Operations of one `kind` that do not depend on each other.
 
     Attributes:
-        phase: When it runs.
-        kind: The class of the operations. Of `LocalSteps`, it has one step of each.
-        outs: The value that each writes.
-        reads: The first value that each reads, then the second, and so on.
-        details: Coefficients in the order of `reads`; functions; (worker, step); (worker, step, place in
-            `Schedule.rates`); or (tenant, facts).
+        phase: The phase in which the batch runs.
+        kind: The class of the operations. A `LocalSteps` batch holds one step of each operation.
+        outs: The value that each operation writes.
+        reads: The first input value of every operation, then the second of every operation, and so on.
+        details: For `Combine`, the coefficients in the order of `reads`. For `Apply`, the functions. For `Grad`,
+            (worker, step) pairs. For `LocalSteps`, (worker, step, index in `Schedule.rates`) triples. For `Probe`, the
+            tenant and the probe statistics.
     """
 
     phase: int
@@ -56,24 +58,25 @@ class Batch(NamedTuple):
 
 
 class Schedule:
-    """The operations of one window of each tenant. The first values are those in the `slots` that the bank has."""
+    """The schedule of one window of each tenant. Values 0 to `slots` − 1 are the buffer's initial contents."""
 
     def __init__(self, slots: int):
         self.slots = slots
-        self.rates: dict[tuple[Any, Any], int] = {}  # the different (keep, rate) of local steps, numbered
-        self._phases = [0] * slots  # in which each value is written
+        self.rates: dict[tuple[Any, Any], int] = {}  # the index of each distinct (keep, rate) pair
+        self._phases = [0] * slots  # the phase in which each value is written
         self._alike: dict[tuple[int, type, Any], list[tuple[int, Any, Any]]] = defaultdict(list)
         self._local: list[tuple[int, ...]] = []
         self._probes: list[Batch] = []
 
     def add(self, tenant: Tenant, ops: Iterable[Op]) -> None:
-        """Give each operation the first phase after the values that it reads.
+        """Assign each operation the first phase after those that write its inputs.
 
-        Gradients run in multiples of WAVE, so that they meet although chains of combinations differ in length. A worker
-        has one in each wave, and all zeros are one value, which bounds the values that wait in the bank.
+        Gradients run in phases that are multiples of WAVE, so that they are batched even if the preceding chains of
+        linear combinations differ in length. A worker has at most one `Grad` per wave, and all zero vectors share one
+        value, which bounds the number of live values in the buffer.
         """
         rows, phases, alike, first = tenant.rows, self._phases, self._alike, tenant.first_worker
-        waves: dict[int, int] = defaultdict(int)  # the last of each worker
+        waves: dict[int, int] = defaultdict(int)  # the last wave of each worker
         probed = zero = 0
         for op in ops:
             value = len(phases)
@@ -125,7 +128,7 @@ class Schedule:
         return sorted(found, key=itemgetter(0))
 
     def _waves(self, width: int) -> Iterator[Batch]:
-        """Yield the local steps, one of each worker at a time. After its first step, a value is changed in its slot."""
+        """Yield batches of local steps, one step per worker. Steps after the first update their value in place."""
         if not self._local:
             return
         local = np.array(self._local)
@@ -141,10 +144,10 @@ class Schedule:
                 yield Batch(number * WAVE, LocalSteps, outs[begin:end], reads[begin:end], details[begin:end])
 
     def place(self, batches: Sequence[Batch], tenants: Sequence[Tenant]) -> tuple[np.ndarray, list[int]]:
-        """Give each value a slot, and each tenant the slots of its rows. `slots` grows as needed.
+        """Assign a slot to each value, and update each tenant's rows to these slots. `slots` grows as needed.
 
         Returns:
-            The slots of the reads and then of the outs of each batch, in one array, and the lengths of these parts.
+            One array with the input slots and then the output slots of each batch, and the lengths of these parts.
         """
         parts = [part for batch in batches for part in (batch.reads, batch.outs)]
         lengths, count = list(map(len, parts)), len(self._phases)
@@ -171,7 +174,7 @@ class Schedule:
 
 
 def _pieces(begin: int, end: int, width: int) -> Iterable[tuple[int, int]]:
-    """Cut a span into as few parts as possible, of nearly equal length."""
+    """Split a range into as few nearly equal parts as possible, each of at most `width` elements."""
     if end - begin <= width:
         return ((begin, end),)
     count = -((begin - end) // width)

@@ -13,7 +13,7 @@ from ..program import INITIAL_ROW
 class Parcel:
     """Rows that one process sends to another in one message, after phase `written` and before phase `needed`.
 
-    `taken` has their slots in the sender's bank, and `put` those in the receiver's.
+    `taken` lists their slots in the sender's parameter buffer, and `put` their slots in the receiver's.
     """
 
     sender: int
@@ -25,10 +25,13 @@ class Parcel:
 
 
 class ParameterBuffer:
-    """The slots of one process.
+    """Maps the rows of one process to the slots of its parameter buffer.
 
-    A free slot is used again in the next window, or already in this one if it held a row from another process. `came`
-    has the rows that arrived in this window and have not changed since; `read` has the last phase that reads each.
+    A freed slot is reused in the next window, or already in the current one if it held a copy of a remote row.
+
+    Attributes:
+        came: The transfer of each remote row that arrived in this window and has not changed since.
+        read: The last phase that reads each of these rows.
     """
 
     def __init__(self) -> None:
@@ -40,7 +43,7 @@ class ParameterBuffer:
         self._spent: list[tuple[int, int]] = []
 
     def put(self, row: int, phase: int = 0) -> int:
-        """Return the slot of a row. A row without one gets a slot that is free after `phase`."""
+        """Return the slot of a row. If it has none, assign one that is free after `phase`."""
         if row not in self.slot_of:
             if self._spent and self._spent[0][0] <= phase:
                 self.slot_of[row] = heappop(self._spent)[1]
@@ -52,12 +55,12 @@ class ParameterBuffer:
         return self.slot_of[row]
 
     def spend(self, row: int) -> None:
-        """Free the slot of a row from another process after the last phase that reads it."""
+        """Free the slot of a remote row's copy after the last phase that reads it."""
         del self.came[row]
         heappush(self._spent, (self.read.pop(row), self.slot_of.pop(row)))
 
     def end_window(self) -> None:
-        """Free the slots of rows from other processes, and forget the phases of this window."""
+        """Free the released slots of remote rows, and clear the bookkeeping of this window."""
         self.free += [slot for _, slot in self._spent]
         self.came, self.read, self._spent = {}, {}, []
 

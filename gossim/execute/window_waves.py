@@ -1,4 +1,4 @@
-"""A window, wave by wave, so that a run with slow gradients can save its state in the middle of one."""
+"""Split a window into waves, so that a run with slow gradients can write a checkpoint in the middle of a window."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from .schedule import WAVE
 
 
 class WindowWaves:
-    """The operations of a window on `rows` rows, in `count` waves. None depends on a later wave."""
+    """The operations of a window, grouped into `count` waves, none of which depends on a later one.
+
+    `rows` is the number of rows that the program uses.
+    """
 
     def __init__(self, ops: Sequence[Op], rows: int):
         phases = Phases(rows)
@@ -19,7 +22,7 @@ class WindowWaves:
         self.count = 1 + max(self.last_waves, default=0)
 
     def between(self, begin: int, end: int) -> list[Op]:
-        """Return the operations of the waves from `begin` until before `end`."""
+        """Return the operations of the waves from `begin` up to, but not including, `end`."""
         found: list[Op] = []
         for op, last in zip(self.ops, self.last_waves, strict=True):
             if type(op) is LocalSteps:
@@ -31,7 +34,7 @@ class WindowWaves:
         return found
 
     def rows_needed(self, begin: int, afterwards: Iterable[int]) -> list[int]:
-        """Return the rows whose content before the wave `begin` is still read, given those read after the window."""
+        """Return the rows that are live at the start of wave `begin`, given the rows that are live after the window."""
         needed = set(afterwards)
         for reads, out in map(rows_of, reversed(self.between(begin, self.count))):
             needed -= {out}

@@ -1,4 +1,8 @@
-"""The optimizers, and the schedules of their learning rates."""
+"""Optimizers and learning-rate schedules.
+
+An optimizer does not touch tensors. Each step appends operations on rows to the program, which the numeric plane
+executes later.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ from .schedules import SCHEDULES, Schedule
 from .sgd import SGDOptimizer, SGDSettings
 
 OPTIMIZERS: dict[str, type[OptimizerSettings]] = {"sgd": SGDSettings, "adam": AdamSettings, "adamw": AdamWSettings}
-"""The settings of every optimizer by the name that scenarios use."""
+"""The settings class of each optimizer, by the name used in scenarios."""
 
 _CLASSES: dict[type[OptimizerSettings], type[Optimizer]] = {
     SGDSettings: SGDOptimizer,
@@ -25,13 +29,13 @@ _CLASSES: dict[type[OptimizerSettings], type[Optimizer]] = {
 
 
 def optimizer_for(settings: OptimizerSettings, program: Program, parameters: int, clock: SimulatedClock) -> Optimizer:
-    """Return an optimizer for a row, with fresh rows for its state.
+    """Create an optimizer for a row of parameters, and allocate rows for its state.
 
     Args:
-        settings: Which optimizer.
-        program: Where its operations go.
-        parameters: The row that it moves.
-        clock: Anything with `now_s`, in simulated seconds, which schedules read.
+        settings: The type and hyperparameters of the optimizer.
+        program: The program to which it appends its operations.
+        parameters: The row that it updates.
+        clock: The source of the simulated time, for time-based schedules.
     """
     return _CLASSES[type(settings)](settings, program, parameters, clock)
 
@@ -50,7 +54,7 @@ def _with_one_rate(settings: OptimizerSettings) -> OptimizerSettings:
 AnyOptimizer = Annotated[OptimizerSettings, ChosenBy("name", OPTIMIZERS, unnamed="sgd")]
 
 SharedOptimizer = Annotated[AnyOptimizer, AfterValidator(_with_one_rate)]
-"""An optimizer of parameters that all workers share, so that all must have the same learning rate."""
+"""An optimizer for parameters that all workers share. It does not allow per-worker learning rates."""
 
 __all__ = [
     "OPTIMIZERS",

@@ -1,4 +1,4 @@
-"""Adam and AdamW. The first moment is a linear combination of rows; the other two equations are not linear."""
+"""Adam and AdamW. The first moment is a linear combination of rows; the other two updates are `Apply` functions."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from .base import Optimizer, OptimizerSettings, SimulatedClock
 
 
 class SquaredAverage(NamedTuple):
-    """f(v, g) = keep · v + add · g², elementwise."""
+    """The update of the second moment: f(v, g) = keep · v + add · g², elementwise."""
 
     keep: float
     add: float
 
 
 class AdamStep(NamedTuple):
-    """f(x, m, v) = keep · x − rate · m / (√v / root + epsilon), elementwise."""
+    """The update of the parameters: f(x, m, v) = keep · x − rate · m / (√v / root + epsilon), elementwise."""
 
     keep: float
     rate: float
@@ -27,7 +27,7 @@ class AdamStep(NamedTuple):
 
 
 class MomentSettings(OptimizerSettings):
-    """The settings that Adam and AdamW share."""
+    """The hyperparameters that Adam and AdamW share."""
 
     beta1: Fraction01 = 0.9
     beta2: Fraction01 = 0.999
@@ -57,7 +57,7 @@ class AdamOptimizer(Optimizer):
     At the t-th step, m̂ = m/(1 − β₁ᵗ) and v̂ = v/(1 − β₂ᵗ). With weight decay, `adam` uses g + λx instead of g, and
     `adamw` first multiplies x by 1 − ηλ.
 
-    The state is m and v. If g + λx is needed, it has its own row, whose content does not matter after a step.
+    The state is m and v. If g + λx is needed, it is computed in a scratch row.
     Source: Kingma and Ba, arXiv:1412.6980; decoupled decay: Loshchilov and Hutter, arXiv:1711.05101.
     """
 
@@ -72,7 +72,7 @@ class AdamOptimizer(Optimizer):
     def _move(self, gradient: int, eta: float) -> None:
         program, settings, x = self.program, self.settings, self.parameters
         m, v = self.state
-        for row in self.scratch:  # one or none; others may still read the gradient's row
+        for row in self.scratch:  # at most one; the gradient is not overwritten, as it may be read later
             program.combine(row, [(1.0, gradient), (settings.weight_decay, x)])
             gradient = row
         program.combine(m, [(settings.beta1, m), (1 - settings.beta1, gradient)])

@@ -1,4 +1,4 @@
-"""What an optimizer is: its settings, and the rows that hold its state."""
+"""Base classes of optimizers and their settings."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from .schedules import AnySchedule, Constant
 
 
 class SimulatedClock(Protocol):
-    """Has the simulated time, in seconds."""
+    """An object that provides the simulated time, in seconds."""
 
     @property
     def now_s(self) -> float: ...
@@ -20,12 +20,12 @@ RateOrEach: Any = one_or_each(NonNegative)
 
 
 class OptimizerSettings(Frozen):
-    """Settings that all optimizers share.
+    """The hyperparameters that all optimizers share.
 
     Attributes:
-        learning_rate: η, or a list with one for each worker.
+        learning_rate: The learning rate η: one number, or a list with one per worker.
         schedule: Multiplies the learning rate by a factor at each step.
-        weight_decay: λ.
+        weight_decay: The weight decay coefficient λ.
     """
 
     name: str
@@ -35,7 +35,7 @@ class OptimizerSettings(Frozen):
 
     @property
     def state_vectors(self) -> int:
-        """The number of vectors of the size of the parameters that the optimizer's state has."""
+        """The number of parameter-sized vectors in the optimizer's state."""
         raise NotImplementedError
 
     @property
@@ -44,24 +44,24 @@ class OptimizerSettings(Frozen):
         return not isinstance(self.learning_rate, tuple) or len(set(self.learning_rate)) == 1
 
     def of_worker(self, worker: int) -> Self:
-        """Return these settings with the learning rate of that worker as a number."""
+        """Return these settings with only the given worker's learning rate."""
         if not isinstance(self.learning_rate, tuple):
             return self
         return self.model_copy(update={"learning_rate": self.learning_rate[worker]})
 
 
 class Optimizer:
-    """Moves one row, `parameters`, along gradients.
+    """Base class of optimizers, which update the row `parameters` with gradients.
 
-    Its state, the rows `state`, starts at zero. It belongs to the worker and is never sent.
+    The optimizer state is held in the rows `state` and starts at zero. It is local to the worker and is never sent.
 
     Attributes:
-        steps: The number of steps that it has taken, by which schedules go.
-        fresh_at: How many of them were before its state was last reset.
+        steps: The number of steps taken, which drives step-based schedules.
+        fresh_at: The value of `steps` when the state was last reset.
     """
 
     plain: tuple[float, float] | None = None
-    """(c, η) if every step is just x ← cx − ηg with these same numbers, otherwise None."""
+    """The constants (c, η) if every step is x ← cx − ηg, otherwise None."""
 
     def __init__(self, settings: OptimizerSettings, program: Program, parameters: int, clock: SimulatedClock):
         self.settings = settings
@@ -75,16 +75,16 @@ class Optimizer:
 
     @property
     def rows(self) -> list[int]:
-        """All rows that the optimizer holds: its state, and `scratch`, whose content does not matter after a step."""
+        """All rows that the optimizer has allocated: its state, and scratch rows that are used only during a step."""
         return [*self.state, *self.scratch]
 
     def step(self, gradient: int, scale: float = 1.0, at: float | None = None) -> None:
-        """Move the parameters along a gradient.
+        """Take one optimization step.
 
         Args:
             gradient: The row of the gradient.
             scale: Multiplies the learning rate, in addition to the schedule.
-            at: The number of steps by which the schedule goes; by default that of its own.
+            at: The step count at which to evaluate the schedule. Defaults to `steps`.
         """
         factor = self.settings.schedule.at(self.steps if at is None else at, self.clock.now_s)
         self.steps += 1
@@ -94,15 +94,13 @@ class Optimizer:
         raise NotImplementedError
 
     def restart(self) -> None:
-        """Reset the state to that at the start, in the same rows. The schedule goes on."""
+        """Reset the state to zero, in place. The learning-rate schedule is not reset."""
         self.fresh_at = self.steps
         for row in self.state:
             self.program.combine(row, [])
 
     def take_over(self, other: Optimizer) -> None:
-        """Copy the state of another optimizer with the same settings, and its place in the schedule. The parameters do
-        not change.
-        """
+        """Copy the state and step count, but not the parameters, from an optimizer with the same settings."""
         self.steps, self.fresh_at = other.steps, other.fresh_at
         for mine, theirs in zip(self.state, other.state, strict=True):
             self.program.combine(mine, [(1.0, theirs)])

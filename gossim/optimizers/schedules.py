@@ -1,4 +1,4 @@
-"""Learning-rate schedules. Each depends only on a worker's steps and the simulated time."""
+"""Learning-rate schedules. Each gives a factor f for the learning rate, from the step count or the simulated time."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ..units import ticks
 
 
 class Schedule(Frozen):
-    """The factor f by which the learning rate is multiplied. By default, f = 1."""
+    """Base class of schedules, which multiply the learning rate by a factor f. The default schedule has f = 1."""
 
     name: str
 
@@ -22,14 +22,14 @@ class Schedule(Frozen):
         """Return f for a step.
 
         Args:
-            steps: The number of steps that this worker has taken before. For a server, it need not be whole.
+            steps: The number of steps that the worker has already taken. For a server, it may be fractional.
             now_s: The simulated time, in seconds.
         """
         raise NotImplementedError
 
 
 class Constant(Schedule):
-    """f = 1."""
+    """A constant learning rate: f = 1."""
 
     name: Literal["constant"] = "constant"
 
@@ -38,11 +38,11 @@ class Constant(Schedule):
 
 
 class Paced(Schedule):
-    """A schedule that depends on t/T.
+    """Base class of schedules that depend on the progress t/T.
 
-    With `over_steps`, t is the number of the worker's own steps, and T is `over_steps`. If a server takes the steps, t
-    is the number of gradients that it has used, divided by the number of workers. With `over_s`, t is the simulated
-    time in seconds, and T is `over_s`.
+    With `over_steps`, t is the worker's local step count and T is `over_steps`. If a server takes the steps, t is the
+    number of gradients that it has applied, divided by the number of workers. With `over_s`, t is the simulated time in
+    seconds and T is `over_s`.
     """
 
     over_steps: Count | None = None
@@ -59,11 +59,11 @@ class Paced(Schedule):
         if self.over_steps is not None:
             return steps / self.over_steps
         assert self.over_s is not None
-        return ticks(now_s) / ticks(self.over_s)  # in ticks, so that 0.3 s are exactly three times 0.1 s
+        return ticks(now_s) / ticks(self.over_s)  # in ticks, so that 0.3 s is exactly three times 0.1 s
 
 
 class Cosine(Paced):
-    """f = f_T + (1 − f_T)(1 + cos(π t/T))/2 until t = T, then f = f_T, with f_T = `final_factor`.
+    """Cosine annealing: f = f_T + (1 − f_T)(1 + cos(π t/T))/2 until t = T, then f = f_T = `final_factor`.
 
     Source: Loshchilov and Hutter, arXiv:1608.03983, without restarts; `torch.optim.lr_scheduler.CosineAnnealingLR`.
     """
@@ -77,7 +77,7 @@ class Cosine(Paced):
 
 
 class Step(Paced):
-    """f = γ^⌊t/T⌋ with γ = `factor`: the rate drops once every T, as in `torch.optim.lr_scheduler.StepLR`."""
+    """Step decay: f = γ^⌊t/T⌋ with γ = `factor`, as in `torch.optim.lr_scheduler.StepLR`."""
 
     name: Literal["step"] = "step"
     factor: Probability = 0.1
@@ -93,9 +93,10 @@ AfterWarmup = Annotated[Schedule, ChosenBy("name", _AFTER_WARMUP)]
 
 
 class Warmup(Paced):
-    """f = f_0 + (1 − f_0) t/T until t = T, with f_0 = `start_factor`; then the schedule `then` at t − T.
+    """Linear warm-up: f = f_0 + (1 − f_0) t/T until t = T, with f_0 = `start_factor`.
 
-    `then` may be any other schedule. If it depends on t/T too, both must count steps or both seconds.
+    After that, the schedule `then` applies, evaluated at t − T. It can be any schedule except `warmup`. If it also
+    depends on t/T, both must use `over_steps` or both `over_s`.
     Source: Goyal et al., arXiv:1706.02677, section 2.2; `torch.optim.lr_scheduler.LinearLR`.
     """
 
@@ -108,7 +109,7 @@ class Warmup(Paced):
         if isinstance(self.then, Paced) and (self.over_s is None) != (self.then.over_s is None):
             pace = "over_steps" if self.over_s is None else "over_s"
             then = self.then.model_dump(mode="json", exclude_none=True)
-            raise broken_at(("then",), then, f"must have {pace}, as the warm-up has")
+            raise broken_at(("then",), then, f"must have {pace}, like the warm-up")
         return self
 
     def at(self, steps: float, now_s: float) -> float:

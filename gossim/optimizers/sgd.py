@@ -32,9 +32,10 @@ class SGDSettings(OptimizerSettings):
 
 
 class SGDOptimizer(Optimizer):
-    """Without momentum, x ← x − η(g + λx). With it, v ← μv + g + λx, where v = 0 at the start, and x ← x − ηv.
+    """SGD with weight decay λ and momentum μ.
 
-    With `nesterov`, x ← x − η(g + λx + μv) instead. The state is v, if there is momentum.
+    Without momentum, x ← x − η(g + λx). With momentum, v ← μv + g + λx and x ← x − ηv, where the state v starts at 0.
+    With `nesterov`, the second update is x ← x − η(g + λx + μv).
     Source: Sutskever et al. 2013, and `torch.optim.SGD`.
     """
 

@@ -1,4 +1,7 @@
-"""Models, data and their gradients. Describing a problem needs no torch; building one does."""
+"""Training problems: models, data sets, losses and gradients.
+
+The settings that describe a problem can be imported without PyTorch. Only building a problem imports it.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Random numbers that depend only on a key and a position, so that the order of execution cannot change them.
+"""Counter-based random numbers, which depend only on a key and a position, not on the order of execution.
 
-torch has no stateless generator, and one generator for each (worker, step) would cost more than the step. The i-th
-number of key k is that of SplitMix64, started at k, after i steps: one hash of k + iγ.
+PyTorch has no stateless generator, and creating a generator for each (worker, step) would cost more than the step. The
+i-th number of key k is the output of SplitMix64 after i steps from state k, which is one hash of k + iγ.
 Source: Steele, Lea, Flood 2014, "Fast splittable pseudorandom number generators" (doi:10.1145/2660193.2660195).
 """
 
@@ -18,7 +18,7 @@ from .device import is_gpu
 
 
 def _signed(word: int) -> int:
-    """Return the same 64 bits as a signed number, which is what torch has."""
+    """Reinterpret an unsigned 64-bit word as a signed integer, so that it fits in an int64 tensor."""
     return word - (1 << 64) if word >> 63 else word
 
 
@@ -28,7 +28,7 @@ MIX_2 = _signed(0x94D049BB133111EB)
 
 
 def _shift_right(words: torch.Tensor, bits: int) -> torch.Tensor:
-    """Shift right and fill with zeros; torch's own shift copies the sign."""
+    """Apply a logical right shift. PyTorch's `>>` is an arithmetic shift, which extends the sign."""
     return (words >> bits) & ((1 << (64 - bits)) - 1)
 
 
@@ -40,22 +40,20 @@ def mix(words: torch.Tensor) -> torch.Tensor:
 
 
 def uniforms(keys: torch.Tensor, count: int, first: int = 1) -> torch.Tensor:
-    """Return `(..., count)` numbers in (0, 1), float64, for keys of shape `(...)`, starting with number `first` of each
-    key.
-    """
+    """Return uniform float64 numbers in (0, 1), `(..., count)`, for keys `(...)`, starting at position `first`."""
     positions = torch.arange(first, first + count, device=keys.device)
     words = mix(keys.unsqueeze(-1) + positions * GAMMA)
     return (_shift_right(words, 12).double() + 0.5) / 2**52
 
 
 AT_ONCE = 2**16
-"""Numbers that are drawn at a time on a CPU, so that intermediate results stay in the cache."""
+"""The number of values generated at a time on a CPU, so that intermediate results stay in the cache."""
 
 
 def normals(keys: torch.Tensor, count: int, dtype: torch.dtype = torch.float64) -> torch.Tensor:
     """Return `(batch, count)` standard normal numbers for keys of shape `(batch,)`.
 
-    They are computed by the inverse distribution function in float64 and then rounded to `dtype`.
+    They are computed by inverse transform sampling in float64, and then rounded to `dtype`.
     """
     if len(keys) * count <= AT_ONCE or is_gpu(keys.device):
         return _normals(keys, count, 1).to(dtype)
@@ -72,13 +70,13 @@ def _normals(keys: torch.Tensor, count: int, first: int) -> torch.Tensor:
 
 
 class StepKeys:
-    """One key for every (worker, step), from the streams named (seed, purpose, worker)."""
+    """Derives a key for every (worker, step) from the random stream (seed, purpose, worker)."""
 
     def __init__(self, seed: int, purpose: Purpose, workers: int, device: torch.device):
         self.bases = torch.tensor([key(seed, purpose, worker) for worker in range(workers)], device=device)
 
     def joined(self, all_of_them: Sequence[StepKeys]) -> StepKeys:
-        """Return the keys of the workers of several runs, numbered through."""
+        """Combine the keys of several runs, with their workers numbered consecutively."""
         joined = copy(self)
         joined.bases = torch.cat([each.bases for each in all_of_them])
         return joined

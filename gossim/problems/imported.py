@@ -1,4 +1,4 @@
-"""Imports what a scenario names as `package.module:name`."""
+"""Import the objects that a scenario names as `package.module:name`."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from ..process.global_rng import module_named
 
 
 def import_named(path: str, name: str) -> Any:
-    """Import and return `name`. `path` is its key in the scenario, for errors.
+    """Import and return the object `name`. `path` is its scenario key, used in error messages.
 
-    Raises InputError if it cannot be imported, or may not be.
+    Raises InputError if the import fails or is not allowed.
     """
     if not trust.current_trust().imports:
         raise InputError(f"{path} = {name!r}: must be imported; {trust.ASK}")
     module_name, _, attribute = name.partition(":")
     try:
         return getattr(module_named(module_name), attribute)
-    except (Exception, SystemExit) as error:  # a user's module may do anything
+    except (Exception, SystemExit) as error:  # user code may raise anything
         raise InputError(f"{path} = {name!r}: cannot be imported: {error_line(error)}") from None
 
 
 TARGETS = ("y_true", "labels_true", "true", "truth", "ground_truth", "target", "targets", "label", "labels")
-"""Names that libraries give to targets."""
+"""Parameter names that libraries commonly use for the targets."""
 
 
 def function_of_outputs(path: str, name: str) -> Callable[..., Any]:
@@ -39,7 +39,7 @@ def function_of_outputs(path: str, name: str) -> Callable[..., Any]:
         raise InputError(f"{path} = {name!r}: is a {type(function).__name__}, not a function")
     try:
         first = next(iter(inspect.signature(function).parameters), "")
-    except (TypeError, ValueError):  # functions in C may have no signature
+    except (TypeError, ValueError):  # C functions may have no signature
         return function
     if first.lower() in TARGETS:
         called = name.rpartition(":")[2]

@@ -13,14 +13,15 @@ NEUTRAL, WORSE = 0.5, 0.499
 """Outputs at which the loss is differentiated. Both are valid as logits and as probabilities."""
 
 ROUNDING = 1e-5
-"""The share of the largest gradient below which a difference between gradients is attributed to rounding."""
+"""Gradient differences below this fraction of the largest gradient are attributed to rounding."""
 
 
 class LossMask:
-    """Infers the mask of a loss from its gradient at constant outputs, so that it does not depend on the model.
+    """Finds the positions of a sequence that a custom loss ignores, such as padding.
 
-    A position is scored if the gradient favours its target over the average token. It is ignored if the gradient
-    favours no token, which allows for regularizers that apply to every position, such as a z-loss.
+    The mask is inferred from the gradient of the loss at constant outputs, so it does not depend on the model. A
+    position is scored if the gradient favors its target over the average token. It is ignored if the gradient favors no
+    token, which allows for regularizers that apply to every position, such as a z-loss.
     """
 
     def __init__(self, name: str):
@@ -46,7 +47,7 @@ class LossMask:
             raise self._error("its gradient at constant outputs is not finite, as for a sequence of only padding")
         scored = highest - lowest > noise
         if (scored & (pull <= 0)).any():
-            raise self._error("it trains some positions towards another token than their target, as by shifting them")
+            raise self._error("it trains some positions toward a token other than their target, as when it shifts them")
         # A loss that selects the hardest tokens skips positions too, but only until their predictions get worse.
         unused = (lowest == 0) & (highest == 0)
         while unused.any():
@@ -63,7 +64,7 @@ class LossMask:
         leaf = outputs.detach().requires_grad_()
         try:
             (gradient,) = torch.autograd.grad(self.loss.of_samples(leaf, targets).sum(), leaf)
-        except Exception as error:  # a user's function may do anything
+        except Exception as error:  # user code may raise anything
             raise self._error(f"it cannot be differentiated at constant outputs: {error_line(error)}") from None
         return gradient.mean(dim=-1) - gradient.gather(-1, targets[..., None])[..., 0], *gradient.aminmax(dim=-1)
 

@@ -1,4 +1,4 @@
-"""Losses: functions of a network's outputs and targets."""
+"""Loss functions of a model's outputs and the targets."""
 
 from __future__ import annotations
 
@@ -15,16 +15,17 @@ from .tolerance import is_close
 
 
 class Loss(ABC):
-    """A loss of the outputs and targets of B samples. Its mean over the samples is minimised.
+    """A loss function of the outputs and targets of B samples. Training minimizes its mean over the samples.
 
-    `known` says that gossim reproduces torch's own loop for this loss, so that no run needs to check it.
+    `known` is True if gossim is known to match a plain PyTorch training loop for this loss, so that runs skip the
+    check.
     """
 
     known: ClassVar[bool] = True
 
     @abstractmethod
     def mean(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
-        """Return the mean over samples, as torch's own loop computes it."""
+        """Return the mean over the samples, computed as in a plain PyTorch training loop."""
 
     def mean_for_vmap(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
         """Return the same mean, computed with operations that `vmap` supports."""
@@ -45,7 +46,7 @@ class CrossEntropy(Loss):
         return cross_entropy(outputs.flatten(0, -2), targets.flatten())
 
     def mean_for_vmap(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
-        """Compute the mean without torch's own function, which `vmap` would decompose at a higher cost."""
+        """Compute the mean without `cross_entropy`, whose decomposition under `vmap` is slower."""
         return (torch.logsumexp(outputs, dim=-1) - outputs.gather(-1, targets.unsqueeze(-1)).squeeze(-1)).mean()
 
     def of_samples(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
@@ -67,11 +68,11 @@ class SquaredError(Loss):
 
 
 FEW = 7
-"""Samples in the smaller parts with which your own loss is checked."""
+"""The size of the small batches used to check that a custom loss treats samples independently."""
 
 
 class CustomLoss(Loss):
-    """Your own function `f(outputs, targets)`, which returns the loss of each sample, `(B,)`."""
+    """A user-defined function `f(outputs, targets)` that returns the loss of each sample, `(B,)`."""
 
     known: ClassVar[bool] = False
 
@@ -83,31 +84,34 @@ class CustomLoss(Loss):
         return found.mean()
 
     def of_samples(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
-        # Copies, because the function may write into both. Metrics also need the outputs, and all evaluations share the
-        # targets.
+        # Pass copies, because the function may modify its arguments in place. The metrics reuse the outputs, and all
+        # evaluations share the targets.
         found: torch.Tensor = self.function(outputs.clone(), targets.clone())
         return found
 
     def check(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
-        """Raise InputError unless the function returns one number per sample that depends on no other sample."""
+        """Raise InputError unless the function returns one loss per sample, independent of the other samples."""
         place = f"problem.loss = {self.name!r}"
         try:
             found = self.function(outputs.clone(), targets.clone())
             alone = [self.function(outputs[n : n + 1].clone(), targets[n : n + 1].clone()) for n in range(len(outputs))]
-        except (Exception, SystemExit) as error:  # a user's function may do anything
+        except (Exception, SystemExit) as error:  # user code may raise anything
             raise InputError(f"{place}: cannot be computed: {error_line(error)}") from None
         for some, count in ((found, len(outputs)), *((one, 1) for one in alone)):
             if not isinstance(some, torch.Tensor) or some.shape != (count,) or not some.is_floating_point():
                 what = type(some).__name__
                 if isinstance(some, torch.Tensor):
                     what = f"{some.dtype} of shape {tuple(some.shape)}"
-                raise InputError(f"{place}: gives {what} for {count} samples, not a loss for each, of shape ({count},)")
+                raise InputError(
+                    f"{place}: returns {what} for {count} samples, but must return one loss per sample, of shape "
+                    f"({count},)"
+                )
         self._require_equal(found, alone)
 
     def require_independent(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
-        """Raise InputError unless each sample's loss is the same among all of these samples and among a few of them.
+        """Raise InputError unless each sample has the same loss in the full batch as in a small batch.
 
-        Two samples would not show a weight that follows from how often a label occurs.
+        `check` is not enough: its two samples would not reveal class weights computed from label frequencies.
         """
         some = zip(outputs.split(FEW), targets.split(FEW), strict=True)
         self._require_equal(self.of_samples(outputs, targets), [self.of_samples(*few) for few in some])
@@ -121,11 +125,11 @@ class CustomLoss(Loss):
 
 
 LOSSES: dict[str, type[Loss]] = {"cross_entropy": CrossEntropy, "mse": SquaredError}
-"""Every built-in loss by the name that scenarios use."""
+"""The built-in losses, by the name used in scenarios."""
 
 
 def loss_named(name: str) -> Loss:
-    """Return the loss with this name. Raises InputError if a function cannot be imported or used, or may not be."""
+    """Return a built-in or custom loss. Raises InputError if a custom one cannot be imported or is invalid."""
     if name in LOSSES:
         return LOSSES[name]()
     return CustomLoss(name, function_of_outputs("problem.loss", name))

@@ -1,4 +1,4 @@
-"""Samples in a file that is mapped into memory. A minibatch reads only the samples that it needs."""
+"""Memory-mapped inputs, from which each minibatch reads only the samples that it needs."""
 
 from __future__ import annotations
 
@@ -13,8 +13,9 @@ from .data._base import torch_type
 
 
 class FileState(NamedTuple):
-    """Values that change when a file is written to. If another file replaces it under the same name, the mapped one is
-    unchanged.
+    """File metadata that reveals in-place writes.
+
+    A different inode means that the file was replaced, which does not affect an existing memory map.
     """
 
     inode: int
@@ -23,15 +24,15 @@ class FileState(NamedTuple):
 
     @staticmethod
     def of(file: str) -> FileState:
-        """Raises OSError if there is no such file."""
+        """Return the current state of a file. Raises OSError if it does not exist."""
         found = os.stat(file)
         return FileState(found.st_ino, found.st_size, found.st_mtime_ns)
 
 
 class Mapped:
-    """Inputs `(samples, ...)` that become tensors when they are used. Floats are converted to `dtype`.
+    """Memory-mapped inputs `(samples, ...)` that are converted to tensors on access. Floats are cast to `dtype`.
 
-    It has the part of torch.Tensor's interface that samples need.
+    It implements the subset of the `torch.Tensor` interface that `Samples` needs.
     """
 
     device = torch.device("cpu")
@@ -50,11 +51,11 @@ class Mapped:
         return self.array.dtype.kind == "f"
 
     def index_select(self, dim: int, index: torch.Tensor) -> torch.Tensor:
-        """Return the samples with these numbers; `dim` is 0."""
+        """Return the samples at these indices. `dim` must be 0."""
         return self._read(self.array[index.numpy()])
 
     def split(self, count: int) -> list[Mapped]:
-        """Return parts of `count` samples each, the last with the rest. Nothing is read yet."""
+        """Split into chunks of `count` samples, without reading them. The last chunk may be smaller."""
         cut = range(0, len(self), count)
         return [Mapped(self.array[first : first + count], self.file, self.dtype, self.state) for first in cut]
 
@@ -62,13 +63,13 @@ class Mapped:
         return self[:]
 
     def require_unchanged(self) -> None:
-        """Raise RunError if the file was written to since the run began."""
+        """Raise RunError if the file was modified in place since the run started."""
         try:
             now = FileState.of(self.file)
         except OSError:
             return
         if now.inode == self.state.inode and now != self.state:
-            raise RunError(f"{self.file}: was written to while the run read samples from it")
+            raise RunError(f"{self.file}: was modified while the run was reading samples from it")
 
     def _read(self, part: np.ndarray) -> torch.Tensor:
         tensor = torch.from_numpy(np.array(part, dtype=torch_type(part.dtype)))

@@ -1,4 +1,4 @@
-"""Compute metrics from the outputs for all evaluated samples, which arrive in chunks."""
+"""Meters, which compute metrics from model outputs that arrive in chunks."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from .metrics import MaskedMetric, Metric
 
 
 class Meter(ABC):
-    """Measures one metric for one parameter vector."""
+    """Accumulates one metric for one parameter vector."""
 
     @abstractmethod
     def add(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
@@ -31,7 +31,7 @@ class Meter(ABC):
 
 
 class Accuracy(Meter):
-    """The share of labels that have the largest logit; for sequences, over all positions."""
+    """The fraction of samples whose label has the largest logit. For sequences, every position counts."""
 
     def __init__(self) -> None:
         self.right, self.count = torch.zeros((), dtype=torch.float64), 0
@@ -45,7 +45,7 @@ class Accuracy(Meter):
 
 
 class Perplexity(Meter):
-    """exp of the mean cross-entropy, in nats, over samples and positions."""
+    """The exponential of the mean cross-entropy, in nats, over samples and positions."""
 
     def __init__(self) -> None:
         self.nats, self.count = torch.zeros((), dtype=torch.float64), 0
@@ -88,7 +88,7 @@ def _are_probabilities(outputs: torch.Tensor) -> bool:
 
 
 class _Squares(Meter):
-    """Sums of squared errors for each output, and the targets."""
+    """Base class of meters that accumulate the squared error of each output and keep the targets."""
 
     def __init__(self) -> None:
         self.errors: list[torch.Tensor] = []
@@ -104,7 +104,7 @@ class _Squares(Meter):
 
 
 class RMSE(_Squares):
-    """The root of the mean squared error over samples and outputs, in the target's unit."""
+    """The root mean squared error over samples and outputs, in the unit of the target."""
 
     def value(self) -> float:
         errors, targets = self.sums()
@@ -112,21 +112,21 @@ class RMSE(_Squares):
 
 
 class R2(_Squares):
-    """1 − Σ(y − ŷ)² / Σ(y − ȳ)², the mean over outputs, as in scikit-learn's `r2_score`.
+    """The coefficient of determination, 1 − Σ(y − ŷ)² / Σ(y − ȳ)², averaged over outputs as in scikit-learn.
 
-    It is NaN if a target is the same in all samples.
+    It is NaN if a target is constant.
     """
 
     def value(self) -> float:
         errors, targets = self.sums()
         spread = (targets - targets.mean(dim=0)).square().sum(dim=0)
-        # The spread of equal numbers may be a rounding error instead of 0.
+        # The computed spread of a constant target may be a rounding error instead of 0.
         differ = (targets.amax(dim=0) > targets.amin(dim=0)) & (spread > 0)
         return float((1 - errors / spread).mean()) if bool(differ.all()) else math.nan
 
 
 class Own(Meter):
-    """Your own function, which gets all samples at once."""
+    """A user-defined metric function, which is called once with all samples."""
 
     def __init__(self, name: str, function: Callable[[torch.Tensor, torch.Tensor], Any]):
         self.name, self.function = name, function
@@ -141,7 +141,7 @@ class Own(Meter):
         place = f"problem.metrics = {self.name}"
         try:
             found = self.function(torch.cat(self.outputs).clone(), torch.cat(self.targets).clone())
-        except (Exception, SystemExit) as error:  # a user's function may do anything
+        except (Exception, SystemExit) as error:  # user code may raise anything
             raise InputError(f"{place}: cannot be computed: {error_line(error)}") from None
         if isinstance(found, torch.Tensor | np.ndarray) and found.ndim == 0:
             found = found.item()
@@ -151,7 +151,7 @@ class Own(Meter):
         try:
             return float(found)
         except OverflowError:
-            raise InputError(f"{place}: returned a whole number that is too large") from None
+            raise InputError(f"{place}: returned an integer that is too large for a float") from None
 
 
 METERS: dict[str, Callable[[], Meter]] = {
@@ -163,9 +163,9 @@ METERS: dict[str, Callable[[], Meter]] = {
 
 
 def meter_of(metric: Metric) -> Callable[[], Meter]:
-    """Return a function that makes a meter for each evaluation.
+    """Return a function that creates a new meter for each evaluation.
 
-    Raises InputError if your own function cannot be imported or used, or may not be.
+    Raises InputError if a custom metric cannot be imported or is invalid.
     """
     if isinstance(metric, MaskedMetric):
         mask = LossMask(metric.loss)

@@ -1,4 +1,4 @@
-"""Metrics: what is measured of the mean parameters in addition to the loss, with its unit and which way is better."""
+"""The metrics that probes report in addition to the loss: their names, columns, units and directions."""
 
 from __future__ import annotations
 
@@ -16,38 +16,38 @@ Better = Literal["lower", "higher"]
 
 
 class Measure(NamedTuple):
-    """A column of `probes`: its unit, or an empty text, and which way is better, or None if unknown."""
+    """The unit of a `probes` column (empty if it has none), and whether lower or higher is better, if known."""
 
     unit: str
     better: Better | None
 
 
 COLUMN = re.compile(r"(own_|worst_)?(train|validation|test|share)_(\w+)")
-"""The name of a measure: whose model, on which part of the data, and `loss` or a metric.
+"""Matches the column of a measure: a prefix for the model, then the data split, then `loss` or a metric.
 
-Without a prefix it is the mean model. `own_` is the mean over the workers' own models, and `worst_` that over their
-worst tenth. `share` is a worker's own training samples.
+Without a prefix, the column measures the mean model. `own_` is the mean over the workers' local models, and `worst_` is
+the mean over the worst 10% of them. The split `share` is a worker's local training data.
 """
 
 
 def part_of(column: str) -> str | None:
-    """Return the part of the data on which a column is measured, or None if it is not such a measure."""
+    """Return the data split on which a column is measured, or None if the column is not a loss or metric."""
     return found[2] if (found := COLUMN.fullmatch(column)) else None
 
 
 def on_part(part: str, column: str) -> str:
-    """Return the name of the same measure on another part of the data."""
+    """Return the column of the same measure on another data split."""
     return COLUMN.sub(rf"\g<1>{part}_\3", column, count=1)
 
 
 def of_mean_model(column: str) -> str:
-    """Return the measure of the mean model that has the same unit and the same data set."""
+    """Return the corresponding column of the mean model. The split `share` corresponds to `test`."""
     plain = re.sub("^(own|worst)_", "", column)
     return on_part("test", plain) if part_of(plain) == "share" else plain
 
 
 class BuiltIn(NamedTuple):
-    """A built-in metric and the tasks that have it."""
+    """A built-in metric and the task types that support it."""
 
     measure: Measure
     tasks: tuple[Task, ...]
@@ -59,22 +59,22 @@ METRICS: dict[str, BuiltIn] = {
     "rmse": BuiltIn(Measure("", "lower"), ("regression",)),
     "r2": BuiltIn(Measure("", "higher"), ("regression",)),
 }
-"""Every built-in metric by the name that scenarios use; `problems.meters` computes them."""
+"""The built-in metrics, by the name used in scenarios. `problems.meters` computes them."""
 
 METRICS_OF: dict[Task, tuple[str, ...]] = {
     "classification": ("accuracy",),
     "tokens": ("perplexity",),
     "regression": ("rmse",),
 }
-"""The metrics of each task, unless the scenario names others."""
+"""The default metrics of each task type."""
 
 
 class Metric(Frozen):
-    """A metric of the mean parameters over the test samples. It becomes the column `test_<name>` of `probes`.
+    """A metric of the mean model on the test split. It is recorded in the column `test_<name>` of `probes`.
 
-    Your own `package.module:function` becomes `test_<function>`. The function `f(outputs, targets)` gets all evaluated
-    samples at once and returns a number. `better`, `lower` or `higher`, is required if the metric is to be a target.
-    `unit` is for figures. Built-in metrics have both.
+    A custom metric `package.module:function` is recorded as `test_<function>`. It is called as `f(outputs, targets)`
+    with all evaluated samples at once, and returns a number. To use it as a target, set `better` to `lower` or
+    `higher`. `unit` is shown in figures. For built-in metrics, both are predefined.
     """
 
     name: str
@@ -88,17 +88,17 @@ class Metric(Frozen):
                 raise broken_at(("name",), self.name, f"unknown metric{nearest(self.name, METRICS)}")
             for key in ("better", "unit"):
                 if getattr(self, key):
-                    raise broken_at((key,), getattr(self, key), f"is known of '{self.name}'; leave it out")
+                    raise broken_at((key,), getattr(self, key), f"is predefined for '{self.name}'; remove it")
         elif not self.function.isidentifier():
             raise broken_at(("name",), self.name, "must be package.module:function")
         elif self.function in (*METRICS, "loss"):
-            rule = f"its column would be {self.column}, which is another measure's; call the function something else"
+            rule = f"its column would be {self.column}, which a built-in measure uses; rename the function"
             raise broken_at(("name",), self.name, rule)
         return self
 
     @model_serializer
     def _short(self) -> Any:
-        """Return only the name if nothing else is set."""
+        """Serialize as a plain name if nothing else is set."""
         more = {key: value for key in ("better", "unit") if (value := getattr(self, key))}
         return {"name": self.name, **more} if more else self.name
 

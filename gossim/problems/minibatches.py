@@ -1,4 +1,4 @@
-"""The samples of each minibatch depend only on (seed, worker, step), whatever the order in which they are asked for."""
+"""Minibatch sampling. A minibatch depends only on (seed, worker, step), not on the order of requests."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from ..rng import Purpose, stream
 from .problem import Numbers
 
 BLOCK = 64
-"""Minibatches of one worker that are drawn at a time."""
+"""The number of minibatches that are drawn at a time for one worker."""
 
 Sampling = Literal["with_replacement", "shuffled"]
 
 
 class Minibatches(ABC):
-    """The minibatches of all workers, from each worker's own samples.
+    """Samples each worker's minibatches from its local data.
 
-    `views` is the number of versions of each sample (crops, flips). A view is drawn with each sample.
+    `views` is the number of augmented versions (crops and flips) of each sample. One is drawn with each sample.
     """
 
     def __init__(self, assigned: list[np.ndarray], views: int, batch_size: int, seed: int):
@@ -29,7 +29,7 @@ class Minibatches(ABC):
         self.streams = [(seed, worker) for worker in range(len(assigned))]
 
     def joined(self, all_of_them: Sequence[Minibatches]) -> Minibatches:
-        """Return the minibatches of the workers of several runs, numbered through."""
+        """Combine the samplers of several runs into one, with their workers numbered consecutively."""
         joined = type(self)(
             [own for each in all_of_them for own in each.assigned], self.views, self.batch_size, self.seed
         )
@@ -42,9 +42,7 @@ class Minibatches(ABC):
 
     @abstractmethod
     def indices(self, workers: Numbers, steps: Numbers) -> tuple[np.ndarray, np.ndarray]:
-        """Return sample numbers and view numbers, each `(batch, batch_size)`, for workers and steps of shape
-        `(batch,)`.
-        """
+        """Return sample indices and view indices, each `(batch, batch_size)`, for workers and steps `(batch,)`."""
 
 
 class WithReplacement(Minibatches):
@@ -72,10 +70,10 @@ class WithReplacement(Minibatches):
 
 
 class Shuffled(Minibatches):
-    """Takes a worker's n samples in a random order, each once per epoch, with a new order for each epoch.
+    """Iterates over a worker's samples without replacement, and reshuffles them in every epoch.
 
-    If all these orders are written one after the other, the k-th minibatch has the places k · B to (k + 1) · B − 1. So
-    it may contain the end of one epoch and the beginning of the next.
+    The permutations of all epochs are concatenated, and minibatch k takes positions k · B to (k + 1) · B − 1. A
+    minibatch may therefore span the end of one epoch and the start of the next.
     """
 
     def __init__(self, assigned: list[np.ndarray], views: int, batch_size: int, seed: int):
@@ -101,10 +99,10 @@ class Shuffled(Minibatches):
 
 
 class OfEachSize:
-    """Minibatches of workers with different batch sizes. Those that are asked for together must have the same size.
+    """Sampler for workers with different batch sizes. All workers in one request must have the same size.
 
     Args:
-        drawn: Minibatches by their size.
+        drawn: The sampler for each batch size.
         sizes: The batch size of each worker, `(workers,)`.
     """
 

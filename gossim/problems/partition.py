@@ -1,4 +1,4 @@
-"""How the training set is divided among the workers."""
+"""Partitions of the training set among the workers, IID and non-IID."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from ..schema.fields import AS_TUPLE, Count, Frozen, Indices, Positive
 
 
 class Partition(Frozen):
-    """How the training set is divided. `assign` returns the indices of each worker's samples.
+    """Base class of partitions. `assign` returns the indices of each worker's samples.
 
-    `by_label` says whether it needs labels, which a regression does not have. `groups` is the column of the data that
-    it uses instead.
+    `by_label` is True if the partition needs class labels, and so works only for classification. `groups` names a data
+    column that `assign` receives instead of the labels.
     """
 
     by_label: ClassVar[bool] = True
@@ -31,8 +31,8 @@ class Partition(Frozen):
 
         Args:
             labels: The label of each training sample, or its value in the column `groups`, `(n,)`.
-            workers: M.
-            seed: The seed of its random draws, if it has any.
+            workers: The number of workers, M.
+            seed: The seed of any random choices.
 
         Raises:
             InputError: If the samples cannot be divided among M workers in this way.
@@ -41,7 +41,7 @@ class Partition(Frozen):
 
 
 class IID(Partition):
-    """Every worker draws from the whole training set, as in GoSGD."""
+    """IID data: every worker samples from the whole training set, as in GoSGD."""
 
     by_label: ClassVar[bool] = False
     name: Literal["iid"] = "iid"
@@ -52,13 +52,13 @@ class IID(Partition):
 
 
 class Dirichlet(Partition):
-    """Each class is divided among the workers in random proportions from Dirichlet(α, …, α). With a small α, workers
-    differ more.
+    """Non-IID label skew: each class is divided among the workers in proportions drawn from Dirichlet(α, …, α).
 
-    Every sample goes to one worker. If a worker has fewer than `least` samples, the proportions are drawn again, at
-    most 200 times. With `balance`, a worker that already has 1/M of all samples gets nothing of the following classes.
-    Source: Yurochkin et al. 2019, arXiv:1905.12022, section 4. The public code balances, and requires 10 samples per
-    worker.
+    A smaller `alpha` makes the data more heterogeneous. Every sample belongs to exactly one worker. If a worker gets
+    fewer than `least` samples, the proportions are redrawn, up to 200 times. With `balance`, a worker that already has
+    1/M of all samples gets none from the remaining classes.
+    Source: Yurochkin et al. 2019, arXiv:1905.12022, section 4. The authors' code corresponds to `balance: true` and
+    `least: 10`.
     """
 
     name: Literal["dirichlet"] = "dirichlet"
@@ -79,8 +79,8 @@ class Dirichlet(Partition):
                 return assigned
         few = "without a sample" if self.least == 1 else f"with fewer than {self.least} samples"
         raise InputError(
-            f"problem.data.partition.alpha = {self.alpha:g}: {self.ATTEMPTS} draws each left one of {workers} "
-            f"workers {few}; raise alpha{'' if self.least == 1 else ', lower least'} or take fewer workers"
+            f"problem.data.partition.alpha = {self.alpha:g}: each of {self.ATTEMPTS} draws left one of {workers} "
+            f"workers {few}; raise alpha{'' if self.least == 1 else ', lower least'} or use fewer workers"
         )
 
     def _drawn(self, labels: np.ndarray, workers: int, random: np.random.Generator) -> list[np.ndarray]:
@@ -98,19 +98,17 @@ class Dirichlet(Partition):
         return [np.sort(np.concatenate(share)) for share in shares]
 
     def _among_the_poor(self, proportions: np.ndarray, poor: np.ndarray) -> np.ndarray:
-        """Return the proportions, set to 0 for all workers but the `poor`. If these would all be rounded to 0, they
-        share equally.
-        """
+        """Renormalize the proportions over the `poor` workers. If all of theirs underflowed to 0, split evenly."""
         left = np.where(poor, proportions, 0.0)
         total = left.sum()
         return left / total if total > 0 else poor / poor.sum()
 
 
 class Shards(Partition):
-    """The samples, sorted by label, are cut into M · `per_worker` shards. Each worker gets `per_worker` of them at
-    random.
+    """Non-IID shards: the samples are sorted by label and cut into M · `per_worker` shards.
 
-    Shards are consecutive, and their sizes differ by at most one sample. Every sample goes to one worker.
+    Each worker gets `per_worker` random shards. Shards are contiguous, and their sizes differ by at most one sample.
+    Every sample belongs to exactly one worker.
     Source: McMahan et al. 2017, arXiv:1602.05629, section 3, with 200 shards of 300 samples for 100 workers, two each.
     """
 
@@ -121,7 +119,7 @@ class Shards(Partition):
         count = workers * self.per_worker
         if count > len(labels):
             raise InputError(
-                f"problem.data.partition.per_worker = {self.per_worker}: {workers} workers need {count} shards, and "
+                f"problem.data.partition.per_worker = {self.per_worker}: {workers} workers need {count} shards, but "
                 f"there are {len(labels)} samples"
             )
         shards = np.array_split(np.argsort(labels, kind="stable"), count)
@@ -130,10 +128,11 @@ class Shards(Partition):
 
 
 class Classes(Partition):
-    """Each worker has `per_worker` of the C classes. Workers with the same class divide it equally.
+    """Non-IID classes: each worker has `per_worker` of the C classes.
 
-    The classes are put in a random order, which repeats after C. Worker m has those at places m · `per_worker` to (m +
-    1) · `per_worker` − 1. Every sample goes to one worker, so M · `per_worker` must be at least C.
+    Workers that share a class split its samples equally. The classes are put in a random order that repeats cyclically,
+    and worker m gets positions m · `per_worker` to (m + 1) · `per_worker` − 1. Every sample belongs to exactly one
+    worker, so M · `per_worker` must be at least C.
     """
 
     name: Literal["classes"] = "classes"
@@ -146,8 +145,8 @@ class Classes(Partition):
             raise InputError(f"{rule} the training set has {len(classes)} classes")
         if workers * self.per_worker < len(classes):
             raise InputError(
-                f"{rule} {workers} workers would have {workers * self.per_worker} of {len(classes)} classes, and no "
-                "sample may be left out"
+                f"{rule} {workers} workers would have {workers * self.per_worker} of {len(classes)} classes, but every "
+                "sample must belong to a worker"
             )
         random = stream(seed, Purpose.PARTITION)
         order = random.permutation(classes)
@@ -164,14 +163,14 @@ class Classes(Partition):
 
 
 class ByColumn(Partition):
-    """A natural split: all samples with the same value in `column`, such as a user, go to the same worker.
+    """A natural partition: all samples with the same value in `column`, such as a user ID, go to the same worker.
 
-    With as many values as workers, worker m has the m-th in sorted order. Numbers are sorted as numbers, also if they
-    are stored as texts. If there are more values, they are dealt out at random, and the numbers of values per worker
-    differ by at most one. If there are fewer, some workers would have no samples, and the partition is refused.
+    If there are as many distinct values as workers, worker m gets the m-th value in sorted order. Numbers are sorted
+    numerically, even if they are stored as strings. If there are more values, they are assigned at random, and the
+    number of values per worker differs by at most one. If there are fewer, the partition is rejected.
 
-    The column is not an input. In `csv` it is any column but the target; in `npz`, an array with a value for each
-    sample of `train_x`.
+    The column is not used as an input. For `csv`, it can be any column except the target. For `npz`, it is an array
+    with one value for each sample of `train_x`.
     """
 
     by_label: ClassVar[bool] = False
@@ -186,8 +185,8 @@ class ByColumn(Partition):
         values, members = np.unique(labels, return_inverse=True)
         if len(values) < workers:
             raise InputError(
-                f"problem.data.partition.column = {self.column!r}: has {len(values)} different values on the samples "
-                f"to train on, too few for {workers} workers"
+                f"problem.data.partition.column = {self.column!r}: has {len(values)} different values in the training "
+                f"split, too few for {workers} workers"
             )
         order = np.arange(len(values))
         if len(values) > workers:
@@ -196,8 +195,9 @@ class ByColumn(Partition):
 
 
 class GivenIndices(Partition):
-    """Worker m has the training samples `of_workers[m]`, numbered from 0. A sample may belong to several workers, or to
-    none.
+    """An explicit partition: worker m has the training samples at the zero-based indices `of_workers[m]`.
+
+    A sample may belong to several workers, or to none.
     """
 
     by_label: ClassVar[bool] = False
@@ -207,12 +207,14 @@ class GivenIndices(Partition):
     def assign(self, labels: np.ndarray, workers: int, seed: int) -> list[np.ndarray]:
         rule = "problem.data.partition.of_workers"
         if len(self.of_workers) != workers:
-            raise InputError(f"{rule}: has the samples of {len(self.of_workers)} workers, and there are {workers}")
+            raise InputError(f"{rule}: lists the samples of {len(self.of_workers)} workers, but there are {workers}")
         for worker, own in enumerate(self.of_workers):
             if not own:
-                raise InputError(f"{rule}.{worker}: is empty, and a worker needs a sample")
+                raise InputError(f"{rule}.{worker}: is empty, but every worker needs a sample")
             if max(own) >= len(labels):
-                raise InputError(f"{rule}.{worker}: has sample {max(own)}, and there are {len(labels)}, from 0")
+                raise InputError(
+                    f"{rule}.{worker}: has sample {max(own)}, but there are {len(labels)} samples, numbered from 0"
+                )
             if len(set(own)) < len(own):
                 raise InputError(f"{rule}.{worker}: has a sample twice")
         return [np.array(own, dtype=np.int64) for own in self.of_workers]

@@ -1,4 +1,4 @@
-"""The samples on the device, and the views of them that training draws."""
+"""A data set as tensors on the compute device, with crop and flip augmentation."""
 
 from __future__ import annotations
 
@@ -15,23 +15,20 @@ from .device import is_gpu
 from .memory_mapped import Mapped
 
 with warnings.catch_warnings():
-    # torch warns once per process that these tensors must not be written to. Nothing here writes to them.
+    # PyTorch warns once per process about tensors made from read-only arrays. Trigger the warning here, silently,
+    # because gossim never writes to them.
     warnings.simplefilter("ignore")
     torch.from_numpy(np.frombuffer(bytes(1), np.uint8))
 
 
 def _on(device: torch.device, array: np.ndarray, dtype: torch.dtype) -> torch.Tensor:
-    """Return the array on the device. Floats are converted to `dtype`; whole numbers, which may be labels or tokens,
-    are not.
-    """
+    """Move an array to the device. Floats are cast to `dtype`; integers, such as labels or tokens, are not."""
     tensor = torch.from_numpy(array).to(device)
     return tensor.to(dtype) if tensor.is_floating_point() else tensor
 
 
 def _inputs(device: torch.device, array: np.ndarray, dtype: torch.dtype) -> torch.Tensor | Mapped:
-    """Do the same for inputs, which may be in a file. On a CPU they are then read when they are used; a GPU gets all of
-    them.
-    """
+    """Move inputs to the device. Memory-mapped inputs are read on demand on a CPU, but copied in full to a GPU."""
     if not (isinstance(array, np.memmap) and is_mapped(array)):
         return _on(device, array, dtype)
     found = Mapped(array, str(array.filename), dtype)
@@ -39,19 +36,20 @@ def _inputs(device: torch.device, array: np.ndarray, dtype: torch.dtype) -> torc
 
 
 def as_int64(numbers: torch.Tensor) -> torch.Tensor:
-    """Convert whole numbers to 64 bits, which layers expect."""
+    """Cast integers to int64, which layers expect. Floats are returned unchanged."""
     return numbers if numbers.is_floating_point() else numbers.long()
 
 
 def evenly_spaced(samples: int, count: int) -> np.ndarray:
-    """Return the numbers of `count` evenly spaced samples, including the first and the last. If `count` is 1, it is the
-    first.
-    """
+    """Return `count` evenly spaced indices from the first sample to the last, or only the first if `count` is 1."""
     return np.linspace(0, samples - 1, count).round().astype(np.int64)
 
 
 class Samples:
-    """Training samples as tensors. With `crop`, a view is one of the square crops with that side, flipped or not."""
+    """The splits of a data set as tensors.
+
+    With `crop`, each training image has several views: every square crop of that side length, flipped or not.
+    """
 
     def __init__(self, data: Dataset, crop: int | None, dtype: torch.dtype, device: torch.device):
         self.crop, self.dtype = crop, dtype
@@ -70,21 +68,24 @@ class Samples:
         self.shape = (data.shape[0], crop, crop) if crop else data.shape
 
     def measure_on(self, counts: Mapping[str, int | None]) -> None:
-        """Let probes measure on `train_samples` and so on of each part, evenly spaced. None means all.
+        """Restrict evaluation to an evenly spaced subset of each split.
+
+        Args:
+            counts: The subset sizes, under the keys `train_samples` and so on. None means the whole split.
 
         Raises:
-            InputError: If a part has fewer samples.
+            InputError: If a split has fewer samples than requested.
         """
         for name, (x, y) in self.measured.items():
             count = counts[f"{name}_samples"]
             if count is not None and count > len(x):
-                raise InputError(f"problem.evaluate.{name}_samples = {count}: that part has {len(x):,} samples")
+                raise InputError(f"problem.evaluate.{name}_samples = {count}: that split has {len(x):,} samples")
             if count is not None and count < len(x):
                 index = torch.from_numpy(evenly_spaced(len(x), count)).to(self.device)
                 self.measured[name] = x.index_select(0, index), y.index_select(0, index)
 
     def share(self, indices: np.ndarray) -> tuple[torch.Tensor | Mapped, torch.Tensor]:
-        """Return these training samples, or as many of them as probes measure on, evenly spaced."""
+        """Return a worker's training samples, thinned evenly to at most the number that probes evaluate."""
         if len(indices) == len(self.train_y):
             return self.measured["train"]
         count = min(len(indices), len(self.measured["train"][1]))
@@ -92,10 +93,10 @@ class Samples:
         return self.train_x.index_select(0, index), self.train_y.index_select(0, index)
 
     def batch(self, samples: np.ndarray, views: np.ndarray) -> tuple[torch.Tensor, torch.Tensor]:
-        """Return inputs and targets for sample and view numbers of shape `(...)`.
+        """Return the inputs and targets for arrays of sample indices and view indices, both of shape `(...)`.
 
-        Inputs are `(..., channels, height, width)`. Targets are labels `(...)`, real numbers `(..., outputs)` or tokens
-        `(..., length)`.
+        Image inputs are `(..., channels, height, width)`. Targets are labels `(...)`, real values `(..., outputs)` or
+        tokens `(..., length)`.
         """
         index = torch.from_numpy(samples.ravel()).to(self.device)
         # `[index]` would take five times as long on a CPU.
@@ -106,13 +107,13 @@ class Samples:
         return inputs, labels
 
     def require_unchanged(self) -> None:
-        """Raise RunError if a file with inputs was written to since the run began."""
+        """Raise RunError if a memory-mapped input file was modified since the run started."""
         for x in (self.train_x, self.test_x):
             if isinstance(x, Mapped):
                 x.require_unchanged()
 
     def central(self, x: torch.Tensor | Mapped) -> torch.Tensor:
-        """Return the view that evaluation uses."""
+        """Return the inputs as they are used for evaluation: the center crop, if there is cropping."""
         if isinstance(x, Mapped):
             x = x.whole()
         if not self.crop:

@@ -42,9 +42,9 @@ def _also_on(part: str, measures: dict[str, Measure]) -> dict[str, Measure]:
 
 
 class Evaluate(Frozen):
-    """The number of samples on which losses and metrics are measured; by default all.
+    """The number of samples of each split on which losses and metrics are evaluated. By default, all are used.
 
-    They are evenly spaced over each part, and the same at every probe.
+    The samples are evenly spaced within the split, and are the same at every probe.
     """
 
     train_samples: Count | None = None
@@ -53,21 +53,21 @@ class Evaluate(Frozen):
 
 
 class ProblemSettings(Frozen):
-    """The model, the data, and the loss.
+    """The training problem: model, data, loss and metrics.
 
     Attributes:
         model: The model to train.
         data: The data set, with its partition.
-        batch_size: Samples per gradient: a number, or a list with one for each worker.
-        sampling: `with_replacement`: draw minibatches from a worker's own samples. `shuffled`: take them in a random
-            order, each once per epoch.
-        weighting: `equal` minimises (1/M) Σ_m L^m, where L^m is the mean loss over worker m's own samples. `samples`
-            minimises Σ_m (n_m/n) L^m, the mean over all samples.
-        loss: `cross_entropy` for labels and tokens, `mse` for regression, or your own `package.module:function`, which
-            maps outputs and targets to the loss of each sample. By default, that of the task.
-        metrics: `accuracy`, `perplexity`, `rmse`, `r2`, or your own `package.module:function`. By default, those of the
-            task.
-        evaluate: The number of samples on which probes measure.
+        batch_size: The number of samples per gradient: one number, or a list with one per worker.
+        sampling: How a worker draws minibatches from its local data. `with_replacement` samples uniformly. `shuffled`
+            uses each sample once per epoch, in random order.
+        weighting: The global objective. `equal` minimizes (1/M) Σ_m L^m, where L^m is the mean loss on the local data
+            of worker m. `samples` minimizes Σ_m (n_m/n) L^m, the mean over all samples.
+        loss: `cross_entropy` for labels and tokens, `mse` for regression, or a custom `package.module:function` that
+            maps outputs and targets to the loss of each sample. The default depends on the task type.
+        metrics: A list of `accuracy`, `perplexity`, `rmse`, `r2` or custom `package.module:function` entries. The
+            default depends on the task type.
+        evaluate: The number of samples that each probe evaluates.
     """
 
     model: AnyModel
@@ -81,17 +81,17 @@ class ProblemSettings(Frozen):
 
     @model_validator(mode="after")
     def _task_is_inferred(self) -> ProblemSettings:
-        """Give your own data the task that their targets, and then model, loss and metrics, leave."""
+        """Infer the task type of custom data from its targets, then narrow it down by model, loss and metrics."""
         data = self.data
         if not isinstance(data, ReadSpec) or "task" not in type(data).model_fields or "task" in data.model_fields_set:
             return self
         found, keys = found_tasks(), str(sorted(data.model_dump(exclude_unset=True, exclude={"partition"}).items()))
-        with suppress(InputError):  # the run says why
+        with suppress(InputError):  # the run reports the error
             found[keys] = data.tasks()
         possible, usual = found.get(keys, UNREAD)
         left = [task for task in possible if self._can_learn(task)] or possible[:1]
         if len(left) > 1 and usual not in left:
-            rule = f"is required, because the targets are whole numbers that may be of {' or of '.join(left)}"
+            rule = f"is required, because the targets are integers that could mean {' or '.join(left)}"
             raise broken_at(("data", "task"), None, rule, MISSING)
         return self.model_copy(update={"data": data.model_copy(update={"task": usual if usual in left else left[0]})})
 
@@ -104,31 +104,37 @@ class ProblemSettings(Frozen):
     def _what_the_task_wants(self) -> ProblemSettings:
         if self.data is None:
             if self.loss is not None and not self.model.needs_data:
-                raise broken_at(("loss",), self.loss, f"the model '{self.model.name}' has its own; leave it out")
+                raise broken_at(
+                    ("loss",), self.loss, f"the model '{self.model.name}' defines its loss; remove this key"
+                )
             if self.metrics is not None and not self.model.needs_data:
                 shown = [metric.name for metric in self.metrics]
-                raise broken_at(("metrics",), shown, f"the model '{self.model.name}' has none; leave it out")
+                raise broken_at(("metrics",), shown, f"the model '{self.model.name}' has no metrics; remove this key")
             return self
         task = task_of(self.data)
-        what = {"classification": "a classification", "regression": "a regression", "tokens": "a sequence of tokens"}
+        what = {"classification": "classification", "regression": "regression", "tokens": "token prediction"}
         if task not in self.model.tasks:
-            rule = f"'{self.model.name}' does not learn {what[task]}, which problem.data = {self.data.name} is"
+            rule = (
+                f"'{self.model.name}' does not support {what[task]}, the task type of problem.data = {self.data.name}"
+            )
             raise broken_at(("model", "name"), self.model.name, rule)
         if self.loss not in (None, LOSS_OF[task]) and ":" not in self.loss:
-            rule = f"{what[task]} is learned by {LOSS_OF[task]}, or by a function of your own, package.module:function"
+            rule = f"{what[task]} needs {LOSS_OF[task]} or a custom loss, package.module:function"
             raise broken_at(("loss",), self.loss, rule)
         for place, metric in enumerate(self.metrics or ()):
             if metric.name in METRICS and task not in METRICS[metric.name].tasks:
                 suited = ", ".join(name for name, own in METRICS.items() if task in own.tasks)
-                raise broken_at(("metrics", place), metric.name, f"is no metric of {what[task]}: {suited}")
+                raise broken_at(("metrics", place), metric.name, f"is not a metric for {what[task]}: use {suited}")
             if metric.column in [other.column for other in (self.metrics or ())[:place]]:
-                raise broken_at(("metrics", place), metric.name, f"there is another {metric.column} before it")
+                raise broken_at(
+                    ("metrics", place), metric.name, f"an earlier metric already has the column {metric.column}"
+                )
         if self.data.partition.groups is not None and self.data.name not in ("csv", "npz"):
-            rule = f"is of csv and npz; problem.data = {self.data.name} has no columns of that kind"
+            rule = f"applies only to csv and npz; problem.data = {self.data.name} has no partition columns"
             raise broken_at(("data", "partition"), "column", rule)
         if task != "classification" and self.data.partition.by_label:
             name = self.data.partition.name
-            rule = f"shares out by labels of samples, and {what[task]} has none; use iid"
+            rule = f"partitions by class label, but {what[task]} has no class label per sample; use iid"
             raise broken_at(("data", "partition"), name, rule)
         return self
 
@@ -141,7 +147,7 @@ class ProblemSettings(Frozen):
 
     @property
     def measured_metrics(self) -> tuple[Metric, ...]:
-        """The metrics of the scenario, or, without any, those of the task."""
+        """The metrics listed in the scenario, or the defaults of the task type."""
         if self.data is None:
             return ()
         task, loss = task_of(self.data), self.loss or ""
@@ -152,7 +158,7 @@ class ProblemSettings(Frozen):
 
     @property
     def measures(self) -> dict[str, Measure]:
-        """What is measured of the parameters, by column."""
+        """The losses and metrics of the mean model that probes record, by column."""
         if self.data is None:
             return dict.fromkeys(self.model.measures, Measure("", "lower"))
         entropy = self.loss == "cross_entropy" or (self.loss is None and task_of(self.data) != "regression")
@@ -162,13 +168,14 @@ class ProblemSettings(Frozen):
 
     @property
     def custom_measures(self) -> dict[str, Measure]:
-        """What can be measured of a worker's own parameters, by column."""
+        """The losses and metrics that can be recorded for a worker's local model, by column."""
         return self.measures | (_also_on("share", self.measures) if self.data else {})
 
     def taken_of(self, measure: str) -> dict[str, Any]:
-        """Return what a measure is taken of: the data set, and the function if it is a loss; without data, the model.
+        """Return the settings that define a measure: the data set, plus the loss function for a loss column.
 
-        Only measures of the same thing can be compared.
+        For a problem without data, these are the model's settings. Two arms can be compared on a measure only if the
+        results are equal.
         """
         what = self.data or self.model
         learning = {"partition", "standardize", "context", "directory", "gradient_noise"} & {*type(what).model_fields}
@@ -183,15 +190,15 @@ class ProblemSettings(Frozen):
     def _data_where_needed(self) -> ProblemSettings:
         name = self.model.name
         if not self.model.needs_data and self.data is not None:
-            raise broken_at(("data",), self.data.model_dump(), f"the model '{name}' has none; leave it out")
+            raise broken_at(("data",), self.data.model_dump(), f"the model '{name}' uses no data; remove this key")
         for key in ("data", "batch_size"):
             if self.model.needs_data and getattr(self, key) is None:
                 raise broken_at((key,), None, f"is required by the model '{name}'", MISSING)
         if self.data is None and self.sampling != "with_replacement":
-            raise broken_at(("sampling",), self.sampling, f"the model '{name}' has no samples; leave it out")
+            raise broken_at(("sampling",), self.sampling, f"the model '{name}' has no samples; remove this key")
         if self.data is None and self.evaluate != Evaluate():
             raise broken_at(
-                ("evaluate",), self.evaluate.model_dump(), f"the model '{name}' has no samples; leave it out"
+                ("evaluate",), self.evaluate.model_dump(), f"the model '{name}' has no samples; remove this key"
             )
         if (count := self.evaluate.validation_samples) and self.data and self.data.validation is None:
             raise broken_at(("evaluate", "validation_samples"), count, "needs problem.data.validation")
@@ -204,12 +211,12 @@ class ProblemSettings(Frozen):
         return list(self.batch_size) if isinstance(self.batch_size, tuple) else [self.batch_size or 1] * workers
 
     def sample_counts(self, workers: int, seed: int) -> list[int]:
-        """Return n_m, the number of each worker's own samples. A sample that belongs to two workers counts for both."""
+        """Return n_m, the number of local samples of each worker. A sample shared by two workers counts for both."""
         assert self.data is not None
         return [len(own) for own in worker_indices(self.data, workers, seed)]
 
     def class_counts(self, workers: int, seed: int) -> list[dict[str, int]]:
-        """Return the rows of the table `class_counts`; none if all workers have all samples."""
+        """Return the rows of the table `class_counts`. There are none for IID data or without class labels."""
         if self.data is None or self.data.partition.name == "iid" or task_of(self.data) != "classification":
             return []
         labels = load_data(self.data).train_y
@@ -244,7 +251,7 @@ class ProblemSettings(Frozen):
         )
 
     def gradient_flops(self, samples: int) -> int:
-        """Return the operations that torch counts in a gradient. Raises InputError if it cannot."""
+        """Return the FLOPs of one gradient on `samples` samples. Raises InputError if PyTorch cannot count them."""
         import torch
 
         from .samples import Samples
@@ -261,17 +268,17 @@ class ProblemSettings(Frozen):
         return two + (samples - 2) * (three - two)
 
     def tensor_sizes(self) -> list[int]:
-        """Build the model and return the size of each tensor that it learns, in the order of their definition."""
+        """Build the model and return the size of each trainable tensor, in the order of `parameters()`."""
         return [p.numel() for p in self.built().parameters() if p.requires_grad]
 
     def tensor_shapes(self) -> tuple[tuple[int, ...], ...]:
-        """Build the model and return the shape of each tensor that it learns, in the order of their definition."""
+        """Build the model and return the shape of each trainable tensor, in the order of `parameters()`."""
         return tuple(tuple(p.shape) for p in self.built().parameters() if p.requires_grad)
 
     def class_names(self) -> list[str]:
-        """Return what your own data call each class; empty if that is its number."""
+        """Return the original class names of custom data, or an empty list if its classes are numbered from 0."""
         return list(load_data(self.data).class_names) if isinstance(self.data, ReadSpec) else []
 
     def built_parameters(self) -> int:
-        """Build the model and return its number of parameters."""
+        """Build the model and return its number of trainable parameters."""
         return sum(self.tensor_sizes())

@@ -10,11 +10,12 @@ import numpy as np
 def stratified_split(labels: np.ndarray, test_share: float, seed: int) -> tuple[np.ndarray, np.ndarray]:
     """Return exactly the split of `sklearn.model_selection.train_test_split(stratify=labels)`.
 
-    The split is part of a data set, so it must never change. Source: scikit-learn, StratifiedShuffleSplit.
+    This avoids importing scikit-learn, which takes about a second. The split is part of the definition of a data set,
+    so it must never change. Source: scikit-learn, StratifiedShuffleSplit.
 
     Args:
         labels: The class of each sample, `(n,)`.
-        test_share: The share of the samples that is held out.
+        test_share: The fraction of the samples to hold out.
         seed: scikit-learn's `random_state`.
 
     Returns:
@@ -35,7 +36,7 @@ def stratified_split(labels: np.ndarray, test_share: float, seed: int) -> tuple[
 
 
 def _shares(counts: np.ndarray, total: int, random: np.random.RandomState) -> np.ndarray:
-    """Return a number for each class, in proportion to `counts`. They sum to `total`, and ties are broken at random."""
+    """Apportion `total` among the classes in proportion to `counts`, by largest remainder with random ties."""
     exact = counts / counts.sum() * total
     shares = np.floor(exact)
     missing = int(total - shares.sum())

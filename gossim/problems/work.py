@@ -1,4 +1,4 @@
-"""The work in a network's gradient: its operations, and its time on this machine."""
+"""Measure the cost of a model's gradient: its FLOPs, and its wall time on this machine."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from .losses import Loss
 from .samples import Samples
 
 UNCOUNTED = (nn.RNNBase, nn.Bilinear)
-"""Layers with products that torch's counter does not see."""
+"""Layers whose matrix products PyTorch's FLOP counter misses."""
 
 
 def _gradient(network: nn.Module, loss: Loss, samples: Samples, count: int) -> Callable[[], None]:
-    """Return a function that computes a gradient as a plain torch loop does, and waits for it."""
+    """Return a function that computes one gradient as a plain PyTorch loop does, and synchronizes the device."""
     real_as(network.to(samples.device), samples.dtype).train()
     inputs, targets = samples.batch(np.arange(count) % len(samples.train_y), np.zeros(count, np.int64))
 
@@ -37,20 +37,23 @@ def _gradient(network: nn.Module, loss: Loss, samples: Samples, count: int) -> C
 
 
 def count_flops(network: nn.Module, loss: Loss, samples: Samples, count: int) -> int:
-    """Return the operations in the products of a gradient on `count` samples. Raises InputError if some are missed."""
-    with seeded(0), sdpa_kernel(SDPBackend.MATH), FlopCounterMode(display=False) as counter:  # or attention counts as 0
+    """Return the FLOPs of the matrix products and convolutions in one gradient on `count` samples.
+
+    Raises InputError if the counter would miss some of them.
+    """
+    with seeded(0), sdpa_kernel(SDPBackend.MATH), FlopCounterMode(display=False) as counter:  # fused attention counts 0
         _gradient(network, loss, samples, count)()
     missed = next((type(layer).__name__ for layer in network.modules() if isinstance(layer, UNCOUNTED)), None)
     if missed or not counter.get_total_flops():
         raise InputError(
-            f"compute.time_s: torch cannot count the operations of {missed or 'this network'}; state flops_per_sample, "
-            "or use fixed_s and per_sample_s, which `python -m gossim.measure --scenario` fits"
+            f"compute.time_s: torch cannot count the operations of {missed or 'this model'}; set flops_per_sample, or "
+            "use fixed_s and per_sample_s, which `python -m gossim.measure --scenario` fits"
         )
     return int(counter.get_total_flops())
 
 
 def time_gradient(network: nn.Module, loss: Loss, samples: Samples, count: int, repeats: int) -> float:
-    """Return the median seconds of a gradient on `count` samples, after two that warm up."""
+    """Return the median time of one gradient on `count` samples, in seconds, after two warm-up iterations."""
     compute, times = _gradient(network, loss, samples, count), []
     with seeded(0):
         for _ in range(2 + repeats):

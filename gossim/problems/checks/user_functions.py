@@ -1,6 +1,4 @@
-"""Check that your own loss or metric always returns the same for the same outputs, and that a sample's loss depends on
-no other sample.
-"""
+"""Check that custom losses and metrics are deterministic, and that a loss treats samples independently."""
 
 from __future__ import annotations
 
@@ -19,13 +17,16 @@ from ..samples import as_int64, evenly_spaced
 from ..tolerance import identical
 
 SAMPLES = 1000
-"""The most samples with which a loss is checked."""
+"""The maximum number of samples used to check that a loss treats samples independently."""
 
 
 @torch.no_grad()
 def check_functions(problem: SupervisedProblem) -> None:
-    """Raise InputError for a loss or metric that changes from call to call or draws random numbers, and for a loss of a
-    sample that depends on other samples.
+    """Check the custom loss and metrics of a problem.
+
+    Raises:
+        InputError: If one of them changes between calls or uses random numbers, or if the loss of a sample depends on
+            other samples.
     """
     owned = [meter for meter in (make() for make in problem.meters.values()) if isinstance(meter, Own)]
     if not owned and not isinstance(problem.loss, CustomLoss):
@@ -61,7 +62,7 @@ def _refuse(place: str, value: Callable[[torch.Tensor], Any], outputs: torch.Ten
     if drawn := generator_moved_by(lambda: value(outputs)):
         raise InputError(f"{place}: draws from {drawn}'s global generator, or seeds it; {rule}")
     for others in (outputs.flip(0), outputs.roll(1, -1), -outputs):
-        with suppress(Exception):  # it may not take these
+        with suppress(Exception):  # the function may reject these outputs
             value(others)
         if not identical(first, torch.as_tensor(value(outputs))):
-            raise InputError(f"{place}: gives another result when it is called again; {rule}")
+            raise InputError(f"{place}: gives a different result when it is called again; {rule}")

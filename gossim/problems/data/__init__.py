@@ -1,4 +1,4 @@
-"""The data sets, one file each, by the name that scenarios use. A new file in this folder is found automatically."""
+"""The built-in data sets. Each has one file in this package, and new files are discovered automatically."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ._base import Dataset, DataSpec, load_data, outputs_of, task_of, worker_ind
 from ._factory import DataFactory
 
 DATA: dict[str, type[DataSpec]] = classes_by_file(__name__, __path__, DataSpec)
-"""Every built-in data set by the name that scenarios use."""
+"""The built-in data sets, by the name used in scenarios."""
 
 
 AnyData = Annotated[DataSpec, ChosenBy("name", DATA, DataFactory.model_validate, when=lambda name: ":" in name)]
@@ -30,6 +30,6 @@ __all__ = [
 
 
 def loaded(spec: DataSpec) -> Dataset:
-    """The earlier name of `load_data`, which copies of the notebooks of 0.1.0 import."""
+    """Deprecated alias of `load_data`, kept because the notebooks of version 0.1.0 import it."""
     warnings.warn("`loaded` is now `load_data`", DeprecationWarning, stacklevel=2)
     return load_data(spec)

@@ -1,4 +1,4 @@
-"""What a data set is: its samples, their split into training and test part, and their division among workers."""
+"""Loaded data sets, their specifications in a scenario, and the cache that loads each of them once."""
 
 from __future__ import annotations
 
@@ -24,21 +24,19 @@ from ._targets import Tasks
 from ._validation import Validation, held_out_count, held_out_mask
 
 TEST_SHARE = 0.2
-"""Share of the samples to test on, for data sets without a split. The split is part of the data set: the same for every
-seed.
-"""
+"""The test fraction of data sets that have no predefined split. The split does not depend on the seed."""
 
 DIGEST_BYTES = 2**24
-"""The most bytes of samples that a digest copies at a time, of arrays that are not in one piece."""
+"""The maximum number of bytes that `Dataset.digest` copies at a time from a non-contiguous array."""
 
 
 @dataclass(frozen=True, eq=False)
 class Dataset:
-    """Samples `(n, channels, height, width)` and their labels `(n,)`, from 0 to `classes` − 1.
+    """A loaded data set: inputs, such as images `(n, channels, height, width)`, and their targets.
 
-    Without `classes`, the largest label determines their number. The targets of a regression are real numbers `(n,
-    outputs)`, without classes. Tokens are whole numbers `(n, length)`, with a target at each position. Threads share
-    the arrays, which are read-only.
+    For classification, the targets are labels `(n,)` from 0 to `classes` − 1. If `classes` is not given, it is inferred
+    from the largest label. For regression, they are floats `(n, outputs)` and `classes` is 0. For tokens, they are
+    integers `(n, length)`, one per position. The arrays are read-only, because threads share them.
     """
 
     train_x: np.ndarray
@@ -47,13 +45,13 @@ class Dataset:
     test_y: np.ndarray
     classes: int = 0
     columns: Mapping[str, np.ndarray] = field(default_factory=dict)
-    """Further columns by name, with a value for each training sample, `(n,)`."""
+    """Additional columns for partitioning, by name. Each has one value per training sample, `(n,)`."""
     class_names: tuple[str, ...] = ()
-    """What your own data call each class, unless that is its number."""
+    """The original name of each class in user-provided data. Empty if the classes were already numbered from 0."""
     notes: tuple[str, ...] = ()
-    """What was assumed in reading it, where that can change a number."""
+    """Warnings about assumptions that were made while reading the data and that can affect results."""
     validation: tuple[np.ndarray, np.ndarray] | None = None
-    """The inputs and targets of the validation part, if there is one."""
+    """The inputs and targets of the validation split, if there is one."""
 
     def __post_init__(self) -> None:
         if self.task == "regression":
@@ -64,8 +62,8 @@ class Dataset:
             object.__setattr__(self, "classes", most + 1)
         if least < 0 or most >= self.classes:
             raise InputError(
-                f"problem.data: labels from {least} to {most}, and {self.classes} classes have the labels 0 to "
-                f"{self.classes - 1}"
+                f"problem.data: the labels range from {least} to {most}, but with {self.classes} classes they must be "
+                f"from 0 to {self.classes - 1}"
             )
 
     @property
@@ -76,12 +74,12 @@ class Dataset:
 
     @property
     def outputs(self) -> int:
-        """The number of outputs of a network per sample; for a sequence, at each of its positions."""
+        """The number of model outputs per sample, or per position for sequences."""
         return self.train_y.shape[1] if self.task == "regression" else self.classes
 
     @property
     def output_shape(self) -> tuple[int, ...]:
-        """The shape of a network's output for a sample: `(outputs,)`, or `(length, outputs)` for a sequence."""
+        """The shape of the model's output for one sample: `(outputs,)`, or `(length, outputs)` for a sequence."""
         return (*(self.train_y.shape[1:] if self.task == "tokens" else ()), self.outputs)
 
     @property
@@ -90,7 +88,7 @@ class Dataset:
 
     @property
     def in_files(self) -> bool:
-        """Whether the training inputs are mapped from a file, so that they take no memory of the process."""
+        """Whether the training inputs are memory-mapped, and so do not count toward the memory of the process."""
         return isinstance(self.train_x, np.memmap)
 
     @cached_property
@@ -106,12 +104,16 @@ class Dataset:
 
 
 class DataSpec(Frozen):
-    """A data set and its partition. `load` reads it. `crop` is the side of the squares that are cut out of images for
-    training. It is `lasting` if its content changes only with its `version`; otherwise each call, such as `gossim.run`,
-    reads it again.
+    """The specification of a data set and its partition among the workers. `load` reads the data.
 
-    `classes`, `train_samples` and `shape` are known without reading it, except for a `ReadSpec`. `validation` is the
-    share or number of training samples to hold out, or `own` if the data have such a part (`may_validate`).
+    `classes`, `train_samples` and `shape` are known without reading the data, except for a `ReadSpec`. `validation` is
+    the fraction or number of training samples to hold out, or `own` to use a validation split that comes with the data.
+
+    Attributes:
+        crop: The side length of the random square crops used for training, or None for no cropping.
+        cacheable: Whether the content changes only when `version()` does. If False, the data is read again in each
+            top-level call, such as `gossim.run`.
+        accepts_validation_split: Whether `validation: own` is supported.
     """
 
     crop: ClassVar[int | None] = None
@@ -126,29 +128,31 @@ class DataSpec(Frozen):
     @model_validator(mode="after")
     def _validation_fits(self) -> Self:
         if self.validation == "own" and not self.may_validate:
-            raise broken_at(("validation",), "own", f"'{self.name}' has no such part; give a share, such as 0.1")
+            raise broken_at(
+                ("validation",), "own", f"'{self.name}' has no validation split; give a fraction, such as 0.1"
+            )
         if self.partition.name == "indices" and self.holds_out:
-            rule = "would change the numbers of the samples that the partition lists; bring a part of your `own`"
+            rule = "would renumber the samples that the partition lists; provide a split and set validation: own"
             raise broken_at(("validation",), self.validation, rule)
         return self
 
     @property
     def validates(self) -> bool:
-        """Whether there is a validation part."""
+        """Whether there is a validation split."""
         return self.validation is not None
 
     @property
     def holds_out(self) -> bool:
-        """Whether the validation part is taken from the training samples."""
+        """Whether the validation split is taken from the training samples."""
         return self.validates and self.validation != "own"
 
     @property
     def epoch_samples(self) -> int:
-        """The number of samples that workers train on."""
+        """The number of training samples that remain after the validation split is held out."""
         return self.train_samples - (held_out_count(self.validation, self.train_samples) if self.holds_out else 0)
 
     def hold_out(self, data: Dataset) -> Dataset:
-        """Return the data with their validation part. Raises InputError."""
+        """Return the data with the validation split held out, if one is requested. Raises InputError."""
         if data.validation or not self.holds_out:
             return data
         held = held_out_mask(self.validation, data.train_y, data.task)
@@ -158,42 +162,42 @@ class DataSpec(Frozen):
 
     @property
     def shape(self) -> tuple[int, ...]:
-        """The shape of a sample as the model gets it, such as `(channels, height, width)`."""
+        """The shape of one model input, such as `(channels, height, width)`."""
         raise NotImplementedError
 
     @property
     def in_files(self) -> bool:
-        """Whether its samples stay in a file that is mapped into memory."""
+        """Whether the training inputs are memory-mapped."""
         return False
 
     def load(self) -> Dataset:
         raise NotImplementedError
 
     def files(self) -> dict[str, Path]:
-        """Return the files that it is read from, by their names in the manifest.
+        """Return the source files of the data, keyed by their names in the manifest.
 
-        Files whose paths are in the scenario may be left out.
+        Files whose paths appear in the scenario may be omitted.
         """
         return {}
 
     def unused(self) -> dict[str, set[str]]:
-        """Return the names of the arrays in each file that are not read, for a warning."""
+        """Return, for each file, the names of the arrays that are not read, so that gossim can warn about them."""
         return {}
 
     def version(self) -> object:
-        """Return a hashable value that changes with the content of the set, so that it is read again."""
+        """Return a hashable value that changes whenever the content does, which invalidates the cache."""
         return None
 
 
 class ReadSpec(DataSpec):
-    """Your own data. Its classes, samples and shape are known only after reading."""
+    """Data whose classes, sample count and shape are known only after reading it, such as a user's file."""
 
     def tasks(self) -> Tasks:
-        """Return the tasks that its targets allow. Raises InputError."""
+        """Return the task types that are compatible with the targets. Raises InputError."""
         return Tasks((task_of(self),))
 
     def notes(self) -> tuple[str, ...]:
-        """Return what was assumed in reading it. If it cannot be read, the run says why."""
+        """Return the warnings from reading the data. Read errors are ignored here, because the run reports them."""
         try:
             return load_data(self).notes
         except InputError:
@@ -221,23 +225,21 @@ class ReadSpec(DataSpec):
 
 
 def torch_type(dtype: np.dtype) -> np.dtype:
-    """Return the type that torch accepts for these numbers: floats in this machine's byte order, whole numbers in 64
-    bits.
-    """
+    """Return the NumPy dtype to pass to PyTorch: native byte order for floats, and int64 for integers."""
     return dtype.newbyteorder("=") if dtype.kind == "f" else np.dtype(np.int64)
 
 
 def split(images: np.ndarray, labels: np.ndarray) -> Dataset:
-    """Hold out `TEST_SHARE` of the samples, in proportion for each class. The split is the same for every seed."""
+    """Hold out `TEST_SHARE` of the samples, stratified by class. The split does not depend on the seed."""
     train, test = stratified_split(labels, TEST_SHARE, seed=0)
     images, labels = images.astype(np.float32), labels.astype(np.int64)
     return Dataset(images[train], labels[train], images[test], labels[test])
 
 
 def load_data(spec: DataSpec) -> Dataset:
-    """Return `spec.load()`, which is called only once, unless the set may have changed.
+    """Return the loaded data set. The result is cached until the data may have changed.
 
-    Raises InputError if the data differ from what the spec states.
+    Raises InputError if the data does not match its specification.
     """
     with PROCESS:
         if spec.lasting:
@@ -267,24 +269,22 @@ def _read(spec: DataSpec) -> Dataset:
     for key, value in found.items():
         said = getattr(spec, key, None) or value
         if said != value:
-            raise InputError(f"problem.data = {spec.name}: says {key} = {said}, and what it loads has {value}")
+            raise InputError(f"problem.data = {spec.name}: declares {key} = {said}, but the loaded data has {value}")
     return data
 
 
 def worker_indices(spec: DataSpec, workers: int, seed: int) -> list[np.ndarray]:
-    """Return the indices of each worker's training samples. Raises InputError if they cannot be divided in this way."""
+    """Return the indices of each worker's training samples. Raises InputError if the partition is impossible."""
     data, groups = load_data(spec), spec.partition.groups
     return spec.partition.assign(data.train_y if groups is None else data.columns[groups], workers, seed)
 
 
 def task_of(spec: DataSpec) -> Task:
-    """Return the task of the data set, which is known without reading it."""
+    """Return the task type of the data set, without reading it."""
     task: Task = getattr(spec, "task", "classification")
     return task
 
 
 def outputs_of(spec: DataSpec) -> int:
-    """Return the number of outputs per sample, one per class, from the description if it has it, otherwise from the
-    data.
-    """
+    """Return the number of model outputs per sample. The data is read only if the specification does not say."""
     return getattr(spec, "classes", None) or getattr(spec, "outputs", None) or load_data(spec).outputs

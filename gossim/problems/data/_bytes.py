@@ -1,4 +1,4 @@
-"""Texts as tokens: every byte is a token, and the model predicts the next one."""
+"""Byte-level language modeling: every byte of a text is a token, and the model predicts the next one."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ._base import TEST_SHARE, Dataset, ReadSpec
 
 
 class BytesSpec(ReadSpec):
-    """Samples of `context` bytes of a text, with the bytes that follow each of them as targets."""
+    """A text cut into sequences of `context` bytes. The target at each position is the next byte."""
 
     task: ClassVar[Task] = "tokens"
     classes: ClassVar[int] = 256
@@ -25,24 +25,24 @@ class BytesSpec(ReadSpec):
 
 
 def windows(place: str, text: np.ndarray, context: int) -> Dataset:
-    """Hold out the last fifth of a text, rounded up, and cut both parts into samples.
+    """Hold out the last 20% of a text, rounded up, and cut both splits into non-overlapping sequences.
 
     Args:
-        place: Where the text comes from, for errors.
-        text: Its bytes, `(n,)`, uint8.
-        context: The length of a sample.
+        place: The source of the text, used as the prefix of error messages.
+        text: The bytes of the text, `(n,)`, uint8.
+        context: The sequence length.
 
     Raises:
-        InputError: If a part is too short for one sample.
+        InputError: If a split is too short for one sequence.
     """
     held_out = -(-len(text) * round(100 * TEST_SHARE) // 100)
     parts: list[np.ndarray] = []
-    for name, part in (("train on", text[: len(text) - held_out]), ("test", text[len(text) - held_out :])):
+    for name, part in (("training", text[: len(text) - held_out]), ("test", text[len(text) - held_out :])):
         count = (len(part) - 1) // context
         if count < 1:
             raise InputError(
-                f"{place}: has {len(text):,} bytes, of which {len(part):,} are there to {name}; with problem.data."
-                f"context = {context} a sample takes {context + 1:,}"
+                f"{place}: has {len(text):,} bytes, of which {len(part):,} are in the {name} split; with "
+                f"problem.data.context = {context}, one sample needs {context + 1:,}"
             )
         used = count * context
         parts += [part[:used].reshape(count, context), part[1 : used + 1].reshape(count, context)]

@@ -1,4 +1,4 @@
-"""Your own data set, from a function that the scenario names."""
+"""Custom data sets, returned by a factory function that the scenario names."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from ._validation import RULE, is_validation
 
 
 class Parts(NamedTuple):
-    """The arrays of a factory, and the warnings from reading them."""
+    """The arrays that a factory returned for each split, and the warnings from reading them."""
 
     train: Pair
     validation: Pair | None
@@ -32,15 +32,16 @@ class Parts(NamedTuple):
 
 
 class DataFactory(ReadSpec):
-    """Your own data set: a function `package.module:factory` that returns `(train, test)`.
+    """A custom data set: a function `package.module:factory` that returns `(train, test)`.
 
-    It is called with the other keys of the section, except `task`, which means the same as for `npz`. Each part is a
-    torch `Dataset` of (input, label) or a pair (inputs, labels) of arrays or tensors. `test` may be None; then a fifth
-    is held out, as for `npz`. Each call of `gossim.run` reads all samples into arrays, so a Dataset with random
-    transforms is rejected. The global generators of torch, numpy and Python start from the same state in every process.
+    The other keys of the section are passed as keyword arguments, except `partition` and `task`, which mean the same as
+    for `npz`. Each split is either a PyTorch `Dataset` of (input, label) pairs or a pair (inputs, labels) of arrays or
+    tensors. If `test` is None, 20% of the samples are held out, as for `npz`. Each call of `gossim.run` reads all
+    samples into arrays, so a `Dataset` with random transforms is rejected. The global random generators of PyTorch,
+    NumPy and Python are seeded identically in every process before the function is called.
 
-    With `validation: own`, it returns `(train, validation, test)`. If it takes an argument `validation`, any other
-    value goes to it, and nothing is held out.
+    With `validation: own`, the function returns `(train, validation, test)`. If the function has a parameter named
+    `validation`, any other value of that key is passed to it, and gossim holds out no validation split.
     """
 
     model_config = ConfigDict(extra="allow")
@@ -52,12 +53,12 @@ class DataFactory(ReadSpec):
     KEY: ClassVar[str] = "problem.data.name"
 
     def imported(self) -> Any:
-        """Import the function. Raises InputError if it cannot be imported, or may not be."""
+        """Import the function. Raises InputError if the import fails or is not allowed."""
         return import_named(self.KEY, self.name)
 
     @model_serializer(mode="wrap")
     def _without_default(self, dump: Any) -> Any:
-        """Leave out `validation` unless it was given: the function may have such an argument, with another default."""
+        """Omit `validation` unless it was set: the factory may have such a parameter with a different default."""
         return {key: value for key, value in dump(self).items() if key != "validation" or key in self.model_fields_set}
 
     @property
@@ -79,7 +80,7 @@ class DataFactory(ReadSpec):
         return self.validation is not None and not self._passes_validation
 
     def notes(self) -> tuple[str, ...]:
-        passed = f"{self._place}: takes the argument `validation`, so gossim holds out no validation part"
+        passed = f"{self._place}: takes the argument `validation`, so gossim holds out no validation split"
         return (*super().notes(), *([passed] if self._passes_validation else []))
 
     def load(self) -> Dataset:
@@ -113,12 +114,12 @@ class DataFactory(ReadSpec):
     def _parts(self) -> Parts:
         factory, place = self.imported(), self._place
         try:
-            found = factory(**copy.deepcopy(self._arguments))  # it may change its lists, as by `sizes.pop()`
-        except (Exception, SystemExit) as error:  # a user's factory may do anything
+            found = factory(**copy.deepcopy(self._arguments))  # the factory may mutate its arguments
+        except (Exception, SystemExit) as error:  # user code may raise anything
             raise InputError(f"{place}: cannot be called: {error_line(error)}") from None
         parts = ["train", "validation", "test"] if self.validation == "own" else ["train", "test"]
         if not isinstance(found, tuple | list) or len(found) != len(parts):
-            hint = f": it has {len(found)} parts, and three go with validation: own" if isinstance(found, tuple) else ""
+            hint = f": it has {len(found)} items; use three with validation: own" if isinstance(found, tuple) else ""
             raise InputError(f"{place}: returned a {type(found).__name__}, not ({', '.join(parts)}){hint}")
         train, *own, test = found
         pairs = _pair(place, train), _pair(place, own[0]) if own else None, None if test is None else _pair(place, test)
@@ -131,25 +132,25 @@ class DataFactory(ReadSpec):
 
 
 def _pair(place: str, part: Any) -> Pair:
-    """Return inputs and labels as arrays."""
+    """Convert one split to an array of inputs and an array of labels."""
     try:
         if _is_pair(part):
             return _array(part[0]), _array(part[1])
-    except Exception as error:  # each library has its own errors, as torch for a sparse tensor
-        raise InputError(f"{place}: inputs and labels cannot be put into two arrays: {error_line(error)}") from None
+    except Exception as error:  # the type depends on the library, e.g. PyTorch for a sparse tensor
+        raise InputError(f"{place}: inputs and labels cannot be converted to arrays: {error_line(error)}") from None
     if not (hasattr(part, "__len__") and hasattr(part, "__getitem__")):
         kind = type(part).__name__
-        raise InputError(f"{place}: a part is a {kind}, neither a torch Dataset with a length nor (inputs, labels)")
+        raise InputError(f"{place}: a split is a {kind}, neither a torch Dataset with a length nor (inputs, labels)")
     try:
         samples = [_sample(part[number]) for number in range(len(part))]
         inputs, labels = zip(*samples, strict=True)
         return np.stack([_array(x) for x in inputs]), np.stack([_array(y) for y in labels])
-    except Exception as error:  # a user's Dataset may do anything
-        raise InputError(f"{place}: its samples cannot be put into two arrays: {error_line(error)}") from None
+    except Exception as error:  # user code may raise anything
+        raise InputError(f"{place}: its samples cannot be converted to arrays: {error_line(error)}") from None
 
 
 def _check_reads(place: str, part: Any, arrays: Pair) -> list[str]:
-    """Raise InputError unless reading `part` again gives the same `arrays`. Returns warnings."""
+    """Raise InputError unless reading the split again gives the same `arrays`. Return any warnings."""
     if not _is_pair(part):
         return require_deterministic(place, part, arrays, lambda sample: map(_array, _sample(sample)))
     return [
@@ -161,14 +162,14 @@ def _check_reads(place: str, part: Any, arrays: Pair) -> list[str]:
 
 
 def _is_pair(part: Any) -> bool:
-    """Return whether a part is (inputs, labels) rather than a sequence of samples."""
+    """Return whether a split is a pair (inputs, labels) rather than a sequence of samples."""
     return isinstance(part, tuple | list) and len(part) == 2 and not _are_samples(*part)
 
 
 def _are_samples(first: Any, second: Any) -> bool:
-    """Return whether a part of length two is two samples (input, label), and not all inputs and all labels.
+    """Return whether a split of length two holds two (input, label) samples rather than (inputs, labels).
 
-    Raises TypeError if it could be either.
+    Raises TypeError if this is ambiguous.
     """
     if not all(isinstance(each, tuple | list) and len(each) == 2 for each in (first, second)):
         return False
@@ -178,19 +179,19 @@ def _are_samples(first: Any, second: Any) -> bool:
 
 
 def _sample(sample: Any) -> Pair:
-    """Return an input and its label. Raises TypeError for anything else, as a dictionary, whose keys would be taken."""
+    """Return (input, label). Raises TypeError for any other type: unpacking a dictionary would give its keys."""
     if isinstance(sample, tuple | list) and len(sample) == 2:
         return sample[0], sample[1]
     raise TypeError(f"a sample is a {type(sample).__name__}, not (input, label)")
 
 
 def _array(values: Any) -> np.ndarray:
-    """Convert to an array. Tensors may be on any device, and arrays that are mapped from a file stay there.
+    """Convert to a NumPy array. Tensors may be on any device, and memory maps are returned unchanged.
 
-    Raises TypeError for masked values, of which numpy would return what is behind the mask.
+    Raises TypeError for masked values, because NumPy would silently return the data under the mask.
     """
     if is_mapped(values):
         return values
     if any(map(np.ma.is_masked, values if isinstance(values, tuple | list) else [values])):
-        raise TypeError("some values are masked; fill them in, or leave their samples out")
+        raise TypeError("some values are masked; fill them in, or remove their samples")
     return np.asarray(values.numpy(force=True) if hasattr(values, "detach") else values)

@@ -12,24 +12,24 @@ from ...errors import InputError
 from ...readers.numerals import number_or_nan
 
 MISSING = ("", "nan", "na", "n/a", "null", "none", "-", "?")
-"""What programs and people write where there is no value, in small letters."""
+"""Common placeholders for a missing value, in lowercase."""
 
 
 def by_value(texts: Sequence[str], place: Callable[[int], str]) -> np.ndarray:
-    """Return for each text its place among all different ones in order, from 0, `(n,)`.
+    """Encode each string as the rank of its value among the sorted distinct values, `(n,)`, starting at 0.
 
-    If all are numbers, they are in the order of numbers, in which 2 comes before 10.
+    If all strings are numbers, they are sorted numerically, so that 2 comes before 10.
 
     Args:
-        texts: A text for each sample.
-        place: Returns where the text of a sample is, for errors.
+        texts: One string per sample.
+        place: Maps a sample index to its location, for error messages.
 
     Raises:
         InputError: If a value is missing, or if one number is written in two ways, such as 1 and 1.0.
     """
     values = dict.fromkeys(texts)
     numeric = all(math.isfinite(number_or_nan(text)) for text in values if text.lower() not in MISSING)
-    # Among texts, "NA" may be Namibia.
+    # In a non-numeric column, "NA" may be a real value, such as the country code of Namibia.
     missing = next((text for text in values if text == "" or (numeric and text.lower() in MISSING)), None)
     if missing is not None:
         raise InputError(f"{place(texts.index(missing))}: a value is missing ({missing!r}); fill it in")
@@ -37,7 +37,7 @@ def by_value(texts: Sequence[str], place: Callable[[int], str]) -> np.ndarray:
     for text in values if numeric else ():
         other = written.setdefault(Decimal(text), text)
         if other != text:
-            raise InputError(f"{place(texts.index(text))}: {text!r} is the same number as {other!r}; write it alike")
+            raise InputError(f"{place(texts.index(text))}: {text!r} is the same number as {other!r}; use one spelling")
     ordered = [written[number] for number in sorted(written)] if numeric else sorted(values)
     places = {text: rank for rank, text in enumerate(ordered)}
     return np.array([places[text] for text in texts])

@@ -12,12 +12,12 @@ import numpy as np
 
 PIECE_BYTES = 2**24
 LOCAL_HEADER_BYTES = 30
-"""Bytes before the name and the extra field of a member of a zip file. The last four are the lengths of these two."""
+"""The size of a zip member's header before its name and extra field, whose lengths are in the last four bytes."""
 _HEADERS = {(1, 0): np.lib.format.read_array_header_1_0, (2, 0): np.lib.format.read_array_header_2_0}
 
 
 def shape_of(file: str, name: str) -> tuple[int, ...]:
-    """Return the shape of the array with this name from its header, or `()` if its format is unknown."""
+    """Read the shape of an array from its header. Return `()` if it is missing or has an unknown format."""
     with zipfile.ZipFile(file) as archive:
         if f"{name}.npy" not in archive.NameToInfo:
             return ()
@@ -27,7 +27,7 @@ def shape_of(file: str, name: str) -> tuple[int, ...]:
 
 
 def map_array(file: str, name: str) -> np.memmap | None:
-    """Return the array with this name, read-only.
+    """Memory-map an array of an `.npz` file read-only. `numpy.load` ignores `mmap_mode` for `.npz` files.
 
     Returns:
         The array, or None if it cannot be mapped because it is compressed, empty or in an unknown format.
@@ -41,7 +41,7 @@ def map_array(file: str, name: str) -> np.memmap | None:
             return None
         with archive.open(member) as content:
             while content.read(PIECE_BYTES):
-                pass  # read to the end, where the checksum is compared
+                pass  # zipfile verifies the checksum at the end of the member
     with open(file, "rb") as content:
         content.seek(member.header_offset)
         header = content.read(LOCAL_HEADER_BYTES)

@@ -1,4 +1,4 @@
-"""Find inputs and targets that single precision does not distinguish."""
+"""Detect inputs and targets whose variation would be lost in float32."""
 
 from __future__ import annotations
 
@@ -8,19 +8,19 @@ from ...errors import InputError
 from ._base import Dataset
 
 MOST_LOST = 1e-3
-"""The largest rounding error, as a share of a column's deviation, that is accepted."""
+"""The largest accepted rounding error, as a fraction of the column's standard deviation."""
 
 NOISE = 1e-13
-"""Numbers that differ by a smaller share are equal except for rounding in float64."""
+"""A column whose relative range is below this is considered constant up to float64 rounding."""
 
 SAMPLES = 500
-"""The number of samples that are looked at, evenly spaced."""
+"""The maximum number of evenly spaced samples that are checked."""
 
 
 def require_float32_precision(place: str, data: Dataset) -> None:
-    """Raise InputError if float32 makes different numbers equal. Unix times, for example, become multiples of 128 s.
+    """Raise InputError if float32 would merge distinct values. Unix times, for example, become multiples of 128 s.
 
-    Arrays that are float32 already are taken as they are.
+    Only float64 arrays are checked.
     """
     for what, array in (
         ("input", data.train_x),
@@ -36,14 +36,14 @@ def _refuse_rounded(place: str, what: str, values: np.ndarray) -> None:
     values = values.reshape(len(values), -1)
     single = values.astype(np.float32)
     largest = abs(values).max(axis=0)
-    scale = np.where(largest > 0, largest, 1.0)  # so that squares are not too small for float64
+    scale = np.where(largest > 0, largest, 1.0)  # prevents the squares from underflowing
     lost = ((single - values) / scale).std(axis=0) > MOST_LOST * (values / scale).std(axis=0)
     found = np.flatnonzero(lost & (np.ptp(values, axis=0) > NOISE * largest))
     if len(found):
         column = values[:, found[0]]
         step = np.spacing(abs(single[:, found[0]]).max())
         raise InputError(
-            f"{place}: {what} {found[0]} of each sample, counted from 0, goes from {column.min():.12g} to "
-            f"{column.max():.12g}, where float32 has only multiples of {step:g}; subtract its mean, or set dtype: "
-            "float64"
+            f"{place}: {what} {found[0]} of each sample, counted from 0, ranges from {column.min():.12g} to "
+            f"{column.max():.12g}, where float32 can represent only multiples of {step:g}; subtract its mean, or set "
+            "dtype: float64"
         )

@@ -1,4 +1,4 @@
-"""Detects random transforms in a Dataset, which reading it into arrays would freeze."""
+"""Detect random transforms in a `Dataset`. Reading it into arrays would freeze them at one outcome."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ import numpy as np
 from ...errors import InputError, error_line
 
 BLOCK = 256
-"""The number of samples that are read between two comparisons of the generators' states."""
+"""The number of samples read between two comparisons of the generator states."""
 
 EXTRA_PASSES, EXTRA_S = 32, 0.25
-"""Limits on the further passes, and on their processor time, that look for rarely applied transforms."""
+"""Limits on the number and the CPU time of the additional passes that look for rarely applied transforms."""
 
 SEARCHED, LARGE = 20_000, 1000
-"""The number of objects that are searched for generators, and the size above which a container is taken for data."""
+"""Limits of the search for generators: the objects visited, and the size above which a container is skipped."""
 
 ADVICE = "gossim stores one version of each sample, so remove the transform, or make it the first layer of the model"
 
@@ -53,7 +53,7 @@ def require_deterministic(
     def compare(index: int) -> None:
         try:
             same = all(_equal(array[index], field) for array, field in zip(stored, fields(dataset[index]), strict=True))
-        except Exception as error:  # a user's Dataset may do anything
+        except Exception as error:  # user code may raise anything
             raise InputError(f"{place}: sample {index} cannot be read a second time: {error_line(error)}") from None
         if not same:
             raise InputError(f"{place}: sample {index} changes between reads, as with a random transform; {ADVICE}")
@@ -92,7 +92,7 @@ def _generators(dataset: object) -> list[Any]:
         if not queue:
             break
         value = queue.popleft()
-        if issubclass(type(value), kinds) and not isinstance(value, random.SystemRandom):  # which has no state
+        if issubclass(type(value), kinds) and not isinstance(value, random.SystemRandom):  # it is stateless
             found.append(value)
         else:
             new = {id(each): each for each in _referents(value) if id(each) not in seen}

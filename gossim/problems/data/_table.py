@@ -1,4 +1,4 @@
-"""Tables that come with a library: one column is predicted from the others."""
+"""Base class of the tabular regression data sets that ship with a dependency."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from ._base import Dataset, DataSpec
 
 
 class TableSpec(DataSpec):
-    """A regression on the columns of a table. `read` returns the inputs and the targets.
+    """A tabular regression data set. Subclasses implement `read`, which returns the inputs and the targets.
 
-    A fifth is held out by scikit-learn's `train_test_split` with `random_state=0`. With `standardize`, each column is
-    shifted and scaled by its mean and standard deviation over the training rows.
+    The test split is 20% of the samples, from scikit-learn's `train_test_split` with `random_state=0`. With
+    `standardize`, each column is standardized with its mean and standard deviation in the training split.
     """
 
     task: ClassVar[Task] = "regression"

@@ -1,4 +1,4 @@
-"""The validation part: samples that no worker trains on, by which to choose without looking at the test part."""
+"""Hold out samples: stratified splits, and the validation split used to select hyperparameters."""
 
 from __future__ import annotations
 
@@ -15,9 +15,11 @@ from ..stratified import stratified_split
 from ..task import Task
 
 NAMES = ("validation", "valid", "val", "dev")
-"""What people call that part."""
+"""Common names of the validation split."""
 
-RULE = "must be a share above 0 and below 1, a whole number of samples, or `own` for a part that your data have"
+RULE = (
+    "must be a fraction above 0 and below 1, an integer number of samples, or `own` to use the data's validation split"
+)
 
 
 def is_validation(value: Any) -> bool:
@@ -34,7 +36,7 @@ Validation = Annotated[Any, PlainValidator(_check, json_schema_input_type=Positi
 
 
 def held_out_count(asked: float, samples: int) -> int:
-    """Return the number of samples for a share, rounded up, or for a count. Raises InputError if that leaves none."""
+    """Convert a fraction (rounding up) or a count to a number of samples. Raises InputError if none would remain."""
     count = asked if isinstance(asked, int) else max(1, math.ceil(round(asked * samples, 6)))
     if count >= samples:
         raise InputError(f"problem.data.validation = {asked}: leaves none of the {samples:,} samples to train on")
@@ -42,9 +44,10 @@ def held_out_count(asked: float, samples: int) -> int:
 
 
 def held_out_mask(asked: float, targets: np.ndarray, task: Task) -> np.ndarray:
-    """Return which training samples to hold out, the same for every seed.
+    """Return a boolean mask of the training samples to hold out. It does not depend on the seed.
 
-    Classes keep their proportions. Of sequences, it is the last ones, because neighbours in a text are alike.
+    Classification data is stratified by class. For tokens, the last sequences are held out, because adjacent parts of a
+    text are correlated.
     """
     samples, count = len(targets), held_out_count(asked, len(targets))
     if task == "tokens":

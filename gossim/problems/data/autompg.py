@@ -10,10 +10,11 @@ from ._table import TableSpec
 
 
 class AutoMPG(TableSpec):
-    """392 cars with seven properties each, from mlxtend; the target is miles per gallon.
+    """Auto MPG, from mlxtend: 392 cars with seven features each; the target is miles per gallon.
 
-    A fifth is held out by scikit-learn's `train_test_split` with `random_state=0`, which leaves 313 for training. With
-    `standardize`, each column is shifted and scaled by its mean and standard deviation over these.
+    The test split is 20% of the samples, from scikit-learn's `train_test_split` with `random_state=0`, which leaves 313
+    for training. With `standardize`, each column is standardized with its mean and standard deviation in the training
+    split.
     """
 
     columns: ClassVar[tuple[str, ...]] = (

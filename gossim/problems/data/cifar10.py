@@ -1,4 +1,4 @@
-"""Colour images of 32 × 32 pixels in ten classes."""
+"""CIFAR-10: color images of 32 × 32 pixels in 10 classes."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from ._base import Dataset, DataSpec
 
 
 class CIFAR10(DataSpec):
-    """60,000 colour images of 32 × 32 pixels in 10 classes: 50,000 for training, 10,000 for testing.
+    """60,000 color images of 32 × 32 pixels in 10 classes: 50,000 for training, 10,000 for testing.
 
-    They are read from the binary files in `directory`, or downloaded once into the user's cache. Each channel is
-    shifted and scaled by its mean and standard deviation over the training set. Training uses random 28 × 28 crops,
-    half of them flipped; testing uses the central crop.
+    The images are read from the binary files in `directory`, or downloaded once to the user's cache. Each channel is
+    standardized with its mean and standard deviation in the training set. Training uses random 28 × 28 crops, flipped
+    horizontally with probability 1/2; evaluation uses the center crop.
     Source: Krizhevsky 2009, "Learning multiple layers of features".
     """
 
@@ -50,7 +50,7 @@ class CIFAR10(DataSpec):
         return Dataset((train_x - mean) / deviation, train_y, (test_x - mean) / deviation, test_y, self.classes)
 
     def read(self, path: Path) -> tuple[np.ndarray, np.ndarray]:
-        """Return the images and labels of one of its files."""
+        """Return the images and labels of one binary file."""
         return read_cifar_binary(path, self.classes, self.LABEL_BYTES)
 
     def _folder(self) -> Path:
@@ -81,8 +81,8 @@ class CIFAR10(DataSpec):
             )
         except (OSError, ValueError) as error:
             raise InputError(
-                f"problem.data = {self.name}: is not on this machine and could not be downloaded "
-                f"({type(error).__name__}); unpack {self.URL} somewhere and set problem.data.directory to that folder"
+                f"problem.data = {self.name}: was not found locally and could not be downloaded "
+                f"({type(error).__name__}); unpack {self.URL} and set problem.data.directory to that folder"
             ) from None
         return Path(next(file for file in files if file.endswith(self.TEST_FILE))).parent
 
@@ -90,17 +90,18 @@ class CIFAR10(DataSpec):
 def read_cifar_binary(path: Path, classes: int = 10, label_bytes: int = 1) -> tuple[np.ndarray, np.ndarray]:
     """Read images `(n, 3, 32, 32)`, float32 in [0, 1], and labels `(n,)` from a file in CIFAR's binary format.
 
-    A record has one byte for the label, in CIFAR-100 after a byte for its superclass. Then come 3 · 32 · 32 bytes of
-    pixels: red, green, blue, each row by row.
+    Each record starts with a label byte, which in CIFAR-100 follows a superclass byte. The remaining 3 · 32 · 32 bytes
+    are the red, green and blue channels, each in row-major order.
     """
     record = label_bytes + 3 * 32 * 32
     content = np.fromfile(path, dtype=np.uint8)
     if len(content) == 0 or len(content) % record:
         raise InputError(
-            f"{path}: {len(content)} bytes, not a whole number of CIFAR-{classes} records of {record} bytes"
+            f"{path}: has {len(content)} bytes, which is not a multiple of the CIFAR-{classes} record size of {record} "
+            "bytes"
         )
     records = content.reshape(-1, record)
     labels = records[:, label_bytes - 1].astype(np.int64)
     if labels.max() >= classes:
-        raise InputError(f"{path}: label {labels.max()}, and CIFAR-{classes} has the labels 0 to {classes - 1}")
+        raise InputError(f"{path}: has the label {labels.max()}, but CIFAR-{classes} has the labels 0 to {classes - 1}")
     return records[:, label_bytes:].reshape(-1, 3, 32, 32).astype(np.float32) / 255, labels

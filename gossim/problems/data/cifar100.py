@@ -1,4 +1,4 @@
-"""Colour images of 32 × 32 pixels in a hundred classes."""
+"""CIFAR-100: color images of 32 × 32 pixels in 100 classes."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from .cifar10 import CIFAR10
 
 
 class CIFAR100(CIFAR10):
-    """60,000 colour images of 32 × 32 pixels in 100 classes: 50,000 for training, 10,000 for testing.
+    """60,000 color images of 32 × 32 pixels in 100 classes: 50,000 for training, 10,000 for testing.
 
-    They are read from `train.bin` and `test.bin` of the binary version in `directory`, or downloaded once into the
-    user's cache. Everything else is as in `cifar10`. The labels are the fine ones.
+    The images are read from `train.bin` and `test.bin` of the binary version in `directory`, or downloaded once to the
+    user's cache. The targets are the fine labels. Preprocessing is the same as for `cifar10`.
     Source: Krizhevsky 2009, "Learning multiple layers of features".
     """
 

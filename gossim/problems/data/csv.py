@@ -1,4 +1,4 @@
-"""Your own table with one sample per line."""
+"""Custom data from a CSV file with one sample per row."""
 
 from __future__ import annotations
 
@@ -23,20 +23,20 @@ from ._targets import Tasks, are_whole, tasks_of
 from ._validation import NAMES
 
 NAMELESS = re.compile(r"|unnamed: \d+(\.\d+)?", re.IGNORECASE)
-"""What pandas calls the numbers of the rows, when it has saved them and read them again."""
+"""Matches an empty header, or the name that pandas gives to an index column that it saved and read back."""
 
 IDENTIFIER = re.compile(r"(.*[_ ])?(id|idx|index|row|no|nr)\.?|#|level_0", re.IGNORECASE)
 
 
 class CSV(ReadSpec):
-    """A table with a header, one sample per line. The column `target` has the name or number of a class, or any number.
+    """A CSV file with a header and one sample per row.
 
-    The other columns are the inputs, which must be numbers. `task` is classification or regression; without it, the
-    targets decide.
+    The column named by `target` holds class names, class numbers or regression targets. The other columns are the
+    inputs, and must be numeric. `task` is `classification` or `regression`; by default it is inferred from the targets.
 
-    A fifth of the lines is held out by scikit-learn's `train_test_split` with `random_state=0`. With `standardize`,
-    each column is shifted and scaled by its mean and standard deviation over the training lines. With
-    `validation: own`, the column `split` says for each line `train`, `validation` or, if you have that part, `test`.
+    The test split is 20% of the rows, from scikit-learn's `train_test_split` with `random_state=0`. With `standardize`,
+    each column is standardized with its mean and standard deviation in the training split. With `validation: own`, the
+    column `split` assigns each row to `train`, `validation` or, optionally, `test`.
     """
 
     may_validate: ClassVar[bool] = True
@@ -57,7 +57,7 @@ class CSV(ReadSpec):
         require_readable(self.file)
         groups = self.partition.groups
         if groups == self.target:
-            raise InputError(f"{self.file}: has no column '{groups}' beside the target")
+            raise InputError(f"{self.file}: cannot be partitioned by '{groups}', because that column is the target")
         named = [self.target, *([groups] if groups else []), *(["split"] if self.validation == "own" else [])]
         table = read_samples(self.file, *named)
         inputs = _inputs(table, [table.place(name) for name in named])
@@ -65,7 +65,8 @@ class CSV(ReadSpec):
         if self.task == "classification" and targets.dtype.kind == "f":
             row = int(np.argmax(targets != np.round(targets)))
             raise InputError(
-                f"{_where(table, self.target, row)}: {targets[row]:g} is no label, but one of task: regression"
+                f"{_where(table, self.target, row)}: {targets[row]:g} is not a class label; for real-valued targets, "
+                "set task: regression"
             )
         columns = {groups: by_value(table.texts(groups), lambda row: _where(table, groups, row))} if groups else {}
         data = self._in_parts(table, np.column_stack([*inputs.values()]), targets, columns)
@@ -96,31 +97,31 @@ def _tasks(file: str, target: str) -> Tasks:
 
 
 def _inputs(table: Table, others: list[int]) -> dict[str, np.ndarray]:
-    """Return the numbers of each column, except those at these places."""
+    """Return the values of each input column by name. `others` lists the indices of the non-input columns."""
     inputs = {}
     for place, name in enumerate(table.names):
         if place in others or not (name or any(table.texts(place))):
             continue
         if NAMELESS.fullmatch(name):
             raise InputError(
-                f"{table.file}: column {place + 1} has no name{f' but {name!r}' if name else ''}; name it, or remove "
-                "it if it only numbers the lines (pandas: to_csv with index=False)"
+                f"{table.file}: column {place + 1} has no name{f' other than {name!r}' if name else ''}; name it, or "
+                "remove it if it is only a row index (pandas: to_csv with index=False)"
             )
         if name.lower() == "split" and {*map(str.lower, table.texts(place))} & {*NAMES}:
-            raise InputError(f"{table.file}: column '{name}' names parts of the data; set problem.data.validation: own")
+            raise InputError(f"{table.file}: column '{name}' assigns rows to splits; set problem.data.validation: own")
         if name in inputs:
             raise InputError(f"{table.file}: has two columns '{name}'")
         values = inputs[name] = _numbers(table, place)
         identifies = IDENTIFIER.fullmatch(name) and len(np.unique(values)) == len(values)
         if identifies or (len(values) > 4 and (np.diff(values) == 1).all()):
-            table.notes.append(f"{table.file}: column '{name}' seems to number the lines, and is learned from")
+            table.notes.append(f"{table.file}: column '{name}' looks like a row index, but is used as an input")
     if not inputs:
         raise InputError(f"{table.file}: has no column besides '{table.names[others[0]]}'")
     return inputs
 
 
 def _targets(table: Table, column: str) -> np.ndarray:
-    """Return names, whole numbers or real numbers. A few texts among numbers are mistakes, not names."""
+    """Return the targets as strings, integers or floats. A few strings in a mostly numeric column are errors."""
     texts = table.texts(column)
     numeric = {text for text in set(texts) if math.isfinite(number_or_nan(text)) or readings(text.strip("$€£¥% "))}
     are_ranges = any(map(re.compile(r"\d+(\+|-\d+)|[<>]=?\d+").fullmatch, set(texts)))  # as in 1, 2, 3+
@@ -134,7 +135,7 @@ def _targets(table: Table, column: str) -> np.ndarray:
         if text.lower() in MISSING:  # "NA" may be Namibia
             table.notes.append(f"{_where(table, column, texts.index(text))}: {text!r} is read as the name of a class")
     if single := next((text for text, count in counts.items() if count == 1), None):
-        table.notes.append(f"{_where(table, column, texts.index(single))}: {single!r} is a class of only this sample")
+        table.notes.append(f"{_where(table, column, texts.index(single))}: the class {single!r} has only this sample")
     return np.array(texts)
 
 
@@ -150,9 +151,9 @@ def _no_number(table: Table, column: str | int, row: int) -> InputError:
     if np.isinf(number_or_nan(text)):
         return InputError(f"{place}: {text!r} is not finite")
     if text.lower() in MISSING or text.startswith("#"):
-        return InputError(f"{place}: a value is missing ({text!r}); fill it in, or leave the line or column out")
+        return InputError(f"{place}: a value is missing ({text!r}); fill it in, or remove the line or column")
     return InputError(
-        f"{place}: {text!r} is no number; texts and categories must be numbered, or their column left out"
+        f"{place}: {text!r} is not a number; encode strings and categories as numbers, or remove their column"
     )
 
 

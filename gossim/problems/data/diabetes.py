@@ -10,11 +10,11 @@ from ._table import TableSpec
 
 
 class Diabetes(TableSpec):
-    """442 patients with ten measurements each, from scikit-learn; the target is the progression of their diabetes after
-    a year.
+    """Diabetes, from scikit-learn: 442 patients with ten features each; the target is disease progression.
 
-    A fifth is held out by scikit-learn's `train_test_split` with `random_state=0`, which leaves 353 for training. With
-    `standardize`, each column is shifted and scaled by its mean and standard deviation over these.
+    Progression is measured after one year. The test split is 20% of the samples, from scikit-learn's `train_test_split`
+    with `random_state=0`, which leaves 353 for training. With `standardize`, each column is standardized with its mean
+    and standard deviation in the training split.
     """
 
     columns: ClassVar[tuple[str, ...]] = ("age", "sex", "bmi", "bp", "s1", "s2", "s3", "s4", "s5", "s6")

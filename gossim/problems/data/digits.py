@@ -29,8 +29,9 @@ class Digits(DataSpec):
 
 
 def _digits() -> np.ndarray:
-    """Return the 64 pixels and the label of each digit, from scikit-learn's file, because importing scikit-learn takes
-    a second.
+    """Return the 64 pixels and the label of each digit.
+
+    This reads scikit-learn's data file directly, because importing scikit-learn takes about a second.
     """
     package = importlib.util.find_spec("sklearn")
     assert package is not None

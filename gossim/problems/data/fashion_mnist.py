@@ -1,4 +1,4 @@
-"""Grey images of clothes, 28 × 28 pixels."""
+"""Fashion-MNIST: grayscale images of clothing, 28 × 28 pixels."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ DEBIAN = Path("/usr/share/datasets/fashion-mnist")
 class FashionMNIST(DataSpec):
     """70,000 images of clothes, 28 × 28 pixels in 10 classes: 60,000 for training, 10,000 for testing.
 
-    They are read from the idx files, gzipped or not, in `directory` or in Debian's package dataset-fashion-mnist, or
-    downloaded once into the user's cache. With `channels: 3`, each channel has the same grey image.
+    The images are read from the IDX files, gzipped or not, in `directory` or in Debian's package dataset-fashion-mnist,
+    or downloaded once to the user's cache. `channels: 3` repeats the grayscale image in three channels.
     Source: Xiao, Rasul, Vollgraf 2017, arXiv:1708.07747.
     """
 
@@ -32,7 +32,7 @@ class FashionMNIST(DataSpec):
         "t10k-images-idx3-ubyte": "bef4ecab320f06d8554ea6380940ec79",
         "t10k-labels-idx1-ubyte": "bb300cfdad3c16e7a12a480ee83cd310",
     }
-    """Each with the MD5 of the published gzip file."""
+    """The MD5 checksum of each published gzip file."""
 
     classes: ClassVar[int] = 10
     train_samples: ClassVar[int] = 60_000
@@ -48,8 +48,8 @@ class FashionMNIST(DataSpec):
         train_x, train_y, test_x, test_y = (read_idx(self._file(name)) for name in self.FILES)
         if len(train_x) != self.train_samples or len(test_x) != 10_000:
             raise InputError(
-                f"problem.data = fashion_mnist: {len(train_x):,} and {len(test_x):,} images, and the set has 60,000 to "
-                "train on and 10,000 to test; other images of yours: npz"
+                f"problem.data = fashion_mnist: found {len(train_x):,} and {len(test_x):,} images, but the data set "
+                "has 60,000 for training and 10,000 for testing; for other images, use `name: npz`"
             )
         return Dataset(self._scaled(train_x), _labels(train_y), self._scaled(test_x), _labels(test_y), self.classes)
 
@@ -70,7 +70,7 @@ class FashionMNIST(DataSpec):
             return Path(pooch.retrieve(url, f"md5:{self.FILES[name]}", fname=f"{name}.gz", path=folder))
         except (OSError, ValueError) as error:
             raise InputError(
-                f"problem.data = fashion_mnist: is not on this machine, and {url} could not be downloaded "
+                f"problem.data = fashion_mnist: was not found locally, and {url} could not be downloaded "
                 f"({type(error).__name__}); install Debian's package dataset-fashion-mnist, or set "
                 "problem.data.directory to the folder that holds its idx files"
             ) from None
@@ -86,13 +86,13 @@ def _labels(labels: np.ndarray) -> np.ndarray:
 
 
 def read_idx(path: Path) -> np.ndarray:
-    """Return the bytes of an idx file, the format of the MNIST database, `(n, ...)`, uint8.
+    """Read an IDX file, the format of the MNIST database, as a uint8 array `(n, ...)`.
 
     The file has two zero bytes, an 8 for unsigned bytes, the number of axes, the size of each axis in four bytes
     (big-endian), and the values.
 
     Raises:
-        InputError: If the file has another format, or is shorter or longer than it says.
+        InputError: If the file has a different format, or its size does not match its header.
     """
     opened = gzip.open if path.suffix == ".gz" else open
     try:
@@ -102,8 +102,8 @@ def read_idx(path: Path) -> np.ndarray:
         raise InputError(f"{path}: cannot be read: {error}") from None
     axes = content[3] if len(content) > 3 else 0
     if content[:3] != b"\x00\x00\x08" or not axes or len(content) < 4 + 4 * axes:
-        raise InputError(f"{path}: is no idx file of unsigned bytes")
+        raise InputError(f"{path}: is not an idx file of unsigned bytes")
     shape = tuple(int(n) for n in np.frombuffer(content, ">u4", axes, offset=4))
     if len(content) != 4 + 4 * axes + math.prod(shape):
-        raise InputError(f"{path}: {len(content):,} bytes, and its header says {shape}")
+        raise InputError(f"{path}: has {len(content):,} bytes, which does not match the shape {shape} in its header")
     return np.frombuffer(content, np.uint8, offset=4 + 4 * axes).reshape(shape)

@@ -1,4 +1,4 @@
-"""Your own arrays in a file of `numpy.savez`."""
+"""Custom data from arrays saved with `numpy.savez`."""
 
 from __future__ import annotations
 
@@ -23,23 +23,25 @@ ARRAYS = ("train_x", "train_y", "test_x", "test_y")
 
 
 def _names(files: Collection[str]) -> dict[str, str]:
-    """Return what a file calls each of ARRAYS. Without `train_x`, it may have Keras's names, such as `x_train`."""
+    """Map each name in ARRAYS to its name in the file, which may use Keras's convention, such as `x_train`."""
     lower = {name.lower(): name for name in files} if "train_x" not in files else {}
     return {name: lower.get(name) or lower.get("_".join(reversed(name.split("_"))), name) for name in ARRAYS}
 
 
 class NPZ(ReadSpec):
-    """A file of `numpy.savez` with the arrays `train_x`, `train_y` and, if you have a test part, `test_x` and `test_y`.
+    """An `.npz` file with the arrays `train_x` and `train_y` and, optionally, `test_x` and `test_y`.
 
-    Samples lie along the first axis; images are `(n, channels, height, width)`. Without a test part, a fifth is held
-    out by scikit-learn's `train_test_split` with `random_state=0`. Labels are numbers or names. Targets of
-    `task: regression` are real numbers, `(n,)` or `(n, outputs)`. Those of `tokens` are a label at each position, `(n,
-    length)`; if the inputs are whole numbers, both are tokens. Other arrays are not read, except the column of a
-    partition, and cause a warning. Without `task`, the targets decide. Keras's names, `x_train` and so on, work too.
-    `validation: own` reads `validation_x` and `validation_y`, or `x_val` and the like.
+    Keras's names, such as `x_train`, are also accepted. Samples are along the first axis; images are
+    `(n, channels, height, width)`. If there is no test split, 20% of the samples are held out by scikit-learn's
+    `train_test_split` with `random_state=0`. `validation: own` reads `validation_x` and `validation_y`, or variants
+    such as `x_val`. Other arrays, except a partition column, are ignored with a warning.
 
-    With a test part and without compression, `train_x` and `test_x` are mapped into memory, and samples are read when
-    they are used. Everything else is read at the beginning.
+    By default, `task` is inferred from the targets. For `classification`, they are class numbers or names. For
+    `regression`, they are real values, `(n,)` or `(n, outputs)`. For `tokens`, they hold one label per position,
+    `(n, length)`; integer inputs are then tokens of the same vocabulary.
+
+    If the file is uncompressed and has a test split, `train_x` and `test_x` are memory-mapped, and samples are read on
+    demand. Everything else is loaded before the run.
     """
 
     may_validate: ClassVar[bool] = True
@@ -65,24 +67,24 @@ class NPZ(ReadSpec):
     def _opened(self) -> Iterator[np.lib.npyio.NpzFile]:
         require_readable(self.file)
         if not zipfile.is_zipfile(self.file):
-            raise InputError(f"{self.file}: is no file of numpy.savez, or a damaged one; for a table, use `name: csv`")
+            raise InputError(f"{self.file}: is not an .npz file, or is damaged; for a table, use `name: csv`")
         try:
             with np.load(self.file, allow_pickle=False) as arrays:
                 yield arrays
         except InputError:
             raise
         except (OSError, ValueError, EOFError, zipfile.BadZipFile, AttributeError) as error:
-            raise InputError(f"{self.file}: cannot be read as arrays of numpy.savez: {error}") from None
+            raise InputError(f"{self.file}: cannot be read as an .npz file: {error}") from None
 
     def unused(self) -> dict[str, set[str]]:
-        if not trust.current_trust().files or not zipfile.is_zipfile(self.file):  # `load` says what is wrong
+        if not trust.current_trust().files or not zipfile.is_zipfile(self.file):  # `load` reports the error
             return {}
         with zipfile.ZipFile(self.file) as archive:
             names = {name.removesuffix(".npy") for name in archive.namelist()}
         return {self.file: names - {*_names(names).values(), *self._validation_names(names), self.partition.groups}}
 
     def _validation_names(self, files: Collection[str]) -> list[str]:
-        """Return the names of the two arrays of `validation: own`; without that, none."""
+        """Return the names of the two validation arrays, or an empty list without `validation: own`."""
         if self.validation != "own":
             return []
         lower = {name.lower(): name for name in files}
@@ -91,14 +93,14 @@ class NPZ(ReadSpec):
         return [lower.get(name, name) for name in map(form.format, "xy")]
 
     def _refuse_another_test_part(self, shape: tuple[int, ...], names: list[str]) -> None:
-        """Raise InputError if a file without `test_x` has other samples of the same shape."""
+        """Raise InputError if a file without `test_x` has an unused array that looks like a test split."""
         used = [*_names(names).values(), *self._validation_names(names)]
         for name in names:
             samples, *each = shape_of(self.file, name) or (0,)
             if name not in used and samples > 1 and each and tuple(each) == shape[1:]:
                 raise InputError(
-                    f"{self.file}: the array '{name}' has samples like those of train_x, and would not be used; if it "
-                    "is a test part, call it test_x and test_y, and otherwise leave it out, or set validation: own"
+                    f"{self.file}: the array '{name}' has samples like those of train_x, but would not be used; if it "
+                    "is a test split, name the arrays test_x and test_y; otherwise remove it, or set validation: own"
                 )
 
     def _wanted(self, files: list[str]) -> list[str]:

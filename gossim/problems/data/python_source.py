@@ -1,4 +1,4 @@
-"""Source code of Python's standard library, a text that is always available."""
+"""Source code of Python's standard library, as a text corpus that needs no download."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from ._bytes import BytesSpec, windows
 
 
 class PythonSource(BytesSpec):
-    """Source code of Python's standard library as a text: about 700,000 bytes, the same for one version of Python.
+    """About 700,000 bytes of source code from Python's standard library; the text depends on the Python version.
 
-    These are the files of argparse, ast, configparser, difflib, fractions, functools, heapq, random, shutil,
-    statistics, tempfile, textwrap and threading, in this order, from the Python that runs gossim. The manifest has the
-    SHA-256 of each. The last fifth, mostly tempfile, textwrap and threading, is held out.
+    The text concatenates argparse, ast, configparser, difflib, fractions, functools, heapq, random, shutil, statistics,
+    tempfile, textwrap and threading, from the Python installation that runs gossim. The manifest records the SHA-256 of
+    each file. The last 20%, mostly tempfile, textwrap and threading, is the test split.
     """
 
     MODULES: ClassVar[tuple[str, ...]] = (
@@ -52,7 +52,7 @@ class PythonSource(BytesSpec):
             texts = [files[f"python_source/{module}.py"].read_bytes() for module in self.MODULES]
         except (KeyError, OSError) as error:
             raise InputError(
-                f"problem.data = python_source: this Python is installed without the source of a module ({error}); "
-                "use text with a file of yours"
+                f"problem.data = python_source: this Python installation lacks the source of a module ({error}); use "
+                "`name: text` with a text file"
             ) from None
         return windows("problem.data = python_source", np.frombuffer(b"".join(texts), np.uint8), self.context)

@@ -1,4 +1,4 @@
-"""Your own text, byte by byte."""
+"""Custom data from a text file, tokenized by byte."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from ._bytes import BytesSpec, windows
 
 
 class Text(BytesSpec):
-    """A text file, cut into samples of `context` bytes. Each byte is a token from 0 to 255, and the model predicts the
-    next one.
+    """A text file for next-byte prediction, cut into sequences of `context` bytes.
 
-    The last fifth of the bytes is held out. Each part is cut into samples that do not overlap, so every byte but the
-    first is a target once. A remainder that is too short for a sample is left out.
+    Each byte is a token from 0 to 255. The last 20% of the bytes are the test split. Each split is cut into
+    non-overlapping sequences, so every byte except the first is a target once. A remainder that is too short for a
+    sequence is dropped.
     """
 
     name: Literal["text"] = "text"
@@ -34,6 +34,6 @@ class Text(BytesSpec):
         content = np.fromfile(self.file, dtype=np.uint8)
         if is_utf16(content[:2].tobytes()):
             raise InputError(
-                f"{self.file}: is in UTF-16, of whose bytes many are 0 and easy to predict; save it in UTF-8"
+                f"{self.file}: is in UTF-16, where many bytes are 0 and trivial to predict; save it in UTF-8"
             )
         return windows(self.file, content, self.context)

@@ -1,8 +1,8 @@
-"""Random draws of layers, which depend only on (seed, worker, step), not on the state of a generator.
+"""Make the randomness in a model's layers depend only on (seed, worker, step), not on a generator's state.
 
-The masks of `nn.Dropout` are hashed from a key, for many workers at once. Other layers that draw, such as dropout
-inside attention or between recurrent layers, use torch's global generator. It then starts from a key for each gradient,
-and gradients are computed one at a time.
+The masks of `nn.Dropout` are hashed from a key, which works for many workers at once. Other random layers, such as
+dropout inside attention or between recurrent layers, use PyTorch's global generator. For these, the generator is seeded
+from the key before each gradient, and gradients are computed one at a time.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from .norms import replace_layer
 
 
 class Masks:
-    """Gives the dropout layers of a network the key of the current gradient, and counts their draws."""
+    """Holds the key of the current gradient for a model's dropout layers, and counts the masks drawn from it."""
 
     def __init__(self) -> None:
         self.key: torch.Tensor | None = None
         self.drawn = 0
 
     def begin(self, key: torch.Tensor) -> None:
-        """Begin a forward pass. Its masks follow from `key` and their order."""
+        """Start a forward pass. Each mask is determined by `key` and by its position in the pass."""
         self.key, self.drawn = key, 0
 
     def next_key(self) -> torch.Tensor:
@@ -37,19 +37,19 @@ class Masks:
 
 
 class FromTorch:
-    """Marks a network whose layers draw from torch's global generator, or that of this `device`."""
+    """Marks a model whose layers use PyTorch's global generator, on the CPU or on `device`."""
 
     def __init__(self, device: torch.device):
         self.device = device
 
 
 Draws = Masks | FromTorch | None
-"""How the layers of a network draw random numbers; None if none does."""
+"""The source of a model's random numbers, or None if it uses none."""
 
 
 @contextmanager
 def keyed_draws(draws: Draws, key: torch.Tensor) -> Iterator[None]:
-    """Derive all draws of a forward and backward pass within a `with` block from `key`, a number."""
+    """Within a `with` block, derive all random numbers of a forward and backward pass from the scalar `key`."""
     if isinstance(draws, FromTorch):
         with torch_seeded(int(key), draws.device):
             yield
@@ -60,9 +60,7 @@ def keyed_draws(draws: Draws, key: torch.Tensor) -> Iterator[None]:
 
 
 class KeyedDropout(nn.Module):
-    """`nn.Dropout` with masks from `Masks`, for shapes `(batch, ...)`. If it is used twice in a pass, it draws two
-    masks.
-    """
+    """A replacement for `nn.Dropout` that takes its masks from `Masks`. Each call in a pass draws a new mask."""
 
     def __init__(self, probability: float, masks: Masks, inplace: bool = False):
         super().__init__()
@@ -78,9 +76,9 @@ class KeyedDropout(nn.Module):
 
 
 def make_reproducible(network: nn.Module) -> Masks | None:
-    """Replace every `nn.Dropout` in `network`, wherever it is registered. Returns None if it has no such layer.
+    """Replace every `nn.Dropout` in the model by a `KeyedDropout`. Return their key source, or None without dropout.
 
-    Raises InputError for layers that change when they are used.
+    Raises InputError if the model has unsupported layers.
     """
     require_supported_layers(network)
     masks = Masks()

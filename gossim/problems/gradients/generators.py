@@ -1,4 +1,4 @@
-"""The global generators of torch, numpy and Python: starting them from a key, and seeing whether a call draws."""
+"""Seed the global random generators of PyTorch, NumPy and Python, and detect whether a call uses them."""
 
 from __future__ import annotations
 
@@ -18,24 +18,23 @@ from ...rng import key as key_of
 Returned = TypeVar("Returned")
 
 ATTEMPTS = 3
-"""How often to look at the generators, because another thread may draw from them meanwhile."""
+"""The number of times that a detection is tried, because another thread may use the generators meanwhile."""
 
 
 class CachedDrawsError(InputError):
-    """Your own code keeps random numbers between calls."""
+    """User code caches random numbers between calls."""
 
     def __init__(self, what: str):
         super().__init__(
-            f"{what} draws random numbers at its first call and keeps them, for example in functools.cache, so that "
-            "they depend on earlier calls; draw them in the factory without a cache, or with a fixed seed of their own"
+            f"{what} draws random numbers at its first call and keeps them, for example in functools.cache, so its "
+            "results depend on earlier calls; draw them in the factory without a cache, or from a separate generator "
+            "with a fixed seed"
         )
 
 
 @contextmanager
 def torch_seeded(key: int, device: torch.device) -> Iterator[None]:
-    """Start torch's global generator, and that of the `device`, from `key` for a `with` block. They are restored
-    afterwards.
-    """
+    """Seed PyTorch's global generators for the CPU and `device` within a `with` block, then restore them."""
     on_gpu = device.type == "cuda"
     with PROCESS, torch.random.fork_rng(devices=[device] if on_gpu else []):
         torch.default_generator.manual_seed(key)
@@ -46,17 +45,17 @@ def torch_seeded(key: int, device: torch.device) -> Iterator[None]:
 
 
 def generator_states() -> dict[str, Any]:
-    """Return the states of torch's and numpy's global generators. Other threads often use Python's."""
+    """Return the states of PyTorch's and NumPy's global generators. Python's is omitted: other threads often use it."""
     cuda = torch.cuda.get_rng_state_all() if torch.cuda.is_initialized() else []
-    numpys: Any = np.random.get_state()  # noqa: NPY002 (it is this one that is looked at)
+    numpys: Any = np.random.get_state()  # noqa: NPY002 (the legacy global generator is the one to inspect)
     torchs = [state.numpy().tobytes() for state in (torch.get_rng_state(), *cuda)]
     return {"torch": torchs, "numpy": (numpys[1].tobytes(), *numpys[2:])}
 
 
 def generator_moved_by(call: Callable[[], object]) -> str | None:
-    """Return whose global generator the call uses or seeds: `torch`, `numpy`, `Python`, or None."""
+    """Return the library whose global generator the call uses or seeds: `torch`, `numpy`, `Python`, or None."""
     for attempt in range(ATTEMPTS):
-        with seeded(key_of(attempt, Purpose.INITIALISATION)):  # so unusual that any other seed changes the state
+        with seeded(key_of(attempt, Purpose.INITIALISATION)):  # an unusual seed, so that reseeding is detected
             before = generator_states() | {"Python": random.getstate()}
             call()
             after = generator_states() | {"Python": random.getstate()}
@@ -66,7 +65,7 @@ def generator_moved_by(call: Callable[[], object]) -> str | None:
 
 
 def reject_cached_draws(what: str, call: Callable[[], Returned]) -> Returned:
-    """Return what `call` returns. Raises CachedDrawsError if a second call draws fewer random numbers."""
+    """Return the result of `call`. Raises CachedDrawsError if a second call consumes different random numbers."""
     ends, gpus = [], range(torch.cuda.device_count() if torch.cuda.is_initialized() else 0)
     for _ in range(2):
         with PROCESS, torch.random.fork_rng(gpus), seeded(0):

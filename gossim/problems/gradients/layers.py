@@ -1,4 +1,4 @@
-"""Layers that a run replaces or refuses."""
+"""Inspect a model's layers: reject unsupported ones, list the trainable parameters, and convert their dtype."""
 
 from __future__ import annotations
 
@@ -17,22 +17,22 @@ HOOKS = ("_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_p
 
 
 def is_changed(module: nn.Module) -> bool:
-    """Return whether hooks or a replaced `forward` make this layer compute something other than its class says."""
+    """Return whether a layer has hooks or an instance-level `forward`, and so may not behave like its class."""
     return "forward" in vars(module) or any(getattr(module, kind) for kind in HOOKS)
 
 
 def layer_name(name: str, module: nn.Module) -> str:
-    """Return how errors call a layer."""
-    return f"layer '{name}', {type(module).__name__}," if name else f"the network, {type(module).__name__},"
+    """Return the description of a layer for error messages."""
+    return f"layer '{name}', {type(module).__name__}," if name else f"the model, {type(module).__name__},"
 
 
 def require_supported_layers(network: nn.Module) -> None:
-    """Raise InputError for layers and parameters with which torch's own training loop could not be reproduced."""
+    """Raise InputError for layers and parameters with which gossim cannot match a plain PyTorch training loop."""
     kinds = ("forward", "forward_pre", "backward", "backward_pre")
     if any(getattr(nn.modules.module, f"_global_{kind}_hooks") for kind in kinds):
         raise InputError(
-            "problem.model: torch has hooks for the layers of every network (register_module_forward_hook or similar), "
-            "which other processes of a run may not have; register them on the layers of your own network"
+            "problem.model: global module hooks are registered (register_module_forward_hook or similar), which other "
+            "processes of a run may not have; register them on the layers of the model instead"
         )
     for name, module in network.named_modules(remove_duplicate=False):
         reason = _unfit(module)
@@ -41,44 +41,46 @@ def require_supported_layers(network: nn.Module) -> None:
     for name, parameter in network.named_parameters():
         if not parameter.is_floating_point():
             raise InputError(
-                f"problem.model: the parameter '{name}' is of {parameter.dtype}; all parameters must be real numbers"
+                f"problem.model: the parameter '{name}' has dtype {parameter.dtype}; all parameters must be real "
+                "floating-point tensors"
             )
         if parameter._backward_hooks or parameter._post_accumulate_grad_hooks:
             raise InputError(f"problem.model: the parameter '{name}' has hooks, which would not be called; remove them")
 
 
 def in_train_mode(network: nn.Module) -> nn.Module:
-    """Return `network`, if it is in the mode in which `train()` leaves it. Otherwise raise InputError."""
+    """Put the model in train mode and return it. Raises InputError if this changes the mode of any layer."""
     modes = [(name, module, module.training) for name, module in network.named_modules()]
     network.train()
     for name, module, before in modes:
         if module.training != before:
             raise InputError(
-                f"problem.model: {layer_name(name, module)} is in eval mode as its factory returns it, and train(), "
-                "which torch's own training loop calls, ends that; leave eval() out, or override train() to keep it"
+                f"problem.model: {layer_name(name, module)} is in eval mode when the factory returns it, but a "
+                "training loop calls train(), which undoes that; remove eval(), or override train() to keep the layer "
+                "in eval mode"
             )
     return network
 
 
 def _unfit(module: nn.Module) -> str | None:
-    """Return why this layer cannot be used, or None."""
+    """Return the reason why a layer is not supported, or None if it is."""
     if isinstance(module, nn.SyncBatchNorm) or (
         getattr(module, "track_running_stats", False) and type(module) not in KINDS
     ):
         return (
-            "keeps running statistics, which are no parameters; use GroupNorm, nn.BatchNorm1d, 2d or 3d, or "
+            "keeps running statistics, which are not parameters; use GroupNorm, nn.BatchNorm1d, 2d or 3d, or "
             "track_running_stats=False"
         )
     replaced = isinstance(module, nn.Dropout) or type(module) in KINDS
     if replaced and is_changed(module):
-        return "has hooks, or a forward of its own, and is replaced by a layer without; remove them"
+        return "has hooks or a custom forward, which would be lost when gossim replaces the layer; remove them"
     if isinstance(module, nn.Dropout) and type(module).forward is not nn.Dropout.forward:
-        return "has a forward of its own, and gossim draws the masks of nn.Dropout; use that"
+        return "has a custom forward, but gossim generates the dropout masks itself; use nn.Dropout"
     return next(filter(None, map(_kept_by, module._forward_pre_hooks.values())), None)
 
 
 def _kept_by(hook: object) -> str | None:
-    """Return what a hook of torch's own leaves in its layer between calls, and what to use instead, or None."""
+    """If the hook is one of PyTorch's stateful reparametrizations, describe its state and an alternative."""
     match hook:
         case WeightNorm():
             kept, of = f"keeps its '{hook.name}'", "weight_norm"
@@ -91,28 +93,29 @@ def _kept_by(hook: object) -> str | None:
             instead = "multiply by the mask in a parametrization (torch.nn.utils.parametrize)"
         case _:
             return None
-    return f"{kept} for the next call (torch.nn.utils.{of}), but a layer may keep nothing between calls; {instead}"
+    return f"{kept} for the next call (torch.nn.utils.{of}), but layers must not keep state between calls; {instead}"
 
 
 def learned_parameters(network: nn.Module) -> list[nn.Parameter]:
-    """Return the learned parameters in the order of the network, each once. Frozen ones count as constants."""
+    """Return the trainable parameters in module order, without duplicates. Frozen ones are treated as constants."""
     return [parameter for parameter in network.parameters() if parameter.requires_grad]
 
 
 def real_as(network: nn.Module, dtype: torch.dtype) -> nn.Module:
-    """Convert the floats of `network` to `dtype`. Complex buffers are left alone, because `to` would drop their
-    imaginary part.
+    """Cast the model's real floating-point tensors to `dtype`.
+
+    This avoids `Module.to`, which would drop the imaginary part of complex buffers.
 
     Raises:
-        InputError: If some numbers have another precision, in which torch's loop would compute.
+        InputError: If a tensor is neither float32 nor `dtype`, because a plain PyTorch loop would use its precision.
     """
     held = itertools.chain(network.named_parameters(), network.named_buffers())
     for name, tensor in held:
         if tensor.is_floating_point() and tensor.dtype not in (torch.float32, dtype):
             kind = str(tensor.dtype).removeprefix("torch.")
-            hint = "say dtype: float64, or make it float32" if kind == "float64" else "make it float32"
+            hint = "set dtype: float64, or make it float32" if kind == "float64" else "make it float32"
             raise InputError(
-                f"problem.model: '{name}' is of {kind}, and the scenario's dtype is "
-                f"{str(dtype).removeprefix('torch.')}; {hint}"
+                f"problem.model: '{name}' is {kind}, but the scenario's dtype is {str(dtype).removeprefix('torch.')}; "
+                f"{hint}"
             )
     return network.double() if dtype == torch.float64 else network.float()

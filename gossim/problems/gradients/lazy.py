@@ -1,4 +1,4 @@
-"""Layers that take their shapes from the first sample."""
+"""Initialize lazy layers, which infer their shapes from their first input."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from .layers import layer_name
 
 
 def give_shapes(network: nn.Module, shape: tuple[int, ...], tokens: Callable[[], bool]) -> None:
-    """Call a network with lazy layers on two samples of zeros, so that these layers get their parameters.
+    """Materialize the parameters of lazy layers by calling the model on two all-zero samples.
 
-    Networks without lazy layers are left alone.
+    A model without lazy layers is not called.
 
     Args:
-        network: The network, as its factory made it.
+        network: The model, as returned by its factory.
         shape: The shape of a sample.
-        tokens: Returns whether samples are whole numbers; called only if there are lazy layers.
+        tokens: Returns whether the inputs are integers. It is called only if there are lazy layers.
 
     Raises:
-        InputError: If the network cannot be called, or if the call does not reach every lazy layer.
+        InputError: If the call fails or does not reach every lazy layer.
     """
     if not _lazy(network):
         return
@@ -33,23 +33,20 @@ def give_shapes(network: nn.Module, shape: tuple[int, ...], tokens: Callable[[],
     try:
         with torch.no_grad():
             network(torch.zeros(2, *shape, dtype=torch.int64 if whole else torch.float32))
-    except Exception as error:  # a user's network may do anything
+    except Exception as error:  # user code may raise anything
         raise not_taken(shape, whole, error) from None
     network.train()
     for name, module in _lazy(network):
         raise InputError(
-            f"problem.model: {layer_name(name, module)} has no shape before its first call, and no sample reaches it"
+            f"problem.model: {layer_name(name, module)} has no shape before its first call, but the forward pass never "
+            "calls it"
         )
 
 
 def not_taken(shape: tuple[int, ...], whole: bool, error: Exception) -> InputError:
-    """Return the refusal of a network that raises `error` when it is called on samples of this shape.
-
-    Args:
-        whole: Whether the samples are whole numbers.
-    """
-    said = f"problem.model: does not take samples of shape {shape}: {error_line(error)}"
-    hint = "; whole numbers go in as they are, for embeddings: store pixels and measurements as float32"
+    """Return the InputError for a model that raised `error` on inputs of this shape, which are integers if `whole`."""
+    said = f"problem.model: does not accept samples of shape {shape}: {error_line(error)}"
+    hint = "; integer inputs are passed unchanged, for embeddings: store pixels and measurements as float32"
     return InputError(said + hint if whole else said)
 
 

@@ -1,8 +1,9 @@
-"""BatchNorm without running statistics, which would depend on the order of minibatches and not on the parameters alone.
+"""BatchNorm without running statistics, so that a model's outputs depend only on its parameters.
 
-Training normalises by the statistics of its minibatch, as torch does. For an evaluation, the statistics are computed
-again at the evaluated parameters, as `torch.optim.swa_utils.update_bn` does for averaged parameters. They use a fixed
-random part of the training set: at most SAMPLES samples, in batches of at most BATCH.
+Running statistics would depend on the order of the minibatches. Training normalizes with the statistics of the
+minibatch, as PyTorch does. For evaluation, the statistics are recomputed at the evaluated parameters, as
+`torch.optim.swa_utils.update_bn` does for averaged parameters. This uses a fixed random subset of the training set: at
+most SAMPLES samples, in batches of at most BATCH.
 """
 
 from __future__ import annotations
@@ -23,11 +24,11 @@ SAMPLES, BATCH = 1000, 100
 KINDS = (nn.BatchNorm1d, nn.BatchNorm2d, nn.BatchNorm3d)
 
 Statistics = Sequence[tuple[torch.Tensor, torch.Tensor]]
-"""Mean and variance, each `(channels,)`, for every layer in the order of the network."""
+"""The mean and variance, each `(channels,)`, of every BatchNorm layer in module order."""
 
 
 class StatelessNorm(nn.Module):
-    """A layer that shares the parameters of `layer` and gets its statistics from outside."""
+    """A replacement for a BatchNorm `layer` that shares its parameters, but whose statistics are set externally."""
 
     weight: nn.Parameter | None
     bias: nn.Parameter | None
@@ -44,7 +45,7 @@ class StatelessNorm(nn.Module):
         self.kind._check_input_dim(self, x)  # type: ignore[arg-type]
         if not self.training:
             if self.fixed is None:
-                raise RuntimeError(f"{self.kind.__name__} is in eval mode while the network is trained")
+                raise RuntimeError(f"{self.kind.__name__} is in eval mode during training")
             return batch_norm(x, *self.fixed, self.weight, self.bias, False, 0.0, self.eps)
         if self.seen is None:
             return batch_norm(x, None, None, self.weight, self.bias, True, 0.0, self.eps)
@@ -56,7 +57,7 @@ class StatelessNorm(nn.Module):
 
 
 class Norms:
-    """The BatchNorm layers of one network."""
+    """The BatchNorm layers of one model."""
 
     def __init__(self, layers: list[StatelessNorm]):
         self.layers = layers
@@ -67,12 +68,12 @@ class Norms:
             layer.fixed = fixed
 
     def initial(self, like: torch.Tensor) -> Statistics:
-        """Return the statistics that torch's layers have before they have seen data."""
+        """Return the initial running statistics of PyTorch's layers: mean 0 and variance 1."""
         return [(like.new_zeros(layer.channels), like.new_ones(layer.channels)) for layer in self.layers]
 
     @contextmanager
     def collecting(self) -> Iterator[None]:
-        """Within a `with` block, let layers store the statistics of each call, for `means`."""
+        """Within a `with` block, record the batch statistics of every call, so that `means` can average them."""
         for layer in self.layers:
             layer.seen = []
         try:
@@ -82,9 +83,7 @@ class Norms:
                 layer.seen = None
 
     def means(self, like: torch.Tensor) -> Statistics:
-        """Return the mean over all calls for each layer. A layer that the forward pass does not use keeps its initial
-        statistics.
-        """
+        """Return each layer's statistics averaged over its calls, or the initial ones if it was not called."""
         found = list(self.initial(like))
         for place, layer in enumerate(self.layers):
             if layer.seen:
@@ -94,10 +93,7 @@ class Norms:
 
 
 def replace_norms(network: nn.Module) -> Norms | None:
-    """Replace every BatchNorm of torch in `network`, wherever it is registered.
-
-    Returns None if it has no such layer.
-    """
+    """Replace every BatchNorm layer in the model by a `StatelessNorm`. Return None if there are no such layers."""
     replaced: dict[nn.Module, StatelessNorm] = {}
     for name, module in list(network.named_modules(remove_duplicate=False)):
         if type(module) in KINDS:
@@ -106,21 +102,19 @@ def replace_norms(network: nn.Module) -> Norms | None:
 
 
 def replace_layer(network: nn.Module, name: str, layer: nn.Module) -> None:
-    """Replace the layer `name` by `layer`, in the same mode. Raises InputError if the network is nothing but this
-    layer.
-    """
+    """Replace the submodule `name` by `layer`, keeping its mode. Raises InputError if it is the model itself."""
     if not name:
         kind = type(network).__name__
-        raise InputError(f"problem.model: is only a {kind}, with no layer that learns from samples")
+        raise InputError(f"problem.model: is only a {kind}, with no trainable layer around it")
     parent, _, attribute = name.rpartition(".")
     layer.training = network.get_submodule(name).training
     setattr(network.get_submodule(parent), attribute, layer)
 
 
 def statistics_batches(samples: int) -> list[np.ndarray]:
-    """Return indices into the training set, batch by batch.
+    """Return the batches of training indices on which BatchNorm statistics are recomputed.
 
-    They are drawn at random, because labels may be sorted or alternate. The draw is the same for every seed.
+    They are drawn at random, because the labels may be sorted or alternating. They do not depend on the seed.
     """
     chosen = stream(0, Purpose.STATISTICS).choice(samples, min(samples, SAMPLES), replace=False)
     count = -(-len(chosen) // BATCH)

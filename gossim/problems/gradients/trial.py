@@ -1,6 +1,4 @@
-"""Computes one gradient of a network to see whether its layers draw from torch's generator, whether it has hooks for
-gradients, and how much memory it takes.
-"""
+"""A trial gradient, which reveals whether a model uses random numbers or hooks, and how much memory it needs."""
 
 from __future__ import annotations
 
@@ -16,14 +14,14 @@ from .generators import generator_states
 
 
 class Trial(NamedTuple):
-    """What one gradient has shown.
+    """The findings of a trial gradient.
 
     Attributes:
-        from_torch: Whether layers draw from torch's global generator. This includes an activation checkpoint, which
-            draws masks again in the backward pass, from a state that torch restores.
-        hooked: Whether the network registers hooks for gradients, or looks at how a tensor is differentiated. `vmap`
-            would ignore the hooks and show it other tensors.
-        kept_bytes: The bytes of activations that are kept for the backward pass.
+        from_torch: Whether layers use PyTorch's global generator. This includes activation checkpointing, which
+            restores the generator's state to redraw masks in the backward pass.
+        hooked: Whether the model registers gradient hooks or inspects autograd attributes such as `requires_grad`.
+            `vmap` would ignore the hooks and expose different tensors.
+        kept_bytes: The size of the activations saved for the backward pass.
         failed: Whether the computation raised an exception.
     """
 
@@ -34,9 +32,9 @@ class Trial(NamedTuple):
 
 
 class _Differentiation(TorchFunctionMode):
-    """Within a `with` block, notes whether code registers hooks or looks at how a tensor is differentiated.
+    """Within a `with` block, detects whether code registers tensor hooks or reads autograd attributes.
 
-    A hook of a whole layer, as by `register_full_backward_hook`, does both to the layer's inputs and outputs.
+    A module hook, such as `register_full_backward_hook`, does both to the module's inputs and outputs.
     """
 
     OPERATIONS = (
@@ -55,7 +53,7 @@ class _Differentiation(TorchFunctionMode):
 
 
 def try_gradient(network: nn.Module, draws: Draws, loss: Loss, inputs: torch.Tensor, labels: torch.Tensor) -> Trial:
-    """Compute a gradient of `network` in train mode on a batch. If this fails, the trial shows nothing."""
+    """Compute one gradient in train mode and report the findings. On an exception, only `failed` is set."""
     kept: dict[int, torch.Tensor] = {}
     parameters = {_storage(parameter) for parameter in network.parameters()}
 
@@ -75,7 +73,7 @@ def try_gradient(network: nn.Module, draws: Draws, loss: Loss, inputs: torch.Ten
             value = loss.mean(network(inputs.clone()), labels)
             drawn = draws.drawn if isinstance(draws, Masks) else 0
             value.backward()
-    except Exception:  # errors of the network itself are reported when its gradients are checked
+    except Exception:  # errors of the model itself are reported when its gradients are checked
         return Trial(False, False, 0, failed=True)
     again, moved = isinstance(draws, Masks) and draws.drawn != drawn, before != generator_states()["torch"]
     sizes = (tensor.untyped_storage().nbytes() for place, tensor in kept.items() if place not in parameters)

@@ -1,6 +1,6 @@
-"""The models, one file each, by the name that scenarios use. A new file in this folder is found automatically.
+"""The built-in models. Each has one file in this package, and new files are discovered automatically.
 
-They are networks that learn from data, and two problems whose gradients are known in closed form.
+Most are neural networks that train on a data set. `quadratic` and `noise` have closed-form gradients and need no data.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from ._base import ModelSpec
 from ._factory import Factory
 
 MODELS: dict[str, type[ModelSpec]] = classes_by_file(__name__, __path__, ModelSpec)
-"""Every built-in model by the name that scenarios use."""
+"""The built-in models, by the name used in scenarios."""
 
 
 AnyModel = Annotated[ModelSpec, ChosenBy("name", MODELS, Factory.model_validate, when=lambda name: ":" in name)]

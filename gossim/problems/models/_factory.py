@@ -1,4 +1,4 @@
-"""Your own model, from a function that the scenario names."""
+"""Custom models, returned by a factory function that the scenario names."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ if TYPE_CHECKING:
 
 
 class Factory(ModelSpec):
-    """Your own model: a function `package.module:factory` that returns a `torch.nn.Module`.
+    """A custom model: a function `package.module:factory` that returns a `torch.nn.Module`.
 
-    It is called with the other keys of the section. If it has parameters named `input_shape` (channels, height, width)
-    or `classes`, it gets these too.
+    The other keys of the section are passed as keyword arguments. If the function has a parameter named `input_shape`
+    or `classes`, it also receives the shape of one sample, such as (channels, height, width), or the number of outputs.
     """
 
     known: ClassVar[bool] = False
@@ -30,7 +30,7 @@ class Factory(ModelSpec):
     __pydantic_extra__: dict[str, Any]
 
     def imported(self) -> Any:
-        """Import the function. Raises InputError if it cannot be imported, or may not be."""
+        """Import the function. Raises InputError if the import fails or is not allowed."""
         return import_named("problem.model.name", self.name)
 
     def network(self, shape: tuple[int, ...], classes: int) -> nn.Module:
@@ -41,12 +41,12 @@ class Factory(ModelSpec):
         try:
             wanted = inspect.signature(factory).parameters
             arguments = {name: value for name, value in offered.items() if name in wanted}
-            settings = copy.deepcopy(self.__pydantic_extra__)  # a factory may change its lists, as by `sizes.pop()`
+            settings = copy.deepcopy(self.__pydantic_extra__)  # the factory may mutate its arguments
             network = factory(**(arguments | settings))
         except (Exception, SystemExit) as error:
             raise InputError(
-                f"problem.model.name = {self.name!r}: cannot be called: {error_line(error)}; it gets the other keys of "
-                "problem.model, and input_shape and classes if it has parameters of these names"
+                f"problem.model.name = {self.name!r}: cannot be called: {error_line(error)}; it receives the other "
+                "keys of problem.model, and input_shape and classes if it has parameters with these names"
             ) from None
         if not isinstance(network, nn.Module):
             kind = type(network).__name__

@@ -1,4 +1,4 @@
-"""The convolutional network of GoSGD's experiment."""
+"""The convolutional model of the GoSGD experiments."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class GoSGDCNN(ModelSpec):
-    """The network of GoSGD's experiment and of EASGD (arXiv:1412.6651): 286,154 parameters on 3 × 28 × 28 images.
+    """The CNN used in the GoSGD and EASGD (arXiv:1412.6651) experiments: 286,154 parameters on 3 × 28 × 28 images.
 
     Conv(→64, 5×5)-ReLU-MaxPool2-Conv(→128, 5×5)-ReLU-MaxPool2-Conv(→64, 3×3)-ReLU-Dropout-Linear(256→10).
     """
@@ -30,7 +30,7 @@ class GoSGDCNN(ModelSpec):
             return wrong_order
         given = " × ".join(map(str, shape[1:] if len(shape) == 3 else shape))
         return (
-            f"needs images of {self.SIDE} × {self.SIDE} pixels, and problem.data gives {given}; use mnist5k, "
+            f"needs images of {self.SIDE} × {self.SIDE} pixels, but problem.data gives {given}; use mnist5k, "
             "fashion_mnist or cifar10"
         )
 

@@ -18,13 +18,13 @@ if TYPE_CHECKING:
 class GPT(ModelSpec):
     """A decoder-only transformer that predicts the next token, like GPT-2 (Radford et al. 2019).
 
-    It has `layers` layers, each with causal attention of `heads` heads and an MLP of 4 · `width` with GELU, and a
-    LayerNorm before each of the two (pre-norm). Positions are learned. With `tied`, the output layer uses the weights
-    of the token embedding. `dropout` applies to embeddings, to attention weights, and to what is added to the residual
-    stream.
+    Each of its `layers` blocks has causal attention with `heads` heads and a GELU MLP of size 4 · `width`, each
+    preceded by a LayerNorm (pre-norm). Position embeddings are learned. With `tied`, the output layer shares the
+    weights of the token embedding. `dropout` applies to the embeddings, the attention weights and the residual
+    branches.
 
-    With V tokens and a context of T, it has 12·layers·width² + (13·layers + 2)·width + (V + T)·width parameters, and
-    V·width more if not tied.
+    With a vocabulary of V tokens and a context length of T, it has 12·layers·width² + (13·layers + 2)·width + (V +
+    T)·width parameters, plus V·width if the weights are not tied.
     """
 
     tasks: ClassVar[tuple[Task, ...]] = ("tokens",)
@@ -39,14 +39,14 @@ class GPT(ModelSpec):
     def _heads_share_the_width(self) -> GPT:
         if self.width % self.heads:
             key = "heads" if "heads" in self.model_fields_set else "width"
-            rule = f"heads must divide width, and they are {self.heads} and {self.width}"
+            rule = f"heads must divide width, but they are {self.heads} and {self.width}"
             raise broken_at((key,), getattr(self, key), rule)
         return self
 
     def unfit(self, shape: tuple[int, ...], task: Task) -> str | None:
         if len(shape) == 1:
             return None
-        return f"needs sequences of tokens, and problem.data gives samples of shape {shape}"
+        return f"needs sequences of tokens, but problem.data gives samples of shape {shape}"
 
     def parameters(self, shape: tuple[int, ...], classes: int) -> int:
         blocks = self.layers * (12 * self.width + 13) * self.width

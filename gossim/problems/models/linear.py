@@ -8,6 +8,6 @@ from .logistic import Logistic
 
 
 class Linear(Logistic):
-    """One linear layer on the flattened sample: linear regression. For classes, this is the same as `logistic`."""
+    """Linear regression: one linear layer on the flattened sample. For classification, it equals `logistic`."""
 
     name: Literal["linear"] = "linear"  # type: ignore[assignment]

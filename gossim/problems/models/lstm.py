@@ -1,4 +1,4 @@
-"""A recurrent network."""
+"""An LSTM."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ if TYPE_CHECKING:
 
 
 class LSTM(ModelSpec):
-    """torch's `nn.LSTM` with `layers` layers and a state of `width` numbers, and a linear layer.
+    """PyTorch's `nn.LSTM` with `layers` layers and hidden size `width`, followed by a linear layer.
 
-    For tokens, which are embedded in `width` numbers, it predicts the next one at each position. For samples `(length,
-    features)`, and for images as sequences of rows, the output follows from the state after the last position.
-    `dropout` applies between layers, as in `nn.LSTM`.
+    Tokens are embedded in `width` dimensions, and the model predicts the next token at each position. For samples
+    `(length, features)`, and for images, which are treated as sequences of rows, the output is computed from the final
+    hidden state. `dropout` applies between layers, as in `nn.LSTM`.
     """
 
     tasks: ClassVar[tuple[Task, ...]] = ("classification", "regression", "tokens")
@@ -32,17 +32,17 @@ class LSTM(ModelSpec):
     @model_validator(mode="after")
     def _dropout_between_layers(self) -> LSTM:
         if self.dropout and self.layers == 1:
-            raise broken_at(("dropout",), self.dropout, "is between layers, and layers = 1; leave it out")
+            raise broken_at(("dropout",), self.dropout, "applies only between layers, but layers = 1; remove it")
         return self
 
     def unfit(self, shape: tuple[int, ...], task: Task) -> str | None:
         if task == "tokens" and len(shape) != 1:
             return (
-                f"predicts tokens from sequences of tokens, (length,), and problem.data gives samples of shape {shape}"
+                f"predicts tokens from sequences of tokens, (length,), but problem.data gives samples of shape {shape}"
             )
         if task == "tokens" or len(shape) in (2, 3):
             return channels_last(shape)
-        return f"needs sequences, (length, features), or images, and problem.data gives samples of shape {shape}"
+        return f"needs sequences, (length, features), or images, but problem.data gives samples of shape {shape}"
 
     def parameters(self, shape: tuple[int, ...], classes: int) -> int:
         features = self.width if len(shape) == 1 else shape[-1] if len(shape) == 2 else shape[0] * shape[2]

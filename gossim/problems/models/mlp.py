@@ -14,8 +14,9 @@ if TYPE_CHECKING:
 
 
 class MLP(ModelSpec):
-    """A multilayer perceptron: linear layers with the `hidden` widths and ReLU between them, and dropout after each
-    ReLU if `dropout` > 0.
+    """A multilayer perceptron with ReLU activations and hidden layers of the sizes in `hidden`.
+
+    If `dropout` > 0, a dropout layer follows each ReLU.
     """
 
     name: Literal["mlp"] = "mlp"

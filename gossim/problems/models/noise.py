@@ -9,9 +9,10 @@ from ._base import ModelSpec
 
 
 class Noise(ModelSpec):
-    """No loss: every gradient is a standard normal vector of size `dim`, whatever the batch size. x⁰ = 0.
+    """Pure noise without a loss: every gradient is a standard normal vector of size `dim`.
 
-    Steps are x ← x − ηz, as in the consensus experiment of arXiv:1804.01852.
+    The batch size has no effect. Starting from x⁰ = 0, steps are x ← x − ηz, as in the consensus experiment of
+    arXiv:1804.01852.
     """
 
     needs_data: ClassVar[bool] = False

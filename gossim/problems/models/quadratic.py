@@ -10,10 +10,10 @@ from ._base import ModelSpec
 
 
 class Quadratic(ModelSpec):
-    """The loss ½ (x − x⋆)ᵀ A (x − x⋆) with x⋆ = (1, …, 1), which is 0 at x⋆. x⁰ = 0.
+    """The quadratic loss ½ (x − x⋆)ᵀ A (x − x⋆), with its minimum of 0 at x⋆ = (1, …, 1).
 
-    A is diagonal, with numbers from 1 to `condition_number` in equal ratios. A gradient is A(x − x⋆) + `gradient_noise`
-    · z/√batch_size, with z standard normal.
+    Training starts at x⁰ = 0. A is diagonal, with entries spaced geometrically from 1 to `condition_number`. The
+    stochastic gradient is A(x − x⋆) + `gradient_noise` · z/√batch_size, where z is standard normal.
     """
 
     needs_data: ClassVar[bool] = False

@@ -1,4 +1,4 @@
-"""A residual network."""
+"""A ResNet for small images."""
 
 from __future__ import annotations
 
@@ -21,13 +21,12 @@ GROUPS = 8
 
 
 class ResNet(ModelSpec):
-    """The residual network for small images of He et al. (arXiv:1512.03385, section 4.2), with `depth` 6n + 2: 8, 14,
-    20, ….
+    """The CIFAR-style ResNet of He et al. (arXiv:1512.03385, section 4.2), with `depth` = 6n + 2, such as 8 or 20.
 
-    It has a 3 × 3 convolution, then three stages of n blocks of two convolutions with `width`, 2 `width` and 4 `width`
-    channels, shortcuts without parameters, the mean over pixels, and a linear layer. `norm` is `group` (GroupNorm;
-    `groups`, by default the most of 8, 4, 2 and 1 that divide `width`) or `batch` (BatchNorm). ResNet-20 with width 16
-    has 269,722 parameters for 3-channel images of ten classes.
+    It consists of a 3 × 3 convolution, three stages of n two-convolution blocks with `width`, 2 · `width` and 4 ·
+    `width` channels, global average pooling, and a linear layer. The shortcuts have no parameters. `norm` is `group`
+    (GroupNorm) or `batch` (BatchNorm). `groups` defaults to the largest of 8, 4, 2 and 1 that divides `width`.
+    ResNet-20 with width 16 has 269,722 parameters for 3-channel images and ten classes.
     """
 
     name: Literal["resnet"] = "resnet"
@@ -39,11 +38,13 @@ class ResNet(ModelSpec):
     @model_validator(mode="after")
     def _depth_and_groups(self) -> ResNet:
         if self.depth < 8 or self.depth % 6 != 2:
-            raise broken_at(("depth",), self.depth, "must be 8, 14, 20, …: 6n + 2, three stages of n blocks of two")
+            raise broken_at(
+                ("depth",), self.depth, "must be 8, 14, 20, …: 6n + 2, for three stages of n two-layer blocks"
+            )
         if self.norm == "batch" and self.groups is not None:
-            raise broken_at(("groups",), self.groups, "is of norm: group; leave it out")
+            raise broken_at(("groups",), self.groups, "applies only to norm: group; remove it")
         if self.norm == "group" and self.width % self._groups:
-            rule = f"groups must divide width, and they are {self._groups} and {self.width}"
+            rule = f"groups must divide width, but they are {self._groups} and {self.width}"
             raise broken_at(("groups",), self.groups, rule)
         return self
 
@@ -54,11 +55,11 @@ class ResNet(ModelSpec):
     def unfit(self, shape: tuple[int, ...], task: Task) -> str | None:
         if len(shape) == 3:
             return channels_last(shape)
-        return f"needs images (channels, height, width), and problem.data gives samples of shape {shape}"
+        return f"needs images (channels, height, width), but problem.data gives samples of shape {shape}"
 
     def parameters(self, shape: tuple[int, ...], classes: int) -> int:
         blocks, w = (self.depth - 2) // 6, self.width
-        # Each convolution has 9 · in · out weights and is followed by 2 · out of its norm.
+        # Each convolution has 9 · in · out weights, and its normalization layer has 2 · out.
         stages = [(2 * blocks - (stage > 0), w * 2**stage) for stage in range(3)]
         filters = sum(9 * count * out * out for count, out in stages) + 9 * (w * 2 * w + 2 * w * 4 * w)
         norms = 2 * w + 2 * blocks * 2 * (w + 2 * w + 4 * w)

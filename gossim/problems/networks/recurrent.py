@@ -7,7 +7,7 @@ from torch import nn
 
 
 class NextToken(nn.Module):
-    """Maps tokens `(batch, length)` to logits of the next one at each position, `(batch, length, tokens)`."""
+    """An LSTM language model: maps tokens `(batch, length)` to next-token logits `(batch, length, tokens)`."""
 
     def __init__(self, tokens: int, width: int, layers: int, dropout: float):
         super().__init__()
@@ -17,15 +17,15 @@ class NextToken(nn.Module):
 
     def forward(self, x: torch.Tensor) -> torch.Tensor:
         if x.is_floating_point():
-            raise ValueError("an lstm learns sequences: tokens (length,), (length, features), or rows of images")
+            raise ValueError("an lstm needs sequences: tokens (length,), (length, features), or rows of images")
         logits: torch.Tensor = self.head(self.lstm(self.token(x))[0])
         return logits
 
 
 class LastState(nn.Module):
-    """Maps sequences `(batch, length, features)` to `(batch, outputs)`, from the state after the last position.
+    """An LSTM that maps sequences `(batch, length, features)` to `(batch, outputs)` using its final hidden state.
 
-    An image `(batch, channels, height, width)` is the sequence of its rows.
+    An image `(batch, channels, height, width)` is treated as a sequence of rows.
     """
 
     def __init__(self, features: int, outputs: int, width: int, layers: int, dropout: float):

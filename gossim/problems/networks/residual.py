@@ -9,14 +9,14 @@ from torch import nn
 from torch.nn import functional
 
 Norm = Callable[[int], nn.Module]
-"""Makes a layer that normalises this number of channels."""
+"""Creates a normalization layer for a given number of channels."""
 
 
 class ResidualBlock(nn.Module):
     """ReLU(shortcut(x) + norm(conv(ReLU(norm(conv(x)))))) with 3 × 3 filters.
 
-    If the number of channels doubles and the sides are halved, the shortcut takes every second pixel and fills the new
-    channels with zeros (option A of the paper, without parameters).
+    In a block that doubles the channels and halves the resolution, the shortcut takes every second pixel and pads the
+    new channels with zeros. This is the parameter-free option A of He et al. (arXiv:1512.03385).
     """
 
     def __init__(self, channels: int, out: int, stride: int, norm: Norm):

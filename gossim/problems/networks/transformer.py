@@ -8,12 +8,13 @@ import torch
 from torch import nn
 
 DEVIATION = 0.02
-"""Standard deviation of the initial weights."""
+"""The standard deviation of the transformer's initial weights."""
 
 
 class Attention(nn.Module):
-    """Causal self-attention with several heads, in plain matrix products, because `vmap` would decompose torch's fused
-    version.
+    """Causal multi-head self-attention.
+
+    It uses plain matrix products, because `vmap` would decompose PyTorch's fused kernel anyway.
     """
 
     mask: torch.Tensor
@@ -36,7 +37,7 @@ class Attention(nn.Module):
 
 
 class TransformerBlock(nn.Module):
-    """x ← x + attention(norm(x)); x ← x + mlp(norm(x)). Inputs are normalised before each part (pre-norm)."""
+    """A pre-norm transformer block: x ← x + attention(norm(x)), then x ← x + mlp(norm(x))."""
 
     def __init__(self, width: int, heads: int, context: int, dropout: float):
         super().__init__()
@@ -52,7 +53,7 @@ class TransformerBlock(nn.Module):
 
 
 class Transformer(nn.Module):
-    """Maps tokens `(batch, length)` to logits of the next one, `(batch, length, tokens)`. Positions are learned."""
+    """A decoder-only transformer: maps tokens `(batch, length)` to next-token logits `(batch, length, tokens)`."""
 
     def __init__(self, tokens: int, context: int, layers: int, width: int, heads: int, dropout: float, tied: bool):
         super().__init__()
@@ -70,7 +71,7 @@ class Transformer(nn.Module):
         return logits
 
     def _draw(self, layers: int) -> None:
-        """Draw the initial weights as GPT-2 does: the more layers add to the residual stream, the less each adds."""
+        """Initialize the weights as in GPT-2, scaling the projections into the residual stream by 1/√(2 · layers)."""
         for name, parameter in self.named_parameters():
             if name.endswith("bias"):
                 nn.init.zeros_(parameter)
