@@ -35,7 +35,7 @@ SIZES = (1_000, 10_000, 100_000, 1_000_000, 10_000_000)
 IDLE_S = 0.5
 """The idle time in seconds. It exceeds TCP's retransmission timeout, after which a connection returns to slow start."""
 
-LEAST_S = 1e-9
+MIN_S = 1e-9
 """The time reported for a message that is measured to be no slower than a request."""
 
 
@@ -96,7 +96,7 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
     lines = [
         f"# {device_name(samples.device)}, {torch.get_num_threads()} threads; without the optimizer's step",
         *(f"# batch of {count}: {seconds:.3g} s" for count, seconds in zip(counts, times, strict=True)),
-        f"compute:\n  time_s: {{fixed_s: {fixed_s:.3e}, per_sample_s: {sample_s:.3e}}}{_off(terms @ fitted)}",
+        f"compute:\n  time_s: {{fixed_s: {fixed_s:.3e}, per_sample_s: {sample_s:.3e}}}{_fit_error_comment(terms @ fitted)}",
     ]
     if abs(terms @ fitted - 1).max() > 0.2:
         lines.append("# Poor fit: measure on an idle machine, with more --repeats and with --batch-sizes near yours.")
@@ -105,10 +105,12 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
     except InputError as error:
         return "\n".join([*lines, f"# {error}"])
     rate = (rates**2).sum() / rates.sum()
-    return "\n".join([*lines, f"# time_s: {{flops_per_s: {rate:.3e}, efficiency: 1}}{_off(rates / rate)}"])
+    return "\n".join(
+        [*lines, f"# time_s: {{flops_per_s: {rate:.3e}, efficiency: 1}}{_fit_error_comment(rates / rate)}"]
+    )
 
 
-def _off(ratios: np.ndarray) -> str:
+def _fit_error_comment(ratios: np.ndarray) -> str:
     return f"  # off by up to {abs(ratios - 1).max():.0%}"
 
 
@@ -129,17 +131,17 @@ def measure_operations(sizes: Sequence[int], repeats: int, backend: str = "gloo"
     for size in sizes:
         vector = torch.zeros(max(1, size // 8), dtype=torch.float64, device=device)
         for _ in range(repeats):
-            yield Timing("point_to_point", workers, vector.numel() * 8, _there_s(vector, request, requests))
+            yield Timing("point_to_point", workers, vector.numel() * 8, _one_way_s(vector, request, requests))
     vector = torch.zeros(max(1, max(sizes) // 8), dtype=torch.float64, device=device)
     for _ in range(max(1, repeats // 4)):
-        yield Timing("after_idle", workers, vector.numel() * 8, _there_s(vector, request, requests, IDLE_S))
+        yield Timing("after_idle", workers, vector.numel() * 8, _one_way_s(vector, request, requests, IDLE_S))
     for size in sizes:
         vector = torch.zeros(max(1, size // 4), dtype=torch.float32, device=device)
         for _ in range(repeats):
             yield Timing("allreduce", workers, vector.numel() * 4, _all_reduce_s(vector))
 
 
-def _round_trip_s(there: torch.Tensor, back: torch.Tensor, idle_s: float = 0.0) -> float:
+def _round_trip_s(message: torch.Tensor, reply: torch.Tensor, idle_s: float = 0.0) -> float:
     """Return the time, in seconds, to send one tensor from rank 0 to rank 1 and receive another in reply.
 
     The timed round trip follows a warm-up round trip and a pause of `idle_s`.
@@ -149,18 +151,18 @@ def _round_trip_s(there: torch.Tensor, back: torch.Tensor, idle_s: float = 0.0) 
         if rank == 0:
             time.sleep(silence_s)
             begun_s = time.perf_counter()
-            dist.send(there, 1)
-            dist.recv(back, 1)
+            dist.send(message, 1)
+            dist.recv(reply, 1)
         elif rank == 1:
-            dist.recv(there, 0)
-            dist.send(back, 0)
-        _settle(there)
+            dist.recv(message, 0)
+            dist.send(reply, 0)
+        _synchronize(message)
     return time.perf_counter() - begun_s
 
 
-def _there_s(vector: torch.Tensor, request: torch.Tensor, requests: list[float], idle_s: float = 0.0) -> float:
+def _one_way_s(vector: torch.Tensor, request: torch.Tensor, requests: list[float], idle_s: float = 0.0) -> float:
     """Return the one-way time of `vector` in seconds: a round trip, minus the median time of the reply."""
-    return max(_round_trip_s(vector, request, idle_s) - median(requests), LEAST_S)
+    return max(_round_trip_s(vector, request, idle_s) - median(requests), MIN_S)
 
 
 def _all_reduce_s(vector: torch.Tensor) -> float:
@@ -168,7 +170,7 @@ def _all_reduce_s(vector: torch.Tensor) -> float:
     dist.barrier()
     begun_s = time.perf_counter()
     dist.all_reduce(vector)
-    _settle(vector)
+    _synchronize(vector)
     shortest = torch.tensor([time.perf_counter() - begun_s], dtype=torch.float64, device=vector.device)
     dist.all_reduce(shortest, op=dist.ReduceOp.MIN)
     return float(shortest)
@@ -184,7 +186,7 @@ def _local_gpu() -> torch.device:
     return torch.device("cuda", rank)
 
 
-def _settle(vector: torch.Tensor) -> None:
+def _synchronize(vector: torch.Tensor) -> None:
     """Wait until a GPU has finished its work."""
     if vector.is_cuda:
         torch.cuda.synchronize(vector.device)
@@ -218,9 +220,9 @@ def size_bytes(text: str) -> int:
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m gossim.measure", description=(__doc__ or "").partition("\n")[0])
-    what = parser.add_mutually_exclusive_group(required=True)
-    what.add_argument("--scenario", metavar="FILE", help="time the gradients of this scenario's model")
-    what.add_argument(
+    mode = parser.add_mutually_exclusive_group(required=True)
+    mode.add_argument("--scenario", metavar="FILE", help="time the gradients of this scenario's model")
+    mode.add_argument(
         "--out", type=Path, metavar="FILE", help="time the network, and write this CSV file for gossim calibrate"
     )
     parser.add_argument(

@@ -14,7 +14,7 @@ from ..program import Op, Probe
 from ..tables.probe_rows import Measurements
 from .division import Division
 from .recorder import Recorder
-from .slots import Parcel
+from .slots import Transfer
 
 
 class RowExchange(Protocol):
@@ -33,17 +33,17 @@ class RowExchange(Protocol):
         """All-gather: contribute one object, and return the objects of all processes in rank order."""
 
 
-class Gathered(NamedTuple):
+class WindowResult(NamedTuple):
     """The results of one process for one window.
 
     Attributes:
         probes: The measurements of each probe that the process evaluated, by index in the window. An entry is None if
             the run had diverged.
-        broke: The message of the error that stopped the process, if any.
+        failure: The message of the error that stopped the process, if any.
     """
 
     probes: dict[int, Measurements | None]
-    broke: str | None
+    failure: str | None
     out_of_memory: bool = False
 
 
@@ -67,11 +67,11 @@ class Divided:
         exchange: RowExchange,
     ):
         self.recorder, self.exchange = recorder, exchange
-        self.own = executor(recorder.problem, self._measure)
+        self.local_executor = executor(recorder.problem, self._measure)
         self.division = Division(workers, exchange.ranks)
         self.windows = 0
         self._probes: list[Probe] = []
-        self._found: dict[int, Measurements | None] = {}
+        self._measured: dict[int, Measurements | None] = {}
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         """Run this process's part of a window.
@@ -80,61 +80,62 @@ class Divided:
             RunError: In all processes, if one of them failed, if the run diverged, or if their programs differ.
         """
         self.windows += 1
-        self._refuse_others(ops)
-        self._probes, self._found = [op for op in ops if isinstance(op, Probe)], {}
-        broke: Exception | None = None
+        self._require_same_window(ops)
+        self._probes, self._measured = [op for op in ops if isinstance(op, Probe)], {}
+        failure: Exception | None = None
         for stage in self.division.divide(ops)[self.exchange.rank]:
-            self._receive(stage.receives, broken=broke is not None)
+            self._receive(stage.receives, failed=failure is not None)
             try:
-                if broke is None:
-                    self.own.run(stage.ops)
+                if failure is None:
+                    self.local_executor.run(stage.ops)
             except Exception as error:  # reported after the window, because other processes wait for rows
-                broke = error
-            self._send(stage.sends, broken=broke is not None)
-        said = None if broke is None else str(broke) if isinstance(broke, RunError) else error_line(broke)
-        self._record(self.exchange.all(Gathered(self._found, said, broke is not None and is_out_of_memory(broke))))
+                failure = error
+            self._send(stage.sends, failed=failure is not None)
+        message = None if failure is None else str(failure) if isinstance(failure, RunError) else error_line(failure)
+        out_of_memory = failure is not None and is_out_of_memory(failure)
+        self._record(self.exchange.all(WindowResult(self._measured, message, out_of_memory)))
 
     def values(self, rows: Sequence[int]) -> torch.Tensor:
         """Gather these rows, `(rows, dim)`, on rank 0. Other ranks return an empty tensor."""
         rank, places = self.exchange.rank, self._places(rows)
-        slots = [self.division.banks[rank].slot_of[rows[place]] for place in places[rank]]
-        mine = self.own.values(slots) if slots else self._room(0)
+        slots = [self.division.slot_tables[rank].slot_of[rows[place]] for place in places[rank]]
+        local = self.local_executor.values(slots) if slots else self._empty(0)
         if rank:
             if slots:
-                self.exchange.send(0, mine)
-            return self._room(0)
-        whole = self._room(len(rows))
-        whole[places[0]] = mine
-        for other, own in enumerate(places):
-            if other and own:
-                part = self._room(len(own))
+                self.exchange.send(0, local)
+            return self._empty(0)
+        gathered = self._empty(len(rows))
+        gathered[places[0]] = local
+        for other, positions in enumerate(places):
+            if other and positions:
+                part = self._empty(len(positions))
                 self.exchange.receive(other, part)
-                whole[own] = part
-        return whole
+                gathered[positions] = part
+        return gathered
 
     def restore(self, rows: Sequence[int], values: torch.Tensor) -> None:
         """Set these rows to `values`, `(rows, dim)`. Only rank 0 needs to have the values; it scatters them."""
         rank, slots = self.exchange.rank, self.division.move(rows)
-        mine = self._room(len(slots[rank]))
+        local = self._empty(len(slots[rank]))
         if rank and slots[rank]:
-            self.exchange.receive(0, mine)
+            self.exchange.receive(0, local)
         elif not rank:
             for other, places in enumerate(self._places(rows)):
                 if other and places:
                     self.exchange.send(other, values[places])
-            mine = values[: len(mine)]  # the rows of rank 0 come first
-        self.own.restore(slots[rank], mine)
+            local = values[: len(local)]  # the rows of rank 0 come first
+        self.local_executor.restore(slots[rank], local)
 
     def _places(self, rows: Sequence[int]) -> list[list[int]]:
         """Return, for each process, the positions in `rows` of the rows that it owns."""
-        homes = [self.division.homes[row] for row in rows]
-        return [[place for place, home in enumerate(homes) if home == rank] for rank in range(self.exchange.ranks)]
+        owners = [self.division.owners[row] for row in rows]
+        return [[place for place, owner in enumerate(owners) if owner == rank] for rank in range(self.exchange.ranks)]
 
-    def _room(self, rows: int) -> torch.Tensor:
+    def _empty(self, rows: int) -> torch.Tensor:
         problem = self.recorder.problem
         return torch.empty(rows, problem.dim, dtype=problem.dtype, device=problem.device)
 
-    def _refuse_others(self, ops: Sequence[Op]) -> None:
+    def _require_same_window(self, ops: Sequence[Op]) -> None:
         """Raise RunError unless all processes have the same window. Python's hashes of numbers are not randomized."""
         digests = self.exchange.all(hash(tuple([op for op in ops if not isinstance(op, Probe)])))
         if different := [rank for rank, digest in enumerate(digests) if digest != digests[0]]:
@@ -143,30 +144,33 @@ class Divided:
                 "both machines have the same versions and files?"
             )
 
-    def _receive(self, parcels: Sequence[Parcel], broken: bool) -> None:
-        for parcel in parcels:
-            rows = self._room(len(parcel.put))
-            self.exchange.receive(parcel.sender, rows)
-            if not broken:
-                self.own.restore(parcel.put, rows)
+    def _receive(self, transfers: Sequence[Transfer], failed: bool) -> None:
+        for transfer in transfers:
+            rows = self._empty(len(transfer.target_slots))
+            self.exchange.receive(transfer.sender, rows)
+            if not failed:
+                self.local_executor.restore(transfer.target_slots, rows)
 
-    def _send(self, parcels: Sequence[Parcel], broken: bool) -> None:
+    def _send(self, transfers: Sequence[Transfer], failed: bool) -> None:
         """Send these rows. A failed process sends uninitialized data, so that the others do not block forever."""
-        for parcel in parcels:
+        for transfer in transfers:
             self.exchange.send(
-                parcel.receiver, self._room(len(parcel.taken)) if broken else self.own.values(parcel.taken)
+                transfer.receiver,
+                self._empty(len(transfer.source_slots))
+                if failed
+                else self.local_executor.values(transfer.source_slots),
             )
 
     def _measure(self, rows: torch.Tensor, number: int) -> None:
         try:
             measured = self.recorder.measured(rows, self._probes[number].stats)
-            self._found[number] = measured._replace(layers=dict(measured.layers))
+            self._measured[number] = measured._replace(layers=dict(measured.layers))
         except Diverged:
-            self._found[number] = None
+            self._measured[number] = None
 
-    def _record(self, found: Sequence[Gathered]) -> None:
+    def _record(self, results: Sequence[WindowResult]) -> None:
         """Add a window's probes to the tables in order, stopping at the first one that was not evaluated."""
-        measured = {number: probe for each in found for number, probe in each.probes.items()}
+        measured = {number: probe for result in results for number, probe in result.probes.items()}
         for number, probe in enumerate(self._probes):
             if number not in measured:
                 break
@@ -174,5 +178,5 @@ class Divided:
                 raise Diverged(probe.stats.time_s, probe.stats.gradient_steps)
             if self.exchange.rank == 0:
                 self.recorder.observed.add(probe.stats, numbers)
-        if broke := next((each.broke for each in found if each.broke is not None), None):
-            raise (MemoryError if any(each.out_of_memory for each in found) else RunError)(broke)
+        if failure := next((result.failure for result in results if result.failure is not None), None):
+            raise (MemoryError if any(result.out_of_memory for result in results) else RunError)(failure)

@@ -16,9 +16,9 @@ from typing import NamedTuple
 from ..program import INITIAL_ROW, Apply, Combine, Grad, LocalSteps, Op, Probe
 from .phases import Phases
 from .schedule import WAVE
-from .slots import ParameterBuffer, Parcel
+from .slots import SlotTable, Transfer
 
-AT_LAST = 1 << 100
+FINAL_PHASE = 1 << 100
 """The phase, after all others in a window, in which rows are sent for deferred probes. These run in the next phase."""
 
 
@@ -30,12 +30,12 @@ class Stage:
     window.
     """
 
-    receives: list[Parcel] = field(default_factory=list)
+    receives: list[Transfer] = field(default_factory=list)
     ops: list[Op] = field(default_factory=list)
-    sends: list[Parcel] = field(default_factory=list)
+    sends: list[Transfer] = field(default_factory=list)
 
 
-class Future(NamedTuple):
+class Lookahead(NamedTuple):
     """How the rows of an operation are used in the rest of the window.
 
     Attributes:
@@ -60,123 +60,125 @@ class Division:
 
     def __init__(self, workers: int, ranks: int):
         self.rank_of = [worker * ranks // workers for worker in range(workers)]
-        self.banks = [ParameterBuffer() for _ in range(ranks)]
-        self.homes = {INITIAL_ROW: 0}
-        self.parcels: dict[tuple[int, int, int], Parcel] = {}
+        self.slot_tables = [SlotTable() for _ in range(ranks)]
+        self.owners = {INITIAL_ROW: 0}
+        self.transfers: dict[tuple[int, int, int], Transfer] = {}
         self._probes = 0
 
     def divide(self, ops: Sequence[Op]) -> list[list[Stage]]:
         """Return the stages of each process."""
         written = [op.row if isinstance(op, LocalSteps) else op.out for op in ops if not isinstance(op, Probe)]
-        phases = Phases(1 + max([*written, *self.homes]))
-        placed: list[list[tuple[int, Op]]] = [[] for _ in self.banks]
-        self.parcels, probes = {}, 0
-        for op, future in zip(ops, self._futures(ops), strict=True):
+        phases = Phases(1 + max([*written, *self.owners]))
+        placed: list[list[tuple[int, Op]]] = [[] for _ in self.slot_tables]
+        self.transfers, probes = {}, 0
+        for op, lookahead in zip(ops, self._lookaheads(ops), strict=True):
             reads, out = rows_of(op)
             if isinstance(op, Grad | LocalSteps):
                 rank = self.rank_of[op.worker]
             elif isinstance(op, Probe):  # round-robin, because evaluating the model is expensive
-                rank = self._probes % len(self.banks)
+                rank = self._probes % len(self.slot_tables)
                 op, probes, self._probes = op._replace(stats=probes), probes + 1, self._probes + 1
             else:
-                rank = self._place(reads, op.out, future)
+                rank = self._place(reads, op.out, lookahead)
             ready = [phases.written[row] for row in reads]
             first = phases.of(op)
             if isinstance(op, LocalSteps):
                 first -= (op.steps - 1) * WAVE
-            elif isinstance(op, Probe) and future.is_last:  # deferred, so that no process waits for it
-                ready, first = [AT_LAST] * len(reads), AT_LAST + 1
+            elif isinstance(op, Probe) and lookahead.is_last:  # deferred, so that no process waits for it
+                ready, first = [FINAL_PHASE] * len(reads), FINAL_PHASE + 1
             slots = [self._read(rank, row, since, first) for row, since in zip(reads, ready, strict=True)]
             if out is not None:
                 self._write(rank, out)
-            own = renumber_rows(op, slots, -1 if out is None else self.banks[rank].put(out, first - 1))
-            for row in future.spent:
-                for buffer in self.banks:
-                    if row in buffer.came:
-                        buffer.spend(row)
-            placed[rank] += steps_of(own, first) if isinstance(own, LocalSteps) else [(first, own)]
-        found = [self._stages(rank, sorted(own, key=itemgetter(0))) for rank, own in enumerate(placed)]
+            local = renumber_rows(op, slots, -1 if out is None else self.slot_tables[rank].put(out, first - 1))
+            for row in lookahead.spent:
+                for table in self.slot_tables:
+                    if row in table.received:
+                        table.release(row)
+            placed[rank] += steps_of(local, first) if isinstance(local, LocalSteps) else [(first, local)]
+        stages = [self._stages(rank, sorted(local, key=itemgetter(0))) for rank, local in enumerate(placed)]
         self._end_window()
-        return found
+        return stages
 
     def move(self, rows: Sequence[int]) -> list[list[int]]:
         """Distribute these rows evenly among the processes, and drop all others. Return their slots in each process."""
-        self.homes = {row: place * len(self.banks) // len(rows) for place, row in enumerate(rows)}
-        for buffer in self.banks:
-            buffer.drop(list(buffer.slot_of))
-        return [[buffer.put(row) for row in rows if self.homes[row] == rank] for rank, buffer in enumerate(self.banks)]
+        self.owners = {row: place * len(self.slot_tables) // len(rows) for place, row in enumerate(rows)}
+        for table in self.slot_tables:
+            table.drop(list(table.slot_of))
+        return [
+            [table.put(row) for row in rows if self.owners[row] == rank] for rank, table in enumerate(self.slot_tables)
+        ]
 
-    def _futures(self, ops: Sequence[Op]) -> Iterator[Future]:
-        """Return the `Future` of each operation, computed in a backward pass over the window."""
+    def _lookaheads(self, ops: Sequence[Op]) -> Iterator[Lookahead]:
+        """Return the `Lookahead` of each operation, computed in a backward pass over the window."""
         next_rank: dict[int, int] = {}
         written: set[int] = set()
         read: set[int] = set()
-        futures = []
+        lookaheads = []
         for op in reversed(ops):
             reads, out = rows_of(op)
             if out is not None:
                 read.discard(out)
             changes, spent = not written.isdisjoint(reads), [row for row in reads if row not in read]
-            future = Future(None, changes, spent, not changes and len(spent) == len(reads))
+            lookahead = Lookahead(None, changes, spent, not changes and len(spent) == len(reads))
             read.update(reads)
             if isinstance(op, Grad | LocalSteps):
                 if isinstance(op, Grad):
                     next_rank.pop(op.out, None)
                 next_rank[reads[0]] = self.rank_of[op.worker]
             elif not isinstance(op, Probe):
-                future = future._replace(rank=next_rank.pop(op.out, None))
-                if future.rank is not None:
+                lookahead = lookahead._replace(rank=next_rank.pop(op.out, None))
+                if lookahead.rank is not None:
                     for row in reads:
-                        next_rank.setdefault(row, future.rank)
+                        next_rank.setdefault(row, lookahead.rank)
             if out is not None:
                 written.add(out)
-            futures.append(future)
-        return reversed(futures)
+            lookaheads.append(lookahead)
+        return reversed(lookaheads)
 
-    def _place(self, reads: Sequence[int], out: int, future: Future) -> int:
+    def _place(self, reads: Sequence[int], out: int, lookahead: Lookahead) -> int:
         """Return the process that computes `out`."""
-        if len(reads) == 1 and future.rank is not None and not future.changes:
-            return future.rank  # copy a widely read row, such as a mean, in the process that needs it
-        held = [sum(self._holds(rank, row) for row in reads) for rank in range(len(self.banks))]
-        for rank in (future.rank, self.homes.get(out)):
+        if len(reads) == 1 and lookahead.rank is not None and not lookahead.changes:
+            return lookahead.rank  # copy a widely read row, such as a mean, in the process that needs it
+        held = [sum(self._holds(rank, row) for row in reads) for rank in range(len(self.slot_tables))]
+        for rank in (lookahead.rank, self.owners.get(out)):
             if rank is not None and held[rank] == max(held):
                 return rank
         return held.index(max(held))
 
     def _holds(self, rank: int, row: int) -> bool:
-        return self.homes[row] == rank or row in self.banks[rank].came
+        return self.owners[row] == rank or row in self.slot_tables[rank].received
 
     def _read(self, rank: int, row: int, written: int, phase: int) -> int:
         """Return the slot from which process `rank` reads a row in `phase`. If it is remote, schedule a transfer."""
-        home, buffer = self.homes[row], self.banks[rank]
-        if home == rank:
-            return buffer.slot_of[row]
-        if row not in buffer.came:
-            parcel = self.parcels.setdefault((home, rank, written), Parcel(home, rank, written, phase))
-            parcel.taken.append(self.banks[home].slot_of[row])
-            parcel.put.append(buffer.put(row, written))
-            buffer.came[row], buffer.read[row] = parcel, phase
-        parcel = buffer.came[row]
-        parcel.needed, buffer.read[row] = min(parcel.needed, phase), max(buffer.read[row], phase)
-        return buffer.slot_of[row]
+        owner, table = self.owners[row], self.slot_tables[rank]
+        if owner == rank:
+            return table.slot_of[row]
+        if row not in table.received:
+            transfer = self.transfers.setdefault((owner, rank, written), Transfer(owner, rank, written, phase))
+            transfer.source_slots.append(self.slot_tables[owner].slot_of[row])
+            transfer.target_slots.append(table.put(row, written))
+            table.received[row], table.read[row] = transfer, phase
+        transfer = table.received[row]
+        transfer.needed, table.read[row] = min(transfer.needed, phase), max(table.read[row], phase)
+        return table.slot_of[row]
 
     def _write(self, rank: int, row: int) -> None:
-        for buffer in self.banks:
-            buffer.came.pop(row, None)
-        self.homes[row] = rank
+        for table in self.slot_tables:
+            table.received.pop(row, None)
+        self.owners[row] = rank
 
     def _stages(self, rank: int, placed: Sequence[tuple[int, Op]]) -> list[Stage]:
         """Split the work of a process into stages at each point where it receives or sends rows."""
-        sends: dict[int, list[Parcel]] = defaultdict(list)
-        receives: dict[int, list[Parcel]] = defaultdict(list)
+        sends: dict[int, list[Transfer]] = defaultdict(list)
+        receives: dict[int, list[Transfer]] = defaultdict(list)
         needed: dict[int, int] = {}
-        for parcel in sorted(self.parcels.values(), key=lambda parcel: -parcel.written):
-            if parcel.sender == rank:
-                sends[parcel.written].append(parcel)
-            elif parcel.receiver == rank:  # in the order in which they are sent
-                first = min(parcel.needed, needed.get(parcel.sender, parcel.needed))
-                needed[parcel.sender] = first
-                receives[first].insert(0, parcel)
+        for transfer in sorted(self.transfers.values(), key=lambda transfer: -transfer.written):
+            if transfer.sender == rank:
+                sends[transfer.written].append(transfer)
+            elif transfer.receiver == rank:  # in the order in which they are sent
+                first = min(transfer.needed, needed.get(transfer.sender, transfer.needed))
+                needed[transfer.sender] = first
+                receives[first].insert(0, transfer)
         stages = [Stage()]
         by_phase = defaultdict(list)
         for phase, op in placed:
@@ -190,9 +192,9 @@ class Division:
 
     def _end_window(self) -> None:
         """Drop the local copies of rows that another process owns."""
-        for rank, buffer in enumerate(self.banks):
-            buffer.end_window()
-            buffer.drop([row for row in buffer.slot_of if self.homes[row] != rank])
+        for rank, table in enumerate(self.slot_tables):
+            table.end_window()
+            table.drop([row for row in table.slot_of if self.owners[row] != rank])
 
 
 def rows_of(op: Op) -> tuple[Sequence[int], int | None]:

@@ -49,16 +49,18 @@ def top_k(functions: Sequence[TopKFunction], v: torch.Tensor) -> torch.Tensor:
     if len(set(functions)) == 1:
         places = torch.topk(v.abs(), kept_count(functions[0].fraction, v.shape[1])).indices
         return torch.zeros_like(v).scatter_(1, places, v.gather(1, places))
-    return torch.stack([_only(row, row.abs(), f.fraction) for f, row in zip(functions, v, strict=True)])
+    return torch.stack([_keep_largest(row, row.abs(), f.fraction) for f, row in zip(functions, v, strict=True)])
 
 
 def random_k(functions: Sequence[RandomKFunction], v: torch.Tensor) -> torch.Tensor:
     keys = mix(torch.tensor([[f.seed, f.number] for f in functions], device=v.device)).sum(dim=1)
     drawn = uniforms(mix(keys), v.shape[1])
-    return torch.stack([_only(row, u, f.fraction, f.function) for f, row, u in zip(functions, v, drawn, strict=True)])
+    return torch.stack(
+        [_keep_largest(row, u, f.fraction, f.function) for f, row, u in zip(functions, v, drawn, strict=True)]
+    )
 
 
-def _only(row: torch.Tensor, rank: torch.Tensor, fraction: float, function: Any = None) -> torch.Tensor:
+def _keep_largest(row: torch.Tensor, rank: torch.Tensor, fraction: float, function: Any = None) -> torch.Tensor:
     """Keep the ⌈fraction · dim⌉ entries of `row`, `(dim,)`, with the largest `rank`, and set the others to zero.
 
     If `function` is given, it is applied to the kept entries, in index order.
@@ -86,8 +88,8 @@ def _quantized(f: QuantizeFunction, row: torch.Tensor, u: torch.Tensor) -> torch
     chunk = min(f.chunk, len(row))
     chunks = nn.functional.pad(row, (0, -len(row) % chunk)).view(-1, chunk)
     scales = chunks.abs().amax(dim=1, keepdim=True).expand_as(chunks).reshape(-1)[: len(row)]
-    whole = torch.floor(torch.where(scales > 0, row.abs() / scales, row.abs()) * levels + u.to(row.dtype))
-    return row.sign() * scales * whole.clamp_(max=levels) / levels
+    level = torch.floor(torch.where(scales > 0, row.abs() / scales, row.abs()) * levels + u.to(row.dtype))
+    return row.sign() * scales * level.clamp_(max=levels) / levels
 
 
 def fragment(functions: Sequence[FragmentFunction], v: torch.Tensor) -> torch.Tensor:

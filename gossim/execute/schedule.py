@@ -64,7 +64,7 @@ class Schedule:
         self.slots = slots
         self.rates: dict[tuple[Any, Any], int] = {}  # the index of each distinct (keep, rate) pair
         self._phases = [0] * slots  # the phase in which each value is written
-        self._alike: dict[tuple[int, type, Any], list[tuple[int, Any, Any]]] = defaultdict(list)
+        self._groups: dict[tuple[int, type, Any], list[tuple[int, Any, Any]]] = defaultdict(list)
         self._local: list[tuple[int, ...]] = []
         self._probes: list[Batch] = []
 
@@ -75,7 +75,7 @@ class Schedule:
         linear combinations differ in length. A worker has at most one `Grad` per wave, and all zero vectors share one
         value, which bounds the number of live values in the buffer.
         """
-        rows, phases, alike, first = tenant.rows, self._phases, self._alike, tenant.first_worker
+        rows, phases, groups, first = tenant.rows, self._phases, self._groups, tenant.first_worker
         waves: dict[int, int] = defaultdict(int)  # the last wave of each worker
         probed = zero = 0
         for op in ops:
@@ -94,11 +94,11 @@ class Schedule:
                     coefficients.append(coefficient)
                     if phases[read] >= phase:
                         phase = phases[read] + 1
-                alike[phase, Combine, len(reads)].append((value, reads, coefficients))
+                groups[phase, Combine, len(reads)].append((value, reads, coefficients))
             elif type(op) is Grad:
                 out, at, worker, step = op
                 wave = waves[worker] = max(phases[rows[at]] // WAVE, waves[worker]) + 1
-                alike[phase := wave * WAVE, Grad, 1].append((value, (rows[at],), (first + worker, step)))
+                groups[phase := wave * WAVE, Grad, 1].append((value, (rows[at],), (first + worker, step)))
             elif type(op) is LocalSteps:
                 out, worker, step, count = op[:4]
                 wave, rates = phases[rows[out]] // WAVE, self.rates.setdefault(op[4:], len(self.rates))
@@ -107,7 +107,7 @@ class Schedule:
             elif type(op) is Apply:
                 out, reads = op.out, [rows[row] for row in op.rows]
                 phase = 1 + max([phases[read] for read in reads], default=0)
-                alike[phase, Apply, type(op.function)].append((value, reads, op.function))
+                groups[phase, Apply, type(op.function)].append((value, reads, op.function))
             elif type(op) is Probe:
                 reads = [rows[row] for row in op.rows]
                 probed = max(probed, 1 + max([phases[read] for read in reads]))
@@ -118,14 +118,14 @@ class Schedule:
 
     def batches(self, width: int) -> list[Batch]:
         """Return the batches in order, each of at most `width` operations."""
-        found = [*self._probes, *self._waves(width)]
-        for (phase, kind, _), ops in self._alike.items():
+        batches = [*self._probes, *self._waves(width)]
+        for (phase, kind, _), ops in self._groups.items():
             for begin, end in _pieces(0, len(ops), width):
                 outs, reads, details = zip(*ops[begin:end], strict=True)
-                found.append(
+                batches.append(
                     Batch(phase, kind, outs, _by_column(reads), _by_column(details) if kind is Combine else details)
                 )
-        return sorted(found, key=itemgetter(0))
+        return sorted(batches, key=itemgetter(0))
 
     def _waves(self, width: int) -> Iterator[Batch]:
         """Yield batches of local steps, one step per worker. Steps after the first update their value in place."""

@@ -23,15 +23,15 @@ class WindowWaves:
 
     def between(self, begin: int, end: int) -> list[Op]:
         """Return the operations of the waves from `begin` up to, but not including, `end`."""
-        found: list[Op] = []
+        selected: list[Op] = []
         for op, last in zip(self.ops, self.last_waves, strict=True):
             if type(op) is LocalSteps:
                 first = last + 1 - op.steps
                 if (steps := min(end, last + 1) - max(begin, first)) > 0:
-                    found.append(op._replace(first=op.first + max(begin - first, 0), steps=steps))
+                    selected.append(op._replace(first=op.first + max(begin - first, 0), steps=steps))
             elif begin <= last < end:
-                found.append(op)
-        return found
+                selected.append(op)
+        return selected
 
     def rows_needed(self, begin: int, afterwards: Iterable[int]) -> list[int]:
         """Return the rows that are live at the start of wave `begin`, given the rows that are live after the window."""

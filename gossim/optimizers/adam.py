@@ -69,7 +69,7 @@ class AdamOptimizer(Optimizer):
         if settings.weight_decay > 0 and not self.decoupled:
             self.scratch = [program.rows.allocate()]
 
-    def _move(self, gradient: int, eta: float) -> None:
+    def _update(self, gradient: int, eta: float) -> None:
         program, settings, x = self.program, self.settings, self.parameters
         m, v = self.state
         for row in self.scratch:  # at most one; the gradient is not overwritten, as it may be read later
@@ -78,7 +78,7 @@ class AdamOptimizer(Optimizer):
         program.combine(m, [(settings.beta1, m), (1 - settings.beta1, gradient)])
         program.apply(v, SquaredAverage(settings.beta2, 1 - settings.beta2), (v, gradient))
         keep = 1 - eta * settings.weight_decay if self.decoupled else 1.0
-        t = self.steps - self.fresh_at
+        t = self.steps - self.reset_at_step
         rate = eta / (1 - settings.beta1**t)
         root = math.sqrt(1 - settings.beta2**t)
         program.apply(x, AdamStep(keep, rate, root, settings.epsilon), (x, m, v))

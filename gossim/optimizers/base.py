@@ -16,7 +16,7 @@ class SimulatedClock(Protocol):
     def now_s(self) -> float: ...
 
 
-RateOrEach: Any = one_or_each(NonNegative)
+LearningRate: Any = one_or_each(NonNegative)
 
 
 class OptimizerSettings(Frozen):
@@ -29,7 +29,7 @@ class OptimizerSettings(Frozen):
     """
 
     name: str
-    learning_rate: RateOrEach
+    learning_rate: LearningRate
     schedule: AnySchedule = Constant()
     weight_decay: NonNegative = 0.0
 
@@ -57,7 +57,7 @@ class Optimizer:
 
     Attributes:
         steps: The number of steps taken, which drives step-based schedules.
-        fresh_at: The value of `steps` when the state was last reset.
+        reset_at_step: The value of `steps` when the state was last reset.
     """
 
     plain: tuple[float, float] | None = None
@@ -88,19 +88,19 @@ class Optimizer:
         """
         factor = self.settings.schedule.at(self.steps if at is None else at, self.clock.now_s)
         self.steps += 1
-        self._move(gradient, self.settings.learning_rate * factor * scale)
+        self._update(gradient, self.settings.learning_rate * factor * scale)
 
-    def _move(self, gradient: int, eta: float) -> None:
+    def _update(self, gradient: int, eta: float) -> None:
         raise NotImplementedError
 
     def restart(self) -> None:
         """Reset the state to zero, in place. The learning-rate schedule is not reset."""
-        self.fresh_at = self.steps
+        self.reset_at_step = self.steps
         for row in self.state:
             self.program.combine(row, [])
 
     def take_over(self, other: Optimizer) -> None:
         """Copy the state and step count, but not the parameters, from an optimizer with the same settings."""
-        self.steps, self.fresh_at = other.steps, other.fresh_at
+        self.steps, self.reset_at_step = other.steps, other.reset_at_step
         for mine, theirs in zip(self.state, other.state, strict=True):
             self.program.combine(mine, [(1.0, theirs)])

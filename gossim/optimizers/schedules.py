@@ -37,7 +37,7 @@ class Constant(Schedule):
         return 1.0
 
 
-class Paced(Schedule):
+class TimedSchedule(Schedule):
     """Base class of schedules that depend on the progress t/T.
 
     With `over_steps`, t is the worker's local step count and T is `over_steps`. If a server takes the steps, t is the
@@ -49,12 +49,12 @@ class Paced(Schedule):
     over_s: Lasting | None = None
 
     @model_validator(mode="after")
-    def _one_pace(self) -> Paced:
+    def _require_one_duration(self) -> TimedSchedule:
         if (self.over_steps is None) == (self.over_s is None):
             raise rule_error("must have exactly one of over_steps, over_s")
         return self
 
-    def passed(self, steps: float, now_s: float) -> float:
+    def progress(self, steps: float, now_s: float) -> float:
         """Return t/T."""
         if self.over_steps is not None:
             return steps / self.over_steps
@@ -62,7 +62,7 @@ class Paced(Schedule):
         return ticks(now_s) / ticks(self.over_s)  # in ticks, so that 0.3 s is exactly three times 0.1 s
 
 
-class Cosine(Paced):
+class Cosine(TimedSchedule):
     """Cosine annealing: f = f_T + (1 − f_T)(1 + cos(π t/T))/2 until t = T, then f = f_T = `final_factor`.
 
     Source: Loshchilov and Hutter, arXiv:1608.03983, without restarts; `torch.optim.lr_scheduler.CosineAnnealingLR`.
@@ -72,18 +72,18 @@ class Cosine(Paced):
     final_factor: Probability = 0.0
 
     def at(self, steps: float, now_s: float) -> float:
-        done = min(1.0, self.passed(steps, now_s))
+        done = min(1.0, self.progress(steps, now_s))
         return self.final_factor + (1 - self.final_factor) * (1 + math.cos(math.pi * done)) / 2
 
 
-class Step(Paced):
+class Step(TimedSchedule):
     """Step decay: f = γ^⌊t/T⌋ with γ = `factor`, as in `torch.optim.lr_scheduler.StepLR`."""
 
     name: Literal["step"] = "step"
     factor: Probability = 0.1
 
     def at(self, steps: float, now_s: float) -> float:
-        return self.factor ** math.floor(self.passed(steps, now_s))
+        return self.factor ** math.floor(self.progress(steps, now_s))
 
 
 _AFTER_WARMUP: dict[str, type[Schedule]] = {"constant": Constant, "cosine": Cosine, "step": Step}
@@ -92,7 +92,7 @@ _AFTER_WARMUP: dict[str, type[Schedule]] = {"constant": Constant, "cosine": Cosi
 AfterWarmup = Annotated[Schedule, ChosenBy("name", _AFTER_WARMUP)]
 
 
-class Warmup(Paced):
+class Warmup(TimedSchedule):
     """Linear warm-up: f = f_0 + (1 − f_0) t/T until t = T, with f_0 = `start_factor`.
 
     After that, the schedule `then` applies, evaluated at t − T. It can be any schedule except `warmup`. If it also
@@ -105,17 +105,17 @@ class Warmup(Paced):
     then: AfterWarmup = Constant()
 
     @model_validator(mode="after")
-    def _one_pace_throughout(self) -> Warmup:
-        if isinstance(self.then, Paced) and (self.over_s is None) != (self.then.over_s is None):
+    def _require_same_unit(self) -> Warmup:
+        if isinstance(self.then, TimedSchedule) and (self.over_s is None) != (self.then.over_s is None):
             pace = "over_steps" if self.over_s is None else "over_s"
             then = self.then.model_dump(mode="json", exclude_none=True)
             raise broken_at(("then",), then, f"must have {pace}, like the warm-up")
         return self
 
     def at(self, steps: float, now_s: float) -> float:
-        passed = self.passed(steps, now_s)
-        if passed < 1:
-            return self.start_factor + (1 - self.start_factor) * passed
+        progress = self.progress(steps, now_s)
+        if progress < 1:
+            return self.start_factor + (1 - self.start_factor) * progress
         return self.then.at(steps - (self.over_steps or 0), max(0.0, now_s - (self.over_s or 0.0)))
 
 

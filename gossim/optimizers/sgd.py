@@ -46,7 +46,7 @@ class SGDOptimizer(Optimizer):
         if not settings.momentum and isinstance(settings.schedule, Constant):
             self.plain = 1 - settings.learning_rate * settings.weight_decay, settings.learning_rate
 
-    def _move(self, gradient: int, eta: float) -> None:
+    def _update(self, gradient: int, eta: float) -> None:
         x, mu, decay = self.parameters, self.settings.momentum, self.settings.weight_decay
         plain = [(1 - eta * decay, x), (-eta, gradient)]
         if not mu:

@@ -59,9 +59,9 @@ def normals(keys: torch.Tensor, count: int, dtype: torch.dtype = torch.float64) 
         return _normals(keys, count, 1).to(dtype)
     out = torch.empty(len(keys), count, dtype=dtype)
     height, width = max(1, AT_ONCE // count), min(count, AT_ONCE)
-    for rows, own in zip(out.split(height), keys.split(height), strict=True):
+    for rows, row_keys in zip(out.split(height), keys.split(height), strict=True):
         for part, first in zip(rows.split(width, dim=1), range(1, count + 1, width), strict=True):
-            part.copy_(_normals(own, part.shape[1], first))
+            part.copy_(_normals(row_keys, part.shape[1], first))
     return out
 
 
@@ -75,10 +75,10 @@ class StepKeys:
     def __init__(self, seed: int, purpose: Purpose, workers: int, device: torch.device):
         self.bases = torch.tensor([key(seed, purpose, worker) for worker in range(workers)], device=device)
 
-    def joined(self, all_of_them: Sequence[StepKeys]) -> StepKeys:
+    def joined(self, runs: Sequence[StepKeys]) -> StepKeys:
         """Combine the keys of several runs, with their workers numbered consecutively."""
         joined = copy(self)
-        joined.bases = torch.cat([each.bases for each in all_of_them])
+        joined.bases = torch.cat([run.bases for run in runs])
         return joined
 
     def __call__(self, workers: torch.Tensor, steps: torch.Tensor) -> torch.Tensor:

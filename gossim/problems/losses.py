@@ -67,7 +67,7 @@ class SquaredError(Loss):
         return (outputs - targets).square().mean(dim=1)
 
 
-FEW = 7
+CHECK_BATCH_SIZE = 7
 """The size of the small batches used to check that a custom loss treats samples independently."""
 
 
@@ -80,41 +80,41 @@ class CustomLoss(Loss):
         self.name, self.function = name, function
 
     def mean(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
-        found: torch.Tensor = self.function(outputs, targets)
-        return found.mean()
+        losses: torch.Tensor = self.function(outputs, targets)
+        return losses.mean()
 
     def of_samples(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
         # Pass copies, because the function may modify its arguments in place. The metrics reuse the outputs, and all
         # evaluations share the targets.
-        found: torch.Tensor = self.function(outputs.clone(), targets.clone())
-        return found
+        losses: torch.Tensor = self.function(outputs.clone(), targets.clone())
+        return losses
 
     def check(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
         """Raise InputError unless the function returns one loss per sample, independent of the other samples."""
         place = f"problem.loss = {self.name!r}"
         try:
-            found = self.function(outputs.clone(), targets.clone())
+            batched = self.function(outputs.clone(), targets.clone())
             alone = [self.function(outputs[n : n + 1].clone(), targets[n : n + 1].clone()) for n in range(len(outputs))]
         except (Exception, SystemExit) as error:  # user code may raise anything
             raise InputError(f"{place}: cannot be computed: {error_line(error)}") from None
-        for some, count in ((found, len(outputs)), *((one, 1) for one in alone)):
-            if not isinstance(some, torch.Tensor) or some.shape != (count,) or not some.is_floating_point():
-                what = type(some).__name__
-                if isinstance(some, torch.Tensor):
-                    what = f"{some.dtype} of shape {tuple(some.shape)}"
+        for losses, count in ((batched, len(outputs)), *((one, 1) for one in alone)):
+            if not isinstance(losses, torch.Tensor) or losses.shape != (count,) or not losses.is_floating_point():
+                returned = type(losses).__name__
+                if isinstance(losses, torch.Tensor):
+                    returned = f"{losses.dtype} of shape {tuple(losses.shape)}"
                 raise InputError(
-                    f"{place}: returns {what} for {count} samples, but must return one loss per sample, of shape "
+                    f"{place}: returns {returned} for {count} samples, but must return one loss per sample, of shape "
                     f"({count},)"
                 )
-        self._require_equal(found, alone)
+        self._require_equal(batched, alone)
 
     def require_independent(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
         """Raise InputError unless each sample has the same loss in the full batch as in a small batch.
 
         `check` is not enough: its two samples would not reveal class weights computed from label frequencies.
         """
-        some = zip(outputs.split(FEW), targets.split(FEW), strict=True)
-        self._require_equal(self.of_samples(outputs, targets), [self.of_samples(*few) for few in some])
+        batches = zip(outputs.split(CHECK_BATCH_SIZE), targets.split(CHECK_BATCH_SIZE), strict=True)
+        self._require_equal(self.of_samples(outputs, targets), [self.of_samples(*batch) for batch in batches])
 
     def _require_equal(self, whole: torch.Tensor, parts: list[torch.Tensor]) -> None:
         if not is_close(whole, torch.cat(parts)):

@@ -25,8 +25,8 @@ class FileState(NamedTuple):
     @staticmethod
     def of(file: str) -> FileState:
         """Return the current state of a file. Raises OSError if it does not exist."""
-        found = os.stat(file)
-        return FileState(found.st_ino, found.st_size, found.st_mtime_ns)
+        stat = os.stat(file)
+        return FileState(stat.st_ino, stat.st_size, stat.st_mtime_ns)
 
 
 class Mapped:

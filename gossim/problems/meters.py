@@ -34,14 +34,14 @@ class Accuracy(Meter):
     """The fraction of samples whose label has the largest logit. For sequences, every position counts."""
 
     def __init__(self) -> None:
-        self.right, self.count = torch.zeros((), dtype=torch.float64), 0
+        self.correct, self.count = torch.zeros((), dtype=torch.float64), 0
 
     def add(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
-        self.right = self.right.to(outputs.device) + (outputs.argmax(dim=-1) == targets).sum()
+        self.correct = self.correct.to(outputs.device) + (outputs.argmax(dim=-1) == targets).sum()
         self.count += targets.numel()
 
     def value(self) -> float:
-        return float(self.right) / self.count
+        return float(self.correct) / self.count
 
 
 class Perplexity(Meter):
@@ -51,8 +51,8 @@ class Perplexity(Meter):
         self.nats, self.count = torch.zeros((), dtype=torch.float64), 0
 
     def add(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
-        lost = cross_entropy(outputs.flatten(0, -2), targets.flatten(), reduction="none")
-        self.nats = self.nats.to(outputs.device) + lost.double().sum()
+        losses = cross_entropy(outputs.flatten(0, -2), targets.flatten(), reduction="none")
+        self.nats = self.nats.to(outputs.device) + losses.double().sum()
         self.count += targets.numel()
 
     def value(self) -> float:
@@ -125,7 +125,7 @@ class R2(_Squares):
         return float((1 - errors / spread).mean()) if bool(differ.all()) else math.nan
 
 
-class Own(Meter):
+class CustomMeter(Meter):
     """A user-defined metric function, which is called once with all samples."""
 
     def __init__(self, name: str, function: Callable[[torch.Tensor, torch.Tensor], Any]):
@@ -140,16 +140,16 @@ class Own(Meter):
     def value(self) -> float:
         place = f"problem.metrics = {self.name}"
         try:
-            found = self.function(torch.cat(self.outputs).clone(), torch.cat(self.targets).clone())
+            result = self.function(torch.cat(self.outputs).clone(), torch.cat(self.targets).clone())
         except (Exception, SystemExit) as error:  # user code may raise anything
             raise InputError(f"{place}: cannot be computed: {error_line(error)}") from None
-        if isinstance(found, torch.Tensor | np.ndarray) and found.ndim == 0:
-            found = found.item()
-        if not isinstance(found, numbers.Real):
-            shape = f" of shape {tuple(found.shape)}" if hasattr(found, "shape") else ""
-            raise InputError(f"{place}: returned a {type(found).__name__}{shape}, not a number")
+        if isinstance(result, torch.Tensor | np.ndarray) and result.ndim == 0:
+            result = result.item()
+        if not isinstance(result, numbers.Real):
+            shape = f" of shape {tuple(result.shape)}" if hasattr(result, "shape") else ""
+            raise InputError(f"{place}: returned a {type(result).__name__}{shape}, not a number")
         try:
-            return float(found)
+            return float(result)
         except OverflowError:
             raise InputError(f"{place}: returned an integer that is too large for a float") from None
 
@@ -173,4 +173,4 @@ def meter_of(metric: Metric) -> Callable[[], Meter]:
     if metric.name in METERS:
         return METERS[metric.name]
     function = function_of_outputs("problem.metrics", metric.name)
-    return lambda: Own(metric.name, function)
+    return lambda: CustomMeter(metric.name, function)

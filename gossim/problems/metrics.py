@@ -32,7 +32,7 @@ the mean over the worst 10% of them. The split `share` is a worker's local train
 
 def part_of(column: str) -> str | None:
     """Return the data split on which a column is measured, or None if the column is not a loss or metric."""
-    return found[2] if (found := COLUMN.fullmatch(column)) else None
+    return match[2] if (match := COLUMN.fullmatch(column)) else None
 
 
 def on_part(part: str, column: str) -> str:
@@ -46,22 +46,22 @@ def of_mean_model(column: str) -> str:
     return on_part("test", plain) if part_of(plain) == "share" else plain
 
 
-class BuiltIn(NamedTuple):
+class BuiltInMetric(NamedTuple):
     """A built-in metric and the task types that support it."""
 
     measure: Measure
     tasks: tuple[Task, ...]
 
 
-METRICS: dict[str, BuiltIn] = {
-    "accuracy": BuiltIn(Measure("", "higher"), ("classification", "tokens")),
-    "perplexity": BuiltIn(Measure("", "lower"), ("classification", "tokens")),
-    "rmse": BuiltIn(Measure("", "lower"), ("regression",)),
-    "r2": BuiltIn(Measure("", "higher"), ("regression",)),
+METRICS: dict[str, BuiltInMetric] = {
+    "accuracy": BuiltInMetric(Measure("", "higher"), ("classification", "tokens")),
+    "perplexity": BuiltInMetric(Measure("", "lower"), ("classification", "tokens")),
+    "rmse": BuiltInMetric(Measure("", "lower"), ("regression",)),
+    "r2": BuiltInMetric(Measure("", "higher"), ("regression",)),
 }
 """The built-in metrics, by the name used in scenarios. `problems.meters` computes them."""
 
-METRICS_OF: dict[Task, tuple[str, ...]] = {
+DEFAULT_METRICS: dict[Task, tuple[str, ...]] = {
     "classification": ("accuracy",),
     "tokens": ("perplexity",),
     "regression": ("rmse",),

@@ -28,17 +28,17 @@ class Minibatches(ABC):
         self.assigned, self.views, self.batch_size, self.seed = assigned, views, batch_size, seed
         self.streams = [(seed, worker) for worker in range(len(assigned))]
 
-    def joined(self, all_of_them: Sequence[Minibatches]) -> Minibatches:
+    def joined(self, samplers: Sequence[Minibatches]) -> Minibatches:
         """Combine the samplers of several runs into one, with their workers numbered consecutively."""
         joined = type(self)(
-            [own for each in all_of_them for own in each.assigned], self.views, self.batch_size, self.seed
+            [indices for sampler in samplers for indices in sampler.assigned], self.views, self.batch_size, self.seed
         )
-        joined.streams = [name for each in all_of_them for name in each.streams]
+        joined.streams = [name for sampler in samplers for name in sampler.streams]
         return joined
 
     def _stream(self, purpose: Purpose, worker: int, number: int) -> np.random.Generator:
-        seed, own = self.streams[worker]
-        return stream(seed, purpose, own, number)
+        seed, worker_in_run = self.streams[worker]
+        return stream(seed, purpose, worker_in_run, number)
 
     @abstractmethod
     def indices(self, workers: Numbers, steps: Numbers) -> tuple[np.ndarray, np.ndarray]:
@@ -57,16 +57,18 @@ class WithReplacement(Minibatches):
         worker, (block, place) = np.asarray(workers), np.divmod(np.asarray(steps), BLOCK)
         drawn = self._drawn[worker, place]
         for at in (self._blocks[worker] != block).nonzero()[0].tolist():
-            own, number = int(worker[at]), int(block[at])
-            if self._blocks[own] != number:
-                self._drawn[own], self._blocks[own] = self._draw_block(own, number), number
-            drawn[at] = self._drawn[own, place[at]]
+            stale_worker, number = int(worker[at]), int(block[at])
+            if self._blocks[stale_worker] != number:
+                self._drawn[stale_worker], self._blocks[stale_worker] = self._draw_block(stale_worker, number), number
+            drawn[at] = self._drawn[stale_worker, place[at]]
         return np.divmod(drawn, self.views) if self.views > 1 else (drawn, np.zeros(drawn.shape, np.int64))
 
     def _draw_block(self, worker: int, block: int) -> np.ndarray:
-        own = self.assigned[worker]
-        drawn = self._stream(Purpose.DATA, worker, block).integers(len(own) * self.views, size=(BLOCK, self.batch_size))
-        return own[drawn] if self.views == 1 else own[drawn // self.views] * self.views + drawn % self.views
+        local = self.assigned[worker]
+        drawn = self._stream(Purpose.DATA, worker, block).integers(
+            len(local) * self.views, size=(BLOCK, self.batch_size)
+        )
+        return local[drawn] if self.views == 1 else local[drawn // self.views] * self.views + drawn % self.views
 
 
 class Shuffled(Minibatches):
@@ -83,12 +85,12 @@ class Shuffled(Minibatches):
     def indices(self, workers: Numbers, steps: Numbers) -> tuple[np.ndarray, np.ndarray]:
         drawn = np.empty((len(workers), self.batch_size), dtype=np.int64)
         for row, worker, step in zip(drawn, map(int, workers), map(int, steps), strict=True):
-            own = self.assigned[worker]
-            epochs, places = np.divmod(np.arange(step * self.batch_size, (step + 1) * self.batch_size), len(own))
+            local = self.assigned[worker]
+            epochs, places = np.divmod(np.arange(step * self.batch_size, (step + 1) * self.batch_size), len(local))
             for epoch in range(int(epochs[0]), int(epochs[-1]) + 1):
                 here = epochs == epoch
                 order, views = self._epoch(worker, epoch)
-                row[here] = own[order[places[here]]] * self.views + (0 if views is None else views[places[here]])
+                row[here] = local[order[places[here]]] * self.views + (0 if views is None else views[places[here]])
         return np.divmod(drawn, self.views) if self.views > 1 else (drawn, np.zeros_like(drawn))
 
     def _drawn(self, worker: int, epoch: int) -> tuple[np.ndarray, np.ndarray | None]:

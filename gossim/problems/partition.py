@@ -74,7 +74,7 @@ class Dirichlet(Partition):
             raise InputError(f"problem.data.partition: {len(labels)} samples are too few for {workers} workers{each}")
         random = stream(seed, Purpose.PARTITION)
         for _ in range(self.ATTEMPTS):
-            assigned = self._drawn(labels, workers, random)
+            assigned = self._draw(labels, workers, random)
             if min(map(len, assigned)) >= self.least:
                 return assigned
         few = "without a sample" if self.least == 1 else f"with fewer than {self.least} samples"
@@ -83,25 +83,25 @@ class Dirichlet(Partition):
             f"workers {few}; raise alpha{'' if self.least == 1 else ', lower least'} or use fewer workers"
         )
 
-    def _drawn(self, labels: np.ndarray, workers: int, random: np.random.Generator) -> list[np.ndarray]:
+    def _draw(self, labels: np.ndarray, workers: int, random: np.random.Generator) -> list[np.ndarray]:
         shares: list[list[np.ndarray]] = [[] for _ in range(workers)]
         held = np.zeros(workers, dtype=np.int64)
         for label in np.unique(labels):
             members = random.permutation(np.flatnonzero(labels == label))
             proportions = random.dirichlet(np.full(workers, self.alpha))
             if self.balance:
-                proportions = self._among_the_poor(proportions, held * workers < len(labels))
+                proportions = self._renormalize(proportions, held * workers < len(labels))
             cuts = np.round(np.cumsum(proportions)[:-1] * len(members)).astype(int)
             for worker, part in enumerate(np.split(members, cuts)):
                 shares[worker].append(part)
                 held[worker] += len(part)
         return [np.sort(np.concatenate(share)) for share in shares]
 
-    def _among_the_poor(self, proportions: np.ndarray, poor: np.ndarray) -> np.ndarray:
-        """Renormalize the proportions over the `poor` workers. If all of theirs underflowed to 0, split evenly."""
-        left = np.where(poor, proportions, 0.0)
+    def _renormalize(self, proportions: np.ndarray, below_quota: np.ndarray) -> np.ndarray:
+        """Renormalize the proportions over the `below_quota` workers. If all of theirs underflowed to 0, split evenly."""
+        left = np.where(below_quota, proportions, 0.0)
         total = left.sum()
-        return left / total if total > 0 else poor / poor.sum()
+        return left / total if total > 0 else below_quota / below_quota.sum()
 
 
 class Shards(Partition):
@@ -124,7 +124,7 @@ class Shards(Partition):
             )
         shards = np.array_split(np.argsort(labels, kind="stable"), count)
         order = stream(seed, Purpose.PARTITION).permutation(count).reshape(workers, self.per_worker)
-        return [np.sort(np.concatenate([shards[shard] for shard in own])) for own in order]
+        return [np.sort(np.concatenate([shards[shard] for shard in worker_shards])) for worker_shards in order]
 
 
 class Classes(Partition):
@@ -191,7 +191,7 @@ class ByColumn(Partition):
         order = np.arange(len(values))
         if len(values) > workers:
             order = stream(seed, Purpose.PARTITION).permutation(len(values))
-        return [np.flatnonzero(np.isin(members, own)) for own in np.array_split(order, workers)]
+        return [np.flatnonzero(np.isin(members, worker_values)) for worker_values in np.array_split(order, workers)]
 
 
 class GivenIndices(Partition):
@@ -208,16 +208,16 @@ class GivenIndices(Partition):
         rule = "problem.data.partition.of_workers"
         if len(self.of_workers) != workers:
             raise InputError(f"{rule}: lists the samples of {len(self.of_workers)} workers, but there are {workers}")
-        for worker, own in enumerate(self.of_workers):
-            if not own:
+        for worker, indices in enumerate(self.of_workers):
+            if not indices:
                 raise InputError(f"{rule}.{worker}: is empty, but every worker needs a sample")
-            if max(own) >= len(labels):
+            if max(indices) >= len(labels):
                 raise InputError(
-                    f"{rule}.{worker}: has sample {max(own)}, but there are {len(labels)} samples, numbered from 0"
+                    f"{rule}.{worker}: has sample {max(indices)}, but there are {len(labels)} samples, numbered from 0"
                 )
-            if len(set(own)) < len(own):
+            if len(set(indices)) < len(indices):
                 raise InputError(f"{rule}.{worker}: has a sample twice")
-        return [np.array(own, dtype=np.int64) for own in self.of_workers]
+        return [np.array(indices, dtype=np.int64) for indices in self.of_workers]
 
 
 PARTITIONS: dict[str, type[Partition]] = {

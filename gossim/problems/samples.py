@@ -31,8 +31,8 @@ def _inputs(device: torch.device, array: np.ndarray, dtype: torch.dtype) -> torc
     """Move inputs to the device. Memory-mapped inputs are read on demand on a CPU, but copied in full to a GPU."""
     if not (isinstance(array, np.memmap) and is_mapped(array)):
         return _on(device, array, dtype)
-    found = Mapped(array, str(array.filename), dtype)
-    return found.whole().to(device) if is_gpu(device) else found
+    mapped = Mapped(array, str(array.filename), dtype)
+    return mapped.whole().to(device) if is_gpu(device) else mapped
 
 
 def as_int64(numbers: torch.Tensor) -> torch.Tensor:

@@ -14,8 +14,8 @@ from ..schema.fields import AS_TUPLE, Count, Frozen, must, one_or_each
 from ..schema.violations import MISSING, broken_at
 from .data import AnyData, load_data, outputs_of, task_of, worker_indices
 from .data._base import ReadSpec
-from .data._targets import UNREAD, found_tasks
-from .metrics import METRICS, METRICS_OF, AnyMetric, MaskedMetric, Measure, Metric, on_part, part_of
+from .data._targets import ANY_TASK, found_tasks
+from .metrics import METRICS, DEFAULT_METRICS, AnyMetric, MaskedMetric, Measure, Metric, on_part, part_of
 from .models import AnyModel
 from .task import Task
 
@@ -24,17 +24,17 @@ if TYPE_CHECKING:
 
     from .losses import Loss
 
-LOSS_OF: dict[Task, str] = {"classification": "cross_entropy", "regression": "mse", "tokens": "cross_entropy"}
+DEFAULT_LOSS: dict[Task, str] = {"classification": "cross_entropy", "regression": "mse", "tokens": "cross_entropy"}
 
 LOSSES = ("train_loss", "test_loss")
 
-OneOrEach: Any = one_or_each(Count)
+BatchSize: Any = one_or_each(Count)
 
 LOSS_RULE = "cross_entropy, mse or package.module:function"
 
 
 def _is_loss(name: str) -> bool:
-    return name in LOSS_OF.values() or ":" in name
+    return name in DEFAULT_LOSS.values() or ":" in name
 
 
 def _also_on(part: str, measures: dict[str, Measure]) -> dict[str, Measure]:
@@ -72,7 +72,7 @@ class ProblemSettings(Frozen):
 
     model: AnyModel
     data: AnyData | None = None
-    batch_size: OneOrEach | None = None
+    batch_size: BatchSize | None = None
     sampling: Literal["with_replacement", "shuffled"] = "with_replacement"
     evaluate: Evaluate = Evaluate()
     weighting: Literal["equal", "samples"] = "equal"
@@ -80,28 +80,34 @@ class ProblemSettings(Frozen):
     metrics: Annotated[tuple[AnyMetric, ...], AS_TUPLE] | None = None
 
     @model_validator(mode="after")
-    def _task_is_inferred(self) -> ProblemSettings:
+    def _infer_task(self) -> ProblemSettings:
         """Infer the task type of custom data from its targets, then narrow it down by model, loss and metrics."""
         data = self.data
         if not isinstance(data, ReadSpec) or "task" not in type(data).model_fields or "task" in data.model_fields_set:
             return self
-        found, keys = found_tasks(), str(sorted(data.model_dump(exclude_unset=True, exclude={"partition"}).items()))
+        inferred, keys = found_tasks(), str(sorted(data.model_dump(exclude_unset=True, exclude={"partition"}).items()))
         with suppress(InputError):  # the run reports the error
-            found[keys] = data.tasks()
-        possible, usual = found.get(keys, UNREAD)
-        left = [task for task in possible if self._can_learn(task)] or possible[:1]
-        if len(left) > 1 and usual not in left:
-            rule = f"is required, because the targets are integers that could mean {' or '.join(left)}"
+            inferred[keys] = data.tasks()
+        possible, usual = inferred.get(keys, ANY_TASK)
+        candidates = [task for task in possible if self._supports(task)] or possible[:1]
+        if len(candidates) > 1 and usual not in candidates:
+            rule = f"is required, because the targets are integers that could mean {' or '.join(candidates)}"
             raise broken_at(("data", "task"), None, rule, MISSING)
-        return self.model_copy(update={"data": data.model_copy(update={"task": usual if usual in left else left[0]})})
+        return self.model_copy(
+            update={"data": data.model_copy(update={"task": usual if usual in candidates else candidates[0]})}
+        )
 
-    def _can_learn(self, task: Task) -> bool:
-        known = [METRICS[metric.name] for metric in self.metrics or () if metric.name in METRICS]
-        other_losses = set(LOSS_OF.values()) - {LOSS_OF[task]}
-        return task in self.model.tasks and self.loss not in other_losses and all(task in each.tasks for each in known)
+    def _supports(self, task: Task) -> bool:
+        built_in = [METRICS[metric.name] for metric in self.metrics or () if metric.name in METRICS]
+        other_losses = set(DEFAULT_LOSS.values()) - {DEFAULT_LOSS[task]}
+        return (
+            task in self.model.tasks
+            and self.loss not in other_losses
+            and all(task in entry.tasks for entry in built_in)
+        )
 
     @model_validator(mode="after")
-    def _what_the_task_wants(self) -> ProblemSettings:
+    def _check_task(self) -> ProblemSettings:
         if self.data is None:
             if self.loss is not None and not self.model.needs_data:
                 raise broken_at(
@@ -112,19 +118,19 @@ class ProblemSettings(Frozen):
                 raise broken_at(("metrics",), shown, f"the model '{self.model.name}' has no metrics; remove this key")
             return self
         task = task_of(self.data)
-        what = {"classification": "classification", "regression": "regression", "tokens": "token prediction"}
+        task_names = {"classification": "classification", "regression": "regression", "tokens": "token prediction"}
         if task not in self.model.tasks:
-            rule = (
-                f"'{self.model.name}' does not support {what[task]}, the task type of problem.data = {self.data.name}"
-            )
+            rule = f"'{self.model.name}' does not support {task_names[task]}, the task type of problem.data = {self.data.name}"
             raise broken_at(("model", "name"), self.model.name, rule)
-        if self.loss not in (None, LOSS_OF[task]) and ":" not in self.loss:
-            rule = f"{what[task]} needs {LOSS_OF[task]} or a custom loss, package.module:function"
+        if self.loss not in (None, DEFAULT_LOSS[task]) and ":" not in self.loss:
+            rule = f"{task_names[task]} needs {DEFAULT_LOSS[task]} or a custom loss, package.module:function"
             raise broken_at(("loss",), self.loss, rule)
         for place, metric in enumerate(self.metrics or ()):
             if metric.name in METRICS and task not in METRICS[metric.name].tasks:
-                suited = ", ".join(name for name, own in METRICS.items() if task in own.tasks)
-                raise broken_at(("metrics", place), metric.name, f"is not a metric for {what[task]}: use {suited}")
+                suited = ", ".join(name for name, entry in METRICS.items() if task in entry.tasks)
+                raise broken_at(
+                    ("metrics", place), metric.name, f"is not a metric for {task_names[task]}: use {suited}"
+                )
             if metric.column in [other.column for other in (self.metrics or ())[:place]]:
                 raise broken_at(
                     ("metrics", place), metric.name, f"an earlier metric already has the column {metric.column}"
@@ -134,7 +140,7 @@ class ProblemSettings(Frozen):
             raise broken_at(("data", "partition"), "column", rule)
         if task != "classification" and self.data.partition.by_label:
             name = self.data.partition.name
-            rule = f"partitions by class label, but {what[task]} has no class label per sample; use iid"
+            rule = f"partitions by class label, but {task_names[task]} has no class label per sample; use iid"
             raise broken_at(("data", "partition"), name, rule)
         return self
 
@@ -143,7 +149,7 @@ class ProblemSettings(Frozen):
         from .losses import loss_named
 
         assert self.data is not None
-        return loss_named(self.loss or LOSS_OF[task_of(self.data)])
+        return loss_named(self.loss or DEFAULT_LOSS[task_of(self.data)])
 
     @property
     def measured_metrics(self) -> tuple[Metric, ...]:
@@ -151,10 +157,12 @@ class ProblemSettings(Frozen):
         if self.data is None:
             return ()
         task, loss = task_of(self.data), self.loss or ""
-        metrics = tuple(Metric(name=name) for name in METRICS_OF[task]) if self.metrics is None else self.metrics
+        metrics = tuple(Metric(name=name) for name in DEFAULT_METRICS[task]) if self.metrics is None else self.metrics
         if task != "tokens" or ":" not in loss:
             return metrics
-        return tuple(MaskedMetric(name=each.name, loss=loss) if each.name in METRICS else each for each in metrics)
+        return tuple(
+            MaskedMetric(name=metric.name, loss=loss) if metric.name in METRICS else metric for metric in metrics
+        )
 
     @property
     def measures(self) -> dict[str, Measure]:
@@ -163,8 +171,8 @@ class ProblemSettings(Frozen):
             return dict.fromkeys(self.model.measures, Measure("", "lower"))
         entropy = self.loss == "cross_entropy" or (self.loss is None and task_of(self.data) != "regression")
         losses = dict.fromkeys(LOSSES, Measure("nats" if entropy else "", "lower"))
-        found = losses | {metric.column: metric.measure for metric in self.measured_metrics}
-        return found | (_also_on("validation", found) if self.data.validates else {})
+        measures = losses | {metric.column: metric.measure for metric in self.measured_metrics}
+        return measures | (_also_on("validation", measures) if self.data.validates else {})
 
     @property
     def custom_measures(self) -> dict[str, Measure]:
@@ -177,17 +185,19 @@ class ProblemSettings(Frozen):
         For a problem without data, these are the model's settings. Two arms can be compared on a measure only if the
         results are equal.
         """
-        what = self.data or self.model
-        learning = {"partition", "standardize", "context", "directory", "gradient_noise"} & {*type(what).model_fields}
-        taken = what.model_dump(mode="json", exclude=learning)
+        source = self.data or self.model
+        training_only = {"partition", "standardize", "context", "directory", "gradient_noise"} & {
+            *type(source).model_fields
+        }
+        definition = source.model_dump(mode="json", exclude=training_only)
         if part_of(measure) != "validation":
-            taken.pop("validation", None)
+            definition.pop("validation", None)
         if self.data is None or on_part("test", measure) != "test_loss":
-            return taken
-        return {"loss": self.loss or LOSS_OF[task_of(self.data)], **taken}
+            return definition
+        return {"loss": self.loss or DEFAULT_LOSS[task_of(self.data)], **definition}
 
     @model_validator(mode="after")
-    def _data_where_needed(self) -> ProblemSettings:
+    def _check_data(self) -> ProblemSettings:
         name = self.model.name
         if not self.model.needs_data and self.data is not None:
             raise broken_at(("data",), self.data.model_dump(), f"the model '{name}' uses no data; remove this key")
@@ -213,7 +223,7 @@ class ProblemSettings(Frozen):
     def sample_counts(self, workers: int, seed: int) -> list[int]:
         """Return n_m, the number of local samples of each worker. A sample shared by two workers counts for both."""
         assert self.data is not None
-        return [len(own) for own in worker_indices(self.data, workers, seed)]
+        return [len(indices) for indices in worker_indices(self.data, workers, seed)]
 
     def class_counts(self, workers: int, seed: int) -> list[dict[str, int]]:
         """Return the rows of the table `class_counts`. There are none for IID data or without class labels."""
@@ -222,8 +232,8 @@ class ProblemSettings(Frozen):
         labels = load_data(self.data).train_y
         return [
             {"worker": worker, "label": label, "samples": count}
-            for worker, own in enumerate(worker_indices(self.data, workers, seed))
-            for label, count in zip(*np.unique(labels[own], return_counts=True), strict=True)
+            for worker, indices in enumerate(worker_indices(self.data, workers, seed))
+            for label, count in zip(*np.unique(labels[indices], return_counts=True), strict=True)
         ]
 
     def parameters(self) -> int | None:
@@ -236,9 +246,9 @@ class ProblemSettings(Frozen):
         """Raise InputError unless the model accepts samples of the data's shape."""
         if self.data is None:
             return
-        unfit = self.model.unfit(self.data.shape, task_of(self.data))
-        if unfit:
-            raise InputError(f"problem.model = {self.model.name}: {unfit}")
+        reason = self.model.unfit(self.data.shape, task_of(self.data))
+        if reason:
+            raise InputError(f"problem.model = {self.model.name}: {reason}")
 
     def built(self, seed: int = 0) -> nn.Module:
         """Build the model with the initial weights of a seed."""

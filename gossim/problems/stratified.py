@@ -25,13 +25,13 @@ def stratified_split(labels: np.ndarray, test_share: float, seed: int) -> tuple[
     held_out = math.ceil(test_share * len(labels))
     _, classes, counts = np.unique(labels, return_inverse=True, return_counts=True)
     members = np.split(np.argsort(classes, kind="stable"), np.cumsum(counts)[:-1])
-    kept = _shares(counts, len(labels) - held_out, random)
-    out = _shares(counts - kept, held_out, random)
+    train_counts = _shares(counts, len(labels) - held_out, random)
+    test_counts = _shares(counts - train_counts, held_out, random)
     train, test = [], []
-    for own, first, second in zip(members, kept, out, strict=True):
-        shuffled = own[random.permutation(len(own))]
-        train.append(shuffled[:first])
-        test.append(shuffled[first : first + second])
+    for indices, train_count, test_count in zip(members, train_counts, test_counts, strict=True):
+        shuffled = indices[random.permutation(len(indices))]
+        train.append(shuffled[:train_count])
+        test.append(shuffled[train_count : train_count + test_count])
     return random.permutation(np.concatenate(train)), random.permutation(np.concatenate(test))
 
 

@@ -12,7 +12,7 @@ from ...errors import InputError
 from ..gradients.generators import generator_moved_by, reject_cached_draws
 from ..gradients.supervised import SupervisedProblem
 from ..losses import CustomLoss
-from ..meters import Own
+from ..meters import CustomMeter
 from ..samples import as_int64, evenly_spaced
 from ..tolerance import identical
 
@@ -28,20 +28,20 @@ def check_functions(problem: SupervisedProblem) -> None:
         InputError: If one of them changes between calls or uses random numbers, or if the loss of a sample depends on
             other samples.
     """
-    owned = [meter for meter in (make() for make in problem.meters.values()) if isinstance(meter, Own)]
-    if not owned and not isinstance(problem.loss, CustomLoss):
+    custom_metrics = [meter for meter in (make() for make in problem.meters.values()) if isinstance(meter, CustomMeter)]
+    if not custom_metrics and not isinstance(problem.loss, CustomLoss):
         return
     x, (inputs, labels) = problem.initial(), problem.samples.measured["test"]
     outputs = torch.cat(list(problem.outputs(x, problem.statistics(x), inputs, problem.chunk)))
     targets = as_int64(labels)
-    for metric in owned:
+    for metric in custom_metrics:
 
-        def value(outputs: torch.Tensor, metric: Own = metric) -> float:
-            meter = Own(metric.name, metric.function)
+        def value(outputs: torch.Tensor, metric: CustomMeter = metric) -> float:
+            meter = CustomMeter(metric.name, metric.function)
             meter.add(outputs, targets)
             return meter.value()
 
-        _refuse(f"problem.metrics = {metric.name!r}", value, outputs)
+        _require_pure(f"problem.metrics = {metric.name!r}", value, outputs)
     if isinstance(problem.loss, CustomLoss):
         loss = problem.loss
 
@@ -50,13 +50,13 @@ def check_functions(problem: SupervisedProblem) -> None:
                 loss.mean(outputs.detach().requires_grad_().clone(), targets.clone())
             return loss.of_samples(outputs[: problem.chunk], targets[: problem.chunk])
 
-        _refuse(f"problem.loss = {loss.name!r}", losses, outputs)
+        _require_pure(f"problem.loss = {loss.name!r}", losses, outputs)
         # Evenly spaced, because the samples may be sorted by label.
         chosen = torch.from_numpy(evenly_spaced(len(outputs), min(len(outputs), SAMPLES))).to(outputs.device)
         loss.require_independent(outputs[chosen], targets[chosen])
 
 
-def _refuse(place: str, value: Callable[[torch.Tensor], Any], outputs: torch.Tensor) -> None:
+def _require_pure(place: str, value: Callable[[torch.Tensor], Any], outputs: torch.Tensor) -> None:
     rule = "it must depend only on outputs and targets"
     first = torch.as_tensor(reject_cached_draws(f"{place}: it", lambda: value(outputs)))
     if drawn := generator_moved_by(lambda: value(outputs)):

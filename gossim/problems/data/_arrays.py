@@ -15,8 +15,8 @@ from ...files import trust
 from ...schema.violations import short
 from ..task import Task
 from ._base import TEST_SHARE, Dataset, torch_type
-from ._groups import by_value
-from ._targets import labels, number_labels
+from ._groups import rank_values
+from ._targets import labels, encode_labels
 
 Pair = tuple[Any, Any]
 """Inputs `(n, ...)` and targets: labels `(n,)`, real values `(n,)` or `(n, outputs)`, or tokens `(n, length)`."""
@@ -26,7 +26,7 @@ BLOCK = 2**20
 """The number of elements validated at a time, because a memory-mapped array may be larger than memory."""
 
 
-LARGEST = float(np.finfo(np.float32).max)
+FLOAT32_MAX = float(np.finfo(np.float32).max)
 
 
 def is_mapped(array: Any) -> bool:
@@ -98,12 +98,12 @@ def from_arrays(
         return Dataset(train_x, train_y, test_x, test_y, columns=columns)
     if task == "tokens":
         return _tokens(place, Dataset(train_x, train_y, test_x, test_y, columns=columns))
-    train_y, test_y, names = number_labels(place, train_y, test_y)
+    train_y, test_y, names = encode_labels(place, train_y, test_y)
     renamed = names != tuple(map(str, range(len(names))))
     note = f"{place}: the targets are read as {len(names)} classes, {short(list(names))}, numbered from 0 in this order"
-    doubtful = renamed and len(names) > 2 and any(name.isdecimal() for name in names)  # ratings, or −1 for "unknown"
+    ambiguous = renamed and len(names) > 2 and any(name.isdecimal() for name in names)  # ratings, or −1 for "unknown"
     return Dataset(
-        train_x, train_y, test_x, test_y, len(names), columns, names if renamed else (), (note,) if doubtful else ()
+        train_x, train_y, test_x, test_y, len(names), columns, names if renamed else (), (note,) if ambiguous else ()
     )
 
 
@@ -148,12 +148,12 @@ def _checked(place: str, part: str, inputs: Any, targets: Any, task: Task) -> tu
     if y.ndim == 0 or len(x) != len(y):
         count = f"has {len(y)}" if y.ndim else "is a scalar"
         raise InputError(f"{place}: {part}_x has {len(x)} samples, but {part}_y {count}")
-    _refuse_not_finite(place, f"{part}_x", x)
+    _require_finite(place, f"{part}_x", x)
     if x.dtype == np.uint64 and x.max() > np.iinfo(np.int64).max:
         raise InputError(f"{place}: {part}_x contains {x.max()}, but PyTorch supports integers only up to 2**63 - 1")
     if not is_mapped(x):
         x = x.astype(torch_type(x.dtype), copy=False)
-    check = {"regression": _real, "classification": labels, "tokens": _positions}[task]
+    check = {"regression": _regression_targets, "classification": labels, "tokens": _token_targets}[task]
     return x, check(place, part, y)
 
 
@@ -165,41 +165,41 @@ def _column(place: str, name: str, values: np.ndarray, samples: int) -> np.ndarr
         )
     if values.dtype.kind in "iub":
         return values
-    texts = np.char.decode(values) if values.dtype.kind == "S" else values
-    return by_value(texts.tolist(), lambda sample: f"{place}: sample {sample} of '{name}', counted from 0")
+    strings = np.char.decode(values) if values.dtype.kind == "S" else values
+    return rank_values(strings.tolist(), lambda sample: f"{place}: sample {sample} of '{name}', counted from 0")
 
 
-def _refuse_not_finite(place: str, name: str, values: np.ndarray) -> None:
+def _require_finite(place: str, name: str, values: np.ndarray) -> None:
     """Raise InputError if a value is not finite in float32, or if PyTorch does not support the dtype."""
     if values.dtype.kind != "f":
         return
     if values.dtype.itemsize > np.dtype(np.float64).itemsize:
         raise InputError(f"{place}: {name} is {values.dtype}, but PyTorch supports at most float64")
-    largest = min(LARGEST, float(np.finfo(values.dtype).max))
-    at_once = max(1, BLOCK // max(1, values[0].size))
-    for first in range(0, len(values), at_once):
-        finite = abs(values[first : first + at_once]) <= largest  # also False for NaN
+    largest = min(FLOAT32_MAX, float(np.finfo(values.dtype).max))
+    block_samples = max(1, BLOCK // max(1, values[0].size))
+    for first in range(0, len(values), block_samples):
+        finite = abs(values[first : first + block_samples]) <= largest  # also False for NaN
         if not finite.all():
             sample = first + int(np.flatnonzero(~finite.reshape(len(finite), -1).all(axis=1))[0])
             raise InputError(
                 f"{place}: sample {sample} of {name}, counted from 0, has a value that is not finite or exceeds "
-                f"{LARGEST:.2g}, the maximum of float32"
+                f"{FLOAT32_MAX:.2g}, the maximum of float32"
             )
 
 
-def _real(place: str, part: str, y: np.ndarray) -> np.ndarray:
+def _regression_targets(place: str, part: str, y: np.ndarray) -> np.ndarray:
     """Return the targets of a regression as floats, `(n, outputs)`."""
     if y.dtype.kind not in "fiu" or y.ndim > 2 or 0 in y.shape:
         raise InputError(
             f"{place}: {part}_y is {y.dtype} of shape {y.shape}; it must hold numbers, of shape (samples,) or "
             "(samples, targets)"
         )
-    _refuse_not_finite(place, f"{part}_y", y)
+    _require_finite(place, f"{part}_y", y)
     y = y.reshape(len(y), -1)
     return y.astype(torch_type(y.dtype) if y.dtype.kind == "f" else np.float64, copy=False)
 
 
-def _positions(place: str, part: str, y: np.ndarray) -> np.ndarray:
+def _token_targets(place: str, part: str, y: np.ndarray) -> np.ndarray:
     if y.dtype.kind not in "iu" or y.ndim != 2 or 0 in y.shape:
         raise InputError(
             f"{place}: {part}_y is {y.dtype} of shape {y.shape}; with task: tokens it must hold non-negative integers "

@@ -57,12 +57,12 @@ class Dataset:
         if self.task == "regression":
             return
         parts = (self.train_y, self.test_y)
-        least, most = min(int(y.min()) for y in parts), max(int(y.max()) for y in parts)
+        lowest, highest = min(int(y.min()) for y in parts), max(int(y.max()) for y in parts)
         if not self.classes:
-            object.__setattr__(self, "classes", most + 1)
-        if least < 0 or most >= self.classes:
+            object.__setattr__(self, "classes", highest + 1)
+        if lowest < 0 or highest >= self.classes:
             raise InputError(
-                f"problem.data: the labels range from {least} to {most}, but with {self.classes} classes they must be "
+                f"problem.data: the labels range from {lowest} to {highest}, but with {self.classes} classes they must be "
                 f"from 0 to {self.classes - 1}"
             )
 
@@ -94,13 +94,13 @@ class Dataset:
     @cached_property
     def digest(self) -> str:
         """The SHA-256 of all samples and labels."""
-        found = hashlib.sha256()
+        sha256 = hashlib.sha256()
         for array in (self.train_x, self.train_y, self.test_x, self.test_y, *(self.validation or ())):
-            found.update(f"{array.dtype} {array.shape}".encode())
+            sha256.update(f"{array.dtype} {array.shape}".encode())
             samples = max(DIGEST_BYTES // max(array[:1].nbytes, 1), 1)
             for first in range(0, len(array), samples):
-                found.update(np.ascontiguousarray(array[first : first + samples]).data)
-        return found.hexdigest()
+                sha256.update(np.ascontiguousarray(array[first : first + samples]).data)
+        return sha256.hexdigest()
 
 
 class DataSpec(Frozen):
@@ -117,8 +117,8 @@ class DataSpec(Frozen):
     """
 
     crop: ClassVar[int | None] = None
-    lasting: ClassVar[bool] = True
-    may_validate: ClassVar[bool] = False
+    cacheable: ClassVar[bool] = True
+    accepts_validation_split: ClassVar[bool] = False
     classes: ClassVar[int]
     train_samples: ClassVar[int]
     name: str
@@ -126,8 +126,8 @@ class DataSpec(Frozen):
     validation: Validation = None
 
     @model_validator(mode="after")
-    def _validation_fits(self) -> Self:
-        if self.validation == "own" and not self.may_validate:
+    def _check_validation(self) -> Self:
+        if self.validation == "own" and not self.accepts_validation_split:
             raise broken_at(
                 ("validation",), "own", f"'{self.name}' has no validation split; give a fraction, such as 0.1"
             )
@@ -242,12 +242,12 @@ def load_data(spec: DataSpec) -> Dataset:
     Raises InputError if the data does not match its specification.
     """
     with PROCESS:
-        if spec.lasting:
+        if spec.cacheable:
             return _loaded(spec, spec.version())
-        known = call_cache()
-        if spec not in known:
-            known[spec] = _read(spec)
-        data: Dataset = known[spec]
+        loaded = call_cache()
+        if spec not in loaded:
+            loaded[spec] = _read(spec)
+        data: Dataset = loaded[spec]
         return data
 
 
@@ -262,14 +262,16 @@ def _read(spec: DataSpec) -> Dataset:
         array.flags.writeable = False
     if isinstance(spec, ReadSpec):
         return data
-    found = {
+    actual = {
         "classes": data.classes,
         "shape": (data.shape[0], spec.crop, spec.crop) if spec.crop else data.shape,
     }
-    for key, value in found.items():
-        said = getattr(spec, key, None) or value
-        if said != value:
-            raise InputError(f"problem.data = {spec.name}: declares {key} = {said}, but the loaded data has {value}")
+    for key, value in actual.items():
+        declared = getattr(spec, key, None) or value
+        if declared != value:
+            raise InputError(
+                f"problem.data = {spec.name}: declares {key} = {declared}, but the loaded data has {value}"
+            )
     return data
 
 

@@ -48,8 +48,8 @@ class DataFactory(ReadSpec):
     __pydantic_extra__: dict[str, Any]
     task: Task = "classification"
     validation: Any = None
-    may_validate: ClassVar[bool] = True
-    lasting: ClassVar[bool] = False
+    accepts_validation_split: ClassVar[bool] = True
+    cacheable: ClassVar[bool] = False
     KEY: ClassVar[str] = "problem.data.name"
 
     def imported(self) -> Any:
@@ -86,18 +86,18 @@ class DataFactory(ReadSpec):
     def load(self) -> Dataset:
         if self.validates and not is_validation(self.validation):
             raise InputError(f"problem.data.validation = {self.validation!r}: {RULE}")
-        train, own, test, notes = call_cache().pop(("parts", self._call), None) or self._seeded_parts()
+        train, validation, test, notes = call_cache().pop(("parts", self._call), None) or self._seeded_parts()
         data = from_arrays(self._place, train, test, self.task)
         data = replace(data, notes=(*data.notes, *notes))
-        return with_validation(self._place, data, own) if own else data
+        return with_validation(self._place, data, validation) if validation else data
 
     def tasks(self) -> Tasks:
         if ("tasks", self._call) not in call_cache():
             train, _, test, _ = call_cache()["parts", self._call] = self._seeded_parts()
             are_tokens = train[0].dtype.kind in "iu" and train[0].shape == train[1].shape
             call_cache()["tasks", self._call] = tasks_of([part[1] for part in (train, test) if part], are_tokens)
-        found: Tasks = call_cache()["tasks", self._call]
-        return found
+        tasks: Tasks = call_cache()["tasks", self._call]
+        return tasks
 
     def _seeded_parts(self) -> Parts:
         with seeded(UNSEEDED):  # the factory may draw random numbers; every process must get the same data
@@ -114,18 +114,24 @@ class DataFactory(ReadSpec):
     def _parts(self) -> Parts:
         factory, place = self.imported(), self._place
         try:
-            found = factory(**copy.deepcopy(self._arguments))  # the factory may mutate its arguments
+            returned = factory(**copy.deepcopy(self._arguments))  # the factory may mutate its arguments
         except (Exception, SystemExit) as error:  # user code may raise anything
             raise InputError(f"{place}: cannot be called: {error_line(error)}") from None
         parts = ["train", "validation", "test"] if self.validation == "own" else ["train", "test"]
-        if not isinstance(found, tuple | list) or len(found) != len(parts):
-            hint = f": it has {len(found)} items; use three with validation: own" if isinstance(found, tuple) else ""
-            raise InputError(f"{place}: returned a {type(found).__name__}, not ({', '.join(parts)}){hint}")
-        train, *own, test = found
-        pairs = _pair(place, train), _pair(place, own[0]) if own else None, None if test is None else _pair(place, test)
+        if not isinstance(returned, tuple | list) or len(returned) != len(parts):
+            hint = (
+                f": it has {len(returned)} items; use three with validation: own" if isinstance(returned, tuple) else ""
+            )
+            raise InputError(f"{place}: returned a {type(returned).__name__}, not ({', '.join(parts)}){hint}")
+        train, *validation, test = returned
+        pairs = (
+            _pair(place, train),
+            _pair(place, validation[0]) if validation else None,
+            None if test is None else _pair(place, test),
+        )
         arrays = dict(zip(("train", "validation", "test"), pairs, strict=True))
         notes: list[str] = []
-        for name, part in zip(parts, found, strict=True):
+        for name, part in zip(parts, returned, strict=True):
             if pair := arrays[name]:
                 notes += _check_reads(f"{place}: {name} set", part, pair)
         return Parts(*pairs, tuple(notes))
@@ -171,7 +177,7 @@ def _are_samples(first: Any, second: Any) -> bool:
 
     Raises TypeError if this is ambiguous.
     """
-    if not all(isinstance(each, tuple | list) and len(each) == 2 for each in (first, second)):
+    if not all(isinstance(item, tuple | list) and len(item) == 2 for item in (first, second)):
         return False
     if np.ndim(first[1]) and np.ndim(second[0]):
         raise TypeError("they could also be two samples; return arrays instead of lists")

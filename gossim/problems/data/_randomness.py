@@ -23,7 +23,7 @@ BLOCK = 256
 EXTRA_PASSES, EXTRA_S = 32, 0.25
 """Limits on the number and the CPU time of the additional passes that look for rarely applied transforms."""
 
-SEARCHED, LARGE = 20_000, 1000
+MAX_VISITED, MAX_CONTAINER_SIZE = 20_000, 1000
 """Limits of the search for generators: the objects visited, and the size above which a container is skipped."""
 
 ADVICE = "gossim stores one version of each sample, so remove the transform, or make it the first layer of the model"
@@ -83,22 +83,22 @@ def _equal(stored: Any, field: np.ndarray) -> bool:
 
 def _generators(dataset: object) -> list[Any]:
     """Return the global generators, and those that a Dataset reaches by attributes, closures or global variables."""
-    found: list[Any] = [random, np.random]
+    generators: list[Any] = [random, np.random]
     kinds: tuple[type, ...] = (random.Random, np.random.RandomState, np.random.Generator)
     if torch := sys.modules.get("torch"):
-        found, kinds = [*found, torch.default_generator], (*kinds, torch.Generator)
+        generators, kinds = [*generators, torch.default_generator], (*kinds, torch.Generator)
     queue, seen = deque([dataset]), {id(dataset): dataset}
-    for _ in range(SEARCHED):
+    for _ in range(MAX_VISITED):
         if not queue:
             break
         value = queue.popleft()
         if issubclass(type(value), kinds) and not isinstance(value, random.SystemRandom):  # it is stateless
-            found.append(value)
+            generators.append(value)
         else:
-            new = {id(each): each for each in _referents(value) if id(each) not in seen}
+            new = {id(referent): referent for referent in _referents(value) if id(referent) not in seen}
             seen |= new
             queue.extend(new.values())
-    return found
+    return generators
 
 
 def _referents(value: Any) -> list[Any]:
@@ -107,7 +107,7 @@ def _referents(value: Any) -> list[Any]:
         named = map(value.__globals__.get, value.__code__.co_names)
         return [value.__closure__, value.__defaults__, value.__kwdefaults__, *named]
     referents = [] if issubclass(type(value), ModuleType) else gc.get_referents(value)
-    return referents if len(referents) <= LARGE else []
+    return referents if len(referents) <= MAX_CONTAINER_SIZE else []
 
 
 def _state(generator: Any) -> object:

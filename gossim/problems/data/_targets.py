@@ -19,36 +19,36 @@ class Tasks(NamedTuple):
     usual: Task | None = None
 
 
-UNREAD = Tasks(("classification", "regression", "tokens"), "classification")
+ANY_TASK = Tasks(("classification", "regression", "tokens"), "classification")
 """The task types assumed for data that cannot be read yet."""
 
 
 def found_tasks() -> dict[str, Tasks]:
     """Return the task types inferred during the current call, keyed by data settings. A sweep stores them."""
-    found: dict[str, Tasks] = call_cache().setdefault("tasks", {})
-    return found
+    tasks: dict[str, Tasks] = call_cache().setdefault("tasks", {})
+    return tasks
 
 
-def tasks_of(parts: list[np.ndarray], whole_inputs: bool) -> Tasks:
-    """Infer the task types from the targets of each split. `whole_inputs` is True if the inputs could be tokens."""
+def tasks_of(parts: list[np.ndarray], integer_inputs: bool) -> Tasks:
+    """Infer the task types from the targets of each split. `integer_inputs` is True if the inputs could be tokens."""
     if len({(part.shape[1:], part.dtype.kind in "fiu") for part in parts}) > 1 or not all(part.ndim for part in parts):
-        return UNREAD  # loading the data reports the error
+        return ANY_TASK  # loading the data reports the error
     targets = np.concatenate(parts)
     kind, several = targets.dtype.kind, targets.ndim > 1 and targets.shape[1:] != (1,)
     if kind not in "fiu" or not targets.size:
         return Tasks(("classification",))
-    if _is_one_hot(targets) and not whole_inputs:
+    if _is_one_hot(targets) and not integer_inputs:
         return Tasks(("classification", "regression"))
-    if kind == "f" and (several or not are_whole(targets)):
+    if kind == "f" and (several or not are_integers(targets)):
         return Tasks(("regression",))
     if several:
-        return Tasks(("tokens", "regression"), "tokens" if whole_inputs else None)
+        return Tasks(("tokens", "regression"), "tokens" if integer_inputs else None)
     values = np.unique(targets)
     are_labels = kind != "f" and (len(values) == 2 or (values[0] in (0, 1) and (np.diff(values) == 1).all()))
     return Tasks(("classification", "regression"), "classification" if are_labels else None)
 
 
-def are_whole(numbers: np.ndarray) -> bool:
+def are_integers(numbers: np.ndarray) -> bool:
     return bool(((numbers == np.round(numbers)) & (abs(numbers.astype(float)) < 2**53)).all())
 
 
@@ -59,9 +59,9 @@ def _is_one_hot(y: np.ndarray) -> bool:
 def labels(place: str, part: str, y: np.ndarray) -> np.ndarray:
     """Return the label of each sample, `(n,)`, as an integer, a boolean or a string. Raises InputError."""
     y = y[:, 0] if y.shape[1:] == (1,) else y.argmax(axis=1) if _is_one_hot(y) else y
-    if y.dtype.kind == "O" and all(isinstance(each, str) for each in y.flat):  # strings from pandas
+    if y.dtype.kind == "O" and all(isinstance(label, str) for label in y.flat):  # strings from pandas
         y = y.astype(str)
-    if y.ndim != 1 or not (y.dtype.kind in "iubSU" or (y.dtype.kind == "f" and are_whole(y))):
+    if y.ndim != 1 or not (y.dtype.kind in "iubSU" or (y.dtype.kind == "f" and are_integers(y))):
         raise InputError(
             f"{place}: {part}_y is {y.dtype} of shape {y.shape}; it must hold the labels, integers or names, of shape "
             "(samples,); use task: regression for real values, or task: tokens for a label at each position"
@@ -69,7 +69,7 @@ def labels(place: str, part: str, y: np.ndarray) -> np.ndarray:
     return np.char.decode(y) if y.dtype.kind == "S" else y.astype(np.int64) if y.dtype.kind in "fiu" else y
 
 
-def number_labels(place: str, train: np.ndarray, test: np.ndarray) -> tuple[np.ndarray, np.ndarray, tuple[str, ...]]:
+def encode_labels(place: str, train: np.ndarray, test: np.ndarray) -> tuple[np.ndarray, np.ndarray, tuple[str, ...]]:
     """Encode the labels of both splits as 0 to C − 1 in sorted order. Return them and the name of each class.
 
     Raises:

@@ -35,21 +35,21 @@ def _check(value: Any) -> Any:
 Validation = Annotated[Any, PlainValidator(_check, json_schema_input_type=Positive | Literal["own"] | None)]
 
 
-def held_out_count(asked: float, samples: int) -> int:
+def held_out_count(requested: float, samples: int) -> int:
     """Convert a fraction (rounding up) or a count to a number of samples. Raises InputError if none would remain."""
-    count = asked if isinstance(asked, int) else max(1, math.ceil(round(asked * samples, 6)))
+    count = requested if isinstance(requested, int) else max(1, math.ceil(round(requested * samples, 6)))
     if count >= samples:
-        raise InputError(f"problem.data.validation = {asked}: leaves none of the {samples:,} samples to train on")
+        raise InputError(f"problem.data.validation = {requested}: leaves none of the {samples:,} samples to train on")
     return count
 
 
-def held_out_mask(asked: float, targets: np.ndarray, task: Task) -> np.ndarray:
+def held_out_mask(requested: float, targets: np.ndarray, task: Task) -> np.ndarray:
     """Return a boolean mask of the training samples to hold out. It does not depend on the seed.
 
     Classification data is stratified by class. For tokens, the last sequences are held out, because adjacent parts of a
     text are correlated.
     """
-    samples, count = len(targets), held_out_count(asked, len(targets))
+    samples, count = len(targets), held_out_count(requested, len(targets))
     if task == "tokens":
         return np.arange(samples) >= samples - count
     labels = targets if task == "classification" else np.zeros(samples)

@@ -55,7 +55,7 @@ class CIFAR10(DataSpec):
 
     def _folder(self) -> Path:
         if self.directory is None:
-            return self._fetched()
+            return self._download()
         for folder in (Path(self.directory), Path(self.directory) / self.FOLDER):
             if all((folder / name).is_file() for name in (*self.TRAIN_FILES, self.TEST_FILE)):
                 return folder
@@ -65,7 +65,7 @@ class CIFAR10(DataSpec):
             f"{self.URL} there"
         )
 
-    def _fetched(self) -> Path:
+    def _download(self) -> Path:
         import pooch
 
         cache_folder = pooch.os_cache("gossim")

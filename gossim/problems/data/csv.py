@@ -18,11 +18,11 @@ from ...readers.table import Table
 from ...schema.fields import FileName
 from ._arrays import file_version, from_arrays, require_readable, standardize_columns, with_validation
 from ._base import Dataset, ReadSpec
-from ._groups import MISSING, by_value
-from ._targets import Tasks, are_whole, tasks_of
+from ._groups import MISSING, rank_values
+from ._targets import Tasks, are_integers, tasks_of
 from ._validation import NAMES
 
-NAMELESS = re.compile(r"|unnamed: \d+(\.\d+)?", re.IGNORECASE)
+UNNAMED_COLUMN = re.compile(r"|unnamed: \d+(\.\d+)?", re.IGNORECASE)
 """Matches an empty header, or the name that pandas gives to an index column that it saved and read back."""
 
 IDENTIFIER = re.compile(r"(.*[_ ])?(id|idx|index|row|no|nr)\.?|#|level_0", re.IGNORECASE)
@@ -39,7 +39,7 @@ class CSV(ReadSpec):
     column `split` assigns each row to `train`, `validation` or, optionally, `test`.
     """
 
-    may_validate: ClassVar[bool] = True
+    accepts_validation_split: ClassVar[bool] = True
     name: Literal["csv"] = "csv"
     file: FileName
     target: str
@@ -68,12 +68,12 @@ class CSV(ReadSpec):
                 f"{_where(table, self.target, row)}: {targets[row]:g} is not a class label; for real-valued targets, "
                 "set task: regression"
             )
-        columns = {groups: by_value(table.texts(groups), lambda row: _where(table, groups, row))} if groups else {}
-        data = self._in_parts(table, np.column_stack([*inputs.values()]), targets, columns)
+        columns = {groups: rank_values(table.texts(groups), lambda row: _where(table, groups, row))} if groups else {}
+        data = self._split(table, np.column_stack([*inputs.values()]), targets, columns)
         data = replace(data, notes=(*table.notes, *data.notes))
         return standardize_columns(self.file, data, list(inputs)) if self.standardize else data
 
-    def _in_parts(self, table: Table, x: np.ndarray, y: np.ndarray, columns: dict[str, np.ndarray]) -> Dataset:
+    def _split(self, table: Table, x: np.ndarray, y: np.ndarray, columns: dict[str, np.ndarray]) -> Dataset:
         if self.validation != "own":
             return self.hold_out(from_arrays(self.file, (x, y), None, self.task, columns))
         parts = np.char.lower(table.texts("split"))
@@ -96,57 +96,57 @@ def _tasks(file: str, target: str) -> Tasks:
     return tasks_of([_targets(read_samples(file, target), target)], False)
 
 
-def _inputs(table: Table, others: list[int]) -> dict[str, np.ndarray]:
-    """Return the values of each input column by name. `others` lists the indices of the non-input columns."""
+def _inputs(table: Table, excluded: list[int]) -> dict[str, np.ndarray]:
+    """Return the values of each input column by name. `excluded` lists the indices of the non-input columns."""
     inputs = {}
-    for place, name in enumerate(table.names):
-        if place in others or not (name or any(table.texts(place))):
+    for index, name in enumerate(table.names):
+        if index in excluded or not (name or any(table.texts(index))):
             continue
-        if NAMELESS.fullmatch(name):
+        if UNNAMED_COLUMN.fullmatch(name):
             raise InputError(
-                f"{table.file}: column {place + 1} has no name{f' other than {name!r}' if name else ''}; name it, or "
+                f"{table.file}: column {index + 1} has no name{f' other than {name!r}' if name else ''}; name it, or "
                 "remove it if it is only a row index (pandas: to_csv with index=False)"
             )
-        if name.lower() == "split" and {*map(str.lower, table.texts(place))} & {*NAMES}:
+        if name.lower() == "split" and {*map(str.lower, table.texts(index))} & {*NAMES}:
             raise InputError(f"{table.file}: column '{name}' assigns rows to splits; set problem.data.validation: own")
         if name in inputs:
             raise InputError(f"{table.file}: has two columns '{name}'")
-        values = inputs[name] = _numbers(table, place)
+        values = inputs[name] = _numbers(table, index)
         identifies = IDENTIFIER.fullmatch(name) and len(np.unique(values)) == len(values)
         if identifies or (len(values) > 4 and (np.diff(values) == 1).all()):
             table.notes.append(f"{table.file}: column '{name}' looks like a row index, but is used as an input")
     if not inputs:
-        raise InputError(f"{table.file}: has no column besides '{table.names[others[0]]}'")
+        raise InputError(f"{table.file}: has no column besides '{table.names[excluded[0]]}'")
     return inputs
 
 
 def _targets(table: Table, column: str) -> np.ndarray:
     """Return the targets as strings, integers or floats. A few strings in a mostly numeric column are errors."""
-    texts = table.texts(column)
-    numeric = {text for text in set(texts) if math.isfinite(number_or_nan(text)) or readings(text.strip("$€£¥% "))}
-    are_ranges = any(map(re.compile(r"\d+(\+|-\d+)|[<>]=?\d+").fullmatch, set(texts)))  # as in 1, 2, 3+
-    if 2 * sum(text in numeric for text in texts) >= len(texts) and not are_ranges:
+    cells = table.texts(column)
+    numeric = {text for text in set(cells) if math.isfinite(number_or_nan(text)) or readings(text.strip("$€£¥% "))}
+    are_ranges = any(map(re.compile(r"\d+(\+|-\d+)|[<>]=?\d+").fullmatch, set(cells)))  # as in 1, 2, 3+
+    if 2 * sum(text in numeric for text in cells) >= len(cells) and not are_ranges:
         numbers = _numbers(table, column)
-        return numbers.astype(np.int64) if are_whole(numbers) else numbers
-    counts = Counter(texts)
+        return numbers.astype(np.int64) if are_integers(numbers) else numbers
+    counts = Counter(cells)
     for text in counts:
         if not text or text.lower() == "nan" or re.fullmatch(r"#(N/A|.*[!?])", text):
-            raise _no_number(table, column, texts.index(text))
+            raise _not_a_number_error(table, column, cells.index(text))
         if text.lower() in MISSING:  # "NA" may be Namibia
-            table.notes.append(f"{_where(table, column, texts.index(text))}: {text!r} is read as the name of a class")
+            table.notes.append(f"{_where(table, column, cells.index(text))}: {text!r} is read as the name of a class")
     if single := next((text for text, count in counts.items() if count == 1), None):
-        table.notes.append(f"{_where(table, column, texts.index(single))}: the class {single!r} has only this sample")
-    return np.array(texts)
+        table.notes.append(f"{_where(table, column, cells.index(single))}: the class {single!r} has only this sample")
+    return np.array(cells)
 
 
 def _numbers(table: Table, column: str | int) -> np.ndarray:
     numbers = np.array(table.numbers(column))
     if not np.isfinite(numbers).all():
-        raise _no_number(table, column, int(np.argmin(np.isfinite(numbers))))
+        raise _not_a_number_error(table, column, int(np.argmin(np.isfinite(numbers))))
     return numbers
 
 
-def _no_number(table: Table, column: str | int, row: int) -> InputError:
+def _not_a_number_error(table: Table, column: str | int, row: int) -> InputError:
     place, text = _where(table, column, row), table.texts(column)[row]
     if np.isinf(number_or_nan(text)):
         return InputError(f"{place}: {text!r} is not finite")

@@ -59,10 +59,10 @@ class FashionMNIST(DataSpec):
             if path.is_file():
                 return path
         if self.directory is None:
-            return self._fetched(name)
+            return self._download(name)
         raise InputError(f"problem.data.directory = {self.directory!r}: does not hold {name} or {name}.gz")
 
-    def _fetched(self, name: str) -> Path:
+    def _download(self, name: str) -> Path:
         import pooch
 
         url, folder = f"{self.URL}/{name}.gz", pooch.os_cache("gossim") / "fashion-mnist"

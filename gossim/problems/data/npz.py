@@ -44,7 +44,7 @@ class NPZ(ReadSpec):
     demand. Everything else is loaded before the run.
     """
 
-    may_validate: ClassVar[bool] = True
+    accepts_validation_split: ClassVar[bool] = True
     name: Literal["npz"] = "npz"
     file: FileName
     task: Task = "classification"
@@ -54,11 +54,11 @@ class NPZ(ReadSpec):
 
     def load(self) -> Dataset:
         with self._opened() as arrays:
-            return self._from(arrays)
+            return self._dataset_from(arrays)
 
     def tasks(self) -> Tasks:
         with self._opened() as arrays:
-            wanted = self._wanted(arrays.files)
+            wanted = self._required_names(arrays.files)
             targets = [arrays[name] for name in wanted[1::2]]
             are_sequences = targets[0].shape == shape_of(self.file, wanted[0]) and targets[0].dtype.kind in "iu"
             return tasks_of(targets, are_sequences and arrays[wanted[0]].dtype.kind in "iu")
@@ -92,18 +92,18 @@ class NPZ(ReadSpec):
         form = next((form for form in forms if form.format("x") in lower), forms[0])
         return [lower.get(name, name) for name in map(form.format, "xy")]
 
-    def _refuse_another_test_part(self, shape: tuple[int, ...], names: list[str]) -> None:
+    def _reject_unused_test_split(self, shape: tuple[int, ...], names: list[str]) -> None:
         """Raise InputError if a file without `test_x` has an unused array that looks like a test split."""
         used = [*_names(names).values(), *self._validation_names(names)]
         for name in names:
-            samples, *each = shape_of(self.file, name) or (0,)
-            if name not in used and samples > 1 and each and tuple(each) == shape[1:]:
+            samples, *sample_shape = shape_of(self.file, name) or (0,)
+            if name not in used and samples > 1 and sample_shape and tuple(sample_shape) == shape[1:]:
                 raise InputError(
                     f"{self.file}: the array '{name}' has samples like those of train_x, but would not be used; if it "
                     "is a test split, name the arrays test_x and test_y; otherwise remove it, or set validation: own"
                 )
 
-    def _wanted(self, files: list[str]) -> list[str]:
+    def _required_names(self, files: list[str]) -> list[str]:
         """Return the names of the two or four arrays to read. Raises InputError if one is missing."""
         wanted, groups = list(_names(files).values()), self.partition.groups
         wanted = wanted if {*files} & {*wanted[2:]} else wanted[:2]
@@ -112,16 +112,16 @@ class NPZ(ReadSpec):
                 raise InputError(f"{self.file}: has no array '{name}'{nearest(name, files)}")
         return wanted
 
-    def _from(self, arrays: np.lib.npyio.NpzFile) -> Dataset:
-        wanted, groups = self._wanted(arrays.files), self.partition.groups
+    def _dataset_from(self, arrays: np.lib.npyio.NpzFile) -> Dataset:
+        wanted, groups = self._required_names(arrays.files), self.partition.groups
         inputs: dict[str, np.ndarray] = {}
         for name in wanted[::2]:
-            there = map_array(self.file, name) if len(wanted) == 4 else None
-            inputs[name] = arrays[name] if there is None else there
+            mapped = map_array(self.file, name) if len(wanted) == 4 else None
+            inputs[name] = arrays[name] if mapped is None else mapped
         if len(wanted) == 2:
-            self._refuse_another_test_part(inputs[wanted[0]].shape, arrays.files)
+            self._reject_unused_test_split(inputs[wanted[0]].shape, arrays.files)
         test = (inputs[wanted[2]], arrays[wanted[3]]) if len(wanted) == 4 else None
         columns = {groups: arrays[groups]} if groups else {}
         data = from_arrays(self.file, (inputs[wanted[0]], arrays[wanted[1]]), test, self.task, columns)
-        own = [arrays[name] for name in self._validation_names(arrays.files)]
-        return with_validation(self.file, data, (own[0], own[1])) if own else data
+        validation = [arrays[name] for name in self._validation_names(arrays.files)]
+        return with_validation(self.file, data, (validation[0], validation[1])) if validation else data

@@ -41,18 +41,18 @@ class PythonSource(BytesSpec):
 
     def files(self) -> dict[str, Path]:
         folder = sysconfig.get_path("stdlib")
-        found = {module: PathFinder.find_spec(module, [folder]) for module in self.MODULES}
+        specs = {module: PathFinder.find_spec(module, [folder]) for module in self.MODULES}
         return {
-            f"python_source/{module}.py": Path(spec.origin) for module, spec in found.items() if spec and spec.origin
+            f"python_source/{module}.py": Path(spec.origin) for module, spec in specs.items() if spec and spec.origin
         }
 
     def load(self) -> Dataset:
         files = self.files()
         try:
-            texts = [files[f"python_source/{module}.py"].read_bytes() for module in self.MODULES]
+            sources = [files[f"python_source/{module}.py"].read_bytes() for module in self.MODULES]
         except (KeyError, OSError) as error:
             raise InputError(
                 f"problem.data = python_source: this Python installation lacks the source of a module ({error}); use "
                 "`name: text` with a text file"
             ) from None
-        return windows("problem.data = python_source", np.frombuffer(b"".join(texts), np.uint8), self.context)
+        return windows("problem.data = python_source", np.frombuffer(b"".join(sources), np.uint8), self.context)

@@ -47,9 +47,9 @@ def torch_seeded(key: int, device: torch.device) -> Iterator[None]:
 def generator_states() -> dict[str, Any]:
     """Return the states of PyTorch's and NumPy's global generators. Python's is omitted: other threads often use it."""
     cuda = torch.cuda.get_rng_state_all() if torch.cuda.is_initialized() else []
-    numpys: Any = np.random.get_state()  # noqa: NPY002 (the legacy global generator is the one to inspect)
-    torchs = [state.numpy().tobytes() for state in (torch.get_rng_state(), *cuda)]
-    return {"torch": torchs, "numpy": (numpys[1].tobytes(), *numpys[2:])}
+    numpy_state: Any = np.random.get_state()  # noqa: NPY002 (the legacy global generator is the one to inspect)
+    torch_states = [state.numpy().tobytes() for state in (torch.get_rng_state(), *cuda)]
+    return {"torch": torch_states, "numpy": (numpy_state[1].tobytes(), *numpy_state[2:])}
 
 
 def generator_moved_by(call: Callable[[], object]) -> str | None:
@@ -66,13 +66,13 @@ def generator_moved_by(call: Callable[[], object]) -> str | None:
 
 def reject_cached_draws(what: str, call: Callable[[], Returned]) -> Returned:
     """Return the result of `call`. Raises CachedDrawsError if a second call consumes different random numbers."""
-    ends, gpus = [], range(torch.cuda.device_count() if torch.cuda.is_initialized() else 0)
+    final_states, gpus = [], range(torch.cuda.device_count() if torch.cuda.is_initialized() else 0)
     for _ in range(2):
         with PROCESS, torch.random.fork_rng(gpus), seeded(0):
-            before, found = generator_states(), call()
-            ends.append(generator_states())
-        if ends[-1] == before:
+            before, result = generator_states(), call()
+            final_states.append(generator_states())
+        if final_states[-1] == before:
             break
-    if ends[-1] != ends[0]:
+    if final_states[-1] != final_states[0]:
         raise CachedDrawsError(what)
-    return found
+    return result

@@ -35,7 +35,7 @@ def require_supported_layers(network: nn.Module) -> None:
             "processes of a run may not have; register them on the layers of the model instead"
         )
     for name, module in network.named_modules(remove_duplicate=False):
-        reason = _unfit(module)
+        reason = _unsupported_reason(module)
         if reason:
             raise InputError(f"problem.model: {layer_name(name, module)} {reason}")
     for name, parameter in network.named_parameters():
@@ -62,7 +62,7 @@ def in_train_mode(network: nn.Module) -> nn.Module:
     return network
 
 
-def _unfit(module: nn.Module) -> str | None:
+def _unsupported_reason(module: nn.Module) -> str | None:
     """Return the reason why a layer is not supported, or None if it is."""
     if isinstance(module, nn.SyncBatchNorm) or (
         getattr(module, "track_running_stats", False) and type(module) not in KINDS
@@ -76,24 +76,26 @@ def _unfit(module: nn.Module) -> str | None:
         return "has hooks or a custom forward, which would be lost when gossim replaces the layer; remove them"
     if isinstance(module, nn.Dropout) and type(module).forward is not nn.Dropout.forward:
         return "has a custom forward, but gossim generates the dropout masks itself; use nn.Dropout"
-    return next(filter(None, map(_kept_by, module._forward_pre_hooks.values())), None)
+    return next(filter(None, map(_stateful_hook_reason, module._forward_pre_hooks.values())), None)
 
 
-def _kept_by(hook: object) -> str | None:
+def _stateful_hook_reason(hook: object) -> str | None:
     """If the hook is one of PyTorch's stateful reparametrizations, describe its state and an alternative."""
     match hook:
         case WeightNorm():
-            kept, of = f"keeps its '{hook.name}'", "weight_norm"
+            kept, utility = f"keeps its '{hook.name}'", "weight_norm"
             instead = "use torch.nn.utils.parametrizations.weight_norm"
         case SpectralNorm():
-            kept, of = f"writes into its buffer '{hook.name}_u'", "spectral_norm"
+            kept, utility = f"writes into its buffer '{hook.name}_u'", "spectral_norm"
             instead = "divide by torch.linalg.matrix_norm(weight, 2) in a parametrization (torch.nn.utils.parametrize)"
         case BasePruningMethod():
-            kept, of = f"keeps its '{hook._tensor_name}'", "prune"
+            kept, utility = f"keeps its '{hook._tensor_name}'", "prune"
             instead = "multiply by the mask in a parametrization (torch.nn.utils.parametrize)"
         case _:
             return None
-    return f"{kept} for the next call (torch.nn.utils.{of}), but layers must not keep state between calls; {instead}"
+    return (
+        f"{kept} for the next call (torch.nn.utils.{utility}), but layers must not keep state between calls; {instead}"
+    )
 
 
 def learned_parameters(network: nn.Module) -> list[nn.Parameter]:

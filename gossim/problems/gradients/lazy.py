@@ -29,12 +29,12 @@ def give_shapes(network: nn.Module, shape: tuple[int, ...], tokens: Callable[[],
     if not _lazy(network):
         return
     network.eval()
-    whole = tokens()
+    integer_inputs = tokens()
     try:
         with torch.no_grad():
-            network(torch.zeros(2, *shape, dtype=torch.int64 if whole else torch.float32))
+            network(torch.zeros(2, *shape, dtype=torch.int64 if integer_inputs else torch.float32))
     except Exception as error:  # user code may raise anything
-        raise not_taken(shape, whole, error) from None
+        raise not_taken(shape, integer_inputs, error) from None
     network.train()
     for name, module in _lazy(network):
         raise InputError(
@@ -43,11 +43,11 @@ def give_shapes(network: nn.Module, shape: tuple[int, ...], tokens: Callable[[],
         )
 
 
-def not_taken(shape: tuple[int, ...], whole: bool, error: Exception) -> InputError:
-    """Return the InputError for a model that raised `error` on inputs of this shape, which are integers if `whole`."""
-    said = f"problem.model: does not accept samples of shape {shape}: {error_line(error)}"
+def not_taken(shape: tuple[int, ...], integer_inputs: bool, error: Exception) -> InputError:
+    """Return the InputError for a model that raised `error` on inputs of this shape, which are integers if `integer_inputs`."""
+    message = f"problem.model: does not accept samples of shape {shape}: {error_line(error)}"
     hint = "; integer inputs are passed unchanged, for embeddings: store pixels and measurements as float32"
-    return InputError(said + hint if whole else said)
+    return InputError(message + hint if integer_inputs else message)
 
 
 def _lazy(network: nn.Module) -> list[tuple[str, nn.Module]]:

@@ -84,12 +84,12 @@ class Norms:
 
     def means(self, like: torch.Tensor) -> Statistics:
         """Return each layer's statistics averaged over its calls, or the initial ones if it was not called."""
-        found = list(self.initial(like))
+        statistics = list(self.initial(like))
         for place, layer in enumerate(self.layers):
             if layer.seen:
                 means, variances = zip(*layer.seen, strict=True)
-                found[place] = torch.stack(means).mean(dim=0), torch.stack(variances).mean(dim=0)
-        return found
+                statistics[place] = torch.stack(means).mean(dim=0), torch.stack(variances).mean(dim=0)
+        return statistics
 
 
 def replace_norms(network: nn.Module) -> Norms | None:

@@ -31,7 +31,7 @@ class Trial(NamedTuple):
     failed: bool = False
 
 
-class _Differentiation(TorchFunctionMode):
+class _AutogradDetector(TorchFunctionMode):
     """Within a `with` block, detects whether code registers tensor hooks or reads autograd attributes.
 
     A module hook, such as `register_full_backward_hook`, does both to the module's inputs and outputs.
@@ -61,23 +61,23 @@ def try_gradient(network: nn.Module, draws: Draws, loss: Loss, inputs: torch.Ten
         kept.setdefault(_storage(tensor), tensor.detach())
         return tensor
 
-    differentiation = _Differentiation()
+    detector = _AutogradDetector()
     before = generator_states()["torch"]
     try:
         with (
             torch.enable_grad(),
             torch.autograd.graph.saved_tensors_hooks(keep, lambda tensor: tensor),
             keyed_draws(draws, torch.zeros((), dtype=torch.int64, device=inputs.device)),
-            differentiation,
+            detector,
         ):
             value = loss.mean(network(inputs.clone()), labels)
             drawn = draws.drawn if isinstance(draws, Masks) else 0
             value.backward()
     except Exception:  # errors of the model itself are reported when its gradients are checked
         return Trial(False, False, 0, failed=True)
-    again, moved = isinstance(draws, Masks) and draws.drawn != drawn, before != generator_states()["torch"]
+    redrawn, generator_used = isinstance(draws, Masks) and draws.drawn != drawn, before != generator_states()["torch"]
     sizes = (tensor.untyped_storage().nbytes() for place, tensor in kept.items() if place not in parameters)
-    return Trial(again or moved, differentiation.used, sum(sizes))
+    return Trial(redrawn or generator_used, detector.used, sum(sizes))
 
 
 def _storage(tensor: torch.Tensor) -> int:

@@ -36,7 +36,7 @@ class GPT(ModelSpec):
     tied: bool = True
 
     @model_validator(mode="after")
-    def _heads_share_the_width(self) -> GPT:
+    def _heads_divide_width(self) -> GPT:
         if self.width % self.heads:
             key = "heads" if "heads" in self.model_fields_set else "width"
             rule = f"heads must divide width, but they are {self.heads} and {self.width}"

@@ -51,9 +51,9 @@ class LSTM(ModelSpec):
         return embedding + gates + (self.width + 1) * classes
 
     def network(self, shape: tuple[int, ...], classes: int) -> nn.Module:
-        from ..networks.recurrent import LastState, NextToken
+        from ..networks.recurrent import LSTMPredictor, LSTMLanguageModel
 
         if len(shape) == 1:
-            return NextToken(classes, self.width, self.layers, self.dropout)
+            return LSTMLanguageModel(classes, self.width, self.layers, self.dropout)
         features = shape[-1] if len(shape) == 2 else shape[0] * shape[2]
-        return LastState(features, classes, self.width, self.layers, self.dropout)
+        return LSTMPredictor(features, classes, self.width, self.layers, self.dropout)

@@ -6,7 +6,7 @@ import torch
 from torch import nn
 
 
-class NextToken(nn.Module):
+class LSTMLanguageModel(nn.Module):
     """An LSTM language model: maps tokens `(batch, length)` to next-token logits `(batch, length, tokens)`."""
 
     def __init__(self, tokens: int, width: int, layers: int, dropout: float):
@@ -22,7 +22,7 @@ class NextToken(nn.Module):
         return logits
 
 
-class LastState(nn.Module):
+class LSTMPredictor(nn.Module):
     """An LSTM that maps sequences `(batch, length, features)` to `(batch, outputs)` using its final hidden state.
 
     An image `(batch, channels, height, width)` is treated as a sequence of rows.

@@ -7,7 +7,7 @@ import math
 import torch
 from torch import nn
 
-DEVIATION = 0.02
+INIT_STD = 0.02
 """The standard deviation of the transformer's initial weights."""
 
 
@@ -61,7 +61,7 @@ class Transformer(nn.Module):
         self.dropout = nn.Dropout(dropout) if dropout else nn.Identity()
         self.blocks = nn.Sequential(*[TransformerBlock(width, heads, context, dropout) for _ in range(layers)])
         self.norm, self.head = nn.LayerNorm(width), nn.Linear(width, tokens, bias=False)
-        self._draw(layers)
+        self._init_weights(layers)
         if tied:
             self.head.weight = self.token.weight
 
@@ -70,11 +70,11 @@ class Transformer(nn.Module):
         logits: torch.Tensor = self.head(self.norm(self.blocks(self.dropout(embedded))))
         return logits
 
-    def _draw(self, layers: int) -> None:
+    def _init_weights(self, layers: int) -> None:
         """Initialize the weights as in GPT-2, scaling the projections into the residual stream by 1/√(2 · layers)."""
         for name, parameter in self.named_parameters():
             if name.endswith("bias"):
                 nn.init.zeros_(parameter)
             elif "norm" not in name:
                 into_stream = name.endswith(("attention.out.weight", "mlp.2.weight"))
-                nn.init.normal_(parameter, std=DEVIATION / (math.sqrt(2 * layers) if into_stream else 1))
+                nn.init.normal_(parameter, std=INIT_STD / (math.sqrt(2 * layers) if into_stream else 1))

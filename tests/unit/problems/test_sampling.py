@@ -12,7 +12,7 @@ from sklearn.model_selection import train_test_split
 import gossim
 from gossim import InputError, ScenarioError
 from gossim.problems.data import worker_indices as assigned_of
-from gossim.problems.data._groups import by_value
+from gossim.problems.data._groups import rank_values
 from gossim.problems.minibatches import Shuffled
 from gossim.problems.partition import ByColumn, GivenIndices
 from support.engine import gradients_of
@@ -188,7 +188,7 @@ def test_a_column_without_a_value_for_each_sample_is_refused(tmp_path: Path, cel
 
 
 def test_na_may_be_a_name_among_names() -> None:
-    assert by_value(["SA", "NA", "EU", "NA"], str).tolist() == [2, 1, 0, 1]
+    assert rank_values(["SA", "NA", "EU", "NA"], str).tolist() == [2, 1, 0, 1]
 
 
 def test_a_column_of_a_set_without_columns_is_refused() -> None:
