@@ -12,9 +12,8 @@ from ..problems.problem import Problem
 from ..process.memory import is_out_of_memory
 from ..program import Op, Probe
 from ..tables.probe_rows import Measurements
-from .division import Division
+from .division import Division, Transfer
 from .recorder import Recorder
-from .slots import Transfer
 
 
 class RowExchange(Protocol):

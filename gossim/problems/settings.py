@@ -15,7 +15,7 @@ from ..schema.violations import MISSING, broken_at
 from .data import AnyData, load_data, outputs_of, task_of, worker_indices
 from .data._base import ReadSpec
 from .data._targets import ANY_TASK, found_tasks
-from .metrics import METRICS, DEFAULT_METRICS, AnyMetric, MaskedMetric, Measure, Metric, on_part, part_of
+from .metrics import DEFAULT_METRICS, METRICS, AnyMetric, MaskedMetric, Measure, Metric, on_part, part_of
 from .models import AnyModel
 from .task import Task
 

@@ -18,10 +18,9 @@ from ...process.global_rng import PROCESS
 from ...schema.fields import Frozen
 from ...schema.violations import broken_at
 from ..partition import IID, AnyPartition
-from ..stratified import stratified_split
 from ..task import Task
+from ._splits import Validation, held_out_count, held_out_mask, stratified_split
 from ._targets import Tasks
-from ._validation import Validation, held_out_count, held_out_mask
 
 TEST_SHARE = 0.2
 """The test fraction of data sets that have no predefined split. The split does not depend on the seed."""

@@ -18,8 +18,8 @@ from ..task import Task
 from ._arrays import Pair, from_arrays, is_mapped, with_validation
 from ._base import Dataset, ReadSpec
 from ._randomness import require_deterministic
+from ._splits import RULE, is_validation
 from ._targets import Tasks, tasks_of
-from ._validation import RULE, is_validation
 
 
 class Parts(NamedTuple):

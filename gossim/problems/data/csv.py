@@ -16,11 +16,18 @@ from ...readers.numerals import number_or_nan, readings
 from ...readers.plain_table import read_samples
 from ...readers.table import Table
 from ...schema.fields import FileName
-from ._arrays import file_version, from_arrays, require_readable, standardize_columns, with_validation
+from ._arrays import (
+    MISSING,
+    file_version,
+    from_arrays,
+    rank_values,
+    require_readable,
+    standardize_columns,
+    with_validation,
+)
 from ._base import Dataset, ReadSpec
-from ._groups import MISSING, rank_values
+from ._splits import NAMES
 from ._targets import Tasks, are_integers, tasks_of
-from ._validation import NAMES
 
 UNNAMED_COLUMN = re.compile(r"|unnamed: \d+(\.\d+)?", re.IGNORECASE)
 """Matches an empty header, or the name that pandas gives to an index column that it saved and read back."""

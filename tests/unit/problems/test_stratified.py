@@ -9,7 +9,7 @@ import pytest
 from sklearn.datasets import load_digits
 from sklearn.model_selection import train_test_split
 
-from gossim.problems.stratified import stratified_split
+from gossim.problems.data._splits import stratified_split
 from support.processes import ran
 from support.registry import DATA
 
