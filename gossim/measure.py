@@ -96,7 +96,7 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
     lines = [
         f"# {device_name(samples.device)}, {torch.get_num_threads()} threads; without the optimizer's step",
         *(f"# batch of {count}: {seconds:.3g} s" for count, seconds in zip(counts, times, strict=True)),
-        f"compute:\n  time_s: {{fixed_s: {fixed_s:.3e}, per_sample_s: {sample_s:.3e}}}{_fit_error_comment(terms @ fitted)}",
+        f"compute:\n  time_s: {{fixed_s: {fixed_s:.3e}, per_sample_s: {sample_s:.3e}}}{_fit_error(terms @ fitted)}",
     ]
     if abs(terms @ fitted - 1).max() > 0.2:
         lines.append("# Poor fit: measure on an idle machine, with more --repeats and with --batch-sizes near yours.")
@@ -105,12 +105,10 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
     except InputError as error:
         return "\n".join([*lines, f"# {error}"])
     rate = (rates**2).sum() / rates.sum()
-    return "\n".join(
-        [*lines, f"# time_s: {{flops_per_s: {rate:.3e}, efficiency: 1}}{_fit_error_comment(rates / rate)}"]
-    )
+    return "\n".join([*lines, f"# time_s: {{flops_per_s: {rate:.3e}, efficiency: 1}}{_fit_error(rates / rate)}"])
 
 
-def _fit_error_comment(ratios: np.ndarray) -> str:
+def _fit_error(ratios: np.ndarray) -> str:
     return f"  # off by up to {abs(ratios - 1).max():.0%}"
 
 

@@ -98,7 +98,7 @@ class Dirichlet(Partition):
         return [np.sort(np.concatenate(share)) for share in shares]
 
     def _renormalize(self, proportions: np.ndarray, below_quota: np.ndarray) -> np.ndarray:
-        """Renormalize the proportions over the `below_quota` workers. If all of theirs underflowed to 0, split evenly."""
+        """Renormalize the proportions over the workers `below_quota`. If all of theirs are 0, split evenly."""
         left = np.where(below_quota, proportions, 0.0)
         total = left.sum()
         return left / total if total > 0 else below_quota / below_quota.sum()

@@ -120,7 +120,7 @@ class ProblemSettings(Frozen):
         task = task_of(self.data)
         task_names = {"classification": "classification", "regression": "regression", "tokens": "token prediction"}
         if task not in self.model.tasks:
-            rule = f"'{self.model.name}' does not support {task_names[task]}, the task type of problem.data = {self.data.name}"
+            rule = f"does not support {task_names[task]}, the task type of problem.data = {self.data.name}"
             raise broken_at(("model", "name"), self.model.name, rule)
         if self.loss not in (None, DEFAULT_LOSS[task]) and ":" not in self.loss:
             rule = f"{task_names[task]} needs {DEFAULT_LOSS[task]} or a custom loss, package.module:function"

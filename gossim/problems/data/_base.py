@@ -61,8 +61,8 @@ class Dataset:
             object.__setattr__(self, "classes", highest + 1)
         if lowest < 0 or highest >= self.classes:
             raise InputError(
-                f"problem.data: the labels range from {lowest} to {highest}, but with {self.classes} classes they must be "
-                f"from 0 to {self.classes - 1}"
+                f"problem.data: the labels range from {lowest} to {highest}, but with {self.classes} classes they "
+                f"must be from 0 to {self.classes - 1}"
             )
 
     @property

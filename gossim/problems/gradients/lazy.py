@@ -44,7 +44,7 @@ def give_shapes(network: nn.Module, shape: tuple[int, ...], tokens: Callable[[],
 
 
 def not_taken(shape: tuple[int, ...], integer_inputs: bool, error: Exception) -> InputError:
-    """Return the InputError for a model that raised `error` on inputs of this shape, which are integers if `integer_inputs`."""
+    """Return the InputError for a model that raised `error` on inputs of this shape."""
     message = f"problem.model: does not accept samples of shape {shape}: {error_line(error)}"
     hint = "; integer inputs are passed unchanged, for embeddings: store pixels and measurements as float32"
     return InputError(message + hint if integer_inputs else message)
