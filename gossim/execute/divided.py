@@ -39,6 +39,7 @@ class WindowResult(NamedTuple):
         probes: The measurements of each probe that the process evaluated, by index in the window. An entry is None if
             the run had diverged.
         failure: The message of the error that stopped the process, if any.
+        out_of_memory: Whether that error was an out-of-memory error.
     """
 
     probes: dict[int, Measurements | None]

@@ -81,7 +81,7 @@ def test_gradient_tracking_uses_each_workers_rate_as_by_hand() -> None:
 
 @pytest.mark.sample("momentum", "adamw")
 @pytest.mark.parametrize("kind", ["sgd", "momentum", "adamw"])
-def test_workers_alone_are_torchs_optimizers(kind: str) -> None:
+def test_isolated_workers_match_torch_optimizers(kind: str) -> None:
     """Nobody ever sends: each worker is torch's own loop with its rate, under a schedule of its own steps."""
     own: dict[str, dict[str, Any]] = {"sgd": {}, "momentum": {"momentum": 0.9}, "adamw": {"name": "adamw"}}
     steps = 10
@@ -105,7 +105,7 @@ def test_workers_alone_are_torchs_optimizers(kind: str) -> None:
         torch.testing.assert_close(rows[-1][worker], x.detach(), rtol=1e-9, atol=1e-12)
 
 
-def test_a_list_of_one_rate_is_that_rate() -> None:
+def test_a_list_of_equal_rates_equals_the_scalar() -> None:
     for algorithm in ("allreduce", "downpour", "gosgd_push"):
         runs = [
             gossim.run(scenario(algorithm=ALGORITHMS[algorithm], optimizer={"learning_rate": rate, "momentum": 0.5}))
@@ -114,14 +114,14 @@ def test_a_list_of_one_rate_is_that_rate() -> None:
         assert runs[0].probes.equals(runs[1].probes)
 
 
-def test_rates_per_worker_do_not_change_the_clock() -> None:
+def test_rates_per_worker_do_not_change_the_timing() -> None:
     described = scenario(optimizer={"learning_rate": RATES})
     alone, full = gossim.run(described, gradients=False).probes, gossim.run(described).probes
     for column in ("time_s", "gradient_steps", "bytes_sent", "messages_sent"):
         assert alone[column].equals(full[column])
 
 
-def test_weights_of_gradients_are_by_the_workers_rate() -> None:
+def test_gradient_weights_use_each_workers_rate() -> None:
     """Nobody sends: x̄ has ¼ of each gradient, and a rate of 0 says nothing of it."""
     described = scenario(algorithm={"name": "local_sgd", "period": 100}, optimizer={"learning_rate": RATES})
     gradients = gossim.run(described).weights("arm").gradients
@@ -152,18 +152,18 @@ def test_points_of_a_sweep_and_set_may_be_lists() -> None:
         ),
     ],
 )  # fmt: skip
-def test_invalid_lists_of_rates_are_refused(changes: dict[str, Any], said: str) -> None:
+def test_invalid_lists_of_rates_are_rejected(changes: dict[str, Any], said: str) -> None:
     with pytest.raises(ScenarioError, match=said):
         scenario(**changes)
 
 
 @pytest.mark.parametrize("name", COMMON)
-def test_algorithms_with_a_common_step_refuse_different_rates(name: str) -> None:
+def test_algorithms_with_a_common_step_reject_different_rates(name: str) -> None:
     with pytest.raises(ScenarioError, match=rf"optimizer.learning_rate = .*: '{name}' .*needs a single learning rate"):
         listed(name)
 
 
-def test_a_users_server_does_not_choose_a_learning_rate() -> None:
+def test_a_custom_server_does_not_choose_a_learning_rate() -> None:
     """An algorithm in a user's file that says nothing of rates, and has its server step."""
     world = world_of(listed("easgd"))
     server = world.servers[0]

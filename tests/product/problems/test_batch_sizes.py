@@ -52,13 +52,13 @@ def test_both_executors_agree_with_different_batch_sizes() -> None:
     np.testing.assert_allclose(runs[0].probes.test_loss, runs[1].probes.test_loss, rtol=1e-9)
 
 
-def test_a_list_of_one_size_is_that_size() -> None:
+def test_a_list_of_equal_batch_sizes_equals_the_scalar() -> None:
     own = {"model": {"name": "logistic"}, "data": {"name": "digits"}}
     alike, listed = (gossim.run(scenario(problem={**own, "batch_size": size})) for size in (4, [4, 4, 4, 4]))
     assert alike.probes.equals(listed.probes)
 
 
-def test_noise_of_a_quadratic_is_each_workers() -> None:
+def test_quadratic_noise_uses_each_workers_batch_size() -> None:
     model = {"name": "quadratic", "dim": 20_000, "gradient_noise": 2.0}
     problem: Any = gradients_of(only_arm(problem={"model": model, "batch_size": SIZES}), workers=4)
     slopes = problem.gradients(problem.optimum.repeat(4, 1), [0, 1, 2, 3], [0, 0, 0, 0])
@@ -81,7 +81,7 @@ def test_a_trace_takes_as_long_as_each_workers_samples(tmp_path: Path) -> None:
         ({"problem": SIZES, "until": {"epochs": 2}}, "until.epochs = 2.*epochs cannot be counted"),
     ],
 )
-def test_lists_that_do_not_fit_are_refused(more: dict[str, Any], said: str) -> None:
+def test_lists_that_do_not_fit_are_rejected(more: dict[str, Any], said: str) -> None:
     own = {"model": {"name": "logistic"}, "data": {"name": "digits"}, "batch_size": more.pop("problem")}
     with pytest.raises(ScenarioError, match=said):
         scenario(problem=own, **more)

@@ -74,7 +74,7 @@ def trained_by_torch(problem, steps):
 
 @pytest.mark.sample("GRU", "Embedding(sparse=True)", "LazyLinear", "BatchNorm with running statistics")
 @pytest.mark.parametrize("case", CASES)
-def test_a_run_is_torchs_own_loop(case: str) -> None:
+def test_a_run_matches_a_plain_torch_loop(case: str) -> None:
     """Of layers that draw it is with the draws of that seed, worker and step."""
     model, parameters = CASES[case]
     arm = one_worker(model, STEPS).arms["arm"]

@@ -84,7 +84,7 @@ def test_a_run_has_the_same_bytes(tmp_path: Path) -> None:
         assert mapped.probes.equals(held.probes)
 
 
-def test_without_a_test_part_arrays_are_read(tmp_path: Path) -> None:
+def test_without_a_test_split_arrays_are_read(tmp_path: Path) -> None:
     np.savez(tmp_path / "a.npz", train_x=X, train_y=Y)
     assert not samples_of({"name": "npz", "file": str(tmp_path / "a.npz")}).in_files
 
@@ -115,7 +115,7 @@ def test_there_is_no_copy_in_memory(tmp_path: Path) -> None:
     assert next(size for what, size in estimated.items() if what.startswith("for data")) < size_bytes / 2
 
 
-def test_a_file_that_is_written_to_meanwhile_ends_the_run(tmp_path: Path) -> None:
+def test_modifying_the_file_stops_the_run(tmp_path: Path) -> None:
     npz(tmp_path / "a.npz", X)
     problem: Any = gradients_of(only_arm(**learning(tmp_path / "a.npz")), workers=4)
     before = problem.losses(problem.initial())
@@ -130,7 +130,7 @@ def test_a_file_that_is_written_to_meanwhile_ends_the_run(tmp_path: Path) -> Non
         problem.losses(problem.initial())
 
 
-def test_a_damaged_file_is_refused(tmp_path: Path) -> None:
+def test_a_damaged_file_is_rejected(tmp_path: Path) -> None:
     spec = npz(tmp_path / "a.npz", X)
     content = bytearray((tmp_path / "a.npz").read_bytes())
     place = content.find(X[:40].tobytes()) + 100
@@ -148,7 +148,7 @@ def test_a_damaged_file_is_refused(tmp_path: Path) -> None:
         (np.where(np.arange(50)[:, None] == 33, np.nan, X), "sample 33 of train_x, counted from 0"),
     ],
 )
-def test_numbers_that_torch_has_not_are_refused(x: np.ndarray, said: str, tmp_path: Path) -> None:
+def test_values_that_torch_cannot_represent_are_rejected(x: np.ndarray, said: str, tmp_path: Path) -> None:
     for save in (np.savez, np.savez_compressed):
         with pytest.raises(InputError, match=said):
             samples_of(npz(tmp_path / "a.npz", x, save))
@@ -159,7 +159,7 @@ def from_a_file(file: str) -> Any:
     return (x[:40], Y[:40]), (x[40:], Y[40:])
 
 
-def test_a_factorys_map_stays_one(tmp_path: Path) -> None:
+def test_a_memory_map_from_a_factory_is_not_copied(tmp_path: Path) -> None:
     np.save(tmp_path / "x.npy", X)
     spec = {"name": f"{__name__}:from_a_file", "file": str(tmp_path / "x.npy")}
     data = samples_of(spec)

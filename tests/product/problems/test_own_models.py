@@ -71,7 +71,7 @@ def test_the_classes_of_each_worker(scored):
     assert (counts == figure_of(scored, "class_counts").axes[0].images[0].get_array().T).all()
 
 
-def test_both_tables_are_resumed_stored_and_missed(scored, tmp_path):
+def test_both_tables_are_resumed_stored_and_reported_if_missing(scored, tmp_path):
     with pytest.raises(KeyboardInterrupt):
         gossim.run(scored.scenario, tmp_path, progress=Stopped(1), checkpoint_every_s=0)
     gossim.run(scored.scenario, tmp_path)

@@ -50,7 +50,7 @@ MODELS = [
 
 
 @pytest.mark.parametrize("model", MODELS, ids=str)
-def test_gradients_are_those_of_torchs_own_loop(model: dict[str, Any], arrays: dict[str, Any]) -> None:
+def test_gradients_match_a_plain_torch_loop(model: dict[str, Any], arrays: dict[str, Any]) -> None:
     problem = problem_of(model, arrays)
     check_network(problem)
     workers, steps = [0, 1, 2], [4, 0, 9]
@@ -122,7 +122,7 @@ def test_a_run_has_no_accuracy(tmp_path: Path) -> None:
     assert gossim.Results.open(tmp_path / "run").probes.equals(probes)
 
 
-def test_whole_numbers_may_be_targets(tmp_path: Path) -> None:
+def test_integers_may_be_targets(tmp_path: Path) -> None:
     np.savez(tmp_path / "a.npz", train_x=X, train_y=np.arange(50) - 7)
     data = samples_of({"name": "npz", "file": str(tmp_path / "a.npz"), "task": "regression"})
     assert (data.task, data.outputs) == ("regression", 1)
@@ -137,12 +137,12 @@ def test_whole_numbers_may_be_targets(tmp_path: Path) -> None:
         ({"name": "diabetes", "partition": {"name": "dirichlet", "alpha": 1.0}}, {}, "a regression has none; use iid"),
     ],
 )
-def test_unsuitable_settings_for_regression_are_refused(data: dict[str, Any], more: dict[str, Any], said: str) -> None:
+def test_unsuitable_settings_for_regression_are_rejected(data: dict[str, Any], more: dict[str, Any], said: str) -> None:
     with pytest.raises(ScenarioError, match=said):
         scenario(problem={"model": {"name": "linear"}, "data": data, "batch_size": 4, **more})
 
 
-def test_a_target_of_accuracy_is_refused() -> None:
+def test_a_target_of_accuracy_is_rejected() -> None:
     own = {"model": {"name": "linear"}, "data": {"name": "diabetes"}, "batch_size": 4}
     with pytest.raises(
         ScenarioError, match="test_accuracy = 0.9: problem.data = diabetes with these metrics has no such measure"

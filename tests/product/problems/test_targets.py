@@ -74,7 +74,7 @@ def test_a_misspelled_class_is_noticed(folder):
     assert "'red vine' is a class of only this sample" in str(learning(table(["red vine", *names[1:]])).warnings)
 
 
-def test_the_numbers_of_the_rows_are_not_learned_from_in_silence(folder):
+def test_a_row_index_column_is_reported(folder):
     with pytest.raises(InputError, match="column 1 has no name but 'Unnamed: 0'"):
         gossim.run(learning(table(Y, **{"Unnamed: 0": range(30)})))
     assert "column 'id' seems to number the lines" in str(learning(table(Y, id=range(90, 0, -3))).warnings)

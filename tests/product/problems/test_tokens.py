@@ -82,7 +82,7 @@ def problem_of(own: dict[str, Any]) -> Any:
     return gradients_of(scenario(problem=own, dtype="float64").arms["arm"], workers=3)
 
 
-def test_a_text_is_cut_into_bytes_and_those_that_follow(text: dict[str, Any]) -> None:
+def test_a_text_is_cut_into_inputs_and_next_byte_targets(text: dict[str, Any]) -> None:
     data = samples_of(DATA["text"].model_validate(text))
     held_out = -(-len(TEXT) // 5)
     for part, x, y in (
@@ -95,19 +95,19 @@ def test_a_text_is_cut_into_bytes_and_those_that_follow(text: dict[str, Any]) ->
     assert (data.task, data.outputs, data.output_shape, data.shape) == ("tokens", 256, (CONTEXT, 256), (CONTEXT,))
 
 
-def test_a_text_in_memory_takes_a_byte_for_a_byte(text: dict[str, Any]) -> None:
+def test_a_text_takes_one_byte_of_memory_per_token(text: dict[str, Any]) -> None:
     samples = problem_of(section("bigram", text)).samples
     assert {x.dtype for x in (samples.train_x, samples.train_y, samples.test_x, samples.test_y)} == {torch.uint8}
 
 
 @pytest.mark.parametrize("length", [0, 5, 44])
-def test_a_text_too_short_for_a_sample_is_refused(tmp_path: Path, length: int) -> None:
+def test_a_text_too_short_for_a_sample_is_rejected(tmp_path: Path, length: int) -> None:
     (tmp_path / "b.txt").write_bytes(b"a" * length)
     with pytest.raises(InputError, match=rf"b.txt: has {length} bytes, of which \d are there to"):
         samples_of({"name": "text", "file": str(tmp_path / "b.txt"), "context": 9})
 
 
-def test_pythons_own_sources_are_the_files_that_it_says() -> None:
+def test_python_source_reads_the_documented_files() -> None:
     spec = DATA["python_source"](context=32)
     data = samples_of(spec)
     folder = Path(sysconfig.get_path("stdlib"))
@@ -128,7 +128,7 @@ def test_the_manifest_has_the_content_of_pythons_sources() -> None:
 
 
 @pytest.mark.parametrize(("model", "more"), [("bigram", {}), ("bigram", {"tied": True}), ("convolution", {})], ids=str)
-def test_gradients_are_those_of_torchs_own_loop(model: str, more: dict[str, Any], text: dict[str, Any]) -> None:
+def test_gradients_match_a_plain_torch_loop(model: str, more: dict[str, Any], text: dict[str, Any]) -> None:
     problem = problem_of(section(model, text, **more))
     check_network(problem)
     assert (problem.unbatched is None) == (model == "bigram")
@@ -167,7 +167,7 @@ def test_losses_are_means_over_samples_and_positions(text: dict[str, Any]) -> No
     assert zero.test_loss == pytest.approx(np.log(256))
 
 
-def test_a_run_learns_what_follows_what(text: dict[str, Any], tmp_path: Path) -> None:
+def test_a_run_learns_to_predict_the_next_token(text: dict[str, Any], tmp_path: Path) -> None:
     own = section("bigram", text, width=16)
     results = gossim.run(
         scenario(problem=own, optimizer={"name": "adamw", "learning_rate": 0.05}, until={"gradient_steps": 200}),
@@ -204,7 +204,7 @@ def test_arrays_of_tokens_are_inputs_and_targets(tmp_path: Path) -> None:
         (np.full((9, 4), -2), np.zeros((9, 4), int), "train_x has the token -2"),
     ],
 )
-def test_arrays_that_are_no_tokens_are_refused(tmp_path: Path, x: Any, y: Any, said: str) -> None:
+def test_invalid_token_arrays_are_rejected(tmp_path: Path, x: Any, y: Any, said: str) -> None:
     np.savez(tmp_path / "a.npz", train_x=x, train_y=y)
     with pytest.raises(InputError, match=said):
         samples_of({"name": "npz", "file": str(tmp_path / "a.npz"), "task": "tokens"})
@@ -218,12 +218,12 @@ def test_arrays_that_are_no_tokens_are_refused(tmp_path: Path, x: Any, y: Any, s
         ({"data": {"partition": {"name": "shards", "per_worker": 2}}}, "a sequence of tokens has none; use iid"),
     ],
 )
-def test_unsuitable_texts_and_models_are_refused(text: dict[str, Any], own: dict[str, Any], said: str) -> None:
+def test_unsuitable_texts_and_models_are_rejected(text: dict[str, Any], own: dict[str, Any], said: str) -> None:
     data = {**text, **own.pop("data", {})}
     with pytest.raises(ScenarioError, match=said):
         scenario(problem={**section("bigram", data), **own})
 
 
-def test_one_answer_for_a_whole_sequence_is_refused(text: dict[str, Any]) -> None:
+def test_one_output_per_sequence_is_rejected(text: dict[str, Any]) -> None:
     with pytest.raises(InputError, match=r"of shape \(2, 256\) for 2 samples, not \(2, 8, 256\) logits"):
         problem_of(section("one_answer", text))

@@ -27,7 +27,7 @@ def rows(x):
 
 
 @pytest.mark.parametrize(("asked", "count"), [(0.1, 144), (200, 200), (1, 1)])
-def test_a_share_or_a_count_is_taken_from_the_training_part(asked, count):
+def test_a_fraction_or_a_count_is_held_out_of_the_training_split(asked, count):
     whole, data = samples_of({"name": "digits"}), samples_of({"name": "digits", "validation": asked})
     x, y = data.validation
     assert (len(x), len(data.train_x)) == (count, 1437 - count)
@@ -36,7 +36,7 @@ def test_a_share_or_a_count_is_taken_from_the_training_part(asked, count):
     assert abs(np.bincount(y, minlength=10) - np.bincount(whole.train_y) * count / 1437).max() < 1
 
 
-def test_its_columns_are_those_of_the_mean_model_and_an_epoch_leaves_it_out():
+def test_validation_columns_measure_the_mean_model_and_epochs_exclude_the_split():
     asked = scenario(problem=problem(validation=1237), until={"epochs": 1}, target={"validation_accuracy": 0.2})
     results, x = gossim.run(asked), trajectory(asked.arms["arm"])[2][-1].mean(dim=0)
     inputs, labels = map(torch.tensor, samples_of({"name": "digits", "validation": 1237}).validation)
@@ -47,7 +47,7 @@ def test_its_columns_are_those_of_the_mean_model_and_an_epoch_leaves_it_out():
     assert [axes.get_ylabel().split()[0] for axes in figure_of(results, "loss").axes] == ["validation", "test"]
 
 
-def test_standardizing_does_not_see_it():
+def test_standardization_ignores_the_validation_split():
     data = samples_of({"name": "diabetes", "standardize": True, "validation": 0.3})
     assert abs(data.train_x.mean(axis=0)).max() < 1e-12 < abs(data.validation[0].mean(axis=0)).min()
     assert data.validation[0].std() == pytest.approx(1, abs=0.2)
@@ -72,7 +72,7 @@ def with_its_own_argument(validation=3):
         {"name": f"{__name__}:three_parts"},
     ],
 )
-def test_a_part_of_your_own(folder, data):
+def test_a_user_provided_validation_split(folder, data):
     np.savez("d.npz", train_x=X[:6], train_y=Y[:6], test_x=X[6:9], test_y=Y[6:9], x_val=X[9:], y_val=Y[9:])
     pd.DataFrame(X, columns=["u", "v"]).assign(y=Y, split=["train"] * 6 + ["test"] * 3 + ["Val"] * 3).to_csv(
         "d.csv", index=False
@@ -87,7 +87,7 @@ def test_a_part_of_your_own(folder, data):
     assert not scenario(problem=problem(**data, validation="own")).warnings
 
 
-def test_a_function_with_an_argument_of_that_name_still_gets_it():
+def test_a_factory_with_a_validation_parameter_receives_the_value():
     name = f"{__name__}:with_its_own_argument"
     data = samples_of({"name": name, "validation": 4})
     assert (len(data.train_x), len(data.test_x), data.validation) == (8, 4, None)
@@ -105,12 +105,12 @@ def test_a_function_with_an_argument_of_that_name_still_gets_it():
         ({"problem": problem(), "target": {"validation_loss": 1}}, "needs problem.data.validation"),
     ],
 )
-def test_refusals(sections, words):
+def test_invalid_validation_settings_are_rejected(sections, words):
     with pytest.raises(InputError, match=words):
         gossim.run(scenario(**sections))
 
 
-def test_tune_never_looks_at_test_data_if_there_is_a_validation_part(folder):
+def test_tune_never_looks_at_test_data_if_there_is_a_validation_split(folder):
     """The test labels are the opposite, so that learning makes their loss worse."""
     x = np.linspace(-1, 1, 40)[:, None]
     np.savez("d.npz", train_x=x, train_y=x[:, 0] > 0, test_x=x, test_y=x[:, 0] < 0)

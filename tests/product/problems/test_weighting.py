@@ -140,7 +140,7 @@ def test_equal_shares_change_nothing() -> None:
 
 
 @pytest.mark.parametrize("name", sorted(set(ALGORITHMS) - set(COUNTING)))
-def test_algorithms_without_weights_by_samples_refuse_them_unless_there_is_one_worker(name: str) -> None:
+def test_algorithms_without_weights_by_samples_reject_them_unless_there_is_one_worker(name: str) -> None:
     with pytest.raises(ScenarioError, match=f"'{name}' weights all workers equally; use one of {', '.join(COUNTING)}"):
         only_arm(algorithm=PARAMETERS[name], **UNEQUAL)
     only_arm(algorithm=PARAMETERS[name], **{**UNEQUAL, "workers": 1}) if "peers" not in PARAMETERS[name] else None

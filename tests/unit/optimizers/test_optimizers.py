@@ -48,7 +48,7 @@ TORCHS: list[tuple[dict[str, Any], Callable[..., torch.optim.Optimizer], dict[st
 
 @pytest.mark.parametrize("weight_decay", [None, 0.0, 0.05])
 @pytest.mark.parametrize(("own", "torchs", "theirs"), TORCHS, ids=[str(own) for own, _, _ in TORCHS])
-def test_optimizers_step_as_torchs(
+def test_optimizers_match_torch(
     own: dict[str, Any],
     torchs: Callable[..., torch.optim.Optimizer],
     theirs: dict[str, Any],
@@ -93,7 +93,7 @@ TORCHS_SCHEDULES: list[tuple[dict[str, Any], Callable[[Any], Any]]] = [
 
 
 @pytest.mark.parametrize(("own", "theirs"), TORCHS_SCHEDULES, ids=[str(own) for own, _ in TORCHS_SCHEDULES])
-def test_schedules_follow_torchs(own: dict[str, Any], theirs: Callable[[Any], Any]) -> None:
+def test_schedules_match_torch(own: dict[str, Any], theirs: Callable[[Any], Any]) -> None:
     """Of one worker's steps, in a run, and as the function that it is."""
     optimizer = {"learning_rate": RATE, "momentum": 0.5, "schedule": own}
     arm = only_arm(**ALONE, optimizer=optimizer, problem=PROBLEMS["logistic"], until={"gradient_steps": 30})
@@ -124,7 +124,7 @@ def test_schedules_by_time_and_beyond_their_end() -> None:
 
 
 @pytest.mark.parametrize("pace", ["over_steps", "over_s"])
-def test_each_worker_goes_by_its_own_steps_or_by_the_common_time(pace: str) -> None:
+def test_schedules_use_local_steps_or_simulated_time(pace: str) -> None:
     over = {"over_steps": 5, "over_s": 0.5}[pace]
     arm = only_arm(
         algorithm={"name": "sgd"},
@@ -153,7 +153,7 @@ def test_each_worker_goes_by_its_own_steps_or_by_the_common_time(pace: str) -> N
     ],
     ids=lambda algorithm: algorithm["name"],
 )
-def test_a_server_goes_by_the_gradients_per_worker(algorithm: dict[str, Any]) -> None:
+def test_a_server_schedule_uses_gradients_per_worker(algorithm: dict[str, Any]) -> None:
     """The rate falls after 5 of them, which are 15 gradients of 3 workers."""
     optimizer = {"learning_rate": 0.8, "schedule": {"name": "step", "over_steps": 5, "factor": 0.5}}
     arm = only_arm(algorithm=algorithm, workers=3, until={"gradient_steps": 80}, optimizer=optimizer)
@@ -228,9 +228,7 @@ def test_a_restarted_optimizer_has_its_initial_state(name: str) -> None:
 
 @pytest.mark.parametrize("parameters", ["kept", "reset", "fetched"])
 @pytest.mark.parametrize("torchs", [torch.optim.SGD, torch.optim.Adam])
-def test_the_schedule_of_a_worker_that_recovers_goes_on(
-    torchs: Callable[..., torch.optim.Optimizer], parameters: str
-) -> None:
+def test_the_schedule_continues_after_recovery(torchs: Callable[..., torch.optim.Optimizer], parameters: str) -> None:
     """Worker 1 is down from 0.65 to 0.7 s, after 6 steps. Unless it keeps its state, it is a new optimizer of torch's
     that continues, at the seventh step of the schedule.
     """
@@ -292,7 +290,7 @@ def test_with_learning_rate_0_nothing_moves(name: str, optimizer: str) -> None:
 
 
 @pytest.mark.parametrize("optimizer", sorted(OPTIMIZERS))
-def test_the_clock_alone_with_any_optimizer(optimizer: str) -> None:
+def test_timing_only_run_accepts_any_optimizer(optimizer: str) -> None:
     described = scenario(optimizer=OPTIMIZERS[optimizer])
     alone, full = gossim.run(described, gradients=False).probes, gossim.run(described).probes
     assert alone["time_s"].equals(full["time_s"])

@@ -12,7 +12,7 @@ import torch
 from gossim.problems.counter_random import StepKeys, normals, uniforms
 
 
-def test_keyed_numbers_are_as_good_as_drawn_ones() -> None:
+def test_keyed_numbers_have_the_statistics_of_random_numbers() -> None:
 
     keys = StepKeys(5, "gradient_noise", workers=4, device=torch.device("cpu"))
     workers, steps = torch.arange(4).repeat_interleave(50), torch.arange(50).repeat(4)
@@ -29,7 +29,7 @@ def test_keyed_numbers_are_as_good_as_drawn_ones() -> None:
 
 @pytest.mark.sample("1499")
 @pytest.mark.parametrize("at_once", [1, 7, 100, 499, 500, 501, 1499])
-def test_keyed_numbers_come_in_pieces_as_they_come_together(at_once, pretend):
+def test_keyed_numbers_do_not_depend_on_chunking(at_once, pretend):
 
     keys = torch.arange(3) * 7919
     together = normals(keys, 500, torch.float32)

@@ -18,7 +18,7 @@ from support.scenarios import DIGITS, only_arm
 
 @pytest.mark.parametrize("dtype", ["float64", "float32"])
 @pytest.mark.parametrize("model", [{"name": "logistic"}, {"name": "mlp", "hidden": [7, 5]}])
-def test_gradients_by_hand_are_those_of_autograd(model: dict[str, Any], dtype: str) -> None:
+def test_explicit_gradients_match_autograd(model: dict[str, Any], dtype: str) -> None:
     problem = gradients_of(only_arm(problem={"model": model, "data": DIGITS, "batch_size": 6}, workers=9, dtype=dtype))
     assert problem.dense
     generator = torch.Generator().manual_seed(0)
@@ -30,7 +30,7 @@ def test_gradients_by_hand_are_those_of_autograd(model: dict[str, Any], dtype: s
 
 
 @pytest.mark.parametrize("change", ["dropout", "bias", "order"])
-def test_other_networks_are_not_taken_for_dense_ones(change: str) -> None:
+def test_other_models_are_not_treated_as_dense(change: str) -> None:
     layers = [nn.Flatten(), nn.Linear(64, 5), nn.ReLU(), nn.Linear(5, 10)]
     assert present(Dense.of(nn.Sequential(*layers))).widths == [64, 5, 10]
     if change == "dropout":
@@ -43,7 +43,7 @@ def test_other_networks_are_not_taken_for_dense_ones(change: str) -> None:
 
 
 @pytest.mark.parametrize("how", ["pruned", "hooked", "tied", "normed"])
-def test_networks_with_something_hung_onto_them_are_left_to_autograd(how: str) -> None:
+def test_models_with_hooks_or_additions_use_autograd(how: str) -> None:
     linear = nn.Linear(64, 64)
     last = linear if how == "tied" else nn.Linear(64, 10)
     network = nn.Sequential(nn.Flatten(), linear, nn.ReLU(), last)

@@ -102,7 +102,7 @@ def _registered(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setitem(DATA, kind.model_fields["name"].default, kind)
 
 
-def test_every_data_set_is_here() -> None:
+def test_every_data_set_is_covered() -> None:
     assert {keys["name"] for keys in DATA_KEYS} == DATA.keys() - {"wrong"}
 
 
@@ -165,7 +165,7 @@ def test_parameters_are_counted_without_building(model: dict[str, Any], data: st
     assert spec.train_samples == len(loaded_set.train_y)
 
 
-def test_the_cnn_on_cifar_is_counted_too() -> None:
+def test_cnn_parameters_are_counted_on_cifar() -> None:
     settings = {"model": {"name": "gosgd_cnn"}, "data": {"name": "cifar10"}, "batch_size": 2}
     assert ProblemSettings.model_validate(settings).parameters() == 286_154
     base: Any = MODELS["mlp"].__base__

@@ -191,7 +191,7 @@ def test_r2_of_equal_targets_is_not_a_number() -> None:
         ({**DIGITS, "model": {"name": "mlp", "hidden": [6], "dropout": 0.2}}, "label_smoothed"),
     ],
 )
-def test_a_users_loss_is_trained_as_by_torch(own: dict[str, Any], loss: str) -> None:
+def test_training_with_a_custom_loss_matches_torch(own: dict[str, Any], loss: str) -> None:
     problem = problem_of({**own, "loss": f"{HERE}:{loss}"})
     check_network(problem)
     assert problem.dense is None
@@ -223,13 +223,13 @@ def test_a_users_loss_is_trained_as_by_torch(own: dict[str, Any], loss: str) -> 
         ("nothing", "cannot be imported"),
     ],
 )
-def test_invalid_losses_are_refused(loss: str, said: str) -> None:
+def test_invalid_losses_are_rejected(loss: str, said: str) -> None:
     with pytest.raises(InputError, match=said):
         problem_of({**DIGITS, "loss": f"{HERE}:{loss}"})
 
 
 @pytest.mark.parametrize("key", ["loss", "metrics"])
-def test_functions_that_take_targets_first_are_refused(key: str) -> None:
+def test_functions_that_take_targets_first_are_rejected(key: str) -> None:
     """With outputs and targets exchanged, R² is another number, for which nothing fails."""
     name = "sklearn.metrics:r2_score"
     said = r"takes 'y_true' first, .* write a function f\(outputs, targets\) that returns r2_score\(targets, outputs\)"
@@ -238,7 +238,7 @@ def test_functions_that_take_targets_first_are_refused(key: str) -> None:
 
 
 @pytest.mark.parametrize("loss", ["balanced", "by_positives"])
-def test_a_weight_that_depends_on_the_other_labels_is_refused(loss: str) -> None:
+def test_a_weight_that_depends_on_the_other_labels_is_rejected(loss: str) -> None:
     """Else the test loss would depend on how many samples are evaluated at a time. Two samples do not show it."""
     with pytest.raises(InputError, match="the loss of a sample depends on the other samples of its minibatch"):
         check_network(problem_of({**DIGITS, "loss": f"{HERE}:{loss}"}))
@@ -256,13 +256,13 @@ def test_a_weight_that_depends_on_the_label_alone_is_accepted() -> None:
     ("metric", "said"),
     [("breaks", "cannot be computed: ValueError"), ("a_vector", r"returned a Tensor of shape \(10,\), not a number")],
 )
-def test_invalid_metrics_are_refused_before_anything_is_written(metric: str, said: str, tmp_path: Path) -> None:
+def test_invalid_metrics_are_rejected_before_anything_is_written(metric: str, said: str, tmp_path: Path) -> None:
     with pytest.raises(InputError, match=said):
         gossim.run(scenario(problem={**DIGITS, "metrics": [f"{HERE}:{metric}"]}), out=tmp_path / "run")
     assert not (tmp_path / "run").exists()
 
 
-def test_a_loss_may_write_into_what_it_evaluates() -> None:
+def test_a_loss_may_modify_its_arguments() -> None:
     """Metrics, and every later evaluation, see outputs and targets as they are."""
     plain, writing = problem_of(DIGITS), problem_of({**DIGITS, "loss": f"{HERE}:overwrites"})
     x = plain.initial()
@@ -290,7 +290,7 @@ def test_a_loss_may_count_its_calls():
         ("metrics", "enormous", "returned a whole number that is too large"),
     ],
 )
-def test_what_depends_on_earlier_calls_is_refused(key: str, name: str, said: str) -> None:
+def test_stateful_losses_and_metrics_are_rejected(key: str, name: str, said: str) -> None:
     """Else a probe more would change the numbers of the others."""
     state, numpys = torch.get_rng_state(), np.random.get_state()  # noqa: NPY002
     own = f"{HERE}:{name}"
@@ -312,7 +312,7 @@ def test_what_depends_on_earlier_calls_is_refused(key: str, name: str, said: str
         ({"loss": "hinge"}, "must be cross_entropy, mse or package.module:function"),
     ],
 )
-def test_names_that_are_none_are_refused(more: dict[str, Any], said: str) -> None:
+def test_invalid_loss_and_metric_names_are_rejected(more: dict[str, Any], said: str) -> None:
     with pytest.raises(ScenarioError, match=said):
         scenario(problem={**DIGITS, **more})
 
@@ -364,7 +364,7 @@ def test_the_direction_is_that_of_the_metric() -> None:
     assert reached_s == probes.loc[probes.test_perplexity <= 3, "time_s"].min() > 0
 
 
-def test_a_target_whose_direction_nobody_says_is_refused() -> None:
+def test_a_target_without_a_direction_is_rejected() -> None:
     with pytest.raises(ScenarioError, match="test_auc = 0.7: needs a direction"):
         scenario(problem={**DIGITS, "metrics": [f"{HERE}:auc"]}, target={"test_auc": 0.7})
     with pytest.raises(ScenarioError, match=r"test_ac = 0.7: .* has no such measure; did you mean 'test_auc'"):
@@ -382,21 +382,21 @@ def test_an_undefined_metric_is_an_empty_cell() -> None:
     assert (results.probes.test_count == 360).all()
 
 
-def test_arms_that_mean_different_things_by_one_column_are_refused() -> None:
+def test_arms_that_mean_different_things_by_one_column_are_rejected() -> None:
     one, other = ({**DIGITS, "metrics": [{"name": f"{HERE}:auc", "better": way}]} for way in ("lower", "higher"))
     algorithm = {"name": "gosgd_push", "push_probability": 0.5}
     with pytest.raises(ScenarioError, match="arms.b.problem.metrics.0 = .*test_auc has a different unit"):
         scenario(problem=one, arms={"a": {"algorithm": algorithm}, "b": {"algorithm": algorithm, "problem": other}})
 
 
-def test_the_clock_alone_has_the_columns_and_they_are_empty(tmp_path: Path) -> None:
+def test_timing_only_run_has_empty_metric_columns(tmp_path: Path) -> None:
     own = scenario(problem={**DIGITS, "metrics": ["perplexity"]})
     results = gossim.run(own, gradients=False, out=tmp_path / "run")
     assert results.probes.test_perplexity.isna().all()
     assert gossim.Results.open(tmp_path / "run").probes.equals(results.probes)
 
 
-def test_what_is_the_users_is_named_and_not_imported_unasked(tmp_path: Path) -> None:
+def test_user_code_is_not_imported_without_permission(tmp_path: Path) -> None:
     own = scenario(problem={**DIGITS, "loss": f"{HERE}:label_smoothed", "metrics": [f"{HERE}:auc"]})
     assert own.own_code() == [f"{HERE}:auc", f"{HERE}:label_smoothed"]
     assert any(name.endswith("test_metrics.py") for name in hashes_of(own))

@@ -85,7 +85,7 @@ def of_dictionaries() -> tuple[Any, None]:
     return [{"text": X[number], "label": Y[number]} for number in range(60)], None
 
 
-def test_arrays_are_taken_as_they_are(tmp_path: Path) -> None:
+def test_arrays_are_loaded_unchanged(tmp_path: Path) -> None:
     data = samples_of(npz(tmp_path / "a.npz", train_x=X[:40], train_y=Y[:40], test_x=X[40:], test_y=Y[40:]))
     assert np.array_equal(data.train_x, X[:40])
     assert np.array_equal(data.test_y, Y[40:])
@@ -123,13 +123,13 @@ def test_a_file_that_changed_is_read_again(tmp_path: Path) -> None:
         ({"train_x": np.array([{}], dtype=object), "train_y": Y}, "cannot be read as arrays"),
     ],
 )
-def test_arrays_that_are_no_samples_are_refused(tmp_path: Path, arrays: dict[str, Any], said: str) -> None:
+def test_invalid_arrays_are_rejected(tmp_path: Path, arrays: dict[str, Any], said: str) -> None:
     with pytest.raises(InputError, match=said) as refusal:
         samples_of(npz(tmp_path / "bad.npz", **arrays))
     assert "bad.npz" in str(refusal.value)
 
 
-def test_a_test_part_with_another_name_is_refused(tmp_path: Path) -> None:
+def test_a_test_split_with_another_name_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="the array 'x_test' has samples like those of train_x.*call it test_x and"):
         samples_of(npz(tmp_path / "a.npz", train_x=X[:40], train_y=Y[:40], x_test=X[40:], y_test=Y[40:]))
 
@@ -146,7 +146,7 @@ def test_arrays_that_no_arm_reads_cause_a_warning(tmp_path: Path) -> None:
     assert warning == f"problem.data.file = {data['file']}: has arrays that are not used: 'mean', 'sample_weight'"
 
 
-def test_missing_and_invalid_data_files_are_refused(tmp_path: Path) -> None:
+def test_missing_and_invalid_data_files_are_rejected(tmp_path: Path) -> None:
     (tmp_path / "text.npz").write_text("no arrays")
     for file, said in (
         ("text.npz", "is no file of numpy.savez, or a damaged one; for a table, use `name: csv`"),
@@ -157,7 +157,7 @@ def test_missing_and_invalid_data_files_are_refused(tmp_path: Path) -> None:
             samples_of({"name": "npz", "file": str(tmp_path / file)})
 
 
-def test_what_is_somebody_elses_is_not_opened(tmp_path: Path) -> None:
+def test_untrusted_data_is_not_opened(tmp_path: Path) -> None:
     spec = npz(tmp_path / "a.npz", train_x=X, train_y=Y)
     with untrusted():
         with pytest.raises(InputError, match="must be opened; if you trust it, use --import"):
@@ -205,7 +205,7 @@ def test_a_table_is_the_same_however_a_spreadsheet_saves_it(tmp_path: Path, save
     assert np.array_equal(found.test_y, plain.test_y)
 
 
-def test_a_text_in_utf_16_is_refused(tmp_path: Path) -> None:
+def test_a_text_in_utf_16_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "a.txt").write_text("Of its bytes every second one is 0. " * 9, encoding="utf-16")
     with pytest.raises(InputError, match="is in UTF-16"):
         samples_of(DATA["text"].model_validate({"file": str(tmp_path / "a.txt"), "context": 4}))
@@ -234,7 +234,7 @@ def test_a_text_in_utf_16_is_refused(tmp_path: Path) -> None:
         ("a,kind\n" + "1e-200,0\n2e-200,1\n" * 9, {"standardize": True}, "'a' is too small to be standardized"),
     ],
 )
-def test_tables_that_are_no_samples_are_refused(tmp_path: Path, text: str, more: dict[str, Any], said: str) -> None:
+def test_invalid_tables_are_rejected(tmp_path: Path, text: str, more: dict[str, Any], said: str) -> None:
     with pytest.raises(InputError, match=said) as refusal:
         samples_of(table(tmp_path / "t.csv", text, **more))
     assert "t.csv" in str(refusal.value)
@@ -293,7 +293,7 @@ def test_two_samples_may_be_given_as_lists(kind: str) -> None:
         ("ragged", "cannot be put into two arrays: ValueError"),
     ],
 )
-def test_parts_that_are_no_arrays_are_refused(kind: str, said: str) -> None:
+def test_invalid_factory_splits_are_rejected(kind: str, said: str) -> None:
     with pytest.raises(InputError, match=said):
         samples_of({"name": f"{__name__}:made", "kind": kind})
 
@@ -306,7 +306,7 @@ def popped(widths: list[int]) -> torch.nn.Module:
     return torch.nn.Linear(5, widths.pop())
 
 
-def test_a_factory_that_changes_its_lists_gets_them_again() -> None:
+def test_a_factory_may_mutate_its_arguments() -> None:
     spec = DataFactory.model_validate({"name": f"{__name__}:popping", "widths": [2, 3]})
     assert [spec.load().shape for _ in range(2)] == [(3,), (3,)]
     model = Factory.model_validate({"name": f"{__name__}:popped", "widths": [2, 3]})
@@ -314,7 +314,7 @@ def test_a_factory_that_changes_its_lists_gets_them_again() -> None:
     assert (spec.model_dump()["widths"], model.model_dump()["widths"]) == ([2, 3], [2, 3])
 
 
-def test_samples_that_change_as_they_are_read_are_refused() -> None:
+def test_samples_that_change_as_they_are_read_are_rejected() -> None:
     with pytest.raises(InputError, match="changes between reads, as with a random transform"):
         samples_of({"name": f"{__name__}:augmented"})
 
@@ -332,7 +332,7 @@ def test_a_factory_draws_the_same_numbers_in_every_process() -> None:
 
 
 @pytest.mark.parametrize("what", ["input", "target"])
-def test_numbers_that_float32_does_not_distinguish_are_refused(tmp_path: Path, what: str) -> None:
+def test_numbers_that_float32_does_not_distinguish_are_rejected(tmp_path: Path, what: str) -> None:
     """Unix times a second apart: in float32 all of them are 1,700,000,000."""
     times, other = 1.7e9 + np.arange(60.0)[:, None], X[:, :1]
     x, y = (times, other) if what == "input" else (other, times)
@@ -351,7 +351,7 @@ def test_numbers_that_differ_only_by_rounding_are_accepted_in_float32() -> None:
     require_float32_precision("here", Dataset(x, Y, x, Y))
 
 
-def test_pixels_as_whole_numbers_are_refused_with_what_to_do(tmp_path: Path) -> None:
+def test_integer_pixels_are_rejected_with_a_hint(tmp_path: Path) -> None:
     npz(tmp_path / "a.npz", train_x=(99 * abs(X)).astype(np.uint8), train_y=Y)
     own = {"model": {"name": "logistic"}, "data": {"name": "npz", "file": str(tmp_path / "a.npz")}, "batch_size": 4}
     with pytest.raises(InputError, match="store pixels and measurements as float32"):
@@ -359,7 +359,7 @@ def test_pixels_as_whole_numbers_are_refused_with_what_to_do(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("model", [{"name": "logistic"}, {"name": "mlp", "hidden": [4]}], ids=str)
-def test_training_on_arrays_is_torchs_own(tmp_path: Path, model: dict[str, Any]) -> None:
+def test_training_on_arrays_matches_torch(tmp_path: Path, model: dict[str, Any]) -> None:
     npz(tmp_path / "a.npz", train_x=X[:40], train_y=Y[:40], test_x=X[40:], test_y=Y[40:])
     own = {"model": model, "data": {"name": "npz", "file": str(tmp_path / "a.npz")}, "batch_size": 4}
     arm = scenario(problem=own, dtype="float64").arms["arm"]
@@ -409,13 +409,13 @@ def test_idx_files_are_read(tmp_path: Path, name: str) -> None:
         (b"\0\0\x08\x01\0\0\0\x02a", "its header says"),
     ],
 )
-def test_files_that_are_not_idx_are_refused(tmp_path: Path, content: bytes, said: str) -> None:
+def test_files_that_are_not_idx_are_rejected(tmp_path: Path, content: bytes, said: str) -> None:
     (tmp_path / "x").write_bytes(content)
     with pytest.raises(InputError, match=said):
         read_idx(tmp_path / "x")
 
 
-def test_a_directory_without_fashion_mnist_is_refused(tmp_path: Path) -> None:
+def test_a_directory_without_fashion_mnist_is_rejected(tmp_path: Path) -> None:
     spec = DATA["fashion_mnist"].model_validate({"name": "fashion_mnist", "directory": str(tmp_path)})
     with pytest.raises(InputError, match="does not hold train-images-idx3-ubyte"):
         samples_of(spec)
@@ -509,12 +509,12 @@ def test_each_worker_has_the_stated_number_of_classes() -> None:
         (Classes(per_worker=1), "2 workers would have 2 of 4 classes"),
     ],
 )
-def test_shares_that_cannot_be_are_refused(partition: Any, said: str) -> None:
+def test_impossible_shard_and_class_partitions_are_rejected(partition: Any, said: str) -> None:
     with pytest.raises(InputError, match=said):
         partition.assign(np.arange(20) % 4, 2, 0)
 
 
-def test_your_own_function_is_called_once_by_each_run(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_data_factory_is_called_once_per_run(monkeypatch: pytest.MonkeyPatch) -> None:
     called: list[int] = []
 
     def data() -> Any:

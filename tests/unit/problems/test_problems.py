@@ -48,7 +48,7 @@ def test_gradients_agree_one_at_a_time_and_many_at_once(name: str) -> None:
 
 @pytest.mark.parametrize("name", sorted(PROBLEMS))
 @pytest.mark.parametrize("dtype", ["float32", "float64"])
-def test_a_gradient_has_the_same_bytes_in_any_company(name: str, dtype: str) -> None:
+def test_a_gradient_does_not_depend_on_the_other_rows_of_its_batch(name: str, dtype: str) -> None:
     """Windows, probes and processes decide which gradients are taken together; numbers must not depend on them."""
     problem: Any = gradients_of(only_arm(problem=PROBLEMS[name]), workers=8, dtype=dtype)
     drawn = torch.randn(8, problem.dim, dtype=torch.float64, generator=torch.Generator().manual_seed(1)) / 3
@@ -104,7 +104,7 @@ def test_the_quadratic_knows_its_optimum() -> None:
     assert problem.curvatures.max() / problem.curvatures.min() == pytest.approx(100)
 
 
-def test_noise_is_standard_normal_and_of_no_loss() -> None:
+def test_noise_is_standard_normal_and_has_no_loss() -> None:
     problem = problem_of("noise", model={"name": "noise", "dim": 4000})
     drawn = problem.gradients(torch.zeros(5, 4000, dtype=torch.float64), [0, 0, 1, 1, 2], [0, 1, 0, 1, 0])
     assert scipy.stats.kstest(drawn.numpy().ravel(), "norm").pvalue > 1e-6
@@ -145,7 +145,7 @@ def test_dropout_keeps_the_right_share_and_scales_it() -> None:
         ("absent", "cannot be imported: AttributeError: module 'support.networks' has no attribute 'absent'"),
     ],
 )
-def test_unfit_models_are_refused(factory: str, message: str) -> None:
+def test_incompatible_models_are_rejected(factory: str, message: str) -> None:
     with pytest.raises(InputError, match=message):
         problem_of("conv", model={"name": f"support.networks:{factory}"})
 
@@ -159,7 +159,7 @@ def test_a_factory_gets_its_arguments_and_the_shapes_it_asks_for() -> None:
         problem_of("conv", model={"name": "no_such_module:factory"})
 
 
-def test_images_too_small_for_the_cnn_are_refused() -> None:
+def test_images_too_small_for_the_cnn_are_rejected() -> None:
     with pytest.raises(InputError, match="needs images of 28 × 28 pixels, and problem.data gives 8 × 8"):
         problem_of("conv", model={"name": "gosgd_cnn"})
 
@@ -273,7 +273,7 @@ def test_dirichlet_gives_each_sample_to_one_worker(alpha: float) -> None:
     assert not all(map(np.array_equal, shares, other))
 
 
-def test_small_alpha_makes_workers_unlike() -> None:
+def test_small_alpha_makes_data_non_iid() -> None:
     """Variance of a class's share over workers is (1/M)(1 − 1/M)/(Mα + 1) under Dirichlet(α, …, α)."""
     labels, workers = np.arange(20_000) % 10, 5
     for alpha in (0.5, 5.0):
@@ -308,7 +308,7 @@ def published_partition(labels: np.ndarray, workers: int, alpha: float, seed: in
 
 
 @pytest.mark.parametrize(("alpha", "workers"), [(0.1, 8), (0.5, 16), (0.05, 5)])
-def test_balanced_shares_are_those_of_the_source(alpha: float, workers: int) -> None:
+def test_balanced_dirichlet_matches_the_published_code(alpha: float, workers: int) -> None:
     labels = samples_of(DATA["digits"].model_validate({})).train_y
     for seed in range(5):
         shares = Dirichlet(alpha=alpha, balance=True, least=10).assign(labels, workers, seed)
@@ -317,7 +317,7 @@ def test_balanced_shares_are_those_of_the_source(alpha: float, workers: int) -> 
         assert max(map(len, shares)) < len(labels) / workers + largest_class
 
 
-def test_least_draws_again_and_is_refused_where_it_cannot_be() -> None:
+def test_dirichlet_redraws_for_least_or_rejects_it() -> None:
     labels = np.arange(200) % 10
     assert min(map(len, Dirichlet(alpha=0.5).assign(labels, 8, seed=1))) == 16
     assert min(map(len, Dirichlet(alpha=0.5, least=18).assign(labels, 8, seed=1))) >= 18
@@ -327,14 +327,14 @@ def test_least_draws_again_and_is_refused_where_it_cannot_be() -> None:
         Dirichlet(alpha=0.5, least=25).assign(labels, 8, seed=1)
 
 
-def test_an_impossible_partition_is_refused() -> None:
+def test_an_impossible_partition_is_rejected() -> None:
     with pytest.raises(InputError, match=r"partition.alpha = 0.001: 200 draws each left one of 50 workers without"):
         Dirichlet(alpha=0.001).assign(np.arange(100) % 10, 50, seed=0)
     with pytest.raises(InputError, match="100 samples are too few for 101 workers"):
         Dirichlet(alpha=1.0).assign(np.arange(100) % 10, 101, seed=0)
 
 
-def test_unknown_and_absent_devices_are_refused() -> None:
+def test_unknown_and_absent_devices_are_rejected() -> None:
     with pytest.raises(InputError, match="did you mean 'cuda'"):
         device_named("cudda")
     if not torch.cuda.is_available():
@@ -375,7 +375,7 @@ def test_gradient_noise_falls_with_the_root_of_the_batch(batch_size: int) -> Non
         ("decides_by_data", "no gradient can be taken"),
     ],
 )
-def test_networks_without_reproducible_gradients_are_refused(factory: str, message: str) -> None:
+def test_models_without_reproducible_gradients_are_rejected(factory: str, message: str) -> None:
     with pytest.raises(InputError, match=message):
         check_network(problem_of("conv", model={"name": f"support.networks:{factory}"}))
 
@@ -390,7 +390,7 @@ def test_minibatches_that_reach_other_parameters_end_the_run() -> None:
 
 @pytest.mark.sample("unused_layer")
 @pytest.mark.parametrize("factory", ["shared_dropout", "subclassed_dropout", "small_cnn", "scaled", "unused_layer"])
-def test_unusual_networks_with_reproducible_gradients_are_accepted(factory: str) -> None:
+def test_unusual_models_with_reproducible_gradients_are_accepted(factory: str) -> None:
     problem = problem_of("conv", model={"name": f"support.networks:{factory}"})
     check_network(problem)
     together = problem.gradients(problem.initial().expand(2, -1), [0, 1], [0, 0])
@@ -419,7 +419,7 @@ def test_threads_change_nothing_about_convolutions(layout: str) -> None:
     torch.testing.assert_close(found[1][0][3], alone, rtol=1e-11, atol=1e-13)
 
 
-def test_a_network_that_cannot_be_copied_is_refused() -> None:
+def test_a_model_that_cannot_be_copied_is_rejected() -> None:
     with pytest.raises(InputError, match="a copy of the network cannot be made: TypeError: cannot pickle"):
         problem_of("conv", model={"name": "support.networks:not_to_be_copied"})
 

@@ -64,7 +64,7 @@ def test_views_are_drawn_with_the_samples() -> None:
     assert not np.array_equal(first[1][0][np.argsort(first[0][0])], second[1][0][np.argsort(second[0][0])])
 
 
-def test_a_run_with_shuffled_samples_is_that_of_its_gradients() -> None:
+def test_a_shuffled_run_matches_its_individual_gradients() -> None:
     own = {**DIGITS, "sampling": "shuffled"}
     results = gossim.run(scenario(problem=own))
     assert results.probes.train_loss.iloc[-1] < results.probes.train_loss.iloc[0]
@@ -133,7 +133,7 @@ def test_samples_of_a_user_stay_together(tmp_path: Path, workers: int) -> None:
     assert samples_of(spec).shape == (1,)
 
 
-def test_samples_are_shared_out_by_a_column_of_an_npz(tmp_path: Path) -> None:
+def test_samples_are_partitioned_by_a_column_of_an_npz(tmp_path: Path) -> None:
     x, y, user = np.random.default_rng(0).normal(size=(12, 2)), np.arange(12) % 2, np.arange(12) // 4
     arrays: dict[str, Any] = {"train_x": x, "train_y": y, "test_x": x, "test_y": y, "user": user}
     np.savez(tmp_path / "a.npz", **arrays)
@@ -180,7 +180,9 @@ def test_worker_m_has_user_m_however_the_numbers_are_stored(tmp_path: Path, stor
         (("1", "2", "1.0"), "line 4, column 'user': '1.0' is the same number as '1'; write it alike"),
     ],
 )
-def test_a_column_without_a_value_for_each_sample_is_refused(tmp_path: Path, cells: tuple[str, ...], said: str) -> None:
+def test_a_column_without_a_value_for_each_sample_is_rejected(
+    tmp_path: Path, cells: tuple[str, ...], said: str
+) -> None:
     data = natural(tmp_path)
     (tmp_path / "a.csv").write_text("x,user,kind\n" + "".join(f"{n},{cell},0\n" for n, cell in enumerate(cells)))
     with pytest.raises(InputError, match=f"a.csv, {said}"):
@@ -191,7 +193,7 @@ def test_na_may_be_a_name_among_names() -> None:
     assert rank_values(["SA", "NA", "EU", "NA"], str).tolist() == [2, 1, 0, 1]
 
 
-def test_a_column_of_a_set_without_columns_is_refused() -> None:
+def test_a_column_of_a_set_without_columns_is_rejected() -> None:
     with pytest.raises(ScenarioError, match="is of csv and npz; problem.data = digits has no columns"):
         scenario(problem={**DIGITS, "data": {"name": "digits", "partition": {"name": "column", "column": "user"}}})
 
@@ -210,7 +212,7 @@ def test_given_indices_go_to_their_workers() -> None:
             GivenIndices.model_validate({"name": "indices", "of_workers": given}).assign(labels, workers, 0)
 
 
-def test_columns_are_dealt_out_by_the_seed() -> None:
+def test_column_values_are_assigned_by_the_seed() -> None:
     labels = np.repeat(np.arange(9), 2)
     first, again, other = (ByColumn(column="user").assign(labels, 3, seed) for seed in (0, 0, 1))
     assert all(np.array_equal(one, two) for one, two in zip(first, again, strict=True))
