@@ -268,7 +268,7 @@ class ProblemSettings(Frozen):
         from .work import count_flops
 
         assert self.data is not None
-        if (key := ("flops", self.model, self.data)) not in call_cache():
+        if (key := ("flops", self.model, self.data, self.loss)) not in call_cache():
             self.require_samples()
             data = Samples(load_data(self.data), self.data.crop, torch.float32, torch.device("cpu"))
             counted = [count_flops(self.built(), self.loss_function(), data, count) for count in (2, 3)]

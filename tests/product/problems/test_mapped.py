@@ -126,7 +126,7 @@ def test_modifying_the_file_stops_the_run(tmp_path: Path) -> None:
     with open(tmp_path / "a.npz", "r+b") as file:
         file.seek(-1, os.SEEK_END)
         file.write(b"\0")
-    with pytest.raises(RunError, match=r"a\.npz: was written to"):
+    with pytest.raises(RunError, match=r"a\.npz: was modified"):
         problem.losses(problem.initial())
 
 
@@ -143,8 +143,8 @@ def test_a_damaged_file_is_rejected(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("x", "said"),
     [
-        (X.astype(np.longdouble), "train_x is .*128, and torch has at most float64"),
-        (np.full((50, 6), 2**63 + 1, np.uint64), "train_x has the number 9223372036854775809, and torch has"),
+        (X.astype(np.longdouble), "train_x is .*128, but PyTorch supports at most float64"),
+        (np.full((50, 6), 2**63 + 1, np.uint64), "train_x contains 9223372036854775809, but PyTorch supports"),
         (np.where(np.arange(50)[:, None] == 33, np.nan, X), "sample 33 of train_x, counted from 0"),
     ],
 )

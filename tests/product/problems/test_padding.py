@@ -78,7 +78,7 @@ def test_token_metrics_skip_ignored_positions(loss, dtype):
 
 
 def test_a_loss_that_shifts_targets_needs_other_metrics():
-    with pytest.raises(InputError, match="another token than their target, as by shifting"):
+    with pytest.raises(InputError, match="other than their target, as when it shifts"):
         first_probe(shifted)
     assert first_probe(shifted, []).test_loss == pytest.approx(float(shifted(TABLE[X], Y).mean()))
 

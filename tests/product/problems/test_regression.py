@@ -132,9 +132,13 @@ def test_integers_may_be_targets(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("data", "more", "said"),
     [
-        ({"name": "diabetes"}, {"loss": "cross_entropy"}, "a regression is learned by mse"),
-        ({"name": "digits"}, {"loss": "mse"}, "a classification is learned by cross_entropy"),
-        ({"name": "diabetes", "partition": {"name": "dirichlet", "alpha": 1.0}}, {}, "a regression has none; use iid"),
+        ({"name": "diabetes"}, {"loss": "cross_entropy"}, "regression needs mse"),
+        ({"name": "digits"}, {"loss": "mse"}, "classification needs cross_entropy"),
+        (
+            {"name": "diabetes", "partition": {"name": "dirichlet", "alpha": 1.0}},
+            {},
+            "regression has no class label per sample; use iid",
+        ),
     ],
 )
 def test_unsuitable_settings_for_regression_are_rejected(data: dict[str, Any], more: dict[str, Any], said: str) -> None:

@@ -38,7 +38,9 @@ def test_the_task_follows_from_the_targets(targets, more, task, folder):
 
 
 def test_the_task_is_asked_for_if_two_are_possible(folder):
-    with pytest.raises(ScenarioError, match="problem.data.task: is required, .* of classification or of regression"):
+    with pytest.raises(
+        ScenarioError, match="problem.data.task: is required, .* could mean classification or regression"
+    ):
         learning(table(7 * Y + 20))
 
 
@@ -71,13 +73,13 @@ def test_a_misspelled_class_is_noticed(folder):
     names = ["red wine", "white"] * 15
     with pytest.raises(InputError, match="may be one class or two"):
         gossim.run(learning(table(["Red\u00a0wine", *names[1:]])))
-    assert "'red vine' is a class of only this sample" in str(learning(table(["red vine", *names[1:]])).warnings)
+    assert "the class 'red vine' has only this sample" in str(learning(table(["red vine", *names[1:]])).warnings)
 
 
 def test_a_row_index_column_is_reported(folder):
-    with pytest.raises(InputError, match="column 1 has no name but 'Unnamed: 0'"):
+    with pytest.raises(InputError, match="column 1 has no name other than 'Unnamed: 0'"):
         gossim.run(learning(table(Y, **{"Unnamed: 0": range(30)})))
-    assert "column 'id' seems to number the lines" in str(learning(table(Y, id=range(90, 0, -3))).warnings)
+    assert "column 'id' looks like a row index" in str(learning(table(Y, id=range(90, 0, -3))).warnings)
 
 
 class Accumulate(Algorithm):

@@ -103,7 +103,7 @@ def test_a_text_takes_one_byte_of_memory_per_token(text: dict[str, Any]) -> None
 @pytest.mark.parametrize("length", [0, 5, 44])
 def test_a_text_too_short_for_a_sample_is_rejected(tmp_path: Path, length: int) -> None:
     (tmp_path / "b.txt").write_bytes(b"a" * length)
-    with pytest.raises(InputError, match=rf"b.txt: has {length} bytes, of which \d are there to"):
+    with pytest.raises(InputError, match=rf"b.txt: has {length} bytes, of which \d are in the"):
         samples_of({"name": "text", "file": str(tmp_path / "b.txt"), "context": 9})
 
 
@@ -213,9 +213,15 @@ def test_invalid_token_arrays_are_rejected(tmp_path: Path, x: Any, y: Any, said:
 @pytest.mark.parametrize(
     ("own", "said"),
     [
-        ({"model": {"name": "mlp", "hidden": [3]}}, "'mlp' does not learn a sequence of tokens, which problem.data"),
-        ({"loss": "mse"}, "a sequence of tokens is learned by cross_entropy"),
-        ({"data": {"partition": {"name": "shards", "per_worker": 2}}}, "a sequence of tokens has none; use iid"),
+        (
+            {"model": {"name": "mlp", "hidden": [3]}},
+            "mlp: does not support token prediction, the task type of problem.data",
+        ),
+        ({"loss": "mse"}, "token prediction needs cross_entropy"),
+        (
+            {"data": {"partition": {"name": "shards", "per_worker": 2}}},
+            "token prediction has no class label per sample; use iid",
+        ),
     ],
 )
 def test_unsuitable_texts_and_models_are_rejected(text: dict[str, Any], own: dict[str, Any], said: str) -> None:

@@ -91,17 +91,17 @@ def test_a_factory_with_a_validation_parameter_receives_the_value():
     name = f"{__name__}:with_its_own_argument"
     data = samples_of({"name": name, "validation": 4})
     assert (len(data.train_x), len(data.test_x), data.validation) == (8, 4, None)
-    assert "holds out no validation part" in scenario(problem=problem(name=name, validation=4)).warnings[0]
+    assert "holds out no validation split" in scenario(problem=problem(name=name, validation=4)).warnings[0]
     assert "validation" not in scenario(problem=problem(name=name)).to_data()["problem"]["data"]
 
 
 @pytest.mark.parametrize(
     ("sections", "words"),
     [
-        *(({"problem": problem(validation=bad)}, "must be a share") for bad in (0, 1.0, True, "10%", -3, [1])),
+        *(({"problem": problem(validation=bad)}, "must be a fraction") for bad in (0, 1.0, True, "10%", -3, [1])),
         ({"problem": problem(validation=1437)}, "leaves none"),
-        ({"problem": problem(validation="own")}, "no such part"),
-        ({"problem": problem(validation=5, partition={"name": "indices", "of_workers": [[0]] * 4})}, "would change"),
+        ({"problem": problem(validation="own")}, "has no validation split"),
+        ({"problem": problem(validation=5, partition={"name": "indices", "of_workers": [[0]] * 4})}, "would renumber"),
         ({"problem": problem(), "target": {"validation_loss": 1}}, "needs problem.data.validation"),
     ],
 )

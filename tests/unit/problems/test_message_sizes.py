@@ -148,9 +148,9 @@ def test_a_hundred_classes_give_a_hundred_logits(model: dict[str, Any], data: st
 
 
 def test_loaded_data_must_match_their_description() -> None:
-    with pytest.raises(InputError, match="problem.data = wrong: says classes = 10, and what it loads has 100"):
+    with pytest.raises(InputError, match="problem.data = wrong: declares classes = 10, but the loaded data has 100"):
         samples_of(Wrong())
-    with pytest.raises(InputError, match="labels from 0 to 99, and 10 classes have the labels 0 to 9"):
+    with pytest.raises(InputError, match="from 0 to 99, but with 10 classes they must be from 0 to 9"):
         Dataset(np.zeros((100, 1)), np.arange(100), np.zeros((1, 1)), np.zeros(1, np.int64), classes=10)
 
 

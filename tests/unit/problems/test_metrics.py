@@ -14,7 +14,9 @@ from torch.nn.functional import cross_entropy, huber_loss
 
 import gossim
 from gossim import InputError, ScenarioError
+from gossim.problems import ProblemSettings
 from gossim.problems.meters import R2
+from gossim.process.call_cache import one_call
 from support.drawing import figure_of
 from support.engine import gradients_of
 from support.present import present
@@ -216,7 +218,10 @@ def test_training_with_a_custom_loss_matches_torch(own: dict[str, Any], loss: st
 @pytest.mark.parametrize(
     ("loss", "said"),
     [
-        ("the_mean", r"gives torch.float64 of shape \(\) for 2 samples, not a loss for each, of shape \(2,\)"),
+        (
+            "the_mean",
+            r"returns torch.float64 of shape \(\) for 2 samples, but must return one loss per sample, of shape \(2,\)",
+        ),
         ("of_the_batch", "the loss of a sample depends on the other samples of its minibatch"),
         ("breaks", "cannot be computed: ValueError: no such thing"),
         ("HERE", "is a str, not a function"),
@@ -283,11 +288,11 @@ def test_a_loss_may_count_its_calls():
     [
         ("loss", "annealed", r"problem.loss = .*: .* or on earlier calls"),
         ("loss", "noisy_when_evaluated", "problem.loss = .*: draws from torch's global generator"),
-        ("metrics", "running_accuracy", "problem.metrics = .*running_accuracy': gives another result"),
+        ("metrics", "running_accuracy", "problem.metrics = .*running_accuracy': gives a different result"),
         ("metrics", "bootstrap", "draws from torch's global generator, or seeds it"),
         ("metrics", "seeded_bootstrap", "draws from torch's global generator, or seeds it"),
-        ("metrics", "unseeded", "gives another result when it is called again"),
-        ("metrics", "enormous", "returned a whole number that is too large"),
+        ("metrics", "unseeded", "gives a different result when it is called again"),
+        ("metrics", "enormous", "returned an integer that is too large"),
     ],
 )
 def test_stateful_losses_and_metrics_are_rejected(key: str, name: str, said: str) -> None:
@@ -305,10 +310,10 @@ def test_stateful_losses_and_metrics_are_rejected(key: str, name: str, said: str
     ("more", "said"),
     [
         ({"metrics": ["accurracy"]}, r"metrics.0 = accurracy: unknown metric; did you mean 'accuracy'"),
-        ({"metrics": ["rmse"]}, r"metrics.0 = rmse: is no metric of a classification: accuracy, perplexity"),
-        ({"metrics": ["accuracy", "accuracy"]}, "there is another test_accuracy before it"),
-        ({"metrics": [f"{HERE}:accuracy"]}, "its column would be test_accuracy, which is another measure's"),
-        ({"metrics": [{"name": "accuracy", "better": "lower"}]}, "is known of 'accuracy'; leave it out"),
+        ({"metrics": ["rmse"]}, r"metrics.0 = rmse: is not a metric for classification: use accuracy, perplexity"),
+        ({"metrics": ["accuracy", "accuracy"]}, "an earlier metric already has the column test_accuracy"),
+        ({"metrics": [f"{HERE}:accuracy"]}, "its column would be test_accuracy, which a built-in measure uses"),
+        ({"metrics": [{"name": "accuracy", "better": "lower"}]}, "is predefined for 'accuracy'; remove it"),
         ({"loss": "hinge"}, "must be cross_entropy, mse or package.module:function"),
     ],
 )
@@ -405,3 +410,16 @@ def test_user_code_is_not_imported_without_permission(tmp_path: Path) -> None:
             problem_of({**DIGITS, "loss": f"{HERE}:label_smoothed"})
         with pytest.raises(InputError, match="problem.metrics = .*: must be imported"):
             problem_of({**DIGITS, "metrics": [f"{HERE}:auc"]})
+
+
+def projected(outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
+    return cross_entropy(outputs @ torch.eye(10), targets, reduction="none")
+
+
+def test_cached_flops_are_not_shared_between_losses():
+    problem = {"model": {"name": "logistic"}, "data": {"name": "digits"}, "batch_size": 8}
+    plain, custom = (ProblemSettings.model_validate({**problem, "loss": loss}) for loss in (None, f"{HERE}:projected"))
+    with one_call():
+        without_projection = plain.gradient_flops(8)
+        # One product of 8 x 10 by 10 x 10 in the forward pass, and one in the backward pass.
+        assert custom.gradient_flops(8) == without_projection + 2 * (2 * 8 * 10 * 10)

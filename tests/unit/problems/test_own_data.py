@@ -114,13 +114,13 @@ def test_a_file_that_changed_is_read_again(tmp_path: Path) -> None:
     [
         ({"train_x": X}, "has no array 'train_y'"),
         ({"train_x": X, "train_y": Y, "test_x": X}, "has no array 'test_y'"),
-        ({"train_x": X, "train_y": Y[:9]}, "train_x has 60 samples, and train_y 9"),
+        ({"train_x": X, "train_y": Y[:9]}, "train_x has 60 samples, but train_y has 9"),
         ({"train_x": X[:, 0], "train_y": Y}, r"train_x is float64 of shape \(60,\)"),
         ({"train_x": X, "train_y": Y + 0.5}, r"train_y is float64 of shape \(60,\)"),
         ({"train_x": np.where(X[7, 2] == X, np.nan, X), "train_y": Y}, "sample 7 of train_x, counted from 0"),
         ({"train_x": X, "train_y": Y, "test_x": X[:, 1:], "test_y": Y}, r"test samples are float64 of shape \(4,\)"),
-        ({"train_x": np.where(X[7, 2] == X, 4e38, X), "train_y": Y}, "sample 7 of train_x.* above 3.4e\\+38"),
-        ({"train_x": np.array([{}], dtype=object), "train_y": Y}, "cannot be read as arrays"),
+        ({"train_x": np.where(X[7, 2] == X, 4e38, X), "train_y": Y}, "sample 7 of train_x.* exceeds 3.4e\\+38"),
+        ({"train_x": np.array([{}], dtype=object), "train_y": Y}, "cannot be read as an .npz file"),
     ],
 )
 def test_invalid_arrays_are_rejected(tmp_path: Path, arrays: dict[str, Any], said: str) -> None:
@@ -130,7 +130,9 @@ def test_invalid_arrays_are_rejected(tmp_path: Path, arrays: dict[str, Any], sai
 
 
 def test_a_test_split_with_another_name_is_rejected(tmp_path: Path) -> None:
-    with pytest.raises(InputError, match="the array 'x_test' has samples like those of train_x.*call it test_x and"):
+    with pytest.raises(
+        InputError, match="the array 'x_test' has samples like those of train_x.*name the arrays test_x and"
+    ):
         samples_of(npz(tmp_path / "a.npz", train_x=X[:40], train_y=Y[:40], x_test=X[40:], y_test=Y[40:]))
 
 
@@ -149,7 +151,7 @@ def test_arrays_that_no_arm_reads_cause_a_warning(tmp_path: Path) -> None:
 def test_missing_and_invalid_data_files_are_rejected(tmp_path: Path) -> None:
     (tmp_path / "text.npz").write_text("no arrays")
     for file, said in (
-        ("text.npz", "is no file of numpy.savez, or a damaged one; for a table, use `name: csv`"),
+        ("text.npz", "is not an .npz file, or is damaged; for a table, use `name: csv`"),
         ("none.npz", "there is no such file"),
         (".", "not a regular file"),
     ):
@@ -214,23 +216,27 @@ def test_a_text_in_utf_16_is_rejected(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "more", "said"),
     [
-        ("a,kind\n1,0\nx,1\n", {}, "line 3, column 'a': 'x' is no number; texts and categories must be numbered"),
+        ("a,kind\n1,0\nx,1\n", {}, "line 3, column 'a': 'x' is not a number; encode strings and categories as numbers"),
         ("a,kind\n1,0\n,1\n", {}, "line 3, column 'a': a value is missing"),
         ("a,kind\n1,0\nNaN,1\n", {}, "line 3, column 'a': a value is missing"),
-        ("a,kind\n1_0,0\n2,1\n", {}, "line 2, column 'a': '1_0' is no number"),
+        ("a,kind\n1_0,0\n2,1\n", {}, "line 2, column 'a': '1_0' is not a number"),
         (",a,kind\n0,1,0\n1,2,1\n", {}, "column 1 has no name.*index=False"),
         ("a,kind\n1,0\ninf,1\n", {}, "line 3, column 'a': 'inf' is not finite"),
         ("a,kind\n1,0\n2\n", {}, "line 3, column 'kind': a value is missing"),
-        ("a,kind\n1,0\n2,0.5\n", {}, "line 3, column 'kind': 0.5 is no label"),
+        ("a,kind\n1,0\n2,0.5\n", {}, "line 3, column 'kind': 0.5 is not a class label"),
         ("a,kinds\n1,0\n2,1\n", {}, "has no column 'kind'.*kinds"),
         ("a,a,kind\n1,1,0\n", {}, "two columns 'a'"),
         ("kind\n1\n", {}, "no column besides 'kind'"),
         ("a,kind\n", {}, "no rows under its header"),
         ("0.5,1\n" * 6, {"target": "1"}, r"line 1: has only numbers \(0.5, 1\), but must be a header"),
         ("0,1\n" * 6, {"target": "1"}, "line 1: has only numbers"),
-        ("a,kind\n1,0\n1,1\n1,0\n", {"standardize": True}, "column 'a' is the same on all lines"),
-        ("a,kind\n" + "0.1,0\n0.1,1\n" * 50, {"standardize": True}, "column 'a' is the same on all lines"),
-        ("a,kind\n" + "0.3,0\n0.30000000000000004,1\n" * 9, {"standardize": True}, "'a' is the same on all lines"),
+        ("a,kind\n1,0\n1,1\n1,0\n", {"standardize": True}, "column 'a' is constant in the training split"),
+        ("a,kind\n" + "0.1,0\n0.1,1\n" * 50, {"standardize": True}, "column 'a' is constant in the training split"),
+        (
+            "a,kind\n" + "0.3,0\n0.30000000000000004,1\n" * 9,
+            {"standardize": True},
+            "'a' is constant in the training split",
+        ),
         ("a,kind\n" + "1e-200,0\n2e-200,1\n" * 9, {"standardize": True}, "'a' is too small to be standardized"),
     ],
 )
@@ -287,10 +293,10 @@ def test_two_samples_may_be_given_as_lists(kind: str) -> None:
     ("kind", "said"),
     [
         *((f"masked{what}", "some values are masked") for what in ("", " rows", " samples", " labels")),
-        ("sparse", "cannot be put into two arrays: TypeError: .*[Ss]parse"),
-        ("bfloat16", "cannot be put into two arrays: TypeError"),
+        ("sparse", "cannot be converted to arrays: TypeError: .*[Ss]parse"),
+        ("bfloat16", "cannot be converted to arrays: TypeError"),
         ("either", "they could also be two samples"),
-        ("ragged", "cannot be put into two arrays: ValueError"),
+        ("ragged", "cannot be converted to arrays: ValueError"),
     ],
 )
 def test_invalid_factory_splits_are_rejected(kind: str, said: str) -> None:
@@ -404,9 +410,9 @@ def test_idx_files_are_read(tmp_path: Path, name: str) -> None:
 @pytest.mark.parametrize(
     ("content", "said"),
     [
-        (b"", "no idx file"),
-        (b"\0\0\x0d\x01\0\0\0\x01abcd", "no idx file"),
-        (b"\0\0\x08\x01\0\0\0\x02a", "its header says"),
+        (b"", "not an idx file"),
+        (b"\0\0\x0d\x01\0\0\0\x01abcd", "not an idx file"),
+        (b"\0\0\x08\x01\0\0\0\x02a", "does not match the shape"),
     ],
 )
 def test_files_that_are_not_idx_are_rejected(tmp_path: Path, content: bytes, said: str) -> None:
@@ -421,7 +427,7 @@ def test_a_directory_without_fashion_mnist_is_rejected(tmp_path: Path) -> None:
         samples_of(spec)
     for name, array in zip(spec.FILES, (np.zeros((2, 28, 28)), np.zeros(2)) * 2, strict=True):
         idx(tmp_path / name, array)
-    with pytest.raises(InputError, match="2 and 2 images, and the set has 60,000"):
+    with pytest.raises(InputError, match="2 and 2 images, but the data set has 60,000"):
         samples_of(spec)
 
 
@@ -457,7 +463,7 @@ def test_fashion_mnist_is_fetched_once_and_checked(tmp_path: Path, monkeypatch: 
             spec.load()  # it is not what was published
         assert not list((tmp_path / "cache").rglob("*.gz"))
         monkeypatch.setattr(type(spec), "FILES", digests)
-        with pytest.raises(InputError, match="3 and 2 images, and the set has 60,000"):
+        with pytest.raises(InputError, match="3 and 2 images, but the data set has 60,000"):
             spec.load()
     with pytest.raises(InputError, match="3 and 2 images"):
         spec.load()  # from the cache
@@ -504,7 +510,7 @@ def test_each_worker_has_the_stated_number_of_classes() -> None:
 @pytest.mark.parametrize(
     ("partition", "said"),
     [
-        (Shards(per_worker=11), "2 workers need 22 shards, and there are 20 samples"),
+        (Shards(per_worker=11), "2 workers need 22 shards, but there are 20 samples"),
         (Classes(per_worker=5), "the training set has 4 classes"),
         (Classes(per_worker=1), "2 workers would have 2 of 4 classes"),
     ],

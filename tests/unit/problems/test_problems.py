@@ -160,7 +160,7 @@ def test_a_factory_gets_its_arguments_and_the_shapes_it_asks_for() -> None:
 
 
 def test_images_too_small_for_the_cnn_are_rejected() -> None:
-    with pytest.raises(InputError, match="needs images of 28 × 28 pixels, and problem.data gives 8 × 8"):
+    with pytest.raises(InputError, match="needs images of 28 × 28 pixels, but problem.data gives 8 × 8"):
         problem_of("conv", model={"name": "gosgd_cnn"})
 
 
@@ -222,7 +222,9 @@ def test_a_broken_or_missing_cifar10_says_what_to_do(tmp_path: Path, monkeypatch
     write_cifar(tmp_path)
     with (tmp_path / CIFAR10.TEST_FILE).open("ab") as file:
         file.write(b"x")
-    with pytest.raises(InputError, match="61461 bytes, not a whole number of CIFAR-10 records of 3073 bytes"):
+    with pytest.raises(
+        InputError, match="61461 bytes, which is not a multiple of the CIFAR-10 record size of 3073 bytes"
+    ):
         CIFAR10(directory=str(tmp_path)).load()
     (tmp_path / CIFAR10.TEST_FILE).write_bytes(bytes([77]) + bytes(3072))
     with pytest.raises(InputError, match="label 77"):
@@ -328,7 +330,7 @@ def test_dirichlet_redraws_for_least_or_rejects_it() -> None:
 
 
 def test_an_impossible_partition_is_rejected() -> None:
-    with pytest.raises(InputError, match=r"partition.alpha = 0.001: 200 draws each left one of 50 workers without"):
+    with pytest.raises(InputError, match=r"partition.alpha = 0.001: each of 200 draws left one of 50 workers without"):
         Dirichlet(alpha=0.001).assign(np.arange(100) % 10, 50, seed=0)
     with pytest.raises(InputError, match="100 samples are too few for 101 workers"):
         Dirichlet(alpha=1.0).assign(np.arange(100) % 10, 101, seed=0)

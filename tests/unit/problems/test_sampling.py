@@ -96,7 +96,7 @@ def test_gradients_do_not_depend_on_what_is_measured() -> None:
 
 
 def test_more_samples_than_there_are_cannot_be_measured() -> None:
-    with pytest.raises(InputError, match="problem.evaluate.test_samples = 361: that part has 360 samples"):
+    with pytest.raises(InputError, match="problem.evaluate.test_samples = 361: that split has 360 samples"):
         problem_of({**DIGITS, "evaluate": {"test_samples": 361}})
 
 
@@ -143,10 +143,10 @@ def test_samples_are_partitioned_by_a_column_of_an_npz(tmp_path: Path) -> None:
     assert [share.tolist() for share in shares] == [[0, 1, 2, 3], [4, 5, 6, 7], [8, 9, 10, 11]]
     results = gossim.run(scenario(problem=own, workers=3))
     assert results.manifest["runs"][0]["status"] == "complete"
-    with pytest.raises(InputError, match="has 3 different values on the samples to train on, too few for 4 workers"):
+    with pytest.raises(InputError, match="has 3 different values in the training split, too few for 4 workers"):
         gossim.run(scenario(problem=own, workers=4))
     np.savez(tmp_path / "a.npz", **{**arrays, "user": user[:5]})
-    with pytest.raises(InputError, match=r"'user', by which samples are shared out, is int64 of shape \(5,\)"):
+    with pytest.raises(InputError, match=r"partition column 'user' is int64 of shape \(5,\)"):
         problem_of(own)
     del arrays["user"]
     np.savez(tmp_path / "a.npz", **arrays)
@@ -177,7 +177,7 @@ def test_worker_m_has_user_m_however_the_numbers_are_stored(tmp_path: Path, stor
     [
         (("ann", "", "bob"), "line 3, column 'user': a value is missing"),
         (("1", "2", "NA"), "line 4, column 'user': a value is missing"),
-        (("1", "2", "1.0"), "line 4, column 'user': '1.0' is the same number as '1'; write it alike"),
+        (("1", "2", "1.0"), "line 4, column 'user': '1.0' is the same number as '1'; use one spelling"),
     ],
 )
 def test_a_column_without_a_value_for_each_sample_is_rejected(
@@ -194,7 +194,7 @@ def test_na_may_be_a_name_among_names() -> None:
 
 
 def test_a_column_of_a_set_without_columns_is_rejected() -> None:
-    with pytest.raises(ScenarioError, match="is of csv and npz; problem.data = digits has no columns"):
+    with pytest.raises(ScenarioError, match="only to csv and npz; problem.data = digits has no partition columns"):
         scenario(problem={**DIGITS, "data": {"name": "digits", "partition": {"name": "column", "column": "user"}}})
 
 
@@ -203,8 +203,8 @@ def test_given_indices_go_to_their_workers() -> None:
     labels = np.zeros(6)
     assert [own.tolist() for own in partition.assign(labels, 3, 0)] == [[5, 1], [0], [1, 2]]
     for workers, given, said in (
-        (2, [[0]], "has the samples of 1 workers, and there are 2"),
-        (1, [[6]], "of_workers.0: has sample 6, and there are 6, from 0"),
+        (2, [[0]], "lists the samples of 1 workers, but there are 2"),
+        (1, [[6]], "of_workers.0: has sample 6, but there are 6 samples, numbered from 0"),
         (2, [[0], []], "of_workers.1: is empty"),
         (1, [[2, 2]], "has a sample twice"),
     ):
