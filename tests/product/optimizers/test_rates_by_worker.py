@@ -143,7 +143,10 @@ def test_points_of_a_sweep_and_set_may_be_lists() -> None:
     ("changes", "said"),
     [
         ({"optimizer": {"learning_rate": [0.1, 0.2]}}, "learning_rate = .*: must have one value for each of 4 workers"),
-        ({"optimizer": {"learning_rate": []}}, "learning_rate = .*: must have one value for each of 4 workers, but has 0"),
+        (
+            {"optimizer": {"learning_rate": []}},
+            "learning_rate = .*: must have one value for each of 4 workers, but has 0",
+        ),
         ({"optimizer": {"learning_rate": [0.1, 0.2, -1, 0.1]}}, r"optimizer.learning_rate.2 = -1: must be >= 0"),
         ({"optimizer": {"learning_rate": "fast"}}, "optimizer.learning_rate = fast: must be a number"),
         (
