@@ -82,6 +82,7 @@ def _dct_basis(side: int, dtype: torch.dtype, device: torch.device) -> torch.Ten
     waves = torch.cos(torch.outer(places, places + 0.5) * (math.pi / side))
     return (waves / torch.linalg.vector_norm(waves, dim=1, keepdim=True)).to(dtype)
 
+
 __all__ = ["FUNCTIONS", "columns"]
 
 

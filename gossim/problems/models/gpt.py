@@ -56,6 +56,6 @@ class GPT(ModelSpec):
         return 4 * self.layers * self.heads * shape[0] ** 2  # attention: scores, weights, and gradients of both
 
     def network(self, shape: tuple[int, ...], classes: int) -> nn.Module:
-        from ..architectures import Transformer
+        from ..networks.transformer import Transformer
 
         return Transformer(classes, shape[0], self.layers, self.width, self.heads, self.dropout, self.tied)

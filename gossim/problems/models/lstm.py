@@ -51,7 +51,7 @@ class LSTM(ModelSpec):
         return embedding + gates + (self.width + 1) * classes
 
     def network(self, shape: tuple[int, ...], classes: int) -> nn.Module:
-        from ..architectures import LSTMLanguageModel, LSTMPredictor
+        from ..networks.recurrent import LSTMLanguageModel, LSTMPredictor
 
         if len(shape) == 1:
             return LSTMLanguageModel(classes, self.width, self.layers, self.dropout)

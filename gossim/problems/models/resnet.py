@@ -68,7 +68,7 @@ class ResNet(ModelSpec):
     def network(self, shape: tuple[int, ...], classes: int) -> nn.Module:
         from torch import nn
 
-        from ..architectures import ResidualNetwork
+        from ..networks.residual import ResidualNetwork
 
         norm = nn.BatchNorm2d if self.norm == "batch" else partial(nn.GroupNorm, self._groups)
         return ResidualNetwork(shape[0], classes, (self.depth - 2) // 6, self.width, norm)
