@@ -71,8 +71,8 @@ nav:
       - 2. GoSGD on two parameters: notebooks/2_gosgd_on_two_parameters.md
       - 3. Stragglers: notebooks/3_stragglers.md
       - 4. Consensus distance: notebooks/4_consensus_distance.md
-      - 5. Choosing for a cluster: notebooks/5_choosing_for_a_cluster.md
-      - 6. Your own algorithm: notebooks/6_your_own_algorithm.md
+      - 5. Choosing an algorithm for your cluster: notebooks/5_choosing_for_a_cluster.md
+      - 6. Writing a custom algorithm: notebooks/6_your_own_algorithm.md
       - 7. A small language model: notebooks/7_a_small_language_model.md
   - Reference:
       - Run, load, results: api/index.md

@@ -54,10 +54,10 @@ def counted(arm: Arm, ranks: int) -> tuple[float, float, int]:
     division, sent, messages = Division(arm.workers, ranks), 0, 0
     for window in windows(arm):
         division.divide(window)
-        sent += sum(len(parcel.taken) for parcel in division.parcels.values())
-        messages += len(division.parcels)
+        sent += sum(len(transfer.source_slots) for transfer in division.transfers.values())
+        messages += len(division.transfers)
     hundreds = (steps_limit(arm) or 0) / 100
-    return sent * parameter_bytes(arm) / 1e6 / hundreds, messages / hundreds, max(b.slots for b in division.banks)
+    return sent * parameter_bytes(arm) / 1e6 / hundreds, messages / hundreds, max(b.slots for b in division.slot_tables)
 
 
 def simulate(arm: Arm, exchange: ProcessGroup | None) -> float:

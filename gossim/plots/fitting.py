@@ -71,6 +71,8 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
         label.set_y(label.get_position()[1] + legend_height / figure.get_figheight())
     with mpl.rc_context(NO_LAYOUT):
         figure.set_layout_engine(None)  # the layout is final and need not be computed for each file
+    if entries:
+        legend.set_in_layout(True)  # or `bbox_inches="tight"`, which notebooks use, would crop it
     return figure
 
 

@@ -10,6 +10,7 @@ import gossim
 from gossim import InputError, analysis
 from gossim.report import animation_page
 from support.commands import ROOT
+from support.drawing import figure_of
 from support.scenarios import scenario
 
 CLASSIFIER = {"model": {"name": "logistic"}, "batch_size": 4}
@@ -21,6 +22,14 @@ def test_the_example_of_the_reference_runs(folder):
         "short": {"repeats": 1, "until.time_s": 2}
     })  # fmt: skip
     assert (folder / "throughput.png").exists()
+
+
+@pytest.mark.usefixtures("laid_out")
+def test_a_notebook_does_not_crop_the_legend_of_a_figure():
+    short = gossim.load("straggler").override({"repeats": 1, "until.time_s": 2})
+    figure = figure_of(gossim.run(short, gradients=False), "timeline")
+    (legend,) = figure.legends
+    assert figure.get_tightbbox().y0 * figure.dpi <= legend.get_window_extent().y0 + 1
 
 
 def test_lazy_names_are_listed_and_unknown_names_raise():

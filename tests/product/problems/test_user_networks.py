@@ -40,10 +40,10 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     },
     "seeds": ({"name": "own", "way": "seeds"}, "in eval mode it draws from torch's global generator, or seeds it"),
     "noise below rounding": ({"name": "own", "way": "drowned"}, "in eval mode its outputs .* change from call to call"),
-    "eval": ({"name": "in_eval_mode"}, "the network, Sequential, is in eval mode as its factory returns it"),
+    "eval": ({"name": "in_eval_mode"}, "the model, Sequential, is in eval mode when the factory returns it"),
     "a layer in eval": ({"name": "in_eval_mode", "what": "one"}, "layer '1', Dropout, is in eval mode"),
-    "half": ({"name": "precise", "kind": "float16"}, "'1.weight' is of float16"),
-    "bfloat16": ({"name": "precise", "kind": "bfloat16", "what": "buffer"}, "'scale' is of bfloat16"),
+    "half": ({"name": "precise", "kind": "float16"}, "'1.weight' is float16"),
+    "bfloat16": ({"name": "precise", "kind": "bfloat16", "what": "buffer"}, "'scale' is bfloat16"),
     "hook of a parameter": ({"name": "hooked", "kind": "parameter"}, "the parameter '1.weight' has hooks"),
     "hook of a parameter in forward": (
         {"name": "clipped", "kind": "parameter in forward", "most": 9.0},
@@ -74,10 +74,10 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
         {"name": "hooked", "kind": "prune"},
         "layer '1', Linear, keeps its 'weight' .*; multiply by the mask in a parametrization",
     ),
-    "dropout of a user": ({"name": "odd_dropout"}, "layer '1', Growing, has a forward of its own"),
+    "dropout of a user": ({"name": "odd_dropout"}, "layer '1', Growing, has a custom forward"),
     "unseeded": ({"name": "at_random"}, "two calls of its factory with one seed differ in '1.weight'"),
     "shared": ({"name": "one_for_all"}, "the same layers at every call"),
-    "complex": ({"name": "complex_parameter"}, "the parameter 'phase' is of torch.complex64"),
+    "complex": ({"name": "complex_parameter"}, "the parameter 'phase' has dtype torch.complex64"),
     "parametrization with state": (
         {"name": "parametrized", "kind": "spectral_norm"},
         "its gradient changes from call to call",
@@ -132,7 +132,7 @@ def test_a_cache_may_keep_constants() -> None:
 
 def test_a_precision_of_its_own_is_not_rounded() -> None:
     for what, name in (("parameter", "1.weight"), ("buffer", "scale")):
-        with pytest.raises(InputError, match=f"'{name}' is of float64, and the scenario's dtype is float32; say dtype"):
+        with pytest.raises(InputError, match=f"'{name}' is float64, but the scenario's dtype is float32; set dtype"):
             problem_of("precise", kind="float64", what=what, dtype="float32")
         problem_of("precise", kind="float64", what=what)
 
@@ -206,7 +206,7 @@ def test_hooks_for_all_networks_are_refused() -> None:
     """A process that runs another seed would not have them."""
     hook = register_module_forward_hook(lambda *_: None)
     try:
-        with pytest.raises(InputError, match="torch has hooks for the layers of every network"):
+        with pytest.raises(InputError, match="global module hooks are registered"):
             problem_of("mlp", hidden=[5])
     finally:
         hook.remove()

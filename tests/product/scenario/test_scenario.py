@@ -119,7 +119,7 @@ MISTAKES = [
     ("problem.model", {"hidden": [3]}, "problem.model = {hidden: [3]}: must be a mapping with the key `name`"),
     ("problem.model", {"name": "mlp"}, "problem.model.hidden: is required"),
     ("problem.model", {"name": "logistic"}, "problem.data: is required by the model 'logistic'"),
-    ("problem.data", {"name": "digits"}, "the model 'quadratic' has none; leave it out"),
+    ("problem.data", {"name": "digits"}, "the model 'quadratic' uses no data; remove this key"),
     ("arms.arm.algorithm.push_probability", 1.4, "arms.arm.algorithm.push_probability = 1.4: must be in [0, 1]"),
     (
         "arms.arm.algorithm.name",

@@ -115,7 +115,7 @@ def test_all_end_with_the_error_of_one() -> None:
 
     assert together(3, lambda each: run(each, "broke")) == ["ZeroDivisionError: division by zero"] * 3
     (said,) = set(together(3, lambda each: run(each, "clock")))
-    assert "window 1: the clock of process 1 differs from that of process 0" in said
+    assert "window 1: the simulation of process 1 differs from that of process 0" in said
 
 
 def test_all_end_where_a_probe_diverges() -> None:

@@ -171,7 +171,7 @@ def test_lazy_layers_draw_what_layers_with_sizes_do() -> None:
 
 def test_a_lazy_layer_that_is_not_called() -> None:
     with pytest.raises(
-        InputError, match="layer 'spare', LazyLinear, has no shape before its first call, and no sample"
+        InputError, match="layer 'spare', LazyLinear, has no shape before its first call, but the forward pass"
     ):
         problem_of({"name": "support.drawn_networks:spare_lazy"})
 
@@ -217,13 +217,13 @@ def test_how_gradients_are_batched_does_not_depend_on_the_machine() -> None:
 @pytest.mark.parametrize(
     ("model", "data", "message"),
     [
-        ({"name": "gpt", "width": 10}, TOKENS, "width = 10: heads must divide width, and they are 4 and 10"),
-        ({"name": "lstm", "dropout": 0.1}, DIGITS, "dropout = 0.1: is between layers"),
+        ({"name": "gpt", "width": 10}, TOKENS, "width = 10: heads must divide width, but they are 4 and 10"),
+        ({"name": "lstm", "dropout": 0.1}, DIGITS, "dropout = 0.1: applies only between layers"),
         ({"name": "resnet", "depth": 9}, DIGITS, "depth = 9: must be 8, 14, 20"),
-        ({"name": "resnet", "width": 6, "groups": 4}, DIGITS, "groups must divide width, and they are 4 and 6"),
-        ({"name": "resnet", "norm": "batch", "groups": 2}, DIGITS, "groups = 2: is of norm: group"),
-        ({"name": "gpt"}, DIGITS, "does not learn"),
-        ({"name": "resnet"}, TOKENS, "does not learn"),
+        ({"name": "resnet", "width": 6, "groups": 4}, DIGITS, "groups must divide width, but they are 4 and 6"),
+        ({"name": "resnet", "norm": "batch", "groups": 2}, DIGITS, "groups = 2: applies only to norm: group"),
+        ({"name": "gpt"}, DIGITS, "does not support"),
+        ({"name": "resnet"}, TOKENS, "does not support"),
     ],
 )
 def test_settings_that_do_not_fit_are_refused(model: dict[str, Any], data: dict[str, Any], message: str) -> None:
@@ -234,9 +234,9 @@ def test_settings_that_do_not_fit_are_refused(model: dict[str, Any], data: dict[
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        ("lstm", r"needs sequences, \(length, features\), or images, and problem.data gives samples of shape \(2,\)"),
-        ("resnet", r"needs images \(channels, height, width\), and problem.data gives samples of shape \(2,\)"),
-        ("gosgd_cnn", "needs images of 28 × 28 pixels, and problem.data gives 2;"),
+        ("lstm", r"needs sequences, \(length, features\), or images, but problem.data gives samples of shape \(2,\)"),
+        ("resnet", r"needs images \(channels, height, width\), but problem.data gives samples of shape \(2,\)"),
+        ("gosgd_cnn", "needs images of 28 × 28 pixels, but problem.data gives 2;"),
     ],
 )
 def test_samples_that_do_not_fit_are_refused(name: str, message: str) -> None:
