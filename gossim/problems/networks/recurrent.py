@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 import torch
 from torch import nn
 
@@ -40,7 +38,3 @@ class LSTMPredictor(nn.Module):
             x = x.transpose(1, 2).flatten(2)
         out: torch.Tensor = self.head(self.lstm(x)[0][:, -1])
         return out
-
-
-Norm = Callable[[int], nn.Module]
-"""Creates a normalization layer for a given number of channels."""

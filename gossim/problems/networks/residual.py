@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import torch
 from torch import nn
 from torch.nn import functional
+
+Norm = Callable[[int], nn.Module]
+"""Creates a normalization layer for a given number of channels."""
 
 
 class ResidualBlock(nn.Module):
@@ -47,7 +52,3 @@ class ResidualNetwork(nn.Module):
         x = self.blocks(torch.relu(self.norm(self.conv(x))))
         out: torch.Tensor = self.head(x.mean(dim=(2, 3)))
         return out
-
-
-INIT_STD = 0.02
-"""The standard deviation of the transformer's initial weights."""

@@ -7,6 +7,9 @@ import math
 import torch
 from torch import nn
 
+INIT_STD = 0.02
+"""The standard deviation of the transformer's initial weights."""
+
 
 class Attention(nn.Module):
     """Causal multi-head self-attention.
