@@ -20,7 +20,7 @@ import torch
 import typer
 from rich.console import Console
 
-from benchmarks import work
+from benchmarks import models, work
 from benchmarks.by_hand import along_columns, along_rows, torch_loop
 from benchmarks.clock import arm_of
 from benchmarks.scaling import exponents
@@ -47,9 +47,10 @@ def looped_per_s(loop: Callable[..., int], scenario: dict[str, Any], workers: in
 
 
 def main(before: Path | None = None, turns: int = 5, growth: bool = True) -> None:
-    """Print the table of docs/performance.md, and how cost grows."""
+    """Print the tables of docs/performance.md, and how cost grows."""
     torch.set_num_threads(1)
     logging.disable()
+    models.print_table([], before)
     print("| algorithm, workers | steps/s | torch loop | by hand |" + " before |" * bool(before))
     with ExitStack() as stack:
         ours, *others = [
