@@ -6,6 +6,7 @@ They need no test runner: a violation raises an error, with a note that describe
 from __future__ import annotations
 
 import math
+import warnings
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from functools import partial
@@ -237,6 +238,9 @@ def trajectory(
     from .execute.recorder import stacked
     from .problems.build import build, device_named
 
+    if "learns" in more:
+        warnings.warn("the option learns is deprecated: use with_gradients", DeprecationWarning, stacklevel=2)
+        more["with_gradients"] = more.pop("learns")
     assert arm.problem is not None
     problem = problem or build(arm.problem, arm.workers, seed, arm.dtype, device_named("cpu"))
     stats, rows = [], []

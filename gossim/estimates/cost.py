@@ -8,20 +8,26 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
+from ..algorithms import Capability, capabilities_of
 from ..cluster.durations import Distribution
 from ..cluster.faults import Churn, Failures
 from ..cluster.replay import Replay
 from ..cluster.stragglers import Bursty, Persistent
 from ..cluster.times_of import Kind
 from ..cluster.work_time import WorkTime
-from ..problems.data import task_of
+from ..problems.data import outputs_of, task_of
+from ..problems.models._base import LARGE_ROW_BYTES
 from ..scenario.arm import Arm
 from ..scenario.derived import steps_limit, window_size
+from .machine import concurrent_gradients, torch_threads
 
 PYTHON_BYTES, TORCH_BYTES, WORKER_BYTES, LINK_BYTES, TABLE_ROW_BYTES, TASK_BYTES = 15e7, 35e7, 3000, 400, 250, 5000
 
 ROWS = 8
-"""Parameter vectors of a worker: its own, a gradient, its optimizer's, and copies for probes."""
+"""The rows per worker of a small model: parameters, gradient, optimizer state, and copies for batches and probes."""
+
+SHARED_ROWS, CHECK_ROWS = 4, 12
+"""The rows that a large model needs regardless of the workers (module, initial value, mean), and at start-up."""
 
 STORED_ROWS, MINIBATCHES = 2**17, 64
 """Rows in memory of tables that go to the disk, and minibatches of each worker that are drawn at a time."""
@@ -39,13 +45,18 @@ Amounts = dict[str, float]
 
 
 class Cost(NamedTuple):
-    """Gradient `steps`, all `events`, bytes sent and seconds of a core for one seed, and the `memory` for all."""
+    """The estimated cost of an arm.
+
+    `steps`, `events`, `bytes_sent` and `work_s`, in seconds of one core, are for one seed. The host `memory` and the
+    `gpu_memory` are for all seeds, in bytes.
+    """
 
     steps: float
     events: Amounts
     bytes_sent: float
     work_s: float
     memory: Amounts
+    gpu_memory: Amounts
 
     @property
     def clock_s(self) -> float:
@@ -53,8 +64,10 @@ class Cost(NamedTuple):
         return sum(self.events.values()) * EVENT_S
 
 
-def cost(arm: Arm, seeds: int = 1, gradients: bool = True, stored: bool = False, dim: int | None = None) -> Cost:
-    """Estimate the cost of an arm whose tables are in memory or `stored`. `dim` is the size of your own model."""
+def cost(
+    arm: Arm, seeds: int = 1, gradients: bool = True, stored: bool = False, dim: int | None = None, on_gpu: bool = False
+) -> Cost:
+    """Estimate the cost of an arm, whose tables are kept in memory or `stored`. `dim` is the size of a custom model."""
     dim = dim or (arm.problem and arm.problem.parameters()) or 0
     size_bytes = (arm.network and arm.network.message_bytes) or dim * arm.number_bits // 8
     steps, end_s = run_length(arm, size_bytes)
@@ -72,11 +85,13 @@ def cost(arm: Arm, seeds: int = 1, gradients: bool = True, stored: bool = False,
         "for workers and links (workers, topology)": arm.workers * (WORKER_BYTES + peers * LINK_BYTES),
         "for tables (probe.every_s, workers, until, repeats)": rows * TABLE_ROW_BYTES + seeds * TASK_BYTES,
     }
-    work_s = TASK_S + sum(events.values()) * EVENT_S
+    work_s, gpu_memory = TASK_S + sum(events.values()) * EVENT_S, {}
     if gradients and arm.problem:
-        memory |= _learning_memory(arm, dim, steps)
+        tensors = _tensor_memory(arm, dim, steps, peers, on_gpu)
+        memory |= {"for torch (the scenario)": TORCH_BYTES} | ({} if on_gpu else tensors)
+        gpu_memory = tensors if on_gpu else {}
         work_s += probes * PROBE_S + dim * _operations(arm, steps, probes) / FLOPS_PER_S
-    return Cost(steps, events, 2 * steps * size_bytes if arm.workers > 1 else 0, work_s, memory)
+    return Cost(steps, events, 2 * steps * size_bytes if arm.workers > 1 else 0, work_s, memory, gpu_memory)
 
 
 def run_length(arm: Arm, size_bytes: float) -> tuple[float, float]:
@@ -137,20 +152,35 @@ def _changes(arm: Arm, end_s: float) -> float:
     return sum(2 * rule.count(arm.workers) * end_s / cycle_s for rule, cycle_s in failures + intervals + machines)
 
 
-def _learning_memory(arm: Arm, dim: int, steps: float) -> Amounts:
+def _tensor_memory(arm: Arm, dim: int, steps: float, peers: float, on_gpu: bool) -> Amounts:
+    """Estimate the memory on the device that computes gradients."""
     problem, itemsize, samples = arm.problem, arm.number_bits // 8, 0.0
-    rows = arm.nodes * ROWS + min(steps, *window_size(arm.workers, max(1, dim * itemsize)))
+    if problem and problem.data and dim * itemsize >= LARGE_ROW_BYTES["cuda" if on_gpu else "cpu"]:
+        rows = _large_rows(arm, peers)
+    else:
+        rows = arm.nodes * ROWS + min(steps, *window_size(arm.workers, max(1, dim * itemsize)))
     if problem and problem.data:
-        sample, batch = math.prod(problem.data.shape) * itemsize, max(problem.batch_sizes(1))
-        samples = batch * (arm.workers * MINIBATCHES * 8 + problem.model.activations(problem.data.shape) * itemsize)
-        samples += (
-            3 * sample * (batch * min(arm.workers, 8) + (0 if problem.data.in_files else problem.data.train_samples))
-        )
+        data, batch = problem.data, max(problem.batch_sizes(1))
+        activations = batch * problem.model.activations(data.shape, outputs_of(data)) * itemsize
+        if activations and not on_gpu:
+            activations *= min(arm.workers, torch_threads(), concurrent_gradients(activations + dim * itemsize))
+        in_memory = batch * min(arm.workers, 8) + (0 if data.in_files and not on_gpu else data.train_samples)
+        samples = batch * arm.workers * MINIBATCHES * 8 + activations
+        samples += (1 if on_gpu else 3) * math.prod(data.shape) * itemsize * in_memory  # loading makes copies
     return {
-        "for torch (the scenario)": TORCH_BYTES,
         "for parameters (workers, problem.model)": rows * dim * itemsize + arm.workers * WORKER_BYTES,
         "for data and minibatches (workers, problem.batch_size, problem.data, problem.model)": samples,
     }
+
+
+def _large_rows(arm: Arm, peers: float) -> float:
+    """Estimate how many distinct rows `execute.large_rows` stores at its peak."""
+    state = 1 + (arm.optimizer.state_vectors if arm.optimizer else 0)
+    if Capability.AVERAGES_EVERY_GRADIENT in capabilities_of(arm.algorithm):  # the workers share their state
+        rows = arm.workers + 2.0 * state
+    else:  # each also has a gradient, and may have sent parameters that it has since changed
+        rows = arm.nodes * (state + (1.5 if peers else 1.0))
+    return max(rows + SHARED_ROWS, CHECK_ROWS)
 
 
 def _operations(arm: Arm, steps: float, probes: float) -> float:

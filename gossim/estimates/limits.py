@@ -11,7 +11,7 @@ from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point
 from ..units import readable_bytes
 from .cost import Amounts, cost
-from .machine import cores, machine_bytes, under_torchrun, visible_gpus
+from .machine import cores, gpu_bytes, machine_bytes, under_torchrun, visible_gpus
 
 MAX_EVENTS = 1e10
 """The maximum number of events in a run, over all arms and seeds. At ten microseconds each, they take a day."""
@@ -50,14 +50,13 @@ def require_feasible(
     Raises:
         ScenarioRejected: If a limit is exceeded. The message gives the estimate and the keys that determine it.
     """
-    seeds, dims = scenario.repeats, dims or {}
-    costs = {name: cost(arm, seeds, gradients, stored, dims.get(name)) for name, arm in scenario.arms.items()}
-    name = max(costs, key=lambda name: sum(costs[name].memory.values()))
-    if not (needed := sum(costs[name].memory.values())) <= (available := machine_bytes()):
-        raise ScenarioRejected(
-            f"arm '{name}': would take about {readable_bytes(needed)} of memory, but this machine has "
-            f"{readable_bytes(available)}: {_largest(costs[name].memory, readable_bytes)}; --no-limits runs it anyway"
-        )
+    seeds, dims, on_gpu = scenario.repeats, dims or {}, likely_device(scenario, gradients) == "cuda"
+    costs = {
+        name: cost(arm, seeds, gradients, stored, dims.get(name), on_gpu=on_gpu) for name, arm in scenario.arms.items()
+    }
+    needed = _require_memory({name: each.memory for name, each in costs.items()}, machine_bytes(), "this machine")
+    if any(each.gpu_memory for each in costs.values()):
+        _require_memory({name: each.gpu_memory for name, each in costs.items()}, gpu_bytes(), "the GPU")
     name = max(costs, key=lambda name: sum(costs[name].events.values()))
     events = seeds * sum(sum(arm_cost.events.values()) for arm_cost in costs.values())
     dominant = (
@@ -75,6 +74,17 @@ def require_feasible(
         f"about {_count(events)} events, {seconds / 3600:,.0f} hours of one core, {readable_bytes(needed)} of memory"
     )
     return f"{needs}; most events are {dominant}" if seconds > LONG_S else None
+
+
+def _require_memory(memory: Mapping[str, Amounts], available: float, owner: str) -> float:
+    """Return the bytes that the largest arm needs. Raises ScenarioRejected if `owner` has fewer `available`."""
+    name = max(memory, key=lambda name: sum(memory[name].values()))
+    if not (needed := sum(memory[name].values())) <= available:
+        raise ScenarioRejected(
+            f"arm '{name}': would take about {readable_bytes(needed)} of memory, but {owner} has "
+            f"{readable_bytes(available)}: {_largest(memory[name], readable_bytes)}; --no-limits runs it anyway"
+        )
+    return needed
 
 
 def _largest(amounts: Amounts, formatted: Callable[[float], str]) -> str:
@@ -101,7 +111,9 @@ def require_feasible_points(points: Iterable[Point]) -> str | None:
 
 def affordable_jobs(scenario: Scenario, gradients: bool, jobs: int) -> int:
     """Return how many of `jobs` processes, each running one task, fit into host memory at the same time."""
-    task_bytes = [sum(cost(arm, 1, gradients, stored=True).memory.values()) for arm in scenario.arms.values()]
+    on_gpu = likely_device(scenario, gradients) == "cuda"
+    costs = [cost(arm, 1, gradients, stored=True, on_gpu=on_gpu) for arm in scenario.arms.values()]
+    task_bytes = [sum(each.memory.values()) for each in costs]
     largest, available = sorted(task_bytes * min(scenario.repeats, jobs), reverse=True)[:jobs], machine_bytes()
     return next((max(1, count) for count, total in enumerate(accumulate(largest)) if total > available), jobs)
 

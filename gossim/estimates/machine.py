@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import math
 import os
 import re
 import sys
@@ -34,6 +35,26 @@ def machine_bytes() -> float:
 
     limits = [limit for group in _cgroups("memory") for name in MEMORY_LIMITS for limit in _integers(group / name)]
     return float(min([psutil.virtual_memory().total, *limits]))
+
+
+def torch_threads() -> int:
+    """Return the number of threads that torch uses, or will use once it is imported."""
+    if torch := sys.modules.get("torch"):
+        return int(torch.get_num_threads())
+    requested = os.environ.get("OMP_NUM_THREADS", "")
+    return max(1, int(requested)) if requested.isdecimal() else cores()
+
+
+def concurrent_gradients(gradient_bytes: float) -> int:
+    """Return how many gradients of this size may be computed at once within an eighth of memory."""
+    return max(1, int(machine_bytes() / 8 / max(1.0, gradient_bytes)))
+
+
+def gpu_bytes() -> float:
+    """Return the memory of the current GPU, or infinity if there is none or torch is not imported yet."""
+    if (torch := sys.modules.get("torch")) and torch.cuda.is_available():
+        return float(torch.cuda.get_device_properties(torch.cuda.current_device()).total_memory)
+    return math.inf
 
 
 def visible_gpus() -> int:

@@ -16,6 +16,7 @@ from typing import Any
 
 import torch
 
+from ..estimates.machine import concurrent_gradients
 from ..problems.device import is_gpu
 from ..problems.problem import Problem
 from ..problems.threads import one_thread
@@ -72,6 +73,7 @@ class LargeRows:
         scratch = torch.empty_like(initial.storage.tiles[0])
         self._scratch = [scratch[: len(tile)] for tile in initial.storage.tiles]
         self._like = scratch.new_empty(()).expand(initial.storage.row.shape)
+        self._concurrent = concurrent_gradients(getattr(problem, "activation_bytes", 0) + initial.storage.row.nbytes)
         self._largest = torch.finfo(scratch.dtype).max
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
@@ -167,7 +169,7 @@ class LargeRows:
         ready = [(type(value.op) is Grad, position) for position, value in enumerate(pending) if not value.missing]
         heapify(ready)
         while ready:
-            count = min(len(ready), torch.get_num_threads()) if ready[0][0] else 1
+            count = min(len(ready), torch.get_num_threads(), self._concurrent) if ready[0][0] else 1
             batch = [pending[heappop(ready)[1]] for _ in range(count)]
             self._compute(batch)
             for value in batch:

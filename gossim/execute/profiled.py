@@ -26,6 +26,7 @@ class TimedGradients(Problem):
         self.dim, self.dtype, self.device = problem.dim, problem.dtype, problem.device
         self.large_operations, self.piece_bytes = problem.large_operations, problem.piece_bytes
         self.needs_autograd, self.large_rows = problem.needs_autograd, problem.large_rows
+        self.activation_bytes = problem.activation_bytes
 
     @property
     def layers(self) -> dict[str, int]:

@@ -72,6 +72,8 @@ class Problem(ABC):
     """The bytes of rows that are processed at a time. On a CPU, larger allocations go to the operating system."""
     large_rows: bool = False
     """Whether the model is so large that rows are stored separately; see `execute.large_rows`."""
+    activation_bytes: int = 0
+    """The memory that one gradient keeps for its backward pass."""
     deterministic: bool = True
     """Whether the device has a deterministic implementation of every operation of the model."""
 

@@ -209,6 +209,7 @@ def check_arms(scenario: Scenario, identity: Identity, limits: bool, stored: boo
         except (MemoryError, RuntimeError) as error:
             cause = OutOfMemory.caused_by(error) if is_out_of_memory(error) else error_line(error)
             raise ScenarioRejected(f"arm '{name}': problem: cannot be set up: {cause}") from None
-    if limits and any(arm.problem and arm.problem.parameters() is None for arm in training.values()):
+    has_custom_model = any(arm.problem and arm.problem.parameters() is None for arm in training.values())
+    if limits and (has_custom_model or planes.device == "cuda"):  # the sizes of both are known only now
         require_feasible(scenario, identity.with_gradients, stored, dims)
     return ("cuda", "a GPU of the cluster") if on_gpus else (planes.device, planes.device_name)

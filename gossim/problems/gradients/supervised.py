@@ -132,6 +132,7 @@ class SupervisedProblem(NetworkProblem):
 
     def _fit_waves(self, activation_bytes: int) -> bool:
         """Limit the size of a wave, given the activations of one gradient. Returns whether batching is worthwhile."""
+        self.activation_bytes = activation_bytes
         if not is_gpu(self.device):
             self.at_once = max(1, PIECE_BYTES // activation_bytes)
             return not self.convolutions and activation_bytes <= TOGETHER_BYTES

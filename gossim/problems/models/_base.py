@@ -38,10 +38,8 @@ class ModelSpec(Frozen):
         """Return the number of parameters, or None if it is not known without building the network."""
         return None
 
-    def activations(self, shape: tuple[int, ...]) -> int:
-        """Return roughly how many numbers a gradient keeps for each sample, if they need much more memory than the
-        sample, otherwise 0.
-        """
+    def activations(self, shape: tuple[int, ...], classes: int) -> int:
+        """Return roughly how many numbers per sample a gradient needs at its peak, or 0 if unknown or negligible."""
         return 0
 
     def network(self, shape: tuple[int, ...], classes: int) -> nn.Module:

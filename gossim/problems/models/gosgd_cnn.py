@@ -38,6 +38,9 @@ class GoSGDCNN(ModelSpec):
         filters = (shape[0] * 25 + 1) * 64 + (64 * 25 + 1) * 128 + (128 * 9 + 1) * 64
         return filters + (256 + 1) * classes
 
+    def activations(self, shape: tuple[int, ...], classes: int) -> int:
+        return 3 * (64 * 24**2 + 128 * 8**2)  # the first two convolutions, their pooling and their gradients
+
     def network(self, shape: tuple[int, ...], classes: int) -> nn.Module:
         from torch import nn
 

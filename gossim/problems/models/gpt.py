@@ -52,8 +52,9 @@ class GPT(ModelSpec):
         blocks = self.layers * (12 * self.width + 13) * self.width
         return blocks + (2 + shape[0] + classes * (1 if self.tied else 2)) * self.width
 
-    def activations(self, shape: tuple[int, ...]) -> int:
-        return 4 * self.layers * self.heads * shape[0] ** 2  # attention: scores, weights, and gradients of both
+    def activations(self, shape: tuple[int, ...], classes: int) -> int:
+        attention = self.heads * shape[0]  # per token: the weights of each layer, and three more while one is computed
+        return shape[0] * (self.layers * (17 * self.width + attention) + 3 * attention + 3 * classes)
 
     def network(self, shape: tuple[int, ...], classes: int) -> nn.Module:
         from ..networks.transformer import Transformer

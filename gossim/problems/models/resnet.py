@@ -65,6 +65,10 @@ class ResNet(ModelSpec):
         norms = 2 * w + 2 * blocks * 2 * (w + 2 * w + 4 * w)
         return 9 * shape[0] * w + filters + norms + (4 * w + 1) * classes
 
+    def activations(self, shape: tuple[int, ...], classes: int) -> int:
+        # About three feature maps per convolution. Each stage has half as many numbers as the one before.
+        return round(3 * (self.depth - 2) / 3 * 1.75 * self.width * shape[1] * shape[2])
+
     def network(self, shape: tuple[int, ...], classes: int) -> nn.Module:
         from torch import nn
 

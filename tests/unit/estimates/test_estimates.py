@@ -216,6 +216,8 @@ def test_the_machine_has_memory() -> None:
     assert 1e8 < machine_bytes() < 1e15
 
 
+TEXT = {"name": "python_source", "context": 32}
+
 MEASURED = """
 import re, sys
 import gossim
@@ -244,6 +246,34 @@ def test_memory_is_estimated_within_a_factor_of_three(kind: str, tmp_path: Path)
     }
     assert told[2] / 3 < taken[2] < 3 * told[2]
     assert (told[4_000] - told[2]) / 3 < taken[4_000] - taken[2] < 3 * (told[4_000] - told[2])
+
+
+def test_tensors_are_compared_with_the_memory_of_the_gpu(pretend, monkeypatch):
+    """Eight workers with AdamW have 32 rows of 0.4 GB."""
+    problem = {"model": {"name": "gpt", "layers": 8, "width": 1024}, "data": TEXT, "batch_size": 2}
+    adamw = {"name": "adamw", "learning_rate": 0.001}
+    described = scenario(problem=problem, optimizer=adamw, workers=8, dtype="float32", device="cuda")
+    pretend.memory(2e9)
+    monkeypatch.setattr("gossim.estimates.limits.gpu_bytes", lambda: 24e9)
+    assert require_feasible(described) is None
+    monkeypatch.setattr("gossim.estimates.limits.gpu_bytes", lambda: 12e9)
+    with pytest.raises(InputError, match="of memory, but the GPU has 12.0 GB: .* for parameters"):
+        require_feasible(described)
+
+
+@pytest.mark.parametrize(
+    ("model", "data"),
+    [
+        ({"name": "gpt", "layers": 4}, {"name": "python_source", "context": 128}),
+        ({"name": "resnet", "depth": 14}, {"name": "digits"}),
+    ],
+)
+def test_activations_are_estimated_closely(model, data):
+    """The estimate includes temporary tensors of the backward pass, so it is the larger one."""
+    arm = only_arm(problem={"model": model, "data": data, "batch_size": 1}, dtype="float32")
+    problem = gradients_of(arm)
+    estimate = 4 * arm.problem.model.activations(problem.samples.shape, problem.samples.classes)
+    assert problem.activation_bytes <= estimate <= 1.5 * problem.activation_bytes
 
 
 def test_minibatch_memory_matches_the_estimate() -> None:
