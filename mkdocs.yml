@@ -39,26 +39,35 @@ nav:
   - Installation: install.md
   - First run: first_run.md
   - Gallery: gallery.md
-  - Use:
-      - Your cluster: your_cluster.md
-      - Getting advice: advice.md
+  - Which algorithm: algorithms.md
+  - Coming from …: coming_from.md
+  - Glossary: glossary.md
+  - Describe your cluster:
+      - Overview: your_cluster.md
+      - Advice: advice.md
       - Step times: step_times.md
-      - Links and calibration: links.md
-      - Input files and units: input_files.md
-      - Your own data and network: your_own_problem.md
-      - Your own algorithm: write_your_own_algorithm.md
+      - Links: links.md
+      - Input files: input_files.md
+  - Train your model:
+      - Tutorial: your_own_problem.md
+      - Data: custom_data.md
+      - Models: custom_models.md
+      - Losses and metrics: custom_losses.md
+  - Write an algorithm:
+      - Tutorial: write_your_own_algorithm.md
       - Worker methods: worker_methods.md
-      - Algorithm recipes: algorithm_recipes.md
-      - Algorithm capabilities: algorithm_capabilities.md
-      - Which algorithm: algorithms.md
-      - On real machines: real.md
-      - Coming from …: coming_from.md
-      - Scenario reference: scenario.md
+      - Recipes: algorithm_recipes.md
+      - Capabilities: algorithm_capabilities.md
+  - Run:
       - Commands: commands.md
+      - Stop, resume, scale out: reliability.md
+      - GPUs: gpu.md
+      - Real machines: real.md
+  - Look up:
+      - Scenario reference: scenario.md
       - Results: recorded.md
       - Comparing and plotting: comparing.md
-      - Stop, resume, scale out: reliability.md
-  - Understand:
+  - Evaluate gossim:
       - FAQ and limits: faq.md
       - Validation: validation.md
       - Performance: performance.md

@@ -95,7 +95,7 @@ CASES = {f"{model}, {case.optimizer}, {case.algorithm}": case for model, cases i
 def scenario_of(case: Case) -> gossim.Scenario:
     """Return the scenario of a case. The random tokens for GPT-2 are written to the working directory."""
     if case.problem is GPT_2:
-        tokens = np.random.default_rng(0).integers(50_257, size=(40, 1025))
+        tokens = np.random.default_rng(0).integers(50_257, size=(40, 129))
         tokens[:, 1] = 50_256
         np.savez("tokens.npz", train_x=tokens[:, :-1], train_y=tokens[:, 1:])
     return gossim.load(

@@ -38,12 +38,11 @@ def test_a_wheel_holds_scenarios_types_and_the_license(tmp_path: Path, monkeypat
     assert f"gossim-{gossim.__version__}.dist-info/licenses/LICENSE" in names
 
 
-def test_the_citation_is_complete_and_of_this_version() -> None:
+def test_the_citation_is_complete() -> None:
     citation = read_yaml(text("CITATION.cff"))
     assert {"cff-version", "message", "title", "authors"} <= set(citation)  # what the format requires
     assert citation["cff-version"] == "1.2.0"
     assert citation["title"] == PROJECT["name"]
-    assert citation["version"] == PROJECT["version"] == gossim.__version__
     assert citation["license"] == PROJECT["license"]
     assert citation["authors"] == PROJECT["authors"]
     assert citation["keywords"] == PROJECT["keywords"]
@@ -53,6 +52,11 @@ def test_the_citation_is_complete_and_of_this_version() -> None:
         assert reference["url"] == f"https://arxiv.org/abs/{identifier['value'].removeprefix('arXiv:')}"
         assert identifier["value"] in text("README.md")
     assert len(citation["references"]) == 2
+
+
+def test_the_version_is_stated_only_in_the_package() -> None:
+    assert PROJECT["dynamic"] == ["version"]
+    assert "version" not in read_yaml(text("CITATION.cff"))
 
 
 def test_the_lock_file_names_every_dependency_in_a_version_that_is_allowed() -> None:
@@ -114,7 +118,7 @@ def test_the_layers_in_the_docs_are_those_of_the_contract() -> None:
     page = text("docs/architecture.md")
     written = re.findall(r"^    (?:→ )?([\w, ]+)$", page.partition("## Layers")[2].partition("## ")[0], re.MULTILINE)
     assert [set(line.split(", ")) for line in written] == LAYERS[::-1]
-    rows = re.findall(r"^\| `(\w+)(?:/|\.py)` \|", page.partition("## One line a folder")[2], re.MULTILINE)
+    rows = re.findall(r"^\| `(\w+)(?:/|\.py)` \|", page.partition("## Packages")[2], re.MULTILINE)
     assert len(rows) == len(set(rows))
     assert set(rows) == {name for name in set().union(*LAYERS) if (ROOT / "gossim" / name).is_dir()}
 

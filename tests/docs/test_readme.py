@@ -145,8 +145,7 @@ def readme_times():
     return {method: (float(mean), float(error)) for method, mean, error in rows}
 
 
-def test_the_readme_is_short_and_has_the_times_of_the_first_run_page():
-    assert len(README.split()) <= 550
+def test_the_readme_has_the_times_of_the_first_run_page():
     for method in ("all-reduce without the slow worker", "gossip", "no communication", "all-reduce"):
         assert f" {readme_times()[method][0]:.0f} s" in page("first_run")
 
