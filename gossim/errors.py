@@ -136,17 +136,17 @@ def closest(name: object, valid: Iterable[str]) -> str | None:
     text, names = str(name)[:100], sorted(valid)
     if SYNONYMS.get(text.lower()) in names:
         return SYNONYMS[text.lower()]
-    words = _words(text)
-    candidates = [other for other in names if not _contradict(words, _words(other))]
+    words = _name_tokens(text)
+    candidates = [other for other in names if not _are_contradictory(words, _name_tokens(other))]
     return next(iter(difflib.get_close_matches(text, candidates, n=1, cutoff=0.6)), None)
 
 
-def _words(name: str) -> set[str]:
+def _name_tokens(name: str) -> set[str]:
     """Return the words and numbers in a name. The digits of a number are sorted, so that a swap counts as a typo."""
     return {*re.findall("[a-z]+", name.lower()), *("".join(sorted(number)) for number in re.findall(r"\d+", name))}
 
 
-def _contradict(one: set[str], other: set[str]) -> bool:
+def _are_contradictory(one: set[str], other: set[str]) -> bool:
     digits = {word for word in one | other if word.isdecimal()}
     return any(kind & (one - other) and kind & (other - one) for kind in (digits, *OPPOSITES))
 

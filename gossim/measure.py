@@ -50,12 +50,12 @@ class Timing(NamedTuple):
 
 def measure_cluster(arguments: Sequence[str] | None = None) -> None:
     """Run `python -m gossim.measure` with these arguments. Exits with status 2 on invalid input."""
-    options = _parser().parse_args(arguments)
+    options = _build_parser().parse_args(arguments)
     try:
         if options.scenario:
             print(measure_gradients(options.scenario, options.batch_sizes, options.repeats))
             return
-        _check(options)
+        _check_options(options)
         if options.backend == "nccl":  # otherwise the barriers of all ranks would run on GPU 0
             torch.cuda.set_device(_local_gpu())
         dist.init_process_group(options.backend)
@@ -195,7 +195,7 @@ def _write(path: Path, rows: Sequence[Timing]) -> None:
     write_text(path, "\n".join(lines) + "\n")
 
 
-def _check(options: argparse.Namespace) -> None:
+def _check_options(options: argparse.Namespace) -> None:
     if "RANK" not in os.environ or "WORLD_SIZE" not in os.environ:
         raise InputError("run it under torchrun: torchrun --nproc-per-node 4 -m gossim.measure --out times.csv")
     if int(os.environ["WORLD_SIZE"]) < 2:
@@ -216,7 +216,7 @@ def size_bytes(text: str) -> int:
     return int(size)
 
 
-def _parser() -> argparse.ArgumentParser:
+def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m gossim.measure", description=(__doc__ or "").partition("\n")[0])
     mode = parser.add_mutually_exclusive_group(required=True)
     mode.add_argument("--scenario", metavar="FILE", help="time the gradients of this scenario's model")

@@ -47,10 +47,10 @@ class Stopwatch:
         """Attribute the time of a `with` block to the category `name`, excluding nested blocks."""
         outer = self._running
         try:
-            self._switch(name)
+            self._switch_category(name)
             yield
         finally:
-            self._switch(outer)
+            self._switch_category(outer)
 
     def each(self, name: str, items: Iterable[Item]) -> Iterator[Item]:
         """Yield `items`, and attribute the time to produce each of them to the category `name`."""
@@ -70,10 +70,10 @@ class Stopwatch:
 
     def read(self) -> dict[str, float]:
         """Return the seconds spent in each category so far, in the order of `SHARES`."""
-        self._switch(self._running)
+        self._switch_category(self._running)
         return {name: self.seconds[name] for name in SHARES if name in self.seconds}
 
-    def _switch(self, name: str) -> None:
+    def _switch_category(self, name: str) -> None:
         self.settle()
         now = self._clock()
         self.seconds[self._running] = self.seconds.get(self._running, 0.0) + now - self._since

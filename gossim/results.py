@@ -31,12 +31,12 @@ class _AsTable(RunData, ABC):
     def summary(self) -> pd.DataFrame: ...
 
     def __repr__(self) -> str:
-        return f"{self.scenario.title}\n{self._shown().to_string()}".strip()
+        return f"{self.scenario.title}\n{self._display_frame().to_string()}".strip()
 
     def _repr_html_(self) -> str:
-        return f"<p>{html.escape(self.scenario.title)}</p>{self._shown().to_html()}"
+        return f"<p>{html.escape(self.scenario.title)}</p>{self._display_frame().to_html()}"
 
-    def _shown(self) -> pd.DataFrame:
+    def _display_frame(self) -> pd.DataFrame:
         from .analysis.shown_table import shown_table
 
         return pd.DataFrame() if self.is_empty else shown_table(self.summary(), self.scenario).frame()

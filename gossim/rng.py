@@ -97,7 +97,7 @@ class Blocks:
 
 
 @cache
-def _unseeded() -> Any:
+def _placeholder_seed() -> Any:
     """Return a placeholder seed for a generator whose state is overwritten immediately."""
     from numpy.random.bit_generator import ISeedSequence
 
@@ -122,7 +122,7 @@ def _pack_generator(generator: np.random.Generator) -> bytes:
 
 def _unpack_generator(state: bytes) -> np.random.Generator:
     number, increment, *left = (int.from_bytes(state[at : at + WORD], "little") for at in range(0, len(state), WORD))
-    bits = np.random.PCG64(_unseeded())
+    bits = np.random.PCG64(_placeholder_seed())
     bits.state = {
         "bit_generator": "PCG64",
         "state": {"state": number, "inc": increment},
@@ -160,7 +160,7 @@ class PeerRandom(Blocks):
 
     def random(self) -> float:
         """Return the next number."""
-        numbers = self._numbers()
+        numbers = self._current_block()
         self._position += 1
         return float(numbers[self._position - 1])
 
@@ -172,7 +172,7 @@ class PeerRandom(Blocks):
                 including it. Otherwise `(count, False)`, where `count` is the number of draws left in the block, at
                 least one.
         """
-        below = self._numbers()[self._position :] < probability
+        below = self._current_block()[self._position :] < probability
         first = int(below.argmax())
         return (first + 1, True) if below[first] else (len(below), False)
 
@@ -180,7 +180,7 @@ class PeerRandom(Blocks):
         """Consume the next `count` numbers, which must be in the current block."""
         self._position += count
 
-    def _numbers(self) -> np.ndarray:
+    def _current_block(self) -> np.ndarray:
         """Return the block that contains the next number, drawing a new one if necessary."""
         if FLOAT * self._position == len(self._block):
             self._block, self._position = self.take(draw_uniform).tobytes(), 0

@@ -28,9 +28,14 @@ class Blocks(NamedTuple):
     def tilings(self, numbers: int) -> list[Tiling]:
         """Return the blocks of each tensor in a vector of `numbers` elements."""
         shapes = [shape for shape in self.shapes or [(numbers,)] if all(shape)]
-        return [Tiling(*self._cut(math.prod(shape[:1])), *self._cut(math.prod(shape[1:]))) for shape in shapes]
+        return [
+            Tiling(
+                *self._block_count_and_length(math.prod(shape[:1])), *self._block_count_and_length(math.prod(shape[1:]))
+            )
+            for shape in shapes
+        ]
 
-    def _cut(self, length: int) -> tuple[int, int]:
+    def _block_count_and_length(self, length: int) -> tuple[int, int]:
         side = next(side for side in range(min(length, self.chunk), 0, -1) if length % side == 0)
         return length // side, side
 

@@ -105,7 +105,9 @@ class ACiD(Compressing):
 
     def move(self, w: Worker, message: Message, sent: int) -> None:
         """Update x ← x + ½d, x̃ ← x̃ + α̃d, where d is the received x minus the sent x in row `sent`."""
-        alpha, theirs = self.constants(w)[1], message.row
+        alpha, peer_row = self.constants(w)[1], message.row
         w.flow()
-        w.move_both(((1.0, w.row), (0.5, theirs), (-0.5, sent)), ((1.0, w.companion), (alpha, theirs), (-alpha, sent)))
+        w.move_both(
+            ((1.0, w.row), (0.5, peer_row), (-0.5, sent)), ((1.0, w.companion), (alpha, peer_row), (-alpha, sent))
+        )
         w.use_up(message)

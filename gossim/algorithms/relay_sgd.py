@@ -77,7 +77,7 @@ class RelaySGD(BetweenExchanges, InRounds):
             mixed = yield from w.mix(self.timeout_s, dict.fromkeys(peers, 1.0))
             received = {message.sender: Relayed(w.draft(message.row), message.note) for _, message in mixed}
             w.use_up_all(mixed)
-            sums = [_summed(w, tree, received.values()) for tree in range(len(trees))]
+            sums = [_rows_to_sum(w, tree, received.values()) for tree in range(len(trees))]
             means = {tree: [(1 / count, row) for row in rows] for tree, (rows, count) in enumerate(sums)}
             combine_by_fragment(w, w.row, len(trees), means)
             w.round += 1
@@ -87,7 +87,7 @@ class RelaySGD(BetweenExchanges, InRounds):
         terms, counts, out = {}, {}, w.draft()
         for tree, neighbours in enumerate(trees):
             if peer in neighbours:
-                rows, counts[tree] = _summed(w, tree, others)
+                rows, counts[tree] = _rows_to_sum(w, tree, others)
                 terms[tree] = [(1.0, row) for row in rows]
         combine_by_fragment(w, out, len(trees), terms)
         self.compression.compress(w, out)
@@ -96,7 +96,7 @@ class RelaySGD(BetweenExchanges, InRounds):
         w.drop(out)
 
 
-def _summed(w: Worker, tree: int, received: Iterable[Relayed]) -> tuple[list[int], int]:
+def _rows_to_sum(w: Worker, tree: int, received: Iterable[Relayed]) -> tuple[list[int], int]:
     """Return the rows of x and of the sums received along a tree, and the number of workers in them."""
     along = [relayed for relayed in received if tree in relayed.counts]
     return [w.row, *(relayed.row for relayed in along)], 1 + sum(relayed.counts[tree] for relayed in along)

@@ -64,7 +64,7 @@ class Shatter(BetweenExchanges, InRounds):
         sizes = [self.compression.sent_bytes(w, FragmentFunction(number, parts)) for number in range(parts)]
         while True:
             yield from w.local_steps(self.local_steps)
-            (sent,), links = exchange.sent(w.row), self._links(w)
+            (sent,), links = exchange.sent(w.row), self._copies_by_receiver(w)
             to_self = links.pop(w.index, Counter())
             for peer, copies in links.items():
                 # The full vector is passed, but the receiver reads only the fragments in the note.
@@ -72,12 +72,12 @@ class Shatter(BetweenExchanges, InRounds):
                 w.post(w.pack(peer, sent, round=w.round, note=copies), size_bytes)
             mixed = yield from w.mix(self.timeout_s, dict.fromkeys(links, 1.0))
             received = [message for _, message in mixed]
-            means = {number: _mean(w.row, sent, number, to_self[number], received) for number in range(parts)}
+            means = {number: _mean_terms(w.row, sent, number, to_self[number], received) for number in range(parts)}
             combine_by_fragment(w, w.row, parts, means)
             w.use_up_all(mixed)
             w.round += 1
 
-    def _links(self, w: Worker) -> dict[int, Counter[int]]:
+    def _copies_by_receiver(self, w: Worker) -> dict[int, Counter[int]]:
         """Return for each receiver of this round how many copies of each fragment it gets from `w`."""
         parts = self.virtual_nodes
         neighbours = regular_neighbours(w.workers * parts, self.degree, w.context.seed, w.round)
@@ -88,7 +88,7 @@ class Shatter(BetweenExchanges, InRounds):
         return links
 
 
-def _mean(row: int, sent: int, number: int, to_self: int, received: list[Message]) -> list[tuple[float, int]]:
+def _mean_terms(row: int, sent: int, number: int, to_self: int, received: list[Message]) -> list[tuple[float, int]]:
     """Return the (weight, row) terms of a fragment's mean. The worker sent `to_self` copies to itself."""
     copies = [message.row for message in received for _ in range(message.note[number])]
     share = 1 / (1 + to_self + len(copies))

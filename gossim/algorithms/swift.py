@@ -51,7 +51,7 @@ class SWIFT(BetweenExchanges, Compressing):
     def worker(self, w: Worker) -> Process:
         exchange, weights = ParameterExchange(w, self), w.weights()
         received, sent_at = {peer: w.draft(w.row) for peer in weights}, dict.fromkeys(weights, -1)
-        theirs, total = [(weights[peer], row) for peer, row in received.items()], sum(weights.values())
+        peer_terms, total = [(weights[peer], row) for peer, row in received.items()], sum(weights.values())
         while True:
             yield from w.local_steps(self.local_steps - 1)
             gradient = w.gradient()
@@ -64,5 +64,5 @@ class SWIFT(BetweenExchanges, Compressing):
                     sent_at[message.sender] = message.sent
                     w.combine(received[message.sender], (1.0, message.row))
                 w.use_up(message)
-            w.combine(w.row, (1.0, w.row), (-total, sent), *theirs)
+            w.combine(w.row, (1.0, w.row), (-total, sent), *peer_terms)
             w.step(gradient)

@@ -116,7 +116,7 @@ def gradient_weights(name: str, arm: Arm, seed: int, limit: int = MAX_TAPE_SIZE)
     Raises:
         NoWeights, RunError: As for `unroll`. The message includes the arm's `name`.
     """
-    return _tables(name, arm, seed, _unrolled(name, arm, seed, limit))
+    return _weight_tables(name, arm, seed, _unroll_task(name, arm, seed, limit))
 
 
 def of_run(results: RunData, name: str, seed: int) -> GradientWeights:
@@ -139,19 +139,19 @@ def of_run(results: RunData, name: str, seed: int) -> GradientWeights:
         arm = scenario.trusted(scenario.imports).arms[name]
         if isinstance(arm.algorithm, Unimported):
             raise InputError(f"arm '{name}': {arm.algorithm.refused()}")
-        unrolled = _unrolled(name, arm, seed)
+        unrolled = _unroll_task(name, arm, seed)
     require_repeated(results, name, seed, unrolled.recorded)
-    return _tables(name, arm, seed, unrolled)
+    return _weight_tables(name, arm, seed, unrolled)
 
 
-def _unrolled(name: str, arm: Arm, seed: int, limit: int = MAX_TAPE_SIZE) -> Unrolled:
+def _unroll_task(name: str, arm: Arm, seed: int, limit: int = MAX_TAPE_SIZE) -> Unrolled:
     try:
         return unroll(arm, seed, limit)
     except (InputError, RunError) as error:
         raise type(error)(f"arm '{name}', seed {seed}: {error}") from None
 
 
-def _tables(name: str, arm: Arm, seed: int, unrolled: Unrolled) -> GradientWeights:
+def _weight_tables(name: str, arm: Arm, seed: int, unrolled: Unrolled) -> GradientWeights:
     import numpy as np
 
     from ..tables.frames import with_types

@@ -21,8 +21,8 @@ _SPECIAL = {
 
 def latex(table: ShownTable) -> str:
     """Return the table as a booktabs `tabular`, with one row per arm and mean ± standard error in each cell."""
-    headings = ["arm", *(_text(" ".join(heading.split("\n"))) for heading in table.headings)]
-    rows = [[_text(" ".join(label.split("\n"))), *map(_cell, cells)] for label, cells in table.rows]
+    headings = ["arm", *(_escape_text(" ".join(heading.split("\n"))) for heading in table.headings)]
+    rows = [[_escape_text(" ".join(label.split("\n"))), *map(_format_cell, cells)] for label, cells in table.rows]
     frame = pd.DataFrame(rows, columns=range(len(headings)))
     source: str = frame.to_latex(
         header=headings, index=False, escape=False, column_format="l" + "r" * len(table.headings)
@@ -30,17 +30,17 @@ def latex(table: ShownTable) -> str:
     return source
 
 
-def _cell(text: str) -> str:
+def _format_cell(text: str) -> str:
     """Format a mean and its standard error in math mode, and any other cell as escaped text."""
     mean, plus_minus, error = text.partition("\n±")
     if not re.fullmatch(r"-?[\d.,]+(e[-+]\d+)?", mean):
-        return _text(" ".join(text.split("\n")))
-    return f"${_number(mean)} \\pm {_number(error)}$" if plus_minus else f"${_number(mean)}$"
+        return _escape_text(" ".join(text.split("\n")))
+    return f"${_format_number(mean)} \\pm {_format_number(error)}$" if plus_minus else f"${_format_number(mean)}$"
 
 
-def _number(text: str) -> str:
+def _format_number(text: str) -> str:
     return re.sub(r"e([-+]\d+)", lambda power: rf" \times 10^{{{int(power[1])}}}", text.replace(",", "{,}"))
 
 
-def _text(text: str) -> str:
+def _escape_text(text: str) -> str:
     return "".join(_SPECIAL.get(character, character) for character in text)

@@ -69,7 +69,7 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
     seeds = format_counts(summary["seeds"])
     caption = f"at the end of the run; mean{with_error} over {seeds} {'seed' if seeds == '1' else 'seeds'}"
     with_gradients = summary["consensus_distance"].notna().any()
-    caption = "; ".join([caption, *dict.fromkeys(_notes(scenario) if with_gradients else ())])
+    caption = "; ".join([caption, *dict.fromkeys(_caption_notes(scenario) if with_gradients else ())])
     measures = _MEASURES if with_gradients else _TIMING_MEASURES
     for name in scenario.metric_columns:
         if of_mean_model(name) == name or name.startswith("own_test_") or name == "worst_test_loss":
@@ -96,8 +96,8 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
         headings.append(f"seconds\nto {goal[0].replace('_', chr(10))} {goal[1]:g}")
     rows = []
     for arm, row in summary.iterrows():
-        cells = [_cell(row, name, form, scale) for name, (_, form, scale) in measures.items()]
-        rows.append((_label(str(arm), row), [*cells, _target_cell(row)] if to_target else cells))
+        cells = [_format_cell(row, name, form, scale) for name, (_, form, scale) in measures.items()]
+        rows.append((_arm_label(str(arm), row), [*cells, _target_cell(row)] if to_target else cells))
     return ShownTable(caption, headings, rows)
 
 
@@ -109,7 +109,7 @@ def _optional_measure(name: str, values: pd.Series) -> tuple[str, str, float]:
     return heading.replace("accuracy", "accur.\n[%]") if scale != 1 else heading, form, scale
 
 
-def _notes(scenario: Scenario) -> Iterator[str]:
+def _caption_notes(scenario: Scenario) -> Iterator[str]:
     """Yield the notes for the caption on how the values were measured."""
     if scenario.target and part_of(scenario.target.measure) == "test" and scenario.problem and scenario.problem.data:
         yield "the target is measured on test data"
@@ -131,14 +131,14 @@ def _column_format(values: pd.Series, digits: int) -> str:
     return f"{{:,.{decimals}f}}"
 
 
-def _label(arm: str, row: Any) -> str:
+def _arm_label(arm: str, row: Any) -> str:
     """Return the arm's name, with the numbers of completed and diverged seeds if not all seeds completed."""
     unfinished = f"\n{row['finished']:.0f} of {row['seeds']:.0f} seeds" if row["finished"] < row["seeds"] else ""
     diverged = f"\n{row['diverged']:.0f} diverged" if row["diverged"] else ""
     return f"{arm}{unfinished}{diverged}"
 
 
-def _cell(row: Any, name: str, form: str, scale: float) -> str:
+def _format_cell(row: Any, name: str, form: str, scale: float) -> str:
     """Format a mean and its standard error in the column's format, but with at least two significant digits."""
     mean, error = row[name] * scale, row[f"{name}_se"] * scale
     if mean != mean:
@@ -152,4 +152,4 @@ def _cell(row: Any, name: str, form: str, scale: float) -> str:
 def _target_cell(row: Any) -> str:
     if row["reached"] < row["seeds"]:
         return f"{row['reached']:.0f} of {row['seeds']:.0f}\nreached it" if row["reached"] else "not\nreached"
-    return _cell(row, "time_to_target_s", "{:.1f}", 1)
+    return _format_cell(row, "time_to_target_s", "{:.1f}", 1)

@@ -62,10 +62,10 @@ class SideBySide(RunData):
         if names[0] == names[1]:
             raise InputError(f"names = {names[0]}, {names[1]}: must differ, so that the arms can be distinguished")
         both = (first, second)
-        origins = _origins(both, names)
+        origins = _arm_origins(both, names)
         return cls(
-            scenario=_scenario(both, names, origins),
-            manifest={"runs": _entries(both, origins)},
+            scenario=_combined_scenario(both, names, origins),
+            manifest={"runs": _combined_task_entries(both, origins)},
             **{name: _concat_tables([getattr(run, name) for run in both], origins) for name in TABLES},
             both=both,
             names=names,
@@ -77,7 +77,7 @@ class SideBySide(RunData):
 
     @property
     def origins(self) -> dict[str, Origin]:
-        return _origins(self.both, self.names)
+        return _arm_origins(self.both, self.names)
 
     def summary(self) -> pd.DataFrame:
         """Return the summaries of both runs as one table, with one row per arm.
@@ -92,7 +92,7 @@ class SideBySide(RunData):
         return combined
 
 
-def _origins(both: tuple[RunData, RunData], names: tuple[str, str]) -> dict[str, Origin]:
+def _arm_origins(both: tuple[RunData, RunData], names: tuple[str, str]) -> dict[str, Origin]:
     """Map each arm name of the combined run to its source run and original name."""
     arms = dict.fromkeys([*both[0].scenario.arms, *both[1].scenario.arms])
     return {
@@ -103,7 +103,7 @@ def _origins(both: tuple[RunData, RunData], names: tuple[str, str]) -> dict[str,
     }
 
 
-def _scenario(both: tuple[RunData, RunData], names: tuple[str, str], origins: dict[str, Origin]) -> Scenario:
+def _combined_scenario(both: tuple[RunData, RunData], names: tuple[str, str], origins: dict[str, Origin]) -> Scenario:
     """Return a scenario for figures and tables, with the arms and titles of both runs and their common target."""
     first, second = (run.scenario for run in both)
     titles = [f"{name}: {run.title or 'no title'}" for name, run in zip(names, (first, second), strict=True)]
@@ -116,7 +116,7 @@ def _scenario(both: tuple[RunData, RunData], names: tuple[str, str], origins: di
     )
 
 
-def _entries(both: tuple[RunData, RunData], origins: dict[str, Origin]) -> list[dict[str, Any]]:
+def _combined_task_entries(both: tuple[RunData, RunData], origins: dict[str, Origin]) -> list[dict[str, Any]]:
     """Return the manifest entries of the tasks of both runs, with the combined arm names."""
     names = {origin: name for name, origin in origins.items()}
     entries = [(index, entry) for index, run in enumerate(both) for entry in run.manifest["runs"]]

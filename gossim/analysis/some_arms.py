@@ -99,15 +99,20 @@ def combine_runs(runs: Mapping[str, RunData]) -> RunData:
         for label, run in runs.items()
         for entry in run.manifest["runs"]
     ]
-    tables = {table: _stacked([_renamed(run, table, label, names) for label, run in runs.items()]) for table in TABLES}
+    tables = {
+        table: _concat_frames([_table_with_renamed_arms(run, table, label, names) for label, run in runs.items()])
+        for table in TABLES
+    }
     every = origins_of_one(scenario)
     return SomeArms(scenario=scenario, manifest={**first.manifest, "runs": entries}, **tables, every=every)
 
 
-def _renamed(run: RunData, table: str, label: str, names: Mapping[tuple[str, str], str]) -> pd.DataFrame:
+def _table_with_renamed_arms(
+    run: RunData, table: str, label: str, names: Mapping[tuple[str, str], str]
+) -> pd.DataFrame:
     frame = getattr(run, table)
     return frame.assign(arm=frame["arm"].map({arm: name for (of, arm), name in names.items() if of == label}))
 
 
-def _stacked(frames: list[pd.DataFrame]) -> pd.DataFrame:
+def _concat_frames(frames: list[pd.DataFrame]) -> pd.DataFrame:
     return pd.concat(frames, ignore_index=True).astype(frames[0].dtypes.to_dict())

@@ -61,14 +61,14 @@ class Tape:
                 self.probe, self.length = op, len(self.outs)
                 continue
             if isinstance(op, Apply):
-                op = self._cut(op)
+                op = self._fragment_term(op)
             if isinstance(op, Grad):
-                self._gradient(op, now_s)
+                self._record_gradient(op, now_s)
             else:
                 for factor, row in op.terms:
                     self.rows.append(row)
                     self.factors.append(factor)
-                self._follow(op.out, op.terms, now_s)
+                self._propagate_unused_gradients(op.out, op.terms, now_s)
             self.outs.append(op.out)
             self.ends.append(len(self.rows))
         if len(self.outs) + len(self.rows) > self.limit:
@@ -78,7 +78,7 @@ class Tape:
                 "per worker); shorten `until` or probe less often"
             )
 
-    def _cut(self, op: Apply) -> Combine:
+    def _fragment_term(self, op: Apply) -> Combine:
         """Convert an operation that extracts a fragment into a linear term that applies to that fragment only."""
         function = op.function
         if not isinstance(function, FragmentFunction) or function.function is not None:
@@ -91,7 +91,7 @@ class Tape:
         self._cuts[len(self.rows)] = function.number
         return Combine(op.out, ((1.0, op.rows[0]),))
 
-    def _gradient(self, op: Grad, now_s: float) -> None:
+    def _record_gradient(self, op: Grad, now_s: float) -> None:
         self._unused[op.out] = (len(self.gradients),)
         self.gradients.append(len(self.outs))
         self.workers.append(op.worker)
@@ -99,7 +99,7 @@ class Tape:
         self.time_s.append(now_s)
         self.used_s.append(math.nan)
 
-    def _follow(self, out: int, terms: Iterable[tuple[float, int]], now_s: float) -> None:
+    def _propagate_unused_gradients(self, out: int, terms: Iterable[tuple[float, int]], now_s: float) -> None:
         """Propagate the unused gradients through the operation `out` ← Σ coefficient · row over `terms`."""
         carried = dict.fromkeys(g for _, row in terms if row in self._unused for g in self._unused_in(row))
         if out in self.parameters:

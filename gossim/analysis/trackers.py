@@ -48,7 +48,7 @@ def tensorboard(results: RunData, folder: Path) -> None:
     """
     from torch.utils.tensorboard import SummaryWriter
 
-    for curve in _curves(results):
+    for curve in _task_curves(results):
         with SummaryWriter(str(folder / curve.folder)) as writer:
             for row in curve.rows():
                 time_s = row.pop("time_s")
@@ -65,7 +65,7 @@ def wandb(results: RunData, folder: Path) -> None:
     import wandb as library
 
     folder.mkdir(parents=True)
-    for curve in _curves(results):
+    for curve in _task_curves(results):
         run = library.init(
             mode="offline",
             project="gossim",
@@ -143,12 +143,12 @@ def write_logs(results: RunData, names: Iterable[str], store: RunDirectory) -> l
     return written
 
 
-def _curves(results: RunData) -> Iterator[Curve]:
+def _task_curves(results: RunData) -> Iterator[Curve]:
     for (arm, seed), probes in results.probes.groupby(["arm", "seed"], sort=False):
-        yield Curve(str(arm), int(seed), _numeric(probes))
+        yield Curve(str(arm), int(seed), _drop_empty_columns(probes))
 
 
-def _numeric(probes: pd.DataFrame) -> pd.DataFrame:
+def _drop_empty_columns(probes: pd.DataFrame) -> pd.DataFrame:
     """Drop the columns that are entirely NaN for this arm and seed."""
     kept: Any = probes.loc[:, probes.notna().any()]
     return kept

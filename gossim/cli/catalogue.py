@@ -39,12 +39,14 @@ def catalogue(topic: str, workers: int = 16) -> Table:
         table.add_column(f"spectral gap of W, {workers} workers", overflow="fold")
     if topic == "data":
         table.add_column("task type; outputs; sample shape; training samples", overflow="fold")
-    for name, entry in _registry(topic).items():
+    for name, entry in _topic_entries(topic).items():
         extra_cells = {
             "topologies": lambda name=name: [_spectral_gap(name, workers)],
             "data": lambda name=name: [_data_summary(name)],
         }
-        table.add_row(name, escape("\n".join(_parameters(entry))), _summary(entry), *extra_cells.get(topic, list)())
+        table.add_row(
+            name, escape("\n".join(_parameters(entry))), _docstring_summary(entry), *extra_cells.get(topic, list)()
+        )
     return table
 
 
@@ -56,7 +58,9 @@ def overview(topics: list[str]) -> Table:
     table = Table(box=None, show_header=False, pad_edge=False, padding=(0, 1, 1, 0), caption=caption)
     for topic in topics:
         names = (
-            [*DISTRIBUTIONS, "and the continuous ones of scipy.stats"] if topic == "distributions" else _registry(topic)
+            [*DISTRIBUTIONS, "and the continuous ones of scipy.stats"]
+            if topic == "distributions"
+            else _topic_entries(topic)
         )
         table.add_row(f"[bold]{topic}[/]", ", ".join(names))
     return table
@@ -64,7 +68,7 @@ def overview(topics: list[str]) -> Table:
 
 def explain_name(name: str, topics: list[str]) -> str:
     """Return the description and parameters of every entry with this name. Raises InputError if there is no entry."""
-    registries = {topic: _registry(topic) for topic in topics}
+    registries = {topic: _topic_entries(topic) for topic in topics}
     sections = [
         f"{name} ({topic})\n\n{indent(_full_description(entries[name]), '  ')}"
         for topic, entries in registries.items()
@@ -78,7 +82,7 @@ def explain_name(name: str, topics: list[str]) -> str:
 def _full_description(entry: Any) -> str:
     if isinstance(entry, Path):
         return entry.read_text(encoding="utf-8").rstrip()
-    meaning = inspect.getdoc(entry) if isinstance(entry, type) else f"{_summary(entry)} See scipy.stats."
+    meaning = inspect.getdoc(entry) if isinstance(entry, type) else f"{_docstring_summary(entry)} See scipy.stats."
     return "\n  ".join([f"{meaning}\n\nParameters:", *(_parameters(entry) or ["none"])])
 
 
@@ -120,7 +124,7 @@ def _data_summary(name: str) -> str:
     )
 
 
-def _registry(topic: str) -> Mapping[str, Any]:
+def _topic_entries(topic: str) -> Mapping[str, Any]:
     """Return the entries of a topic by name: classes, SciPy distributions or scenario files."""
     from ..algorithms import ALGORITHMS
     from ..algorithms._compression import COMPRESSIONS
@@ -176,7 +180,7 @@ def _parameters(entry: Any) -> list[str]:
     return parameters(entry) if isinstance(entry, type) else [", ".join(filter(None, [entry.shapes, "loc", "scale"]))]
 
 
-def _summary(entry: Any) -> str:
+def _docstring_summary(entry: Any) -> str:
     """Return the first paragraph of the docstring, followed by its `Source:` line, if any."""
     paragraph, *rest = (inspect.getdoc(entry) or "").split("\n\n")
     _, _, source = "\n\n".join(rest).partition("\nSource: ")

@@ -84,7 +84,7 @@ def run_command(
     processes = real_processes(context, verify, patience) if real else None
     say_what_is_read(scenario, quiet)
     stopwatch, notes = Stopwatch() if profile else None, new_console(stderr=True, quiet=quiet)
-    with (stopwatch or Unwatched()).share("preparing"), _naming(scenario):
+    with (stopwatch or Unwatched()).share("preparing"), _errors_prefixed_with_path(scenario):
         on_device = {} if device is None else {"device": device}
         loaded = load_with_changes(scenario, changes, on_device, varied_values(vary))
         if split is None:
@@ -118,13 +118,13 @@ def run_command(
         notes.print(f"estimated: {plan.estimate}", highlight=False, markup=False)
     store = plan.directory
     assert store is not None
-    with _naming(scenario):
+    with _errors_prefixed_with_path(scenario):
         results, failure = _run_with_bars(plan, store, notes)
-    _show(results, failure, partial(write_files, results, store, jobs, report, log), store, stopwatch, quiet)
+    _show_and_exit(results, failure, partial(write_files, results, store, jobs, report, log), store, stopwatch, quiet)
 
 
 @contextmanager
-def _naming(path: Path) -> Iterator[None]:
+def _errors_prefixed_with_path(path: Path) -> Iterator[None]:
     """Prefix the scenario's path to the errors of a `with` block that concern the scenario rather than an option."""
     from ..estimates.limits import ScenarioRejected
 
@@ -154,7 +154,7 @@ def _run_with_bars(plan: RunPlan, store: RunDirectory, notes: Console) -> tuple[
     return results, failure
 
 
-def _show(
+def _show_and_exit(
     results: Results,
     failure: BaseException | None,
     write: Callable[[], str],

@@ -56,7 +56,7 @@ def sweep_command(
     from ..scenario.sweep import Sweep, override_sweep
     from ..scenario.yaml_file import read_scenario
 
-    overrides, place = set_values(changes), None if part is None else _part(part)
+    overrides, place = set_values(changes), None if part is None else _parse_part(part)
     source = f"{scenario} with {', '.join(overrides)}" if overrides else str(scenario)
     definition = Sweep.parse(override_sweep(read_scenario(scenario), overrides, source), source)
     from ..estimates.limits import require_feasible_points
@@ -106,7 +106,7 @@ def show_sweep(results: SweepResults, store: Path, quiet: bool) -> None:
         raise RunError("\n".join(f"{points[name]}: {error}" for name, error in results.errors.items()))
 
 
-def _part(text: str) -> tuple[int, int]:
+def _parse_part(text: str) -> tuple[int, int]:
     """Parse `I/N` into two numbers."""
     match = re.fullmatch(r"(\d{1,9})/(\d{1,9})", text)
     number, parts = (int(match[1]), int(match[2])) if match else (0, 0)

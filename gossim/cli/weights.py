@@ -45,10 +45,10 @@ def weights_command(
     for path in () if out is None else (out, out.with_stem(f"{out.stem}_sums")):
         RunDirectory.reject_run_file(path)
     with store.reserved(create=False):
-        _weights(store, Results.of(store.read(imports)), arm, seed, out)
+        _report_weights(store, Results.of(store.read(imports)), arm, seed, out)
 
 
-def _weights(store: RunDirectory, results: Results, arm: str | None, seed: int | None, out: Path | None) -> None:
+def _report_weights(store: RunDirectory, results: Results, arm: str | None, seed: int | None, out: Path | None) -> None:
     from ..analysis.tape import NoWeights
     from ..tables.frames import write_frames
 

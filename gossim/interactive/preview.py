@@ -166,9 +166,9 @@ def shorten_scenario(scenario: Scenario, budget_s: float = BUDGET_S) -> Shortene
     Raises:
         InputError: If even the shortest run takes too long.
     """
-    fitted, limit_s = _fitted(scenario, budget_s, samples=None), max(budget_s, MAX_BUDGET_FACTOR * BUDGET_S)
+    fitted, limit_s = _fit_to_budget(scenario, budget_s, samples=None), max(budget_s, MAX_BUDGET_FACTOR * BUDGET_S)
     if (fitted.share < MIN_SHARE or work_s(fitted.scenario) > budget_s) and _has_samples(scenario):
-        fitted = _fitted(scenario, budget_s, SAMPLES)
+        fitted = _fit_to_budget(scenario, budget_s, SAMPLES)
     if work_s(fitted.scenario) > limit_s:
         raise InputError(
             f"even a short run takes about {work_s(fitted.scenario):.1f} s, too long for interactive use: choose fewer "
@@ -183,10 +183,10 @@ class _Fitted(NamedTuple):
     samples: int | None
 
 
-def _fitted(scenario: Scenario, budget_s: float, samples: int | None) -> _Fitted:
+def _fit_to_budget(scenario: Scenario, budget_s: float, samples: int | None) -> _Fitted:
     share, min_share = 1.0, _min_share(scenario)
     for _ in range(TRIES):
-        small = _shortened(scenario, share, samples)
+        small = _shorten_scenario(scenario, share, samples)
         if (estimated_s := work_s(small)) <= budget_s or share == min_share:
             break
         share = max(share * min(0.9 * budget_s / estimated_s, 0.9), min_share)
@@ -199,12 +199,12 @@ def _min_share(scenario: Scenario) -> float:
     return min(1.0, MIN_STEPS / max(min(steps), 1))
 
 
-def _shortened(scenario: Scenario, share: float, samples: int | None) -> Scenario:
+def _shorten_scenario(scenario: Scenario, share: float, samples: int | None) -> Scenario:
     """Return the scenario with one seed, truncated to the fraction `share` of its length."""
     data = scenario.written() | {"repeats": 1}
-    for section in _sections(data):
+    for section in _base_and_arm_mappings(data):
         if isinstance(section.get("until"), dict):
-            section["until"] = {key: _part(key, value, share) for key, value in section["until"].items()}
+            section["until"] = {key: _scale_limit(key, value, share) for key, value in section["until"].items()}
         if (
             samples is not None
             and isinstance(section.get("problem"), dict)
@@ -223,12 +223,12 @@ def _shortened(scenario: Scenario, share: float, samples: int | None) -> Scenari
         return Scenario.parse(data, "these values")
 
 
-def _sections(data: dict[str, Any]) -> Iterator[dict[str, Any]]:
+def _base_and_arm_mappings(data: dict[str, Any]) -> Iterator[dict[str, Any]]:
     yield data
     yield from (arm for arm in data["arms"].values() if isinstance(arm, dict))
 
 
-def _part(key: str, value: Any, share: float) -> Any:
+def _scale_limit(key: str, value: Any, share: float) -> Any:
     if value is None or share == 1:
         return value
     return max(1, round(value * share)) if key == "gradient_steps" else float(f"{value * share:.2g}")

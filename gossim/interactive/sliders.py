@@ -50,7 +50,7 @@ class Slider(NamedTuple):
 
 def sliders(scenario: Scenario) -> list[Slider]:
     """Return the sliders that affect at least one arm."""
-    return list(_sliders(scenario))
+    return list(_candidate_sliders(scenario))
 
 
 def apply_sliders(scenario: Scenario, values: Mapping[str, float], arms: Sequence[str]) -> Scenario:
@@ -74,12 +74,12 @@ def apply_sliders(scenario: Scenario, values: Mapping[str, float], arms: Sequenc
     data["unused"] = "warn"  # settings may refer to workers that exist only in deselected arms
     for key, value in values.items():
         if value != known[key].start or key == "workers":
-            _put(scenario, data, key, value)
+            _set_slider_value(scenario, data, key, value)
     with trusting(scenario.trust):
         return Scenario.parse(data, "these values")
 
 
-def _put(scenario: Scenario, data: dict[str, Any], key: str, value: float) -> None:
+def _set_slider_value(scenario: Scenario, data: dict[str, Any], key: str, value: float) -> None:
     if key != "p":
         set_path(data, key, int(value) if key == "workers" else value, "these values")
         return
@@ -89,29 +89,31 @@ def _put(scenario: Scenario, data: dict[str, Any], key: str, value: float) -> No
                 arm_data["algorithm"][parameter] = value
 
 
-def _sliders(scenario: Scenario) -> Iterator[Slider]:
+def _candidate_sliders(scenario: Scenario) -> Iterator[Slider]:
     dumped = scenario.model_dump(mode="json")
     multi_worker = any(arm.workers > 1 for arm in scenario.arms.values())
     for index, rule in enumerate(get_path(dumped, "compute.stragglers") or ()):
         key = f"compute.stragglers.{index}.factor"
         if isinstance(rule.get("factor"), float) and _is_inherited(dumped, key):
             suffix = "" if index == 0 else f" of rule {index}"
-            yield _slider(key, f"slowdown factor{suffix}", FACTORS, rule["factor"])
-    if (p := _probability(scenario)) is not None:
-        yield _slider("p", "p, probability of a push or pull after a step", SHARES, p)
+            yield _make_slider(key, f"slowdown factor{suffix}", FACTORS, rule["factor"])
+    if (p := _gossip_probability(scenario)) is not None:
+        yield _make_slider("p", "p, probability of a push or pull after a step", SHARES, p)
     if multi_worker and _is_inherited(dumped, "workers"):
-        yield _slider("workers", "workers", WORKERS, min(scenario.workers, MAX_WORKERS))
+        yield _make_slider("workers", "workers", WORKERS, min(scenario.workers, MAX_WORKERS))
     for key, label in ((LATENCY, "latency"), (BANDWIDTH, "bandwidth")):
         value = get_path(dumped, key)
         if multi_worker and isinstance(value, float) and value < float("inf") and _is_inherited(dumped, key):
             values = LATENCIES_S if key == LATENCY else tuple(value * factor for factor in MULTIPLES)
-            yield _slider(key, label, values, value)
+            yield _make_slider(key, label, values, value)
     rate = get_path(dumped, "optimizer.learning_rate")
     if isinstance(rate, float) and scenario.problem is not None and _is_inherited(dumped, "optimizer.learning_rate"):
-        yield _slider("optimizer.learning_rate", "learning rate", tuple(rate * factor for factor in MULTIPLES), rate)
+        yield _make_slider(
+            "optimizer.learning_rate", "learning rate", tuple(rate * factor for factor in MULTIPLES), rate
+        )
 
 
-def _slider(key: str, label: str, values: Sequence[float], start: float) -> Slider:
+def _make_slider(key: str, label: str, values: Sequence[float], start: float) -> Slider:
     rounded = {float(f"{value:.6g}") for value in values if float(f"{value:.6g}") != float(f"{start:.6g}")}
     return Slider(key, label, tuple(sorted({*rounded, start})), start)
 
@@ -121,7 +123,7 @@ def _is_inherited(dumped: Mapping[str, Any], path: str) -> bool:
     return any(get_path(arm, path) == get_path(dumped, path) for arm in dumped["arms"].values())
 
 
-def _probability(scenario: Scenario) -> float | None:
+def _gossip_probability(scenario: Scenario) -> float | None:
     """Return the push or pull probability of the first multi-worker arm that has one, or None."""
     for arm in scenario.arms.values():
         for parameter in PROBABILITIES:

@@ -38,8 +38,8 @@ def timeline_chart(results: RunData) -> go.Figure | None:
     bars: list[dict[str, Any]] = []
     axes: dict[str, Any] = {}
     for panel, arm in enumerate(arms, 1):
-        intervals, workers = _shown(results, arm, end_s)
-        bars += _bars(intervals, workers, panel)
+        intervals, workers = _displayed_intervals(results, arm, end_s)
+        bars += _activity_bars(intervals, workers, panel)
         names = [str(worker) for worker in workers]
         ticks = {"tickmode": "array", "tickvals": list(range(len(workers))), "ticktext": names}
         axes[f"yaxis{panel}"] = {"title": "worker", "range": [len(workers) - 0.4, -0.6], **ticks}
@@ -53,14 +53,14 @@ def timeline_chart(results: RunData) -> go.Figure | None:
     return figure
 
 
-def _shown(results: RunData, arm: str, end_s: float) -> tuple[pd.DataFrame, list[int]]:
+def _displayed_intervals(results: RunData, arm: str, end_s: float) -> tuple[pd.DataFrame, list[int]]:
     """Return the intervals of an arm's displayed workers up to `end_s`, and the indices of those workers."""
     intervals = of_first_seed(results, "timeline", arm)
     workers = shown_workers(intervals, results.scenario.arms[arm].workers)
     return intervals[intervals["worker"].isin(workers) & (intervals["start_s"] < end_s)], list(workers)
 
 
-def _bars(intervals: pd.DataFrame, workers: list[int], panel: int) -> Iterator[dict[str, Any]]:
+def _activity_bars(intervals: pd.DataFrame, workers: list[int], panel: int) -> Iterator[dict[str, Any]]:
     """Yield the bars of each activity in one panel."""
     rows = {worker: row for row, worker in enumerate(workers)}
     for activity, (colour, height, offset) in LANES.items():

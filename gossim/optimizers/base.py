@@ -102,5 +102,5 @@ class Optimizer:
     def take_over(self, other: Optimizer) -> None:
         """Copy the state and step count, but not the parameters, from an optimizer with the same settings."""
         self.steps, self.reset_at_step = other.steps, other.reset_at_step
-        for mine, theirs in zip(self.state, other.state, strict=True):
-            self.program.combine(mine, [(1.0, theirs)])
+        for row, other_row in zip(self.state, other.state, strict=True):
+            self.program.combine(row, [(1.0, other_row)])

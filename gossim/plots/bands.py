@@ -22,7 +22,7 @@ def lowest_to_highest(values: np.ndarray) -> Ends:
 
 def standard_error(values: np.ndarray) -> Ends:
     """Return mean ± s/√n for n values, where s² = Σ(x − mean)²/(n − 1)."""
-    return _around(values, 1.0)
+    return _band_around_mean(values, 1.0)
 
 
 def confidence_interval(values: np.ndarray) -> Ends:
@@ -32,10 +32,12 @@ def confidence_interval(values: np.ndarray) -> Ends:
     """
     from scipy import stats  # slow to import, and needed only for this band
 
-    return _around(values, float(stats.t.ppf((1 + CONFIDENCE) / 2, len(values) - 1)) if len(values) > 1 else 0.0)
+    return _band_around_mean(
+        values, float(stats.t.ppf((1 + CONFIDENCE) / 2, len(values) - 1)) if len(values) > 1 else 0.0
+    )
 
 
-def _around(values: np.ndarray, multiplier: float) -> Ends:
+def _band_around_mean(values: np.ndarray, multiplier: float) -> Ends:
     mean = np.mean(values, axis=0)
     half_width = multiplier * np.std(values, ddof=1, axis=0) / np.sqrt(len(values)) if len(values) > 1 else 0.0
     return mean - half_width, mean + half_width

@@ -28,7 +28,7 @@ def class_counts(results: RunData) -> Figure | None:
         return None
     figure, grid = panels(len(partitions), 12, 5.5)
     for axes, (rows, arms) in zip(grid, partitions.values(), strict=True):
-        _cells(axes, rows, results.manifest.get("classes", {}).get(arms[0]))
+        _draw_heatmap(axes, rows, results.manifest.get("classes", {}).get(arms[0]))
         axes.set(title=as_text(", ".join(arms)), ylabel="class", xlim=(-0.5, counts["worker"].max() + 0.5))
     for axes in bottom_panels(grid):
         axes.set_xlabel(f"worker; seed {seed}")
@@ -36,7 +36,7 @@ def class_counts(results: RunData) -> Figure | None:
     return finish_figure(figure, {})
 
 
-def _cells(axes: Axes, rows: pd.DataFrame, names: list[str] | None) -> None:
+def _draw_heatmap(axes: Axes, rows: pd.DataFrame, names: list[str] | None) -> None:
     cells = np.zeros((len(names or ()) or rows["label"].max() + 1, rows["worker"].max() + 1))
     cells[rows["label"], rows["worker"]] = rows["samples"]
     image = axes.imshow(cells, cmap="Blues", vmin=0, aspect="auto", interpolation="nearest")

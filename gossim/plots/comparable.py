@@ -20,16 +20,16 @@ def left_out(pair: SideBySide) -> dict[str, str]:
     """
     first, second = (run.scenario for run in pair.runs)
     reasons: dict[str, str] = {}
-    loss = _mismatch("losses", first, second, "train_loss")
+    loss = _describe_mismatch("losses", first, second, "train_loss")
     if shown_loss(pair) is None:
         loss = "neither the test loss nor the train loss is available in both runs"
     if loss:
         reasons["loss"] = reasons["loss_by_steps"] = loss
     for metric in requested_metrics(pair)[:1]:  # all are measured on the same data
-        if mismatch := _mismatch("metrics", first, second, metric):
+        if mismatch := _describe_mismatch("metrics", first, second, metric):
             reasons["metrics"] = mismatch
-    if _models(first) != _models(second):
-        models = f"{_describe(_models(first))}; {_describe(_models(second))}"
+    if _describe_models(first) != _describe_models(second):
+        models = f"{_join_descriptions(_describe_models(first))}; {_join_descriptions(_describe_models(second))}"
         distance = f"distances between parameters of different models ({models}) are not comparable"
         reasons["consensus_distance"] = reasons["gradient_gap"] = distance
     elif not (pair.probes["consensus_distance"] > 0).any():
@@ -44,7 +44,7 @@ def left_out(pair: SideBySide) -> dict[str, str]:
     return reasons
 
 
-def _mismatch(what: str, first: Scenario, second: Scenario, measure: str) -> str | None:
+def _describe_mismatch(what: str, first: Scenario, second: Scenario, measure: str) -> str | None:
     """Return a message if the runs compute `measure` with different loss functions or datasets; otherwise None."""
     one, other = (
         {
@@ -56,21 +56,21 @@ def _mismatch(what: str, first: Scenario, second: Scenario, measure: str) -> str
     return (
         None
         if one == other
-        else f"{what} of different problems ({_describe(one)}; {_describe(other)}) are not comparable"
+        else f"{what} of different problems ({_join_descriptions(one)}; {_join_descriptions(other)}) are not comparable"
     )
 
 
-def _models(scenario: Scenario) -> dict[str, str]:
+def _describe_models(scenario: Scenario) -> dict[str, str]:
     """Describe the arms' models, including the datasets that determine their size."""
     problems = [arm.problem for arm in scenario.arms.values() if arm.problem]
-    return dict(_named(p.model, f" on {p.data.name}" if p.data else "") for p in problems)
+    return dict(_model_key_and_description(p.model, f" on {p.data.name}" if p.data else "") for p in problems)
 
 
-def _named(model: ModelSpec, suffix: str) -> tuple[str, str]:
+def _model_key_and_description(model: ModelSpec, suffix: str) -> tuple[str, str]:
     """Return the full model configuration, which serves as a key, and a one-line description."""
     data = model.model_dump(mode="json")
     return f"{data}{suffix}", f"{short(data)}{suffix}"
 
 
-def _describe(named: dict[str, str]) -> str:
+def _join_descriptions(named: dict[str, str]) -> str:
     return ", ".join(named.values()) or "none"

@@ -35,7 +35,7 @@ def consensus(results: RunData, theory: bool = False) -> Figure | None:
         InputError: If `theory` is set and an arm's custom algorithm was not imported.
     """
     label = r"consensus distance, mean of $\|x_m - \bar{x}\|$"
-    return _disagreement(results, results.probes, "consensus_distance", label, theory)
+    return _plot_disagreement(results, results.probes, "consensus_distance", label, theory)
 
 
 def gradient_gap(results: RunData) -> Figure | None:
@@ -44,7 +44,7 @@ def gradient_gap(results: RunData) -> Figure | None:
         return None
     means = results.gaps.groupby(["arm", "seed", "time_s"], sort=False)["gradient_gap"].mean().reset_index()
     label = r"gradient gap, mean of $\|\nabla L^m(x_m) - \nabla L^m(\bar{x})\|$"
-    return _disagreement(results, means, "gradient_gap", label)
+    return _plot_disagreement(results, means, "gradient_gap", label)
 
 
 def log_scale_rows(curves: pd.DataFrame, measure: str) -> pd.DataFrame | None:
@@ -67,7 +67,7 @@ def log_scale_rows(curves: pd.DataFrame, measure: str) -> pd.DataFrame | None:
     return curves[apart.loc[pd.MultiIndex.from_frame(curves[["arm", "time_s"]])].to_numpy()]
 
 
-def _disagreement(
+def _plot_disagreement(
     results: RunData, frame: pd.DataFrame, measure: str, label: str, theory: bool = False
 ) -> Figure | None:
     """Plot `measure`, which is 0 if all workers agree. Arms for which it is always 0 appear only in the legend.
@@ -90,7 +90,7 @@ def _disagreement(
     if positive is not None:
         log_scale(axes)
     if theory:
-        _predicted(results, axes, agreeing)
+        _draw_predictions(results, axes, agreeing)
     for arm in agreeing:
         if arm in set(all_curves["arm"]):
             axes.plot([], [], **arm_look(results, arm), label=as_label(f"{arm}: exactly 0 throughout"))
@@ -98,7 +98,7 @@ def _disagreement(
     return finish_figure(figure, entries)
 
 
-def _predicted(results: RunData, axes: Axes, excluded: list[str]) -> None:
+def _draw_predictions(results: RunData, axes: Axes, excluded: list[str]) -> None:
     from .predicted import predictions
 
     for arm, prediction in predictions(results)[0].items():

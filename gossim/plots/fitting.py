@@ -53,7 +53,7 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
     Returns:
         The same figure.
     """
-    _prepare(figure, entries)
+    _prepare_layout(figure, entries)
     legend_height, last = 0.0, figure.axes[-1]
     if entries:
         only_lines = all(isinstance(handle, Line2D) for handle in entries.values())
@@ -62,8 +62,8 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
             legend.set_visible(False)
         else:
             legend_height = legend.get_window_extent().y1 / figure.dpi
-    _arrange(figure, legend_height, legend_height + _wrap(figure) / 72)
-    added_height = _wrap(figure) / 72  # the panels have moved
+    _arrange(figure, legend_height, legend_height + _wrap_long_labels(figure) / 72)
+    added_height = _wrap_long_labels(figure) / 72  # the panels have moved
     hidden = [_hide_overlapping_ticks(axis) for axes in _with_children(figure) for axis in (axes.xaxis, axes.yaxis)]
     if added_height or any(hidden):
         _arrange(figure, legend_height, added_height)
@@ -76,7 +76,7 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
     return figure
 
 
-def _prepare(figure: Figure, entries: Mapping[str, Any]) -> None:
+def _prepare_layout(figure: Figure, entries: Mapping[str, Any]) -> None:
     """Store the figure's names, and disable matplotlib layout searches that take longer than drawing the curves."""
     for text in figure.findobj(Text):
         text.set_text(drawable(text.get_text()))
@@ -103,7 +103,7 @@ def _with_children(figure: Figure) -> Iterator[Axes]:
         yield from cast("Iterable[Axes]", (axes, *axes.child_axes))
 
 
-def _wrap(figure: Figure) -> float:
+def _wrap_long_labels(figure: Figure) -> float:
     """Wrap titles and axis labels that are too long. Returns the total height of the added lines, in points."""
     added_height, to_points, margin = 0.0, 72 / figure.dpi, points(MARGIN)
     width, height = (72 * inches for inches in figure.get_size_inches())
@@ -174,7 +174,7 @@ def label_ends(figure: Figure, axes: Axes, entries: Mapping[str, Any]) -> bool:
     if not fits or not all(x > 0.9 and 0 <= y <= 1 for x, y in ends.values()):
         return False
     labels = sorted(ends, key=lambda label: ends[label][1])
-    for label, y in zip(labels, _spread(np.array([ends[label][1] for label in labels]), gap), strict=True):
+    for label, y in zip(labels, _separate_heights(np.array([ends[label][1] for label in labels]), gap), strict=True):
         colour = to_rgb(drawn[label].get_color())
         leader = {"arrowstyle": "-", "color": colour, "linewidth": points(1), "shrinkB": 0}
         axes.annotate("", ends[label], (1.035, y), axes.transAxes, arrowprops=leader).set_in_layout(False)
@@ -186,7 +186,7 @@ def label_ends(figure: Figure, axes: Axes, entries: Mapping[str, Any]) -> bool:
     return len(drawn) == len(entries)
 
 
-def _spread(heights: np.ndarray, gap: float) -> np.ndarray:
+def _separate_heights(heights: np.ndarray, gap: float) -> np.ndarray:
     """Shift ascending heights within [0, 1] until they are at least `gap` apart."""
     room = gap * np.arange(len(heights))
     rest = heights - room

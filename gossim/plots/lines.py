@@ -28,7 +28,7 @@ def by_time(results: RunData, frame: pd.DataFrame, measure: str) -> pd.DataFrame
         A table with the columns `arm`, `seed`, `time_s` and `measure`.
     """
     parts = []
-    for arm, rows in _usable(results, frame, measure).groupby("arm"):
+    for arm, rows in _plottable_rows(results, frame, measure).groupby("arm"):
         by_seed = rows.pivot(index="time_s", columns="seed", values=measure)
         until = min(by_seed[seed].last_valid_index() for seed in by_seed)
         shown = by_seed.ffill().loc[:until].melt(ignore_index=False, value_name=measure)
@@ -46,7 +46,7 @@ def by_steps(results: RunData, frame: pd.DataFrame, measure: str, count: str = "
         A table with the columns `arm`, `seed`, `count` (the total over all workers) and `measure`.
     """
     parts = []
-    for arm, rows in _usable(results, frame, measure).groupby("arm"):
+    for arm, rows in _plottable_rows(results, frame, measure).groupby("arm"):
         # If several probes have the same count, keep the last.
         last = rows.groupby(["seed", count])[measure].last()
         curves = {seed: last[seed] for seed in rows["seed"].unique()}
@@ -67,14 +67,14 @@ def lines(results: RunData, curves: pd.DataFrame, axes: Axes, x: str, y: str) ->
         marks: dict[str, Any] = {"markevery": ((index % 8 + 1) / 60, 0.14)} if len(grid) > 1 else {"clip_on": False}
         axes.plot(grid, values.mean(axis=0), **look, **marks, linewidth=points(2.5), label=as_label(arm))
         if len(values) > 1:
-            _shade(axes, grid, values, (*look["color"], min(0.2, 0.5 / len(by_arm))))
+            _draw_error_band(axes, grid, values, (*look["color"], min(0.2, 0.5 / len(by_arm))))
     for arm in diverged_arms(results):
         axes.plot([], [], **arm_look(results, arm), linewidth=points(2.5), label=as_label(f"{arm}: diverged"))
     if curves[x].max() > 0:
         axes.set_xlim(0, curves[x].max())
 
 
-def _shade(axes: Axes, grid: np.ndarray, values: np.ndarray, colour: tuple[float, ...]) -> None:
+def _draw_error_band(axes: Axes, grid: np.ndarray, values: np.ndarray, colour: tuple[float, ...]) -> None:
     """Draw the error band of `values`, of shape `(seeds, points)`, behind the lines.
 
     The band extends the axis limits only slightly beyond the data. The confidence interval of two seeds may reach 0,
@@ -106,7 +106,7 @@ def diverged_arms(results: RunData) -> list[str]:
     return [arm for arm, seen in statuses.items() if seen == {"diverged"}]
 
 
-def _usable(results: RunData, frame: pd.DataFrame, measure: str) -> pd.DataFrame:
+def _plottable_rows(results: RunData, frame: pd.DataFrame, measure: str) -> pd.DataFrame:
     """Return the rows of each arm's completed seeds, without values of `measure` that are too large to plot.
 
     If an arm has no completed seed, the rows recorded so far by its seeds that did not diverge are used instead.

@@ -66,7 +66,7 @@ def wrap_text(text: str, width: float, size: float) -> str:
 def _wrapped_line(line: str, width: float, size: float) -> str:
     if text_width(line, size) <= width:
         return line
-    words = _words(line)
+    words = _split_words(line)
     parts = line.replace("; ", ";\n")
     if all(text_width(part, size) <= width for part in parts.split("\n")):
         return parts
@@ -82,7 +82,7 @@ def _wrapped_line(line: str, width: float, size: float) -> str:
     return line if len(lines) == 1 else "\n".join(lines)
 
 
-def _words(line: str) -> list[str]:
+def _split_words(line: str) -> list[str]:
     """Split a line into words.
 
     A math expression between two unescaped dollar signs counts as one word, together with adjacent characters.

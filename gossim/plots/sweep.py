@@ -36,7 +36,7 @@ def draw_sweep(results: SweepData, width_inches: float | None = None, look: Look
     """
     key = axis_key(results)
     completed = results.table[results.table["status"] == "complete"]
-    measure = _measure(completed)
+    measure = _choose_measure(completed)
     if len(results.sweep.keys) > 2 or key is None or measure is None:
         return {}
     other = next((k for k in results.sweep.keys if k != key), None)
@@ -48,7 +48,7 @@ def draw_sweep(results: SweepData, width_inches: float | None = None, look: Look
     return {name: figure for name, figure in figures.items() if figure is not None}
 
 
-def _measure(completed: pd.DataFrame) -> str | None:
+def _choose_measure(completed: pd.DataFrame) -> str | None:
     """Choose the measure to plot: time to target if available, else final loss, consensus distance or throughput."""
     candidates = (TIME_TO_TARGET, "test_loss", "train_loss", "consensus_distance", "steps_per_s")
     return next((name for name in candidates if name in completed and completed[name].notna().any()), None)
@@ -58,18 +58,18 @@ def _figure(results: SweepData, completed: pd.DataFrame, measure: str, key: str,
     values = shown_values(results, other) if other else {None: ""}
     figure, grid = panel_rows(len(values))
     for axes, (cell, name) in zip(grid, values.items(), strict=True):
-        _panel(results, rows_at(results.table, other, cell) if other else results.table, axes, measure, key)
+        _draw_panel(results, rows_at(results.table, other, cell) if other else results.table, axes, measure, key)
         axes.set_title(f"{other.rpartition('.')[2]} = {name}" if other else title(results))
         axes.set(xlabel="", ylabel="")
-    _axes(grid[0], results.table[key], completed, measure)
-    figure.supxlabel(key + _seeds(results), fontsize="medium")
-    figure.supylabel(_label(results, measure), fontsize="medium")
+    _configure_axes(grid[0], results.table[key], completed, measure)
+    figure.supxlabel(key + _error_bar_caption(results), fontsize="medium")
+    figure.supylabel(_measure_label(results, measure), fontsize="medium")
     if other:
         figure.suptitle(title(results) + values_left_out(results, other))
     return finish_figure(figure, entries_of(grid))
 
 
-def _panel(results: SweepData, rows: pd.DataFrame, axes: Axes, measure: str, key: str) -> None:
+def _draw_panel(results: SweepData, rows: pd.DataFrame, axes: Axes, measure: str, key: str) -> None:
     """Draw one line per arm through the means over seeds, with error bars.
 
     If a seed diverged or failed, a cross replaces the mean. If a seed missed the target, a triangle at the final time
@@ -94,7 +94,7 @@ def _panel(results: SweepData, rows: pd.DataFrame, axes: Axes, measure: str, key
     missing = incomplete[[key, "arm"]].dropna().drop_duplicates()
     crosses(axes, list(zip(missing[key], missing["arm"].map(colours), strict=True)), cause)
     if measure == TIME_TO_TARGET:
-        _triangles(missed, axes, key, colours)
+        _mark_missed_targets(missed, axes, key, colours)
 
 
 def _at_null(means: pd.Series, axes: Axes, colours: dict[str, tuple[float, ...]]) -> None:
@@ -104,7 +104,7 @@ def _at_null(means: pd.Series, axes: Axes, colours: dict[str, tuple[float, ...]]
         axes.plot([], [], color="0.3", linestyle=":", linewidth=points(3), label="at null")
 
 
-def _triangles(missed: pd.DataFrame, axes: Axes, key: str, colours: dict[str, tuple[float, ...]]) -> None:
+def _mark_missed_targets(missed: pd.DataFrame, axes: Axes, key: str, colours: dict[str, tuple[float, ...]]) -> None:
     ends = missed.groupby([key, "arm"])["time_s"].max().reset_index()
     # The size depends on the arm, so that triangles at the same position are nested.
     sizes = [points(10 + 7 * (list(colours).index(arm) % 4)) ** 2 for arm in ends["arm"]]
@@ -124,7 +124,7 @@ def _triangles(missed: pd.DataFrame, axes: Axes, key: str, colours: dict[str, tu
         )
 
 
-def _axes(axes: Axes, positions: pd.Series, completed: pd.DataFrame, measure: str) -> None:
+def _configure_axes(axes: Axes, positions: pd.Series, completed: pd.DataFrame, measure: str) -> None:
     """Put the x ticks at the key's values, and make each axis logarithmic if its values span a decade."""
     number_axis(axes, positions)
     shown = completed[[measure, "time_s"]] if measure == TIME_TO_TARGET else completed[[measure]]
@@ -134,12 +134,12 @@ def _axes(axes: Axes, positions: pd.Series, completed: pd.DataFrame, measure: st
         axes.set_ylim(0, 1.08 * axes.get_ylim()[1])
 
 
-def _seeds(results: SweepData) -> str:
+def _error_bar_caption(results: SweepData) -> str:
     repeats = results.scenario.repeats
     return f"   (bars: {band_caption(str(repeats))})" if repeats > 1 else ""
 
 
-def _label(results: SweepData, measure: str) -> str:
+def _measure_label(results: SweepData, measure: str) -> str:
     target = results.scenario.target
     if any(point.scenario.target != target for point in results.sweep.points):
         target = None

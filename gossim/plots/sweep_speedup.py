@@ -77,7 +77,7 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
     lines = shown_values(results, other) if other else {None: ""}
     figure, grid = panel_rows(len(arms))
     for axes, arm in zip(grid, arms, strict=True):
-        _panel(results.table, ratios[ratios["arm"] == arm], axes, key, other, lines)
+        _draw_panel(results.table, ratios[ratios["arm"] == arm], axes, key, other, lines)
         axes.set(title=as_text(f"{first} against {arm}"), xlabel="", ylabel="")
     log_scale(grid[0])  # for all panels
     number_axis(grid[0], results.table[key])
@@ -89,7 +89,7 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
     return finish_figure(figure, entries_of(grid), heading=other.rpartition(".")[2] if other else None)
 
 
-def _panel(
+def _draw_panel(
     table: pd.DataFrame, ratios: pd.DataFrame, axes: Axes, key: str, other: str | None, lines: Mapping[Any, str]
 ) -> None:
     """Draw one line per entry of `lines`. The mean at which `key` is null is a dashed horizontal line."""

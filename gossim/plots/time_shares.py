@@ -19,7 +19,9 @@ from .timeline import ACTIVITIES
 
 def time_shares(results: RunData) -> Figure | None:
     """Draw each worker's time breakdown over all seeds. Above SHOWN_WORKERS workers, draw only the total."""
-    shares = {arm: _shares(results.activities[results.activities["arm"] == arm]) for arm in results.scenario.arms}
+    shares = {
+        arm: _time_fractions(results.activities[results.activities["arm"] == arm]) for arm in results.scenario.arms
+    }
     shares = {arm: fractions for arm, fractions in shares.items() if not fractions.empty}
     if not shares:
         return None
@@ -27,7 +29,7 @@ def time_shares(results: RunData) -> Figure | None:
         len(shares), width=12, height=None, ratios=[max(len(fractions), 2) + 1.5 for fractions in shares.values()]
     )
     for axes, (arm, fractions) in zip(grid, shares.items(), strict=True):
-        _bars(axes, fractions)
+        _draw_stacked_bars(axes, fractions)
         axes.set(
             title=as_text(arm), ylabel="worker", xlim=(0, 1), yticks=range(len(fractions)), yticklabels=fractions.index
         )
@@ -44,7 +46,7 @@ def time_shares(results: RunData) -> Figure | None:
     return finish_figure(figure, patches)
 
 
-def _shares(activities: pd.DataFrame) -> pd.DataFrame:
+def _time_fractions(activities: pd.DataFrame) -> pd.DataFrame:
     """Return one arm's time fractions, with one row per worker and one column per activity.
 
     Workers without any recorded time are omitted.
@@ -57,7 +59,7 @@ def _shares(activities: pd.DataFrame) -> pd.DataFrame:
     return spent.div(spent.sum(axis=1), axis=0)
 
 
-def _bars(axes: Axes, fractions: pd.DataFrame) -> None:
+def _draw_stacked_bars(axes: Axes, fractions: pd.DataFrame) -> None:
     """Draw one stacked bar per worker, annotated with the fraction of time spent computing."""
     left = fractions["computing"] * 0
     for kind, colour in ACTIVITIES.items():

@@ -34,7 +34,7 @@ def timeline(results: RunData) -> Figure | None:
     for axes, arm in zip(grid, arms, strict=True):
         intervals = of_first_seed(results, "timeline", arm)
         shown = shown_workers(intervals, results.scenario.arms[arm].workers)
-        _bars(axes, intervals[intervals["start_s"] < end_s], shown)
+        _draw_intervals(axes, intervals[intervals["start_s"] < end_s], shown)
         axes.set(title=as_text(arm), ylabel="worker", xlim=(0, end_s), yticks=range(len(shown)), yticklabels=shown)
         axes.set_ylim(len(shown) - 0.4, -0.6)
         axes.grid(axis="y", visible=False)
@@ -81,7 +81,7 @@ def shown_workers(intervals: pd.DataFrame, workers: int) -> list[int]:
     return sorted([*slowest, *others[: SHOWN_WORKERS - len(slowest)]])
 
 
-def _bars(axes: Axes, intervals: pd.DataFrame, shown: list[int]) -> None:
+def _draw_intervals(axes: Axes, intervals: pd.DataFrame, shown: list[int]) -> None:
     """Draw one row of intervals per worker, using one collection per activity because separate artists are slow."""
     rows = intervals["worker"].map({worker: index for index, worker in enumerate(shown)})
     for activity, colour in [*ACTIVITIES.items(), ("message", MESSAGE)]:

@@ -47,7 +47,7 @@ class TableText:
 
     def __init__(self, file: str):
         self.file, self.separators = file, SEPARATORS
-        lines = list(io.StringIO(_decoded(file), newline=None))
+        lines = list(io.StringIO(_decode_file(file), newline=None))
         if (longest := max(map(len, lines), default=0)) > LONGEST_LINE:
             raise InputError(f"{file}: has a line of {longest:,} characters, too many for a table; use numpy.savez")
         self._lines = ["\n" if DECORATION.fullmatch(line) else line for line in lines]
@@ -78,7 +78,7 @@ class TableText:
                 raise InputError(f"{self.file}, line {reader.line_num}: is not valid CSV: {error}") from None
 
 
-def _decoded(file: str) -> str:
+def _decode_file(file: str) -> str:
     """Decode a file as UTF-8, UTF-16 or UTF-32, or else as Windows-1252, which can garble names but not numbers."""
     require_regular_file(file)
     try:

@@ -51,7 +51,7 @@ def stated_units(column: str, per: re.Pattern[str] = SAMPLES, sizes: bool = Fals
     units: list[str] = []
     unknown: list[str] = []
     before = ""
-    for word in _words(normalise_unit(column)):
+    for word in _split_words(normalise_unit(column)):
         unit = size_unit_key(word) if sizes else _unit_of_word(word, per)
         if unit is not None:
             is_time = before.lower() == "t" and UNITS[unit].quantity == TIME  # as in `t_ms`; `t_bps` may be tera
@@ -67,7 +67,7 @@ def stated_units(column: str, per: re.Pattern[str] = SAMPLES, sizes: bool = Fals
 
 def stem(column: str) -> str:
     """Return a column name in lower case and without its unit: `down` for both `down_ms` and `Down (min)`."""
-    words = _words(normalise_unit(column))
+    words = _split_words(normalise_unit(column))
     return " ".join(word.lower() for word in words if not (_unit_of_word(word, SAMPLES) or size_unit_key(word)))
 
 
@@ -82,7 +82,7 @@ _CAMEL = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[a-z0-9])(?<!lin)(?=k[A-Z])")
 """Matches the word boundaries in `uploadMbps` and `uploadkBps`. The `k` in `uplinkBps` is not a prefix."""
 
 
-def _words(text: str) -> list[str]:
+def _split_words(text: str) -> list[str]:
     """Split a column's name into words. `uploadMbps` and `latencyMs` have two words each."""
     words: list[str] = []
     for word in re.split(r"[^A-Za-z0-9/]+", text):
@@ -108,7 +108,7 @@ _PLAIN = re.compile(
 def is_unitless_name(column: str) -> bool:
     """Return whether no word in a column name could be a unit, as in `t`, `a` and `step_time`."""
     return not any(stated_units(column)) and all(
-        _PLAIN.fullmatch(word.lower()) for word in _words(normalise_unit(column))
+        _PLAIN.fullmatch(word.lower()) for word in _split_words(normalise_unit(column))
     )
 
 

@@ -32,7 +32,7 @@ def read_edges(file: str) -> Reading[tuple[Edge, ...]]:
     """
     text, notes = TableText(file), list[str]()
     lines = list(text.lines(text.likely_separator()))
-    rows, header = [_split(line) for line in lines if not line.is_comment], list[str]()
+    rows, header = [_split_line(line) for line in lines if not line.is_comment], list[str]()
     while len(rows) > 1 and _is_heading(rows[0].cells, header):
         number, cells = rows.pop(0)
         header = [cell.lower() for cell in cells]
@@ -41,7 +41,7 @@ def read_edges(file: str) -> Reading[tuple[Edge, ...]]:
     if not rows:
         raise InputError(f"{file}: lists no links")
     ends = _endpoint_columns(header, len(rows[0].cells))
-    edges = tuple(_edge(file, row, ends) for row in rows)
+    edges = tuple(_parse_edge(file, row, ends) for row in rows)
     if longer := [row for row in rows if any(cell not in ("", "{}") for cell in row.cells[max(ends) + 1 :])]:
         announced = any("weight" in " ".join(line.cells).lower() for line in lines if line.is_comment)
         if not announced and len(header) < len(longer[0].cells):
@@ -52,7 +52,7 @@ def read_edges(file: str) -> Reading[tuple[Edge, ...]]:
     return Reading(edges, notes)
 
 
-def _split(line: Line) -> Line:
+def _split_line(line: Line) -> Line:
     """Strip a trailing comment from a line. A line of two numbers may use a different separator than the file."""
     text = re.split(r"(?<=.)#", "\n".join(line.cells), flags=re.DOTALL)[0].rstrip()
     pair = re.fullmatch(r"(\d+)[,;\s]+(\d+)[,;]*", text)
@@ -74,7 +74,7 @@ def _endpoint_columns(header: list[str], width: int) -> tuple[int, int]:
     return (1, 2) if len(header) == width > 2 and header[0] in NUMBERING else (0, 1)
 
 
-def _edge(file: str, row: Line, ends: tuple[int, int]) -> Edge:
+def _parse_edge(file: str, row: Line, ends: tuple[int, int]) -> Edge:
     numbers = [number_or_nan(row.cells[at]) for at in ends if at < len(row.cells)]
     if len(numbers) < 2 or not all(map(RANK.holds, numbers)):
         raise InputError(

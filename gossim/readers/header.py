@@ -57,7 +57,7 @@ def find_header(text: TableText, columns: Sequence[Wanted]) -> tuple[str, Line]:
         if separator == " " and (candidates or text.likely_separator() in ";\t|"):  # a title may contain the names
             break
         for line in islice(text.lines(separator, strict=False), HEADER_SEARCH_LINES):
-            names = _names(line, columns)
+            names = _header_names(line, columns)
             names = names[1:] if separator == " " and names[0] in ("#", "%") else names
             if all(column.places(names) for column in columns):
                 follows_names = bool(candidates) and (candidates[-1][1], candidates[-1][2].number) == (
@@ -81,7 +81,7 @@ def find_header(text: TableText, columns: Sequence[Wanted]) -> tuple[str, Line]:
     return separator, header
 
 
-def _names(line: Line, columns: Sequence[Wanted]) -> list[str]:
+def _header_names(line: Line, columns: Sequence[Wanted]) -> list[str]:
     """Return the names in a line. numpy writes `# ` before its header."""
     first, *others = line.cells
     if not line.is_comment or any(column.name == first for column in columns):

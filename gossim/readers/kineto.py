@@ -54,8 +54,8 @@ def read_kineto(file: str) -> Profile:
             "after each step, and write the file in on_trace_ready, because events are dropped after each cycle"
         )
     rank, world_size = _rank_and_world_size(data, file)
-    origin_us = _number(marks[0], "ts", INSTANT, file)  # seconds since 1970 would be rounded to 0.2 µs
-    steps, warnings = in_order([_step(mark, origin_us, file) for mark in marks], file), []
+    origin_us = _parse_number(marks[0], "ts", INSTANT, file)  # seconds since 1970 would be rounded to 0.2 µs
+    steps, warnings = in_order([_parse_step(mark, origin_us, file) for mark in marks], file), []
     timed = [
         {
             **event,
@@ -69,7 +69,7 @@ def read_kineto(file: str) -> Profile:
     if _ends_with_a_stub(steps, timed):
         warnings.append(f"{file}: step {steps.pop().number} is left out, because the profiler was closed as it began")
     if collectives := [
-        event["name"] for event in timed if event["name"].startswith(COLLECTIVES) and _during(steps, event)
+        event["name"] for event in timed if event["name"].startswith(COLLECTIVES) and _step_containing(steps, event)
     ]:
         warnings.append(f"{file}: steps include communication ({collectives[0]}); compute.time_s should exclude it")
     if exact := on_device(steps, _device_spans(steps, timed)):
@@ -100,12 +100,15 @@ def _is_step(event: Event) -> bool:
     return event.get("ph") == "X" and not on_gpu and NAMED_STEP.fullmatch(event["name"]) is not None
 
 
-def _step(event: Event, origin_us: float, file: str) -> ProfiledStep:
-    begins_us, lasts_us = _number(event, "ts", INSTANT, file) - origin_us, _number(event, "dur", DURATION, file)
+def _parse_step(event: Event, origin_us: float, file: str) -> ProfiledStep:
+    begins_us, lasts_us = (
+        _parse_number(event, "ts", INSTANT, file) - origin_us,
+        _parse_number(event, "dur", DURATION, file),
+    )
     return ProfiledStep(int(event["name"].partition("#")[2]), begins_us * 1e-6, lasts_us * 1e-6)
 
 
-def _number(event: Event, key: str, rule: Rule, file: str) -> float:
+def _parse_number(event: Event, key: str, rule: Rule, file: str) -> float:
     text = str(event.get(key))
     require(rule, [number_or_nan(text)], [text], lambda _: f"{file}, {event['name']}: {key} = ")
     return float(text)
@@ -122,7 +125,7 @@ def _rank_and_world_size(data: dict[str, Any], file: str) -> tuple[int | None, i
     return rank, size
 
 
-def _during(steps: list[ProfiledStep], event: Event) -> ProfiledStep | None:
+def _step_containing(steps: list[ProfiledStep], event: Event) -> ProfiledStep | None:
     """Return the step during which an event begins, if any. Here and below, its times are in seconds."""
     step = steps[bisect_right(steps, event["ts"], key=lambda step: step.begins_s) - 1]
     return step if step.begins_s <= event["ts"] < step.begins_s + step.seconds else None
@@ -135,7 +138,7 @@ def _ends_with_a_stub(steps: list[ProfiledStep], events: list[Event]) -> bool:
     """
     *others, last = steps
     work = [event for event in events if event["cat"] == "cpu_op" or "LaunchKernel" in event["name"]]
-    working = {_during(steps, event) for event in work if not _is_step(event)} - {None}
+    working = {_step_containing(steps, event) for event in work if not _is_step(event)} - {None}
     if working:
         return last not in working
     return bool(others) and last.seconds < STUB_SHARE * min(step.seconds for step in others)
@@ -148,7 +151,9 @@ def _device_spans(steps: list[ProfiledStep], events: list[Event]) -> dict[int, t
         return str(event["args"].get("correlation", "")) if isinstance(event.get("args"), dict) else ""
 
     launched = {
-        correlation(event): _during(steps, event) for event in events if event["cat"] in LAUNCHES and correlation(event)
+        correlation(event): _step_containing(steps, event)
+        for event in events
+        if event["cat"] in LAUNCHES and correlation(event)
     }
     spans: dict[int, tuple[float, float]] = {}
     for event in events:

@@ -49,7 +49,7 @@ def read_machine_times(files: Sequence[Path]) -> MachineTimes:
     stems = [file.stem for file in files]
     for file in files:
         file_machine = None if len(files) == 1 else file.stem if len({*stems}) == len(stems) else str(file)
-        for host, name, seconds in _steps(str(file), file_machine, notes):
+        for host, name, seconds in _read_steps(str(file), file_machine, notes):
             if not host and first_in.setdefault(name, file) is not file and LOCAL.fullmatch(name):
                 raise InputError(
                     f"{file}: has '{name}', and so does {first_in[name]}; if these are two machines, "
@@ -74,7 +74,7 @@ def read_machine_times(files: Sequence[Path]) -> MachineTimes:
     )
 
 
-def _steps(file: str, file_machine: str | None, notes: list[str]) -> Iterator[Step]:
+def _read_steps(file: str, file_machine: str | None, notes: list[str]) -> Iterator[Step]:
     try:
         table = Table(file, MACHINE, TIME)
         table.place(MACHINE.name)
@@ -85,20 +85,20 @@ def _steps(file: str, file_machine: str | None, notes: list[str]) -> Iterator[St
             raise InputError(f"{error}\n{LAYOUTS}") from None
         table = Table(file, TIME)
         notes.append("Each file without a machine column is treated as one machine.")
-        return ((file_machine, file_machine, seconds) for seconds in _seconds(table, TIME.name, None, notes))
+        return ((file_machine, file_machine, seconds) for seconds in _read_seconds(table, TIME.name, None, notes))
     if columns := _numbered_time_columns(table.names):
         time = table.names[table.place(TIME.name)]
         raise InputError(f"{file}: the step times may be in {time}, or in {columns[0][0]}, …; remove the other")
-    hosts, names = _hosts(table), _names(table, MACHINE.name)
+    hosts, names = _host_names(table), _machine_names(table, MACHINE.name)
     if hosts == names and (device := next(filter(table.has, DEVICES), None)):
         pairs = [f"{host}/{local}" for host, local in zip(hosts, table.texts(device), strict=True)]
         if len({*pairs}) > len({*hosts}):
             names = pairs
             notes.append(f"Each {device} of a machine is a worker.")
-    return zip(hosts, names, _seconds(table, TIME.name, MACHINE.name, notes), strict=True)
+    return zip(hosts, names, _read_seconds(table, TIME.name, MACHINE.name, notes), strict=True)
 
 
-def _seconds(table: Table, column: str, machine_column: str | None, notes: list[str]) -> list[float]:
+def _read_seconds(table: Table, column: str, machine_column: str | None, notes: list[str]) -> list[float]:
     factor = table.factor(column, "s", None, assume=True, advice="end its name with _s or _ms")
     seconds = [time * factor for time in table.numbers(column, POSITIVE)]
     notes += [*table.notes, *doubts(table, column, machine_column)]
@@ -136,15 +136,15 @@ def _by_column(file: str, columns: list[tuple[str, str]], notes: list[str]) -> I
             raise InputError(f"{file}: column {column} states no unit; name it {column}_s or {column}_ms")
         # A number beside a unit could be a scale, as in `10 ms`.
         table.header[place] = table.header[place].replace(name, re.sub("[ _-]", "", name), 1)
-        yield from zip(_hosts(table), repeat(name), _seconds(table, column, None, notes))
+        yield from zip(_host_names(table), repeat(name), _read_seconds(table, column, None, notes))
 
 
-def _hosts(table: Table) -> list[str]:
-    columns = [_names(table, column) for column in HOSTS if table.has(column)]
+def _host_names(table: Table) -> list[str]:
+    columns = [_machine_names(table, column) for column in HOSTS if table.has(column)]
     return max(columns, key=lambda names: len({*names}), default=[""] * len(table.rows))
 
 
-def _names(table: Table, column: str) -> list[str]:
+def _machine_names(table: Table, column: str) -> list[str]:
     names = [name.removesuffix(".0") if name.count(".") == 1 else name for name in table.texts(column)]
     if "" in names:
         raise InputError(f"{table.where(column, names.index(''))}'': must name a machine")

@@ -159,9 +159,9 @@ def _without_labels(file: str, above: list[Line], rows: list[Line]) -> tuple[lis
     return top, side, rows
 
 
-def _is_numbering(texts: Sequence[str]) -> bool:
+def _is_numbering(strings: Sequence[str]) -> bool:
     """Return whether the strings are the sequence 0, 1, 2, … or 1, 2, 3, …."""
-    return any([number_or_nan(text) for text in texts] == [*range(first, first + len(texts))] for first in (0, 1))
+    return any([number_or_nan(text) for text in strings] == [*range(first, first + len(strings))] for first in (0, 1))
 
 
 def _has_numeric_labels(file: str, rows: list[Line]) -> bool:

@@ -45,7 +45,7 @@ def read_times(
     """
     required = ["operation", "workers"] if complete else []
     table = Table(file, *required, Wanted("size_bytes", ("size", "bytes")), Wanted("seconds", ("time", "duration", "")))
-    operations = _operations(table, complete)
+    operations = _row_operations(table, complete)
     to_bytes, to_s = table.factor("size_bytes", "B", size_unit, "size_unit: {}"), table.factor("seconds", "s", unit)
     sizes = [
         max(1, round(size * to_bytes))
@@ -67,7 +67,7 @@ def read_times(
     return Reading({case: median(seconds) for case, seconds in sorted(times.items())}, table.notes)
 
 
-def _operations(table: Table, complete: bool) -> list[str]:
+def _row_operations(table: Table, complete: bool) -> list[str]:
     """Return the normalised operation of each row. Unless `complete`, only all-reduce rows stay in the table."""
     column = next(filter(table.has, ("operation", "op")), None)
     if column is None or {text.lower() for text in table.texts(column)} == {"sum"}:  # torch's `op` is the reduction

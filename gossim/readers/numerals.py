@@ -25,12 +25,12 @@ SECONDS = Rule("a number of seconds >= 0, at most 1e100", lambda x: 0 <= x <= LA
 RANK = Rule("an integer >= 0", lambda x: x >= 0 and x.is_integer() and x < 2**53)
 
 
-def _form(decimal: str, thousands: str) -> re.Pattern[str]:
+def _number_pattern(decimal: str, thousands: str) -> re.Pattern[str]:
     integer = rf"[1-9]\d{{0,2}}(?:[{thousands}\s'’]\d{{3}})+|\d*"
     return re.compile(rf"([-+]?)({integer})(?:[{decimal}](\d*))?([eE][-+]?\d+)?")
 
 
-FORMS = {".": _form(".", ","), ",": _form(",", ".")}
+FORMS = {".": _number_pattern(".", ","), ",": _number_pattern(",", ".")}
 """The pattern of a number for each decimal mark."""
 
 
@@ -52,20 +52,20 @@ def readings(text: str) -> dict[str, float]:
     return values
 
 
-def decimal_marks(texts: Iterable[str]) -> set[str]:
+def decimal_marks(strings: Iterable[str]) -> set[str]:
     """Return the decimal marks that these strings imply: `0,5` implies a comma, and `1,500` implies nothing."""
-    return {mark for text in texts if len(values := readings(text)) == 1 for mark in values}
+    return {mark for text in strings if len(values := readings(text)) == 1 for mark in values}
 
 
 def numbers_in(
-    texts: Sequence[str], separator: str, place: Callable[[int], str], notes: list[str], others: Iterable[str] = ()
+    strings: Sequence[str], separator: str, place: Callable[[int], str], notes: list[str], others: Iterable[str] = ()
 ) -> list[float]:
     """Parse the cells of a column or matrix as numbers, with NaN for a cell that is not a number.
 
     The meaning of `1,234` and `1.234` is inferred from the other numbers, or failing that from the separator.
 
     Args:
-        texts: The cells.
+        strings: The cells.
         separator: The cell separator of the file.
         place: Returns the location of the cell at an index, for messages.
         notes: A note is appended to this list if the decimal mark was inferred from the separator alone.
@@ -74,14 +74,14 @@ def numbers_in(
     Raises:
         InputError: If a number is ambiguous.
     """
-    plain = [number_or_nan(text) for text in texts]
+    plain = [number_or_nan(text) for text in strings]
     if separator == "," and not any(map(math.isnan, plain)):
         return plain
-    read = [readings(text) for text in texts]
+    read = [readings(text) for text in strings]
     marks = {mark for values in read if len(values) == 1 for mark in values}
     ambiguous = next((at for at, values in enumerate(read) if len(set(values.values())) > 1), None)
     if ambiguous is not None and len(marks) != 1:
-        text, written = texts[ambiguous], {mark for mark in FORMS if any(mark in text for text in texts)}
+        text, written = strings[ambiguous], {mark for mark in FORMS if any(mark in text for text in strings)}
         present, other = ".," if "." in text else ",."
         likely, unlikely = (f"{read[ambiguous][mark]:g}" for mark in (present, other))
         marks = marks or decimal_marks(others)
@@ -97,18 +97,18 @@ def numbers_in(
     return [values.get(mark, min(values.values(), default=number)) for values, number in zip(read, plain, strict=True)]
 
 
-def without_unit(texts: Sequence[str]) -> tuple[Sequence[str], str]:
+def without_unit(strings: Sequence[str]) -> tuple[Sequence[str], str]:
     """Split cells such as `5 ms` into numbers and their common unit. Without one, return the cells and ""."""
-    first = re.match(WITH_UNIT, next(filter(None, texts), ""))
+    first = re.match(WITH_UNIT, next(filter(None, strings), ""))
     if first and (unit_key(first[2]) or size_unit_key(first[2])):
-        bare = [text.removesuffix(first[2]).rstrip() for text in texts]
-        if all(number != text and readings(number) for number, text in zip(bare, texts, strict=True) if text):
+        bare = [text.removesuffix(first[2]).rstrip() for text in strings]
+        if all(number != text and readings(number) for number, text in zip(bare, strings, strict=True) if text):
             return bare, first[2]
-    return texts, ""
+    return strings, ""
 
 
-def require(rule: Rule, numbers: Sequence[float], texts: Sequence[str], place: Callable[[int], str]) -> None:
+def require(rule: Rule, numbers: Sequence[float], strings: Sequence[str], place: Callable[[int], str]) -> None:
     """Raise InputError for the first number that violates the rule."""
     for at, number in enumerate(numbers):
         if not rule.holds(number):
-            raise InputError(f"{place(at)}{texts[at]!r}: must be {rule.words}")
+            raise InputError(f"{place(at)}{strings[at]!r}: must be {rule.words}")

@@ -32,19 +32,19 @@ class PlainTable(Table):
         with open(file, encoding="utf-8-sig") as lines:
             header = lines.readline(LONGEST_LINE)
             self.header = self.names = header[:-1].split(",") if header.endswith("\n") else []
-            self._texts: dict[int, list[str]] = {self.names.index(column): [] for column in columns}
-            converters: Any = {place: partial(_keep, texts) for place, texts in self._texts.items()}
+            self._strings: dict[int, list[str]] = {self.names.index(column): [] for column in columns}
+            converters: Any = {place: partial(_collect_string, strings) for place, strings in self._strings.items()}
             self._numbers = np.loadtxt(
                 _without_gaps(lines), delimiter=",", comments=None, converters=converters, ndmin=2
             )
-        words = {word for texts in self._texts.values() for word in texts}
+        words = {word for strings in self._strings.values() for word in strings}
         is_plain = (
-            len(self._texts) < len(self.names) == self._numbers.shape[1]
+            len(self._strings) < len(self.names) == self._numbers.shape[1]
             and np.isfinite(self._numbers).all()
             and all(column[0].isalpha() and column not in words for column in columns)
             and all(map(WORD.fullmatch, [*self.names, *words]))
             and not any(SUMMARY.fullmatch(word) for word in words if word[0].isalpha())
-            and not any(without_unit(texts)[1] for texts in self._texts.values())
+            and not any(without_unit(strings)[1] for strings in self._strings.values())
         )
         if not is_plain:
             raise ValueError(file)
@@ -53,16 +53,16 @@ class PlainTable(Table):
         return row + 2
 
     def texts(self, column: str | int) -> list[str]:
-        return self._texts.get(place := self.place(column)) or list(map(str, self._numbers[:, place]))
+        return self._strings.get(place := self.place(column)) or list(map(str, self._numbers[:, place]))
 
     def numbers(self, column: str | int, rule: Rule | None = None) -> Any:
-        if (place := self.place(column)) in self._texts:
-            return numbers_in(self._texts[place], ",", partial(self.where, column), self.notes)
+        if (place := self.place(column)) in self._strings:
+            return numbers_in(self._strings[place], ",", partial(self.where, column), self.notes)
         return self._numbers[:, place]
 
 
-def _keep(texts: list[str], text: str) -> float:
-    texts.append(text)
+def _collect_string(strings: list[str], text: str) -> float:
+    strings.append(text)
     return 0.0
 
 

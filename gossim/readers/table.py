@@ -91,12 +91,14 @@ class Table:
         """Parse a column as numbers that satisfy `rule`. Missing values are NaN if there is no rule or they are
         allowed.
         """
-        texts, where = self.texts(column), partial(self.where, column)
-        values = numbers_in(texts, self.separator, where, self.notes, (cell for row in self.rows for cell in row.cells))
+        strings, where = self.texts(column), partial(self.where, column)
+        values = numbers_in(
+            strings, self.separator, where, self.notes, (cell for row in self.rows for cell in row.cells)
+        )
         if rule is not None:
             optional = any(wanted.name == column and wanted.may_be_empty for wanted in self._wanted.values())
-            given = [at for at, text in enumerate(texts) if not (optional and text.lower() in ("", "inf"))]
-            require(rule, [values[at] for at in given], [texts[at] for at in given], lambda at: where(given[at]))
+            given = [at for at, text in enumerate(strings) if not (optional and text.lower() in ("", "inf"))]
+            require(rule, [values[at] for at in given], [strings[at] for at in given], lambda at: where(given[at]))
         return values
 
     def whole_numbers(self, column: str, rule: Rule) -> list[int]:
@@ -187,10 +189,10 @@ class Table:
     def _leave_out_summaries(self) -> None:
         """Drop rows with a label such as `Total`, if it is in a numeric column or occurs only once, at the end."""
         for place in range(len(self.names)):
-            texts = self.texts(place)
-            words = set(filter(SUMMARY.fullmatch, set(texts)))
-            others = [text for text in texts if text not in words] if words else []
-            at_the_end = len(texts) == len(others) + len(words) and words == set(texts[len(others) :])
+            strings = self.texts(place)
+            words = set(filter(SUMMARY.fullmatch, set(strings)))
+            others = [text for text in strings if text not in words] if words else []
+            at_the_end = len(strings) == len(others) + len(words) and words == set(strings[len(others) :])
             may_be_names = {word.lower() for word in words} <= {"min", "max"}
             if others and ((at_the_end and not may_be_names) or all(map(readings, others))):
                 for row in (row for row in self.rows if row.cells[place] in words):

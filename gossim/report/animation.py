@@ -54,10 +54,10 @@ def animation(results: RunData) -> Animation | None:
         return None
     shown = arms[:MAX_ARMS]
     end_s = _end_s(results, shown)
-    data = _animation(results, shown, end_s)
+    data = _animation_data(results, shown, end_s)
     while (size := len(script_json(data))) > MOST_CHARACTERS:
         end_s /= max(2, size // MOST_CHARACTERS)
-        data = _animation(results, shown, end_s)
+        data = _animation_data(results, shown, end_s)
     return data | {"left_out": len(arms) - len(shown)}
 
 
@@ -79,8 +79,8 @@ def _end_s(results: RunData, arms: list[str]) -> float:
     return min(truncated) if truncated else max(ends)
 
 
-def _animation(results: RunData, arms: list[str], end_s: float) -> Animation:
-    arm_data = [_arm(results, arm, end_s) for arm in arms]
+def _animation_data(results: RunData, arms: list[str], end_s: float) -> Animation:
+    arm_data = [_arm_data(results, arm, end_s) for arm in arms]
     weights = [alpha for arm in arm_data for row in arm["alpha"] or () for alpha in row if alpha is not None]
     distances = [
         distance for arm in arm_data for row in arm["distance"] or () for distance in row if distance is not None
@@ -107,7 +107,7 @@ def _opening_time_s(timeline: pd.DataFrame, end_s: float) -> float:
     return float(times[count.argmax()]) if len(times) else 0.0
 
 
-def _states(results: RunData, arm: str, end_s: float) -> tuple[pd.DataFrame, list[int]]:
+def _worker_states(results: RunData, arm: str, end_s: float) -> tuple[pd.DataFrame, list[int]]:
     """Return the displayed rows of the `workers` table, and the slow workers.
 
     The table is read in chunks because it may not fit in memory.
@@ -125,7 +125,7 @@ def _slow_workers(states: pd.DataFrame) -> list[int]:
     return [int(worker) for worker in step_s.index[step_s > SLOW * step_s.quantile(interpolation="lower")]]
 
 
-def _sentence(results: RunData, name: str) -> str:
+def _arm_caption(results: RunData, name: str) -> str:
     """Describe the waiting time and total throughput of an arm's workers."""
     last = of_first_seed(results, "probes", name).iloc[-1]
     spent = of_first_seed(results, "activities", name)
@@ -145,7 +145,7 @@ def _typical_step_s(results: RunData, arms: list[str]) -> float | None:
     return None if steps.empty else float((steps["end_s"] - steps["start_s"]).median())
 
 
-def _arm(results: RunData, name: str, end_s: float) -> Animation:
+def _arm_data(results: RunData, name: str, end_s: float) -> Animation:
     arm = results.scenario.arms[name]
     workers = min(arm.workers, MAX_WORKERS)
     intervals = of_first_seed(results, "timeline", name)
@@ -153,38 +153,40 @@ def _arm(results: RunData, name: str, end_s: float) -> Animation:
     servers = arm.nodes - arm.workers if arm.workers == workers else 0
     layout = node_layout(arm, results.scenario.seed, servers) if arm.workers == workers else None
     if layout is None:
-        layout = NodeLayout(_circle(workers), [])
+        layout = NodeLayout(_circle_positions(workers), [])
     probes = of_first_seed(results, "probes", name)
     probes = probes[probes["time_s"] <= end_s]
     measure = shown_loss(results)
-    states, slow = _states(results, name, end_s)
+    states, slow = _worker_states(results, name, end_s)
     return {
         "name": name,
-        "sentence": _sentence(results, name),
+        "sentence": _arm_caption(results, name),
         "slow": [worker for worker in slow if worker < workers],
         "workers": workers,
         "all_workers": arm.workers,
         "end_s": float(of_first_seed(results, "probes", name)["time_s"].max()),
         "xy": layout.xy,
         "links": layout.links,
-        "probe_s": _times(probes["time_s"], end_s),
+        "probe_s": _round_times(probes["time_s"], end_s),
         "steps": probes["gradient_steps"].tolist(),
-        "losses": _numbers(probes[measure]) if measure else None,
+        "losses": _round_numbers(probes[measure]) if measure else None,
         "alpha": _by_worker(states, "alpha"),
         "distance": _by_worker(states, "distance"),
-        "activities": [_activities(intervals[intervals["worker"] == worker], end_s) for worker in range(workers)],
-        "messages": _messages(intervals, len(layout.xy), end_s),
+        "activities": [
+            _encode_activities(intervals[intervals["worker"] == worker], end_s) for worker in range(workers)
+        ],
+        "messages": _encode_messages(intervals, len(layout.xy), end_s),
     }
 
 
-def _times(seconds: pd.Series, end_s: float) -> list[float]:
+def _round_times(seconds: pd.Series, end_s: float) -> list[float]:
     """Round times to the precision that the animation can display."""
     unit = end_s / FRAMES
     digits = max(0, -int(np.floor(np.log10(unit)))) if unit > 0 else 0
     return [round(float(time_s), digits) for time_s in seconds]
 
 
-def _numbers(values: pd.Series) -> list[float | None]:
+def _round_numbers(values: pd.Series) -> list[float | None]:
     """Round to four significant digits. Missing and non-finite values become None."""
     return [float(f"{value:.4g}") if np.isfinite(value) else None for value in values.astype(float)]
 
@@ -194,27 +196,27 @@ def _by_worker(states: pd.DataFrame, column: str) -> list[list[float | None]] | 
     if states[column].isna().all():
         return None
     table = states.pivot(index="time_s", columns="worker", values=column)
-    return [_numbers(row) for _, row in table.iterrows()]
+    return [_round_numbers(row) for _, row in table.iterrows()]
 
 
-def _activities(intervals: pd.DataFrame, end_s: float) -> dict[str, Any]:
+def _encode_activities(intervals: pd.DataFrame, end_s: float) -> dict[str, Any]:
     """Return a worker's activities in chronological order, as start times, end times and one-letter codes."""
     intervals = intervals[intervals["activity"] != "message"].sort_values("start_s")
     return {
-        "from": _times(intervals["start_s"], end_s),
-        "to": _times(intervals["end_s"], end_s),
+        "from": _round_times(intervals["start_s"], end_s),
+        "to": _round_times(intervals["end_s"], end_s),
         "what": "".join(CODES[activity] for activity in intervals["activity"]),
     }
 
 
-def _messages(intervals: pd.DataFrame, nodes: int, end_s: float) -> dict[str, Any]:
+def _encode_messages(intervals: pd.DataFrame, nodes: int, end_s: float) -> dict[str, Any]:
     intervals = intervals[(intervals["activity"] == "message") & (intervals["receiver"] < nodes)].sort_values("start_s")
     return {
         "from": intervals["worker"].tolist(),
         "to": [int(receiver) for receiver in intervals["receiver"]],
-        "sent": _times(intervals["start_s"], end_s),
-        "there": _times(intervals["end_s"], end_s),
-        "alpha": None if intervals["alpha"].isna().all() else _numbers(intervals["alpha"]),
+        "sent": _round_times(intervals["start_s"], end_s),
+        "there": _round_times(intervals["end_s"], end_s),
+        "alpha": None if intervals["alpha"].isna().all() else _round_numbers(intervals["alpha"]),
     }
 
 
@@ -232,22 +234,22 @@ class NodeLayout(NamedTuple):
 
 def node_layout(arm: Arm, seed: int, servers: int) -> NodeLayout:
     """Return the layout of an arm's nodes, with the servers in the centre."""
-    links = _links(arm, seed)
+    links = _static_edges(arm, seed)
     laid_out = arm.topology.name in LAID_OUT and links
-    xy = _laid_out(arm.workers, links) if laid_out else _circle(arm.workers)
-    middle = [(0.0, 0.0)] if servers == 1 else [(0.3 * x, 0.3 * y) for x, y in _circle(servers)]
+    xy = _laid_out(arm.workers, links) if laid_out else _circle_positions(arm.workers)
+    middle = [(0.0, 0.0)] if servers == 1 else [(0.3 * x, 0.3 * y) for x, y in _circle_positions(servers)]
     sparse = len(links) <= MAX_LINKS_PER_WORKER * arm.workers and arm.topology.name != "complete"
     return NodeLayout(xy + middle, links if sparse else [])
 
 
-def _circle(count: int) -> list[tuple[float, float]]:
+def _circle_positions(count: int) -> list[tuple[float, float]]:
     if count == 1:
         return [(0.0, 0.0)]
     angles = [2 * math.pi * index / count for index in range(count)]
     return [(round(math.sin(angle), 4), round(-math.cos(angle), 4)) for angle in angles]
 
 
-def _links(arm: Arm, seed: int) -> list[tuple[int, int]]:
+def _static_edges(arm: Arm, seed: int) -> list[tuple[int, int]]:
     """Return the edges of the arm's graph, or an empty list if it changes over time or is read from a file."""
     if arm.workers == 1 or not arm.topology.is_static or hasattr(arm.topology, "file"):
         return []

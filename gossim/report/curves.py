@@ -64,7 +64,7 @@ class Chart(NamedTuple):
 
 def charts(results: RunData) -> list[Chart]:
     """Return the charts of the whole run, against time, gradient steps and bytes sent."""
-    return [chart for chart in _charts(results) if chart is not None]
+    return [chart for chart in _candidate_charts(results) if chart is not None]
 
 
 def animation_charts(results: RunData, end_s: float) -> list[Chart]:
@@ -97,15 +97,15 @@ def over_time(results: RunData) -> list[Chart]:
 
 def arm_lines(results: RunData) -> list[dict[str, str]]:
     """Return the name, colour and dash pattern of each arm, for the legend shared by all charts."""
-    return [{"name": arm, **_look(results, arm, index)} for index, arm in enumerate(results.scenario.arms)]
+    return [{"name": arm, **_line_style(results, arm, index)} for index, arm in enumerate(results.scenario.arms)]
 
 
-def _look(results: RunData, arm: str, index: int) -> dict[str, str]:
+def _line_style(results: RunData, arm: str, index: int) -> dict[str, str]:
     red, green, blue = (round(255 * part) for part in arm_colours(results)[arm])
     return {"color": f"rgb({red},{green},{blue})", "dash": DASHES[index % len(DASHES)]}
 
 
-def _charts(results: RunData) -> Iterator[Chart | None]:
+def _candidate_charts(results: RunData) -> Iterator[Chart | None]:
     measure = shown_loss(results)
     yield _by_time(results, measure, f"Loss vs {results.time_words}")
     yield _by_count(results, measure, "gradient_steps", "Loss vs gradient steps")
@@ -125,7 +125,7 @@ def _by_time(results: RunData, measure: str | None, heading: str) -> Chart | Non
     if measure is None:
         return None
     curves = by_time(results, results.probes, measure)
-    drawn = _figure(results, curves, "time_s", measure)
+    drawn = _draw_figure(results, curves, "time_s", measure)
     if drawn is None:
         return None
     figure, note = drawn
@@ -143,7 +143,7 @@ def _by_count(results: RunData, measure: str | None, count: str, heading: str) -
         unit, factor = byte_unit(float(curves[count].max()))
         curves = curves.assign(**{count: curves[count] * factor})
         title = f"sent by all workers [{unit}]"
-    drawn = _figure(results, curves, count, measure)
+    drawn = _draw_figure(results, curves, count, measure)
     if drawn is None:
         return None
     figure, note = drawn
@@ -154,7 +154,7 @@ def _by_count(results: RunData, measure: str | None, count: str, heading: str) -
     return Chart(f"{measure}_by_{count}", heading, figure, note)
 
 
-def _figure(results: RunData, curves: pd.DataFrame, x: str, y: str) -> tuple[go.Figure, str] | None:
+def _draw_figure(results: RunData, curves: pd.DataFrame, x: str, y: str) -> tuple[go.Figure, str] | None:
     """Draw one line per arm. Returns the figure and a note on omitted arms, or None if there is nothing to draw.
 
     An arm is omitted if it diverged or, for the consensus distance, if its workers always agree.
@@ -171,7 +171,7 @@ def _figure(results: RunData, curves: pd.DataFrame, x: str, y: str) -> tuple[go.
     for index, arm in enumerate(results.scenario.arms):
         rows = spread[spread["arm"] == arm]
         if not rows.empty:
-            _line(results, figure, arm, index, rows, x)
+            _add_arm_line(results, figure, arm, index, rows, x)
     _value_axis(results, figure, y, (spread["min"].min(), spread["max"].max()), log)
     figure.update_layout(template="none", hovermode="x unified", showlegend=False)
     flat = [arm for arm in results.scenario.arms if arm in set(curves["arm"]) - set(shown["arm"])]
@@ -209,9 +209,9 @@ def tick_marks(low: float, high: float) -> list[float] | None:
     return None
 
 
-def _line(results: RunData, figure: go.Figure, arm: str, index: int, rows: pd.DataFrame, x: str) -> None:
+def _add_arm_line(results: RunData, figure: go.Figure, arm: str, index: int, rows: pd.DataFrame, x: str) -> None:
     """Add an arm's mean to the figure, with a band for the range if the seeds differ."""
-    rows, look = _thinned(rows, len(results.scenario.arms)), _look(results, arm, index)
+    rows, look = _downsample(rows, len(results.scenario.arms)), _line_style(results, arm, index)
     mode = "lines" if len(rows) > 1 else "markers"  # a line through one point would be invisible
     shared = {"meta": index, "mode": mode, "x": rows[x].to_numpy()}
     if (rows["min"] < rows["max"]).any():
@@ -226,7 +226,7 @@ def _line(results: RunData, figure: go.Figure, arm: str, index: int, rows: pd.Da
     )
 
 
-def _thinned(rows: pd.DataFrame, arms: int) -> pd.DataFrame:
+def _downsample(rows: pd.DataFrame, arms: int) -> pd.DataFrame:
     """Downsample to evenly spaced rows, including the first and the last, within the point budget of one curve."""
     limit = max(20, min(MAX_POINTS_PER_CURVE, MAX_POINTS // (3 * CURVES * arms)))
     if len(rows) <= limit:

@@ -62,12 +62,12 @@ def page(results: RunData, lead: str = "") -> str:
     parts = {
         "title": html.escape(name),
         "lead": lead,
-        "about": html.escape(_about(results)),
+        "about": html.escape(_run_info_line(results)),
         "table": html_table(shown_table(summarise(results), results.scenario)),
         "sentences": "".join(f"<li>{html.escape(sentence)}</li>" for sentence in sentences(results)),
         "animation": asset("animation.html") if animation_data else "",
-        "beside": _boxes(side_charts),
-        "charts": _boxes(static_charts),
+        "beside": _chart_containers(side_charts),
+        "charts": _chart_containers(static_charts),
         "data": script_json({"animation": animation_data, "charts": shown, "arms": arm_lines(results)}),
         "style": asset("page.css"),
         "plotly": get_plotlyjs().replace("</script", "<\\/script"),
@@ -112,7 +112,7 @@ def asset(name: str) -> str:
     return (files(__package__) / name).read_text(encoding="utf-8")
 
 
-def _about(results: RunData) -> str:
+def _run_info_line(results: RunData) -> str:
     """Return a line with the gossim version, seeds and device, and the status if the run is incomplete."""
     manifest, seeds = results.manifest, results.scenario.seeds
     seed_range = f"seed {seeds[0]}" if len(seeds) == 1 else f"seeds {seeds[0]} to {seeds[-1]}"
@@ -125,20 +125,21 @@ def _about(results: RunData) -> str:
 def html_table(table: ShownTable) -> str:
     """Render a formatted table as an HTML `<table>`, escaping all text."""
     headings = ["\n".join(WORDS.get(line, line) for line in heading.split("\n")) for heading in table.headings]
-    heads = "".join(f'<th scope="col">{_lines(heading)}</th>' for heading in ["arm", *headings])
+    heads = "".join(f'<th scope="col">{_escape_multiline(heading)}</th>' for heading in ["arm", *headings])
     rows = "".join(
-        f'<tr><th scope="row">{_lines(label)}</th>{"".join(f"<td>{_lines(cell)}</td>" for cell in cells)}</tr>'
+        f'<tr><th scope="row">{_escape_multiline(label)}</th>'
+        f"{''.join(f'<td>{_escape_multiline(cell)}</td>' for cell in cells)}</tr>"
         for label, cells in table.rows
     )
     caption = html.escape(table.caption)
     return f"<table><caption>{caption}</caption><thead><tr>{heads}</tr></thead><tbody>{rows}</tbody></table>"
 
 
-def _lines(text: str) -> str:
+def _escape_multiline(text: str) -> str:
     return html.escape(text).replace("\n", "<br>")
 
 
-def _boxes(charts: list[Chart]) -> str:
+def _chart_containers(charts: list[Chart]) -> str:
     """Return the HTML container of each chart, with its heading and note."""
     return "".join(
         f'<figure class="chart"><figcaption id="{chart.key}-name">{html.escape(chart.heading)}</figcaption>'

@@ -29,7 +29,7 @@ class Bounds(GroupedMetadata):
         kinds = ((Gt, self.gt), (Ge, self.ge), (Lt, self.lt), (Le, self.le), (MultipleOf, self.multiple_of))
         yield from (kind(limit) for kind, limit in kinds if limit is not None)
 
-    def hold(self, number: float) -> bool:
+    def contains(self, number: float) -> bool:
         """Return whether `number` is within the bounds."""
         return not (
             (self.gt is not None and not number > self.gt)
@@ -48,19 +48,19 @@ def violated_rule(field: FieldInfo, number: float, bound: tuple[str, float]) -> 
         number: The rejected value.
         bound: The bound that pydantic reports, such as `("ge", 1)`; it identifies the type in the union.
     """
-    for group in _bounded(field.annotation, field.metadata):
+    for group in _bounds_by_number_type(field.annotation, field.metadata):
         if any(getattr(bounds, bound[0]) == bound[1] for bounds in group):
-            return next((bounds.rule for bounds in group if not bounds.hold(number)), None)
+            return next((bounds.rule for bounds in group if not bounds.contains(number)), None)
     return None
 
 
-def _bounded(annotation: Any, metadata: Iterable[Any]) -> Iterator[list[Bounds]]:
+def _bounds_by_number_type(annotation: Any, metadata: Iterable[Any]) -> Iterator[list[Bounds]]:
     """Yield the list of `Bounds` of each number type in an annotation."""
     if group := [part for part in metadata if isinstance(part, Bounds)]:
         yield group
     if get_origin(annotation) is Annotated:
         inner, *more = get_args(annotation)
-        yield from _bounded(inner, more)
+        yield from _bounds_by_number_type(inner, more)
         return
     for part in get_args(annotation):
-        yield from _bounded(part, ())
+        yield from _bounds_by_number_type(part, ())

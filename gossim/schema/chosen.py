@@ -46,19 +46,19 @@ class ChosenBy:
         return core_schema.no_info_before_validator_function(self.read, core_schema.any_schema())
 
     def __get_pydantic_json_schema__(self, schema: Any, handler: GetJsonSchemaHandler) -> dict[str, Any]:
-        members = [self._member(name, cls, handler) for name, cls in self.classes.items()]
+        members = [self._member_reference(name, cls, handler) for name, cls in self.classes.items()]
         if self.alone:
             members.append({"type": "string", "enum": list(self.classes)})
         if self.otherwise is not None:
-            members.append(self._other())
+            members.append(self._schema_of_other_names())
         return {"anyOf": members}
 
-    def _other(self) -> dict[str, Any]:
+    def _schema_of_other_names(self) -> dict[str, Any]:
         names: dict[str, Any] = {"enum": sorted(self.listed())} if self.listed else {"pattern": ".:."}
         other = {"type": "object", "properties": {self.key: {"type": "string", **names}}, "required": [self.key]}
         return {**other, "additionalProperties": {"type": "number"}} if self.listed else other
 
-    def _member(self, name: str, cls: type[BaseModel], handler: GetJsonSchemaHandler) -> dict[str, Any]:
+    def _member_reference(self, name: str, cls: type[BaseModel], handler: GetJsonSchemaHandler) -> dict[str, Any]:
         """Return a reference to the definition of `cls`, so that the schema contains it only once."""
         cls.model_rebuild()
         reference = f"{cls.__module__}.{cls.__qualname__}:{id(cls)}"

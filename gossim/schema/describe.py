@@ -20,11 +20,13 @@ MAX_CHOICES = 6
 
 def parameters(cls: type[BaseModel]) -> list[str]:
     """Return a line for each parameter: its name, its rule or its choices, and its default unless it is required."""
-    return [_describe(name, field) for name, field in cls.model_fields.items() if name not in ("name", "distribution")]
+    return [
+        _describe_field(name, field) for name, field in cls.model_fields.items() if name not in ("name", "distribution")
+    ]
 
 
-def _describe(name: str, field: FieldInfo) -> str:
-    rule, choices = _rule(field.annotation, field.metadata), _choices(field)
+def _describe_field(name: str, field: FieldInfo) -> str:
+    rule, choices = _format_rule(field.annotation, field.metadata), _choices(field)
     if FOR_EACH in choices:
         rule, choices = f"{_rule_of_one(field.annotation)}, or a list, one for each worker", []
     if field.is_required():
@@ -37,7 +39,7 @@ def _describe(name: str, field: FieldInfo) -> str:
     return f"{name} = {_format_value(default)}" + (f" ({bracket})" if bracket else "")
 
 
-def _rule(annotation: Any, metadata: Iterable[Any]) -> str:
+def _format_rule(annotation: Any, metadata: Iterable[Any]) -> str:
     """Return the rule as a string: `>= 1`, or `each >= 1` for a list. It is empty if the type has no rule."""
     for part in metadata:
         if isinstance(part, Bounds | Must):
@@ -46,14 +48,14 @@ def _rule(annotation: Any, metadata: Iterable[Any]) -> str:
     if get_origin(annotation) not in (Union, types.UnionType, tuple) or len(members) != 1:
         return ""
     kind, *more = get_args(members[0]) if get_origin(members[0]) is Annotated else (members[0],)
-    rule = _rule(kind, more)
+    rule = _format_rule(kind, more)
     return f"each {rule}" if rule and get_origin(annotation) is tuple and not rule.startswith("each ") else rule
 
 
 def _rule_of_one(annotation: Any) -> str:
     """Return the rule for a single number of a `one_or_each` type."""
     kind, *more = get_args(get_args(annotation)[0])
-    return _rule(kind, more)
+    return _format_rule(kind, more)
 
 
 def _choices(field: FieldInfo) -> list[str]:

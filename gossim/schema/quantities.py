@@ -49,7 +49,7 @@ def in_unit(value: Any, wanted: str | None) -> Any:
             f"may be {number.replace(',', '.')} {written} or {number.replace(',', '')} {written}; write one of these"
         )
     # Multiply in decimal, so that 4.1 ms gives the same float as 0.0041.
-    return float(Decimal(number) * Decimal(repr(UNITS[_unit(number, written, wanted)].factor)))
+    return float(Decimal(number) * Decimal(repr(UNITS[_resolve_unit(number, written, wanted)].factor)))
 
 
 def in_unit_of(key: object, value: Any) -> Any:
@@ -69,7 +69,7 @@ def convert_grid_values(key: object, values: Any) -> Any:
     return values
 
 
-def _unit(number: str, written: str, wanted: str) -> str:
+def _resolve_unit(number: str, written: str, wanted: str) -> str:
     name = {"kb": "kbit", "kb/s": "kbit/s"}.get(written) or unit_key(written) or size_unit_key(written)
     if name and UNITS[name].quantity == UNITS[wanted].quantity:
         return name

@@ -70,12 +70,12 @@ def unit_key(text: str) -> str | None:
     `MBPS` are used for both, so they are ambiguous.
     """
     text = normalise_unit(text)
-    return time_unit_key(text) or _rate(text)
+    return time_unit_key(text) or _rate_unit_key(text)
 
 
 def size_unit_key(text: str) -> str | None:
     """Return the key in `UNITS` of the size unit that `text` names, or None."""
-    rate = _rate(f"{text}/s")
+    rate = _rate_unit_key(f"{text}/s")
     return rate and rate.removesuffix("/s")
 
 
@@ -84,7 +84,7 @@ def time_unit_key(text: str) -> str | None:
     return next((name for name, spelled in _TIMES.items() if re.fullmatch(spelled, text.lower())), None)
 
 
-def _rate(text: str) -> str | None:
+def _rate_unit_key(text: str) -> str | None:
     match = _RATE.fullmatch(text)
     if match is None:
         return None

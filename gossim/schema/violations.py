@@ -65,7 +65,7 @@ def with_readable_messages(
         unknown = (
             f"unknown key{nearest_key(path[-1], value, [*fields, *extra_keys])}" if kind == "extra_forbidden" else None
         )
-        rule = unknown or _rule(kind, details, fields)
+        rule = unknown or _describe_rule(kind, details, fields)
         lines.append(
             InitErrorDetails(
                 type=rule_error(rule, MISSING if kind == MISSING else RULE),
@@ -76,7 +76,7 @@ def with_readable_messages(
     return ValidationError.from_exception_data(error.title, lines)
 
 
-def _rule(kind: str, details: Any, fields: Mapping[str, FieldInfo]) -> str:
+def _describe_rule(kind: str, details: Any, fields: Mapping[str, FieldInfo]) -> str:
     if kind == MISSING:
         return str(details.get("ctx", {}).get("rule", "is required"))  # only errors from `rule_error` have a rule
     if kind == "invalid_key" and type(details["input"]) in (int, float):
@@ -84,11 +84,11 @@ def _rule(kind: str, details: Any, fields: Mapping[str, FieldInfo]) -> str:
     if kind == "literal_error":
         return f"must be {details['ctx']['expected']}"
     if kind in BOUND_ERRORS:
-        return f"must be {_bound(details, fields)}"
+        return f"must be {_describe_bound(details, fields)}"
     return _RULES.get(kind, details["msg"])
 
 
-def _bound(details: Any, fields: Mapping[str, FieldInfo]) -> str:
+def _describe_bound(details: Any, fields: Mapping[str, FieldInfo]) -> str:
     """Describe a violated bound, using the field's `Bounds` if it has any and pydantic's error otherwise."""
     ((bound, limit),) = details["ctx"].items()
     field = fields.get(details["loc"][0]) if details["loc"] else None
@@ -113,11 +113,11 @@ def violations(model: type[BaseModel], data: Any) -> list[Violation]:
     try:
         model.model_validate(data)
     except ValidationError as error:
-        return [_violation(details, data) for details in error.errors(include_url=False)]
+        return [_to_violation(details, data) for details in error.errors(include_url=False)]
     return []
 
 
-def _violation(details: Any, data: Any) -> Violation:
+def _to_violation(details: Any, data: Any) -> Violation:
     path: list[str] = []
     for position, part in enumerate(details["loc"]):
         # pydantic's path also includes the member of a union that it tried, which is not a key of the data.
@@ -146,7 +146,7 @@ MAX_DECIMAL_BITS = 8192
 def short(value: Any) -> str:
     """Format `value` as one line of YAML, truncated if it is long."""
     try:
-        value = _truncated(value)
+        value = _truncate_value(value)
         text = yaml.safe_dump(value, default_flow_style=True, width=10_000, allow_unicode=True, sort_keys=False)
     except (yaml.YAMLError, ValueError):  # ValueError: an integer with too many digits to print
         text = reprlib.repr(value)
@@ -154,7 +154,7 @@ def short(value: Any) -> str:
     return text if len(text) <= MAX_CHARS_SHOWN else text[: MAX_CHARS_SHOWN - 3] + "..."
 
 
-def _truncated(value: Any, depth: int = 0) -> Any:
+def _truncate_value(value: Any, depth: int = 0) -> Any:
     """Return the leading part of `value` for display. The value may be very large or contain itself."""
     if isinstance(value, str):
         return value[: MAX_CHARS_SHOWN + 1]
@@ -163,7 +163,9 @@ def _truncated(value: Any, depth: int = 0) -> Any:
     if depth == MAX_DEPTH_SHOWN and isinstance(value, dict | list | tuple):
         return "..."
     if isinstance(value, dict):
-        return {key: _truncated(inner, depth + 1) for key, inner in itertools.islice(value.items(), MAX_ITEMS_SHOWN)}
+        return {
+            key: _truncate_value(inner, depth + 1) for key, inner in itertools.islice(value.items(), MAX_ITEMS_SHOWN)
+        }
     if isinstance(value, list | tuple):
-        return [_truncated(inner, depth + 1) for inner in value[:MAX_ITEMS_SHOWN]]
+        return [_truncate_value(inner, depth + 1) for inner in value[:MAX_ITEMS_SHOWN]]
     return value

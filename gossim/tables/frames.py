@@ -23,7 +23,7 @@ def table(name: str, rows: Iterable[Mapping[str, Any]]) -> pd.DataFrame:
     """Build the table `name` from rows, with the columns that `columns_of` returns."""
     listed = list(rows)
     if not listed:
-        return _empty(name).copy()
+        return _empty_frame(name).copy()
     present = dict.fromkeys(key for row in listed for key in row) if name in SCORED else ()
     columns = columns_of(name, present)
     return _typed_frame(columns, {column.name: [row.get(column.name) for row in listed] for column in columns})
@@ -40,7 +40,7 @@ def from_columns(name: str, columns: Mapping[str, list[Any]], constants: Mapping
 
 
 @cache
-def _empty(name: str) -> pd.DataFrame:
+def _empty_frame(name: str) -> pd.DataFrame:
     return _typed_frame(TABLES[name], {column.name: [] for column in TABLES[name]})
 
 

@@ -73,7 +73,7 @@ def read_manifest(path: Path) -> dict[str, Any]:
     Raises:
         InputError: If the manifest is invalid. The message lists every problem.
     """
-    data = _json(path)
+    data = _read_json(path)
     if not isinstance(data, dict):
         raise InputError(f"{path}: must be a mapping of keys to values")
     problems = [str(problem) for problem in violations(Manifest, data)]
@@ -96,7 +96,7 @@ def may_be_missing(data: Mapping[str, Any], table: str) -> bool:
 def status(path: Path) -> str | None:
     """Return the status of the run in a manifest, or None if the file is not a manifest."""
     try:
-        value = _json(path)["status"]
+        value = _read_json(path)["status"]
     except (InputError, KeyError, TypeError):
         return None
     return value if value in Status.__args__ else None  # type: ignore[attr-defined]
@@ -109,7 +109,7 @@ def require_supported_version(path: Path) -> None:
         InputError: If the manifest has an unsupported schema version.
     """
     try:
-        data = _json(path)
+        data = _read_json(path)
     except InputError:
         return
     if isinstance(data, dict) and (version := other_version(data)) is not None:
@@ -123,7 +123,7 @@ def unknown_tasks(data: dict[str, Any], arms: Iterable[str], seeds: range) -> li
     return [f"arm {arm!r} with seed {seed}" for arm, seed in tasks if arm not in known or seed not in seeds]
 
 
-def _json(path: Path) -> Any:
+def _read_json(path: Path) -> Any:
     try:
         return json.loads(path.read_text(encoding="utf-8"))
     except OSError as error:

@@ -109,14 +109,14 @@ def check(data: RunData) -> None:
         if row_counts.get((arm, seed), 0) != probes * workers:
             details = f"arm {arm!r} with seed {seed}, and probes.parquet has {probes} probes of {workers} workers"
             raise InputError(f"workers.parquet does not have one row per worker and probe for {details}")
-    if not _in_order(data, "probes", ["time_s"]) and data.probes.duplicated([*RUN, "time_s"]).any():
+    if not _is_in_order(data, "probes", ["time_s"]) and data.probes.duplicated([*RUN, "time_s"]).any():
         raise InputError("probes.parquet has two rows for the same time")
     keys = ["time_s", "worker"]
-    if not _in_order(data, "workers", keys) and data.workers.duplicated([*RUN, *keys]).any():
+    if not _is_in_order(data, "workers", keys) and data.workers.duplicated([*RUN, *keys]).any():
         raise InputError("workers.parquet has two rows for the same worker at the same time")
 
 
-def _in_order(data: RunData, table: str, by: Sequence[str]) -> bool:
+def _is_in_order(data: RunData, table: str, by: Sequence[str]) -> bool:
     """Return whether the rows of each task are contiguous and strictly increasing in the columns `by`.
 
     gossim writes tables in this order, which rules out duplicates without loading the whole table. A file that another

@@ -60,7 +60,7 @@ def write_pieces(frames: Iterable[pd.DataFrame], path: Path | BinaryIO, attribut
                 content = _without_rows(tuple(piece.dtypes.items()), json.dumps(attributes))
                 path.write_bytes(content) if isinstance(path, Path) else path.write(content)
                 return
-            table = _arrow(piece, attributes)
+            table = _to_arrow(piece, attributes)
             writer = writer or pq.ParquetWriter(path, table.schema, compression="snappy")
             writer.write_table(table)
     finally:
@@ -68,16 +68,16 @@ def write_pieces(frames: Iterable[pd.DataFrame], path: Path | BinaryIO, attribut
             writer.close()
 
 
-def _arrow(frame: pd.DataFrame, attributes: dict[str, Any]) -> pa.Table:
+def _to_arrow(frame: pd.DataFrame, attributes: dict[str, Any]) -> pa.Table:
     import pyarrow as pa
 
-    schema = _schema(tuple(frame.dtypes.items()), json.dumps(attributes))
+    schema = _arrow_schema(tuple(frame.dtypes.items()), json.dumps(attributes))
     columns = [pa.array(column.values, schema.field(name).type, from_pandas=True) for name, column in frame.items()]
     return pa.Table.from_arrays(columns, schema=schema)
 
 
 @lru_cache(maxsize=64)
-def _schema(dtypes: tuple[tuple[Any, Any], ...], attributes: str) -> pa.Schema:
+def _arrow_schema(dtypes: tuple[tuple[Any, Any], ...], attributes: str) -> pa.Schema:
     """Return the Arrow schema that pandas derives from these dtypes.
 
     It is cached, because deriving it takes longer than writing a small table.
@@ -98,7 +98,7 @@ def _without_rows(dtypes: tuple[tuple[Any, Any], ...], attributes: str) -> bytes
     """Return the bytes of a Parquet file with these columns and no rows."""
     import pyarrow.parquet as pq
 
-    content, schema = BytesIO(), _schema(dtypes, attributes)
+    content, schema = BytesIO(), _arrow_schema(dtypes, attributes)
     with pq.ParquetWriter(content, schema, compression="snappy") as writer:
         writer.write_table(schema.empty_table())
     return content.getvalue()

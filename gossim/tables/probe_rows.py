@@ -72,9 +72,9 @@ class Observations:
         )
         self.seen.append(
             ProbeRows(
-                probes=[label | _probe(stats, measured)],
-                workers=label | _workers(stats, measured),
-                gaps=[label | _gap(worker, *gap) for worker, gap in gaps],
+                probes=[label | _probe_row(stats, measured)],
+                workers=label | _worker_columns(stats, measured),
+                gaps=[label | _gradient_gap_row(worker, *gap) for worker, gap in gaps],
                 layers=[label | {"layer": layer, "consensus_distance": distance} for layer, distance in layers],
                 own_models=[label | {"worker": worker, **scores} for worker, scores in worker_scores],
             )
@@ -121,7 +121,7 @@ def activities(summary: Summary) -> Iterator[Row]:
         }
 
 
-def _probe(stats: ProbeStats, measured: Measurements | None) -> Row:
+def _probe_row(stats: ProbeStats, measured: Measurements | None) -> Row:
     distances = [measured.distances[worker] for worker in dict.fromkeys(stats.participants)] if measured else None
     return {
         "gradient_steps": stats.gradient_steps,
@@ -130,13 +130,13 @@ def _probe(stats: ProbeStats, measured: Measurements | None) -> Row:
         "messages_sent": stats.messages_sent,
         "consensus_distance": math.fsum(distances) / len(distances) if distances else None,
         "consensus_max": max(distances) if distances else None,
-        **_weights(stats),
+        **_alpha_totals(stats),
         **(stats.accounts or {}),
         **(measured.losses if measured else {}),
     }
 
 
-def _workers(stats: ProbeStats, measured: Measurements | None) -> Columns:
+def _worker_columns(stats: ProbeStats, measured: Measurements | None) -> Columns:
     workers, count = stats.by_worker, len(stats.by_worker.steps)
     distance = np.full(count, np.nan)
     if measured:
@@ -152,11 +152,11 @@ def _workers(stats: ProbeStats, measured: Measurements | None) -> Columns:
     }
 
 
-def _gap(worker: int, gap: float, norm: float) -> Row:
+def _gradient_gap_row(worker: int, gap: float, norm: float) -> Row:
     return {"worker": worker, "gradient_gap": gap, "gradient_norm": norm, "ratio": gap / norm if norm else None}
 
 
-def _weights(stats: ProbeStats) -> dict[str, float | None]:
+def _alpha_totals(stats: ProbeStats) -> dict[str, float | None]:
     if stats.alpha_in_flight is None:
         return {"alpha_sum": None, "alpha_in_flight": None, "alpha_lost": None}
     total = math.fsum([*map(float, stats.by_worker.alpha), float(stats.alpha_in_flight)])

@@ -246,7 +246,7 @@ class RunDirectory:
 
     def write_manifest(self, manifest: Mapping[str, Any]) -> None:
         """Replace only the manifest."""
-        write_text(self.path / "manifest.json", _json(manifest), self.lasting)
+        write_text(self.path / "manifest.json", _manifest_json(manifest), self.lasting)
 
     def write(self, manifest: Mapping[str, Any], tables: Tables) -> dict[str, str]:
         """Replace the tables and the manifest together.
@@ -267,7 +267,7 @@ class RunDirectory:
                 )
                 parquet.write_table(tables[name], temporary, manifest["recorded"])
                 files[f"{name}.parquet"] = digest(temporary)
-            temporary_manifest.write_text(_json({**manifest, "files": files}), encoding="utf-8", newline="\n")
+            temporary_manifest.write_text(_manifest_json({**manifest, "files": files}), encoding="utf-8", newline="\n")
         return files
 
     def table(self, name: str) -> pd.DataFrame | StoredTable:
@@ -300,7 +300,7 @@ class RunDirectory:
             if recorded is None:
                 continue
             if recorded == 0 and not manifest["runs"]:
-                return self._checked(manifest, {name: table(name, []) for name in TABLES}, imports)
+                return self._validated_run_data(manifest, {name: table(name, []) for name in TABLES}, imports)
             try:
                 tables = {
                     name: parquet.read_table(
@@ -315,7 +315,7 @@ class RunDirectory:
             changed = modified_files(self.path, manifest, tables)
             if changed and attempt < LOOKS - 1 and self._may_change(manifest):
                 continue
-            data = self._checked(manifest, consistent, imports)
+            data = self._validated_run_data(manifest, consistent, imports)
             if changed:
                 rule = "changed after this run wrote it; the results may mix data from different runs"
                 log_warnings([f"{self.path}: {', '.join(changed)} {rule}"])
@@ -326,9 +326,9 @@ class RunDirectory:
 
     def _may_change(self, manifest: dict[str, Any]) -> bool:
         """Return whether a process may still be writing to the directory after it wrote `manifest`."""
-        return manifest["status"] == "running" or _json(manifest) != _json(self.manifest())
+        return manifest["status"] == "running" or _manifest_json(manifest) != _manifest_json(self.manifest())
 
-    def _checked(self, manifest: dict[str, Any], tables: dict[str, Any], imports: bool) -> RunData:
+    def _validated_run_data(self, manifest: dict[str, Any], tables: dict[str, Any], imports: bool) -> RunData:
         """Return the data of the run, after checking that scenario, manifest and tables match."""
         path = self.own(SCENARIO)
         with trust.trusting(trust.Trust(imports=imports, files=False)):
@@ -359,7 +359,7 @@ def _with_metrics(probes: pd.DataFrame | StoredTable, metrics: Sequence[str]) ->
     return probes if list(with_metrics(first, metrics)) == list(first) else with_metrics(probes.frame(), metrics)
 
 
-def _json(manifest: Mapping[str, Any]) -> str:
+def _manifest_json(manifest: Mapping[str, Any]) -> str:
     return json.dumps(manifest, indent=2, ensure_ascii=False) + "\n"
 
 
@@ -394,8 +394,8 @@ def consistent_tables(manifest: Mapping[str, Any], tables: MarkedTables) -> dict
         return None
     tasks = {(entry["arm"], entry["seed"]) for entry in manifest["runs"][:recorded]}
     newer = {name for name, (_, mark) in tables.items() if recorded != parquet.UNKNOWN and mark > recorded}
-    return {name: _only(rows, tasks) if name in newer else rows for name, (rows, _) in tables.items()}
+    return {name: _select_runs(rows, tasks) if name in newer else rows for name, (rows, _) in tables.items()}
 
 
-def _only(rows: pd.DataFrame | StoredTable, runs: set[tuple[str, int]]) -> pd.DataFrame | StoredTable:
+def _select_runs(rows: pd.DataFrame | StoredTable, runs: set[tuple[str, int]]) -> pd.DataFrame | StoredTable:
     return rows.only(runs) if isinstance(rows, StoredTable) else rows_of_runs(rows, runs)

@@ -124,8 +124,8 @@ def symmetric_map(kind: EventMatrix, workers: int, probability: float = 1.0) -> 
     for number in range(6):
         spread = (kinds == number) / np.count_nonzero(kinds == number)
         columns.append(
-            (1 - probability) * _sums(kind(workers, 0, None), spread, kinds)
-            + probability * _sums(kind(workers, 0, 1), spread, kinds)
+            (1 - probability) * _sums_by_pair_kind(kind(workers, 0, None), spread, kinds)
+            + probability * _sums_by_pair_kind(kind(workers, 0, 1), spread, kinds)
         )
     return np.array(columns).T
 
@@ -143,7 +143,7 @@ def spectral_radius(kind: EventMatrix, workers: int, probability: float = 1.0) -
     return float(np.abs(scipy.linalg.eigvals(basis.T @ symmetric_map(kind, workers, probability) @ basis)).max())
 
 
-def _sums(matrix: np.ndarray, moments: np.ndarray, kinds: np.ndarray) -> np.ndarray:
+def _sums_by_pair_kind(matrix: np.ndarray, moments: np.ndarray, kinds: np.ndarray) -> np.ndarray:
     """Return the sums of K · moments · Kᵀ over each kind of pair, `(6,)`, for symmetric moments."""
     sparse = scipy.sparse.csr_array(matrix)  # mostly zeros, and M may be a thousand
     return np.bincount(kinds.ravel(), (sparse @ (sparse @ moments).T).ravel(), minlength=6)

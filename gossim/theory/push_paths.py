@@ -85,7 +85,7 @@ class _Paths:
         peer = (sender + self.generator.integers(1, self.workers, size=len(active))) % self.workers
         self._catch_up((active, sender), times)
         self._catch_up((active, peer), times)
-        half = self._noisy(self.held[active, sender], np.ones(len(active))) / 2
+        half = self._add_step_noise(self.held[active, sender], np.ones(len(active))) / 2
         self.in_flight[active, peer] += half
         self.held[active, sender] = half + self.in_flight[active, sender]
         self.in_flight[active, sender] = 0
@@ -94,12 +94,12 @@ class _Paths:
         """Apply the steps without a push that these workers have taken up to `times`."""
         count = self.generator.poisson((1 - self.probability) * (times - self.updated_at[index]))
         first = np.minimum(count, 1)
-        held = self._noisy(self.held[index], first) + first[..., None] * self.in_flight[index]
-        self.held[index] = self._noisy(held, count - first)
+        held = self._add_step_noise(self.held[index], first) + first[..., None] * self.in_flight[index]
+        self.held[index] = self._add_step_noise(held, count - first)
         self.in_flight[index] *= 1 - first[..., None]
         self.updated_at[index] = times
 
-    def _noisy(self, held: np.ndarray, count: np.ndarray) -> np.ndarray:
+    def _add_step_noise(self, held: np.ndarray, count: np.ndarray) -> np.ndarray:
         """Return `held` after `count` steps: αx moves by α times a normal vector with that variance."""
         noise = np.sqrt(count)[..., None] * self.generator.standard_normal((*count.shape, held.shape[-1] - 1))
         return np.concatenate([held[..., :1], held[..., 1:] + held[..., :1] * noise], axis=-1)

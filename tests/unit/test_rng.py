@@ -43,13 +43,13 @@ def test_streams_differ_by_every_part_of_their_names(other):
 
 
 def test_looking_ahead_does_not_consume_random_numbers() -> None:
-    own, numbers = PeerRandom(3, 5), in_blocks(draw_uniform, 3, Purpose.PEERS, 5)
+    peer_random, numbers = PeerRandom(3, 5), in_blocks(draw_uniform, 3, Purpose.PEERS, 5)
     seen: list[float] = []
     below = 0.05
     while len(seen) < 5 * LARGEST_BLOCK:
-        until, found = own.ahead_until(below)
-        assert own.ahead_until(below) == (until, found)
+        until, found = peer_random.ahead_until(below)
+        assert peer_random.ahead_until(below) == (until, found)
         seen += [next(numbers) for _ in range(until)]
         assert [number for number in seen[-until:] if number < below] == seen[-1:] * found
-        own.skip(until)
-        assert own.random() == next(numbers)
+        peer_random.skip(until)
+        assert peer_random.random() == next(numbers)

@@ -35,8 +35,8 @@ def test_every_communicating_algorithm_supports_compression() -> None:
 @pytest.mark.parametrize("name", WAYS)
 def test_executors_and_clock_agree(name: str) -> None:
     for feedback, kind in zip((0.0, 1.0, 0.9, 0.5), KINDS, strict=True):
-        own = 0.0 if name == "decoupled_diloco" else feedback
-        arm = only_arm(algorithm={**WAYS[name], "compression": kind, "error_feedback": own})
+        error_feedback = 0.0 if name == "decoupled_diloco" else feedback
+        arm = only_arm(algorithm={**WAYS[name], "compression": kind, "error_feedback": error_feedback})
         check_executors(arm)
         assert ledger(arm, 0, True, 50) == ledger(arm, 0, False, 50)
 
@@ -226,4 +226,4 @@ def test_a_gradient_that_is_too_late_leaves_the_memory_as_it_was() -> None:
     for k in range(K):
         late, gradients = int(np.argmax(seconds[:, k])), run.gradients(k, x)
         sent = [memory.sent(m, gradients[m], counts=m != late) for m in range(M)]
-        x = x - ETA * np.mean([own for m, own in enumerate(sent) if m != late], axis=0)
+        x = x - ETA * np.mean([vector for m, vector in enumerate(sent) if m != late], axis=0)

@@ -42,10 +42,10 @@ def events(results: gossim.Results, tmp_path_factory: pytest.TempPathFactory) ->
     path = tmp_path_factory.mktemp("trace") / "trace.json"
     arrows = write_trace(results, path)
 
-    def refuse(constant: str) -> None:
+    def reject(constant: str) -> None:
         raise AssertionError(f"{constant} is not JSON")
 
-    trace = json.loads(path.read_text(encoding="utf-8"), parse_constant=refuse)
+    trace = json.loads(path.read_text(encoding="utf-8"), parse_constant=reject)
     assert trace["otherData"]["seed"] == 0
     assert arrows == sum(event["ph"] == "s" for event in trace["traceEvents"]) > 20
     return trace["traceEvents"]
@@ -74,14 +74,14 @@ def test_every_event_has_the_required_fields(events: list[dict[str, Any]]) -> No
 
 
 def test_timestamps_are_nondecreasing_on_every_track(events: list[dict[str, Any]]) -> None:
-    for own in tracks(events, "X", "s", "f", "C").values():
-        assert [event["ts"] for event in own] == sorted(event["ts"] for event in own)
+    for track in tracks(events, "X", "s", "f", "C").values():
+        assert [event["ts"] for event in track] == sorted(event["ts"] for event in track)
 
 
 def test_activities_follow_each_other_and_do_not_overlap(events: list[dict[str, Any]]) -> None:
-    for own in tracks(events, "X").values():
-        starts = [round(event["ts"] * 1000) for event in own]
-        ends = [round((event["ts"] + event["dur"]) * 1000) for event in own]
+    for track in tracks(events, "X").values():
+        starts = [round(event["ts"] * 1000) for event in track]
+        ends = [round((event["ts"] + event["dur"]) * 1000) for event in track]
         assert starts == [0, *ends[:-1]]
         assert ends[-1] == 3_000_000_000
 
@@ -117,11 +117,11 @@ def test_tracks_have_names_and_an_order(events: list[dict[str, Any]], results: g
 
 
 def test_activities_are_those_of_the_first_seed(events: list[dict[str, Any]], results: gossim.Results) -> None:
-    own = results.activities.query("arm == 'push' and seed == 0 and worker == 1").iloc[0]
+    activities = results.activities.query("arm == 'push' and seed == 0 and worker == 1").iloc[0]
     spent: dict[str, float] = defaultdict(float)
     for event in tracks(events, "X")[1, 2]:
         spent[event["name"]] += event["dur"] / 1e6
-    assert spent["computing"] == pytest.approx(own["computing_s"])
+    assert spent["computing"] == pytest.approx(activities["computing_s"])
     assert spent["down"] == pytest.approx(0.5)
 
 
@@ -163,12 +163,12 @@ def test_gossim_trace_writes_the_trace_of_every_arm(tmp_path: Path) -> None:
     wrong = gossim_command("trace", out, "--arm", "nobody")
     assert wrong.returncode == 2
     assert "--arm nobody: must be one of gosgd_push, dpsgd" in wrong.stderr
-    for taken, told in (
+    for taken, message in (
         (tmp_path / "s.yaml", "must end in .json"),
         (out / "manifest.json", "would overwrite a file of a run"),
     ):
-        refused = gossim_command("trace", out, "--out", taken)
-        assert (refused.returncode, told in refused.stderr.replace("\n", " ")) == (2, True)
+        rejected = gossim_command("trace", out, "--out", taken)
+        assert (rejected.returncode, message in rejected.stderr.replace("\n", " ")) == (2, True)
     nowhere = gossim_command("trace", out, "--out", tmp_path / "no" / "where.json")
     assert (nowhere.returncode, "no is not a directory" in nowhere.stderr.replace("\n", "")) == (2, True)
     gossim.run(scenario(), out=out, force=True)

@@ -13,7 +13,7 @@ from scipy import stats
 import gossim
 from gossim import Results, Scenario
 from gossim.analysis.comparison import interval, seeds_needed_for_power
-from gossim.analysis.sentences import _interval
+from gossim.analysis.sentences import _format_interval
 from support.commands import gossim_command
 from support.runs import results_with
 from support.scenarios import BASE, DIGITS
@@ -305,7 +305,7 @@ def test_time_ratio_has_no_pairs_if_an_arm_never_reaches_the_target():
 
 @pytest.mark.parametrize(("low", "shown"), [(1, "CI 1–2,"), (0, "CI 0–2,"), (-1, "CI -1 to 2,")])
 def test_an_interval_has_a_dash_unless_it_has_a_minus(low, shown):
-    assert shown in _interval(low, 2, str, 3)
+    assert shown in _format_interval(low, 2, str, 3)
 
 
 @pytest.mark.parametrize(("effect", "seeds"), [(0.2, 199), (0.5, 34), (-0.8, 15), (0.01, None)])

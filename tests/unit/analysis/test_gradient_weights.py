@@ -345,9 +345,9 @@ def test_weights_of_another_run_are_rejected(tmp_path: Path, monkeypatch: pytest
     assert len(results.weights("push").gradients) > 50
     links.write_text("0,1\n1,3\n3,2\n2,0\n")
     for name, differs in (("push", "'alpha_in_flight' of probes"), ("dpsgd", "'busy_s', 'waiting_s' of workers")):
-        refused = gossim_command("weights", "run", "--arm", name, cwd=tmp_path)
-        assert refused.returncode == 2
-        errors = " ".join(refused.stderr.split())
+        rejected = gossim_command("weights", "run", "--arm", name, cwd=tmp_path)
+        assert rejected.returncode == 2
+        errors = " ".join(rejected.stderr.split())
         assert f"arm '{name}', seed 0: the replay does not reproduce the run. It differs in" in errors
         assert differs in errors, errors
 
@@ -412,9 +412,9 @@ def test_a_run_that_diverged_is_left_out(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stderr
     assert "left out: arm 'wild', seed 0: its run diverged" in done.stderr
     assert "wild" not in done.stdout
-    refused = gossim_command("weights", tmp_path / "run", "--arm", "wild")
-    assert refused.returncode == 2
-    assert "its run diverged" in refused.stderr
+    rejected = gossim_command("weights", tmp_path / "run", "--arm", "wild")
+    assert rejected.returncode == 2
+    assert "its run diverged" in rejected.stderr
 
 
 def test_gossim_weights_prints_sums_and_writes_tables(run: Path) -> None:
@@ -428,9 +428,9 @@ def test_gossim_weights_prints_sums_and_writes_tables(run: Path) -> None:
     for name in ("gradient_weight_sums", "gradient_weights"):
         for suffix in ("png", "svg"):
             assert (run / "figures" / f"{name}.{suffix}").stat().st_size > 5000
-    refused = gossim_command("weights", run, "--arm", "squeezed")
-    assert refused.returncode == 2
-    assert "is not linear" in refused.stderr
+    rejected = gossim_command("weights", run, "--arm", "squeezed")
+    assert rejected.returncode == 2
+    assert "is not linear" in rejected.stderr
     with only():
         assert command("weights", run, "--arm", "push", "--seed", 1, "--out", run.parent / "w.parquet")[0] == 0
     expected = gossim.Results.open(run).weights("push", 1).gradients
@@ -440,8 +440,8 @@ def test_gossim_weights_prints_sums_and_writes_tables(run: Path) -> None:
         (["--out", "w.txt"], "must end in .csv or .parquet"),
         (["--arm", "push", "--out", run / "absent" / "w.csv"], "absent/w.csv: cannot be written: No such file"),
     ):
-        status, told = command("weights", run, *options)
-        assert (status, message in told) == (2, True), told
+        status, stderr = command("weights", run, *options)
+        assert (status, message in stderr) == (2, True), stderr
 
 
 def test_a_step_whose_gradients_were_all_lost_is_shown() -> None:

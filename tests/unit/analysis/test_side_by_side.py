@@ -84,9 +84,9 @@ def test_lines_of_two_runs_are_those_of_each_run(
     pair: Any, figures: dict[str, Any], figures_of_each: list[dict[str, Any]], arm: str, figure: str, x: str
 ) -> None:
     place, name = pair.origins[arm]
-    own = figures_of_each[place][figure].axes[0]
+    single_run_axes = figures_of_each[place][figure].axes[0]
     together = line(pair, figures[figure].axes[0], arm)
-    np.testing.assert_allclose(together, line(pair.runs[place], own, name))
+    np.testing.assert_allclose(together, line(pair.runs[place], single_run_axes, name))
     probes = pair.runs[place].probes
     first = probes[(probes["arm"] == name) & (probes[x] == 0)].groupby("seed")["test_loss"].last().mean()
     assert together[0] == pytest.approx([0, first])
@@ -110,8 +110,8 @@ def test_consensus_curves_match_the_individual_runs(pair: Any, figures: dict[str
     for arm in ("push (fast)", "push (slow)"):
         place, name = pair.origins[arm]
         probes = pair.runs[place].probes
-        own = probes[(probes["arm"] == name) & (probes["consensus_distance"] > 0)]
-        means = own.groupby("time_s")["consensus_distance"].mean().reset_index().to_numpy()
+        arm_probes = probes[(probes["arm"] == name) & (probes["consensus_distance"] > 0)]
+        means = arm_probes.groupby("time_s")["consensus_distance"].mean().reset_index().to_numpy()
         np.testing.assert_allclose(line(pair, figures["consensus_distance"].axes[0], arm), means)
 
 
@@ -119,8 +119,8 @@ def test_the_table_is_that_of_each_run(pair: Any) -> None:
     summary = pair.summary()
     assert list(summary.index) == ARMS
     for arm, (place, name) in pair.origins.items():
-        own = pair.runs[place].summary().loc[name]
-        pd.testing.assert_series_equal(summary.loc[arm], own, check_names=False)
+        single_run_row = pair.runs[place].summary().loc[name]
+        pd.testing.assert_series_equal(summary.loc[arm], single_run_row, check_names=False)
     other = pair.runs[1].scenario.override({"target": {"test_loss": 1.0}})
     unlike = Results(**{**vars(pair.runs[1]), "scenario": other})
     assert "time_to_target_s" not in pair.runs[0].beside(unlike, ("a", "b")).summary()
@@ -158,9 +158,9 @@ def test_figures_of_two_runs_go_to_out(runs: Path, tmp_path: Path) -> None:
     assert alone.returncode == 0, alone.stderr
     assert (tmp_path / "c" / "timeline.svg").exists()
     for taken in (runs / "slow" / "figures", runs / "fast" / "figures", runs / "noise"):
-        refused = gossim_command("plot", runs / "fast", "--compare", runs / "slow", "--out", taken)
-        assert refused.returncode == 2
-        assert f"--out {taken}: contains the files of a run" in refused.stderr
+        rejected = gossim_command("plot", runs / "fast", "--compare", runs / "slow", "--out", taken)
+        assert rejected.returncode == 2
+        assert f"--out {taken}: contains the files of a run" in rejected.stderr
 
 
 def test_runs_that_cannot_be_compared_are_rejected(runs: Path, tmp_path: Path) -> None:
@@ -249,8 +249,8 @@ def test_runs_that_were_interrupted_diverged_or_are_older_can_be_compared(runs: 
     pair = Results.open(runs / "slow").beside(Results.open(damaged), ("slow", "fast"))
     axes = figure_of(pair, "loss").axes[0]
     probes = pd.read_parquet(damaged / "probes.parquet")
-    own = probes[probes["seed"] == 1]
-    np.testing.assert_allclose(line(pair, axes, "push (fast)"), own[["time_s", "test_loss"]].to_numpy())
+    seed_probes = probes[probes["seed"] == 1]
+    np.testing.assert_allclose(line(pair, axes, "push (fast)"), seed_probes[["time_s", "test_loss"]].to_numpy())
     shown = [text.get_text() for text in present(axes.get_legend()).get_texts()]
     assert shown == ["pull (slow)", "push (slow)", "push (fast)", "target 1.5"]
     for name in ("probes", "workers"):

@@ -41,8 +41,8 @@ def test_sliders_are_those_that_change_something() -> None:
     assert keys(scenario(**plain, arms={"alone": ARMS["alone"]})) == ["optimizer.learning_rate"]
     sized = {**BASE["network"], "message_bytes": 800}
     assert "optimizer.learning_rate" not in keys(scenario(problem=None, network=sized))
-    own: dict[str, Any] = {"ring": {**ARMS["ring"], "optimizer": {"learning_rate": 0.3}}}
-    assert "optimizer.learning_rate" not in keys(scenario(**plain, arms=own))
+    overriding_arms: dict[str, Any] = {"ring": {**ARMS["ring"], "optimizer": {"learning_rate": 0.3}}}
+    assert "optimizer.learning_rate" not in keys(scenario(**plain, arms=overriding_arms))
 
 
 def test_every_slider_includes_the_scenario_value() -> None:
@@ -118,9 +118,9 @@ def test_preview_charts_match_the_run() -> None:
     charts = {chart.key: chart.figure for chart in preview_charts(results)}
     assert list(charts) == ["test_loss_by_time", "consensus_distance_by_time", "alpha_sum_by_time", "timeline"]
     loss = charts["test_loss_by_time"]
-    own = results.probes[results.probes["arm"] == "alone"].groupby("time_s")["test_loss"].mean()
+    mean_loss = results.probes[results.probes["arm"] == "alone"].groupby("time_s")["test_loss"].mean()
     (drawn,) = [trace for trace in loss.data if trace.name == "alone"]
-    assert list(drawn.y) == pytest.approx(own.to_list())
+    assert list(drawn.y) == pytest.approx(mean_loss.to_list())
     bars = [trace for trace in charts["timeline"].data if trace.name == "computing"]
     first = results.timeline.query("arm == 'push' and seed == 0 and activity == 'computing'")
     shown = first[first["start_s"] < charts["timeline"].layout.xaxis.range[1]]

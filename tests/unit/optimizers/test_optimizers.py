@@ -47,16 +47,16 @@ TORCHS: list[tuple[dict[str, Any], Callable[..., torch.optim.Optimizer], dict[st
 
 
 @pytest.mark.parametrize("weight_decay", [None, 0.0, 0.05])
-@pytest.mark.parametrize(("own", "torchs", "theirs"), TORCHS, ids=[str(own) for own, _, _ in TORCHS])
+@pytest.mark.parametrize(("config", "torchs", "theirs"), TORCHS, ids=[str(config) for config, _, _ in TORCHS])
 def test_optimizers_match_torch(
-    own: dict[str, Any],
+    config: dict[str, Any],
     torchs: Callable[..., torch.optim.Optimizer],
     theirs: dict[str, Any],
     weight_decay: float | None,
 ) -> None:
     """`None` leaves weight decay to the default, which is torch's as well."""
     decay = {} if weight_decay is None else {"weight_decay": weight_decay}
-    optimizer = {"learning_rate": RATE, **own, **decay}
+    optimizer = {"learning_rate": RATE, **config, **decay}
     arm = only_arm(**ALONE, optimizer=optimizer, problem=PROBLEMS["logistic"])
     _, _, rows = trajectory(arm)
     problem = gradients_of(arm, workers=1)
@@ -92,10 +92,10 @@ TORCHS_SCHEDULES: list[tuple[dict[str, Any], Callable[[Any], Any]]] = [
 ]
 
 
-@pytest.mark.parametrize(("own", "theirs"), TORCHS_SCHEDULES, ids=[str(own) for own, _ in TORCHS_SCHEDULES])
-def test_schedules_match_torch(own: dict[str, Any], theirs: Callable[[Any], Any]) -> None:
+@pytest.mark.parametrize(("config", "theirs"), TORCHS_SCHEDULES, ids=[str(config) for config, _ in TORCHS_SCHEDULES])
+def test_schedules_match_torch(config: dict[str, Any], theirs: Callable[[Any], Any]) -> None:
     """Of one worker's steps, in a run, and as the function that it is."""
-    optimizer = {"learning_rate": RATE, "momentum": 0.5, "schedule": own}
+    optimizer = {"learning_rate": RATE, "momentum": 0.5, "schedule": config}
     arm = only_arm(**ALONE, optimizer=optimizer, problem=PROBLEMS["logistic"], until={"gradient_steps": 30})
     _, _, rows = trajectory(arm)
     problem = gradients_of(arm, workers=1)
@@ -103,7 +103,9 @@ def test_schedules_match_torch(own: dict[str, Any], theirs: Callable[[Any], Any]
     sgd = torch.optim.SGD([x], lr=RATE, momentum=0.5)
     scheduler = theirs(sgd)
     for step in range(30):
-        assert schedule(**own).at(step, 123.0) == pytest.approx(sgd.param_groups[0]["lr"] / RATE, rel=1e-12, abs=1e-15)
+        assert schedule(**config).at(step, 123.0) == pytest.approx(
+            sgd.param_groups[0]["lr"] / RATE, rel=1e-12, abs=1e-15
+        )
         x.grad = problem.gradient(x.detach(), 0, step)
         sgd.step()
         scheduler.step()
@@ -192,12 +194,12 @@ def test_the_state_of_an_optimizer_stays_with_its_worker(name: str, optimizer: s
     algorithm = ALGORITHMS[name]
     arm = only_arm(algorithm=algorithm, optimizer=OPTIMIZERS[optimizer], until={"gradient_steps": 100})
     world = world_of(arm)
-    own = {row: worker.index for worker in world.workers for row in (worker.row, *present(worker.optimizer).rows)}
+    owner_of = {row: worker.index for worker in world.workers for row in (worker.row, *present(worker.optimizer).rows)}
     state = {row for worker in world.workers for row in present(worker.optimizer).rows}
     steps = 0
     for reads, out in reads_and_writes(world):
         if state & {out, *reads}:
-            assert {own.get(row, own[out]) for row in reads} <= {own[out]}
+            assert {owner_of.get(row, owner_of[out]) for row in reads} <= {owner_of[out]}
             steps += 1
     assert (steps > 100) == (bool(state) and name not in ("downpour", "ssp", "ringmaster", "ringleader", "rennala")), (
         "there it is the server's"
@@ -250,14 +252,14 @@ def test_the_schedule_continues_after_recovery(torchs: Callable[..., torch.optim
     began = next(row for fact, row in zip(stats, rows, strict=True) if fact.time_s >= 0.7)
     problem = gradients_of(arm, workers=2)
     x = problem.initial().requires_grad_()
-    own = torchs([x], lr=RATE)
+    reference = torchs([x], lr=RATE)
     for step in range(14):
         if step == 6:
             x.data = began[1].clone()
-            own = own if parameters == "kept" else torchs([x], lr=RATE)
-        own.param_groups[0]["lr"] = RATE * (1 + math.cos(math.pi * min(step, 12) / 12)) / 2
+            reference = reference if parameters == "kept" else torchs([x], lr=RATE)
+        reference.param_groups[0]["lr"] = RATE * (1 + math.cos(math.pi * min(step, 12) / 12)) / 2
         x.grad = problem.gradient(x.detach(), 1, step + (step >= 6))  # the seventh gradient is lost
-        own.step()
+        reference.step()
     torch.testing.assert_close(rows[-1][1], x.detach(), rtol=1e-11, atol=1e-13)
 
 
@@ -351,8 +353,8 @@ def test_a_mistake_is_reported_with_path_value_and_rule(optimizer: dict[str, Any
 def test_an_arm_inherits_or_replaces_the_shared_optimizer() -> None:
     """What it does not name it inherits; what it names replaces the shared optimizer; `sgd` goes without saying."""
 
-    def check(shared: dict[str, Any], own: dict[str, Any], expected: dict[str, Any]) -> None:
-        arms = {"arm": {"algorithm": {"name": "sgd"}, "optimizer": own}}
+    def check(shared: dict[str, Any], overrides: dict[str, Any], expected: dict[str, Any]) -> None:
+        arms = {"arm": {"algorithm": {"name": "sgd"}, "optimizer": overrides}}
         merged = Scenario.parse({**BASE, "optimizer": shared, "arms": arms}).arms["arm"].optimizer
         assert merged == optimizer_settings(expected)
 
@@ -371,10 +373,12 @@ def test_an_arm_inherits_or_replaces_the_shared_optimizer() -> None:
 @settings(max_examples=60, deadline=None)
 @given(shared=st.sampled_from(sorted(OPTIMIZERS)), arms=st.lists(st.sampled_from(sorted(OPTIMIZERS)), max_size=3))
 def test_the_resolved_scenario_is_read_back(shared: str, arms: list[str]) -> None:
-    own = {f"arm{n}": {"optimizer": {"name": "sgd", **OPTIMIZERS[name]}} for n, name in enumerate(arms)}
-    own |= {"faster": {"optimizer": {"learning_rate": 0.7}}, "same": {}}
+    arm_overrides = {f"arm{n}": {"optimizer": {"name": "sgd", **OPTIMIZERS[name]}} for n, name in enumerate(arms)}
+    arm_overrides |= {"faster": {"optimizer": {"learning_rate": 0.7}}, "same": {}}
     data = {**BASE, "optimizer": OPTIMIZERS[shared]}
-    first = Scenario.parse({**data, "arms": {arm: {"algorithm": {"name": "sgd"}, **it} for arm, it in own.items()}})
+    first = Scenario.parse(
+        {**data, "arms": {arm: {"algorithm": {"name": "sgd"}, **it} for arm, it in arm_overrides.items()}}
+    )
     again = Scenario.parse(read_yaml(first.to_yaml()))
     assert again == first
     assert again.arms == first.arms

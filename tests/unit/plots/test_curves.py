@@ -38,8 +38,8 @@ def bands(axes: Any) -> list[tuple[float, float]]:
 
 
 def curves(results: Results, arm: str) -> dict[int, pd.Series]:
-    own = results.probes[results.probes["arm"] == arm]
-    return {seed: rows.set_index("gradient_steps")["test_loss"] for seed, rows in own.groupby("seed")}
+    arm_probes = results.probes[results.probes["arm"] == arm]
+    return {seed: rows.set_index("gradient_steps")["test_loss"] for seed, rows in arm_probes.groupby("seed")}
 
 
 @pytest.mark.parametrize("arm", list(LEARNING["arms"]))
@@ -56,14 +56,14 @@ def test_loss_against_steps_is_the_mean_of_interpolated_seeds(
     figure = drawn["loss_by_steps"]
     per_worker, together = figure.axes
     points = line(learned, together, arm)
-    own = curves(learned, arm)
-    ends = {seed: curve.index[-1] for seed, curve in own.items()}
+    by_seed = curves(learned, arm)
+    ends = {seed: curve.index[-1] for seed, curve in by_seed.items()}
     shortest = min(ends, key=lambda seed: ends[seed])
     assert points[-1, 0] == ends[shortest]
-    assert sorted(set(points[:, 0])) == sorted(set(own[shortest].index))
+    assert sorted(set(points[:, 0])) == sorted(set(by_seed[shortest].index))
     for x, y in points:
         values = []
-        for curve in own.values():
+        for curve in by_seed.values():
             curve = curve[~curve.index.duplicated(keep="last")]
             after = curve.index.searchsorted(x)
             if curve.index[after] == x:
@@ -99,9 +99,9 @@ def made_up(losses: dict[str, list[tuple[int, int, float]]], status: dict[str, s
     rows, runs = [], []
     for arm, probes in losses.items():
         for seed in dict.fromkeys(seed for seed, _, _ in probes):
-            own = [(steps, loss) for other, steps, loss in probes if other == seed]
+            seed_probes = [(steps, loss) for other, steps, loss in probes if other == seed]
             runs.append({"arm": arm, "seed": seed, "status": (status or {}).get(f"{arm} {seed}", "complete")})
-            for time_s, (steps, loss) in enumerate(own):
+            for time_s, (steps, loss) in enumerate(seed_probes):
                 counts = {"gradient_steps": steps, "bytes_sent": 0, "messages_sent": 0}
                 rows.append({"arm": arm, "seed": seed, "time_s": time_s, **counts, "test_loss": loss})
     return results_with(scenario(arms=arms, repeats=2), runs, probes=rows)

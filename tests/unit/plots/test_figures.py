@@ -63,9 +63,9 @@ def renamed(results: Results, names: list[str], **changes: Any) -> Results:
     update = {"arms": {arms[arm]: settings for arm, settings in results.scenario.arms.items() if arm in arms}}
     tables = {}
     for name in TABLES:
-        own = getattr(results, name)
-        own = own[own["arm"].isin(arms)]
-        tables[name] = own.assign(arm=own["arm"].map(arms).astype(own["arm"].dtype))
+        frame = getattr(results, name)
+        frame = frame[frame["arm"].isin(arms)]
+        tables[name] = frame.assign(arm=frame["arm"].map(arms).astype(frame["arm"].dtype))
     runs = [entry | {"arm": arms[entry["arm"]]} for entry in results.manifest["runs"] if entry["arm"] in arms]
     changed = results.scenario.model_copy(
         update=update | {"title": "Gossip under a straggler, eight workers"} | changes

@@ -59,10 +59,10 @@ def test_error_bands_match_their_definitions() -> None:
 def test_the_band_is_drawn_and_named(band: str, results: Results) -> None:
     axes = draw(results, look=Look(band=band), names=["loss"])["loss"].axes[0]
     assert f"{BANDS[band][1]} 3 seeds" in axes.get_xlabel()
-    own = results.probes[results.probes["arm"] == "push"].pivot(index="time_s", columns="seed", values="test_loss")
-    ends = np.array([BANDS[band][0](row) for _, row in own.iterrows()])
+    losses = results.probes[results.probes["arm"] == "push"].pivot(index="time_s", columns="seed", values="test_loss")
+    ends = np.array([BANDS[band][0](row) for _, row in losses.iterrows()])
     corners = np.asarray(axes.collections[0].get_paths()[0].vertices)
-    for time_s, (low, high) in zip(own.index, ends, strict=True):
+    for time_s, (low, high) in zip(losses.index, ends, strict=True):
         at = corners[np.isclose(corners[:, 0], time_s), 1]
         assert min(at) == pytest.approx(low)
         assert max(at) == pytest.approx(high)
@@ -156,11 +156,11 @@ def test_curves_of_points_are_those_of_their_runs(swept):
     assert len(whole.scenario.arms) == 8
     assert not missing
     point = results.sweep.points[1]
-    own = Results.open(folder / "points" / point.name)
+    point_results = Results.open(folder / "points" / point.name)
     label = f"push (workers={point.values['workers']}, push_probability=1.0)"
     for column in ("time_s", "test_loss", "consensus_distance"):
         mine = whole.probes.loc[whole.probes["arm"] == label, column]
-        assert np.array_equal(mine, own.probes.loc[own.probes["arm"] == "push", column])
+        assert np.array_equal(mine, point_results.probes.loc[point_results.probes["arm"] == "push", column])
 
 
 def test_missing_and_diverged_points_are_named_beside_the_figures(tmp_path: Path) -> None:

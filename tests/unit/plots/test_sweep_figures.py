@@ -40,8 +40,8 @@ def results_of(grid, measures, **sections):
     return sweep_results_with(described, rows)
 
 
-def told(figure: Figure) -> list[str]:
-    """The texts of the figure's legends."""
+def legend_labels(figure: Figure) -> list[str]:
+    """The labels in the figure's legends."""
     legends = [*figure.legends, *(legend for axes in figure.axes if (legend := axes.get_legend()))]
     return [text.get_text() for legend in legends for text in legend.get_texts()]
 
@@ -71,7 +71,7 @@ def test_null_has_its_own_panel_in_the_figure_of_a_sweep(keys: tuple[str, str]) 
     found = speedups(results)
     assert len(found) == 8
     assert found[BANDWIDTH].isna().sum() == 4
-    assert told(figure_of(results, "speedup")) == ["null", "1000"]
+    assert legend_labels(figure_of(results, "speedup")) == ["null", "1000"]
 
 
 @pytest.mark.system
@@ -81,9 +81,9 @@ def test_null_on_the_axis_is_drawn_as_a_horizontal_line() -> None:
     (axes,) = figure.axes
     across = [line for line in axes.lines if line.get_linestyle() == ":" and len(line.get_xdata())]
     assert sorted(line.get_ydata()[0] for line in across) == pytest.approx([1.05, 2.05])
-    assert told(figure) == ["push", "together", "at null"]
+    assert legend_labels(figure) == ["push", "together", "at null"]
     speedup: Any = figure_of(results, "speedup")
-    assert told(speedup) == ["at bandwidth_bytes_per_s = null"]
+    assert legend_labels(speedup) == ["at bandwidth_bytes_per_s = null"]
     (line,) = [line for line in speedup.axes[0].lines if line.get_linestyle() == "--" and len(line.get_xdata())]
     assert line.get_ydata()[0] == pytest.approx(math.sqrt(2.0 * 2.1 / 1.1))
 
@@ -94,7 +94,12 @@ def test_the_figure_says_if_not_every_seed_with_null_reached_the_target() -> Non
         return {"time_to_target_s": math.nan} if lost else arrival(values, arm, seed)
 
     figure: Any = figure_of(results_of({BANDWIDTH: [None, 1000]}, late), "sweep")
-    assert told(figure) == ["push", "together", "at null", "together, at null:\nnot all seeds reached the target"]
+    assert legend_labels(figure) == [
+        "push",
+        "together",
+        "at null",
+        "together, at null:\nnot all seeds reached the target",
+    ]
 
 
 @pytest.mark.system
@@ -125,7 +130,7 @@ def test_a_sweep_figure_shows_only_some_of_very_many_values() -> None:
     note = f"\n{MAX_SHOWN} of 30 values of push_probability; sweep.parquet has all"
     assert note in figures["sweep"]._suptitle.get_text()
     assert note in figures["speedup"]._suptitle.get_text()
-    assert len(told(figures["speedup"])) == MAX_SHOWN
+    assert len(legend_labels(figures["speedup"])) == MAX_SHOWN
     assert max(figures["sweep"].get_size_inches()) < 25
 
 
@@ -249,7 +254,7 @@ def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value() -> None:
         drawn = [line.get_ydata() for line in axes.lines if line.get_marker() in ("o", "s") and len(line.get_xdata())]
         assert drawn == [pytest.approx(heights, nan_ok=True) for heights in expected]
         assert list(axes.get_xticks()) == [0.0, 0.1, 0.2, 0.3, 0.4]
-        assert label in told(figure)
+        assert label in legend_labels(figure)
         blended = axes.get_xaxis_transform()
         crosses = [marks for marks in axes.collections if marks.get_offset_transform() == blended]
         assert [marks.get_offsets().tolist() for marks in crosses if len(marks.get_offsets())] == [
@@ -262,9 +267,9 @@ def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value() -> None:
     ("arms", "width"), [(2, COLUMN), *(pytest.param(*case, marks=pytest.mark.slow) for case in [(24, None), *MORE])]
 )
 def test_sweep_figure_labels_do_not_overlap_and_are_not_clipped(arms: int, width: float | None) -> None:
-    own = {f"_push (factor={n})": {"algorithm": {"name": "allreduce"}} for n in range(arms)}
+    named_arms = {f"_push (factor={n})": {"algorithm": {"name": "allreduce"}} for n in range(arms)}
     grid = {LATENCY: [0.0, 0.1, 0.11, 0.12]} | ({BANDWIDTH: [None, 1000]} if arms == 2 else {})
-    figures = draw_sweep(results_of(grid, arrival, arms=own), width)
+    figures = draw_sweep(results_of(grid, arrival, arms=named_arms), width)
     for name in ("sweep", "speedup") if arms == 2 else ("sweep",):
         check(figures[name])
-    assert told(figures["sweep"])[:arms] == list(own)
+    assert legend_labels(figures["sweep"])[:arms] == list(named_arms)

@@ -10,14 +10,14 @@ from gossim import InputError
 from gossim.readers.machine_times import read_machine_times
 
 
-def read(*texts):
-    files = [Path(f"node{number}.csv") for number in range(1, len(texts) + 1)]
-    for file, text in zip(files, texts, strict=True):
+def read(*contents):
+    files = [Path(f"node{number}.csv") for number in range(1, len(contents) + 1)]
+    for file, text in zip(files, contents, strict=True):
         file.write_text(text)
     return read_machine_times(files)[0]
 
 
-@pytest.mark.parametrize("texts", [
+@pytest.mark.parametrize("contents", [
     ["machine,step_time_ms\nnode1,500\nnode2,2000\nnode1,250\nnode2,1000\n"],
     ["step,node1_ms,node2_ms,node1_loss\n1,500,2000,7\n2,250,1000,6\n"],
     ["node1 (s);node2 (ms)\n0,5;2000\n0,25;1000\n"],
@@ -26,8 +26,8 @@ def read(*texts):
     [",node1_step_time_s,node2_step_time_s\n0,0.5,2\n1,0.25,1\n"],
     ["step,time_ms\n1,500\n2,250\n", "seconds\n2\n1\n"],
 ])  # fmt: skip
-def test_every_layout_gives_the_same_times(texts, folder):
-    assert read(*texts) == {"node1": [0.5, 0.25], "node2": [2, 1]}
+def test_every_layout_gives_the_same_times(contents, folder):
+    assert read(*contents) == {"node1": [0.5, 0.25], "node2": [2, 1]}
 
 
 @pytest.mark.parametrize(("text", "rule"), [

@@ -1,4 +1,4 @@
-"""The report of a run has the right content, treats names as texts, and stays small."""
+"""The report of a run has the right content, treats names as plain text, and stays small."""
 
 from __future__ import annotations
 
@@ -95,13 +95,13 @@ def _decoded(array: Any) -> Any:
 def test_the_animation_shows_what_the_tables_say(results: Results, text: str) -> None:
     animation = data_of(text)["animation"]
     push = animation["arms"][0]
-    own = results.timeline[(results.timeline["arm"] == "push") & (results.timeline["seed"] == 0)]
-    messages = own[own["activity"] == "message"].sort_values("start_s")
+    intervals = results.timeline[(results.timeline["arm"] == "push") & (results.timeline["seed"] == 0)]
+    messages = intervals[intervals["activity"] == "message"].sort_values("start_s")
     assert push["messages"]["from"] == messages["worker"].tolist()
     assert push["messages"]["to"] == messages["receiver"].tolist()
     assert np.allclose(push["messages"]["alpha"], messages["alpha"], rtol=1e-3)
     assert np.allclose(push["messages"]["there"], messages["end_s"], atol=animation["end_s"] / 10_000)
-    worker = own[(own["worker"] == 1) & (own["activity"] != "message")].sort_values("start_s")
+    worker = intervals[(intervals["worker"] == 1) & (intervals["activity"] != "message")].sort_values("start_s")
     assert push["activities"][1]["what"] == "".join(activity[0] for activity in worker["activity"])
     assert np.allclose(push["activities"][1]["from"], worker["start_s"], atol=animation["end_s"] / 10_000)
     states = results.workers[(results.workers["arm"] == "push") & (results.workers["seed"] == 0)]

@@ -62,7 +62,7 @@ def test_bounds_agree_with_pydantic(number: float) -> None:
     for limits in ({"gt": 1}, {"ge": 1}, {"lt": 2}, {"le": 2}, {"gt": 0, "le": 4}, {"multiple_of": 2}):
         bounds = Bounds("a number", **limits)
         model = type("Model", (Frozen,), {"__annotations__": {"x": Annotated[float, bounds]}})
-        assert bounds.hold(number) == (not violations(model, {"x": number}))
+        assert bounds.contains(number) == (not violations(model, {"x": number}))
 
 
 def test_large_values_are_truncated_in_messages() -> None:
