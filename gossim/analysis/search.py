@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
@@ -15,6 +16,18 @@ from ..scenario.sweep import cells
 from ..scenario.vary import Values, Variant, variant_of, variants, with_arms
 from ..tables.run_data import RunData
 from .summary import TIME_TO_TARGET, per_seed
+
+PRUNED = "pruned"
+"""The status of a trial that was stopped because its values could not win. It has no measurements."""
+
+SortKey = tuple[float, float, float]
+"""The number of seeds without a value of the metric, the signed mean of the metric, and the mean final loss."""
+
+
+def sort_key(measured: pd.Series, final_losses: pd.Series, sign: float = 1.0) -> SortKey:
+    """Return the key of a variant from its metric and final loss by seed. The lowest key wins."""
+    mean, loss = sign * float(measured.mean()) if measured.notna().any() else 0.0, float(final_losses.mean())
+    return float(measured.isna().sum()), mean, math.inf if math.isnan(loss) else loss
 
 
 class NoValueWorks(InputError):
@@ -50,6 +63,7 @@ class Search:
                 grid = self.values.setdefault(item.arm, {}).setdefault(key, [])
                 grid.extend([value] if value not in grid else [])
 
+        self._first_trials = self.trial(self.first)
         self._require_comparable_trials()
 
     def _require_comparable_trials(self) -> None:
@@ -57,7 +71,7 @@ class Search:
 
         This is the case if the trials use different loss functions or datasets.
         """
-        timed, trial = self.metric == TIME_TO_TARGET, self.trial(self.first)
+        timed, trial = self.metric == TIME_TO_TARGET, self._first_trials
         for arm in self.values:
             names = [variant.name for variant in self.first if variant.arm == arm]
             if mismatch := trial.unlike(self.loss if timed else self.metric, names):
@@ -70,11 +84,22 @@ class Search:
         first = self.scenario.seed + self.scenario.repeats
         return with_arms(self.scenario, arms, "the trials", seed=first, repeats=self.seeds, target=self.target or None)
 
-    def rows(self, results: RunData) -> pd.DataFrame:
-        """Return the results of a batch of trials, with one row per variant and seed."""
-        statuses = {(entry["arm"], entry["seed"]): entry["status"] for entry in results.manifest["runs"]}
-        rows = []
-        for _, row in per_seed(results).iterrows():
+    @property
+    def can_prune(self) -> bool:
+        """Whether the beginning of a trial gives an exact bound on its metric, as it does for the time to a target."""
+        if self.metric != TIME_TO_TARGET:
+            return False
+        return all(arm.measures(self.measure) and arm.measures(self.loss) for arm in self._first_trials.arms.values())
+
+    def rows(self, runs: Sequence[RunData], pruned: Sequence[Variant] = ()) -> pd.DataFrame:
+        """Return one row per seed for each variant that is in `runs` or was `pruned`, in the order of the grid."""
+        statuses = {(entry["arm"], entry["seed"]): entry["status"] for run in runs for entry in run.manifest["runs"]}
+        trials = [dict(row) for run in runs for _, row in per_seed(run).iterrows()]
+        for variant, seed in itertools.product(pruned, self._first_trials.seeds):
+            trials.append({"arm": variant.name, "seed": seed})
+            statuses[variant.name, seed] = PRUNED
+        rows, places = [], {name: place for place, name in enumerate(self.known)}
+        for row in sorted(trials, key=lambda row: places[row["arm"]]):
             variant = self.known[row["arm"]]
             values = {key: variant.values.get(key) for key in self.keys}
             status = statuses.get((row["arm"], row["seed"]), "failed")
@@ -95,18 +120,17 @@ class Search:
             best[arm] = self.known[ranked[0][-1]]
         return best
 
-    def _ranked(self, trials: pd.DataFrame) -> Iterator[tuple[float, float, float, int, str]]:
-        """Yield a sort key for each variant whose trials all completed.
+    def best_keys(self, trials: pd.DataFrame) -> dict[str, SortKey]:
+        """Return the lowest sort key of each arm that has a variant whose trials all completed."""
+        ranked = {arm: sorted(self._ranked(trials[trials["arm"] == arm])) for arm in self.values if len(trials)}
+        return {arm: entries[0][0] for arm, entries in ranked.items() if entries}
 
-        The key consists of the number of missed targets, the mean of the metric, the mean final loss, the position in
-        the grid, and the variant's name.
-        """
+    def _ranked(self, trials: pd.DataFrame) -> Iterator[tuple[SortKey, int, str]]:
+        """Yield the sort key, the position in the grid and the name of each variant whose trials all completed."""
         for position, (name, rows) in enumerate(trials.groupby("name", sort=False)):
             if len(rows) < self.seeds or (rows["status"] != "complete").any():
                 continue
-            measured = rows[self.metric]
-            mean = self.sign * float(measured.mean()) if measured.notna().any() else 0.0
-            yield float(measured.isna().sum()), mean, float(rows[self.loss].mean()), position, str(name)
+            yield sort_key(rows[self.metric], rows[self.loss], self.sign), position, str(name)
 
     def edges(self, best: Mapping[str, Variant]) -> Iterator[tuple[str, str, Any, str]]:
         """Yield `(arm, key, value, "lowest" | "highest")` for each best value on the boundary of a numeric grid."""

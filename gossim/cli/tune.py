@@ -45,6 +45,10 @@ def tune_command(
     widen: Annotated[
         bool, typer.Option("--widen", help="Try further values while the best one is the lowest or highest.")
     ] = False,
+    prune: Annotated[
+        bool,
+        typer.Option("--prune", help="Stop trials that can no longer reach the target first. The choice is the same."),
+    ] = False,
     out: Annotated[
         Path | None, typer.Option(metavar="DIR", help="Directory  [default: runs/<scenario>,tuned, plus the changes]")
     ] = None,
@@ -73,7 +77,7 @@ def tune_command(
         require_memory_for_ranks(loaded, True)
     from ..runner.tune import tune as tuning
 
-    searching = partial(tuning, loaded, grid, seeds=seeds, metric=metric, widen=widen)
+    searching = partial(tuning, loaded, grid, seeds=seeds, metric=metric, widen=widen, prune=prune)
     _show(partial(searching, force=force, limits=not no_limits, jobs=jobs, cluster=backend), store, quiet)
 
 

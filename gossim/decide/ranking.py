@@ -236,7 +236,7 @@ def _tune_and_score(data: Sections, folder: Path, trial_seeds: int) -> Score:
         return Score(data, {}, [], [_incompatibility(data, arm) or error_summary(error)])
     data["probe"] = {"every_s": round_2_digits(timing.probes["time_s"].max() / PROBES)}
     grid = {LEARNING_RATE: [get_path(data, LEARNING_RATE) * factor for factor in FACTORS]}
-    tuned = tune(data, grid, folder, seeds=trial_seeds, quiet=True, figures=False, strict=False)
+    tuned = tune(data, grid, folder, seeds=trial_seeds, prune=True, quiet=True, figures=False, strict=False)
     results, data["optimizer"]["learning_rate"] = tuned.results, tuned.chosen[name][LEARNING_RATE]
     assert results.scenario.target is not None
     columns, runs = ["time_s", results.scenario.target.measure], results.manifest["runs"]

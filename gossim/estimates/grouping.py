@@ -22,7 +22,7 @@ Run = TypeVar("Run")
 LEAST_STEPS, LONGEST_STEP_S = 2000, 5e-4
 """A shorter run gains nothing. Nor, on a CPU, does one with longer steps, whose time is arithmetic and not calls."""
 
-MOST_RUNS = 24
+MAX_RUNS = 24
 
 ROOM = {"cpu": (512, 2**22), "cuda": (8192, 2**27)}
 """The most workers in a bank, and bytes of their parameters: on a CPU, about what its cache holds."""
@@ -57,7 +57,7 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
     ):
         return None
     row_bytes, (workers, size_bytes) = parameter_bytes(arm), ROOM[device]
-    most = min(MOST_RUNS, min(workers, size_bytes // row_bytes) // arm.workers)
+    most = min(MAX_RUNS, min(workers, size_bytes // row_bytes) // arm.workers)
     estimate = cost(arm, dim=row_bytes * 8 // arm.number_bits)
     is_slow = device == "cpu" and estimate.work_s - estimate.clock_s > LONGEST_STEP_S * estimate.steps
     if most < 2 or row_bytes >= LARGE_ROW_BYTES[device] or estimate.steps < LEAST_STEPS or is_slow:

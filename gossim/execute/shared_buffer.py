@@ -1,8 +1,8 @@
-"""The numeric plane of several runs of one problem: one bank, so that their gradients meet in the same waves."""
+"""The numeric plane of several runs of one problem. They share a parameter buffer, so their gradients are batched."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from ..errors import Diverged
@@ -11,27 +11,29 @@ from ..process.global_rng import PROCESS
 from ..profiling import Stopwatch
 from ..program import Op
 from ..scenario.arm import Arm
-from ..tables.probe_rows import Observations
 from .batched import ParameterBuffer
 from .planes import Executed, Gradients, Snapshot
 from .profiled import TimedGradients, settle_with
-from .recorder import Recorder, Rows
+from .recorder import OnProbe, Rows
 from .runtime import repeatable, threads_for
+
+NewRecorder = Callable[[Problem], OnProbe]
+"""Takes the problem of a run, and returns the function that records its probes."""
 
 
 class Lane:
-    """One run in a shared bank. Once it has `diverged`, its probes are skipped, and the others go on."""
+    """One run in a shared buffer. Once it has `diverged`, its probes are skipped, and the other runs continue."""
 
     diverged: Diverged | None = None
 
-    def __init__(self, buffer: ParameterBuffer, clock: int, lane: int, recorder: Recorder):
-        self.buffer, self.clock, self.lane, self.recorder = buffer, clock, lane, recorder
+    def __init__(self, buffer: ParameterBuffer, clock: int, lane: int, record: OnProbe):
+        self.buffer, self.clock, self.lane, self.record = buffer, clock, lane, record
 
     def measure(self, rows: Rows, stats: Any) -> None:
         try:
             if self.diverged is None:
                 with self.buffer.watch.share("probes"):
-                    self.recorder.measure(rows, stats)
+                    self.record(rows, stats)
         except Diverged as error:
             self.diverged = error
 
@@ -41,18 +43,17 @@ class Lane:
 
 
 class SharedBuffer:
-    """Executes the windows of several `clocks`. Each is an arm, a seed, and what each of its lanes has observed."""
+    """Executes the windows of several `clocks`. Each is an arm, a seed, and a recorder for each of its lanes."""
 
-    def __init__(self, clocks: Sequence[tuple[Arm, int, list[Observations]]], stopwatch: Stopwatch | None):
-        arm, built = clocks[0][0], dict[tuple[int, int], Problem]()
-        for own, seed, _ in clocks:
-            if (own.workers, seed) not in built:
-                built[own.workers, seed] = Gradients({"": own}, "batched").problem(
-                    own, seed, next(iter(built.values()), None)
-                )
-        problems = [built[own.workers, seed] for own, seed, _ in clocks]
-        self.problem, self.dtype = problems[0].joined(problems), arm.dtype
-        self.tuned = Executed(problems[0], None, arm.dtype).tuned
+    def __init__(self, clocks: Sequence[tuple[Arm, int, Sequence[NewRecorder]]], stopwatch: Stopwatch | None = None):
+        dtype, built = clocks[0][0].dtype, dict[tuple[int, int], Problem]()
+        for arm, seed, _ in clocks:
+            if (arm.workers, seed) not in built:
+                first = next(iter(built.values()), None)
+                built[arm.workers, seed] = Gradients({"": arm}, "batched").problem(arm, seed, first)
+        problems = [built[arm.workers, seed] for arm, seed, _ in clocks]
+        self.problem, self.dtype = problems[0].joined(problems), dtype
+        self.tuned = Executed(problems[0], None, dtype).tuned
         self.buffer = ParameterBuffer(
             TimedGradients(stopwatch, self.problem) if stopwatch else self.problem, len(clocks[0][2])
         )
@@ -60,11 +61,10 @@ class SharedBuffer:
             self.buffer.watch = settle_with(stopwatch, self.problem.device)
         self.lanes: list[list[Lane]] = []
         workers = 0
-        for clock, ((own, seed, observed), problem) in enumerate(zip(clocks, problems, strict=True)):
-            recorders = [Recorder.of(problem, each, own, seed) for each in observed]
-            self.lanes.append([Lane(self.buffer, clock, lane, each) for lane, each in enumerate(recorders)])
+        for clock, ((arm, _, recorders), problem) in enumerate(zip(clocks, problems, strict=True)):
+            self.lanes.append([Lane(self.buffer, clock, lane, new(problem)) for lane, new in enumerate(recorders)])
             self.buffer.admit(problem.initial(), [lane.measure for lane in self.lanes[-1]], workers)
-            workers += own.workers
+            workers += arm.workers
 
     def run(self, windows: Iterable[tuple[int, Sequence[Op], Sequence[int]]]) -> None:
         """Execute a window of some clocks: the number of each, its operations, and the rows still read after them."""

@@ -124,17 +124,17 @@ def plan_run(
     out: str | Path | None,
     *,
     force: bool,
-    executor: str,
-    gradients: bool,
-    stopwatch: Stopwatch | None,
     limits: bool,
     jobs: int | None,
-    checkpoint_every_s: float,
-    log: Sequence[str],
-    cluster: AnyCluster,
-    real: bool,
-    verify: bool,
-    times_of: str | Path | None,
+    executor: str = "batched",
+    gradients: bool = True,
+    stopwatch: Stopwatch | None = None,
+    checkpoint_every_s: float = CHECKPOINT_EVERY_S,
+    log: Sequence[str] = (),
+    cluster: AnyCluster = None,
+    real: bool = False,
+    verify: bool = False,
+    times_of: str | Path | None = None,
 ) -> RunPlan:
     """Validate the options of `run` and this machine's limits, without writing anything. Raises InputError."""
     executor, real = parse_executor(REAL if real else executor)
@@ -182,7 +182,7 @@ class RunPlan:
         if directory and self.is_stored:
             return Results.of(directory.read(imports=True))
         with (self.resources.stopwatch or Unwatched()).share("preparing"):
-            store, jobs = self._prepare(progress)
+            store, jobs = self.prepare(progress)
         on_gpu = store.identity.device == "cuda"
         with open_backend(self.cluster, jobs, on_gpu) as backend, directory.reserved() if directory else nullcontext():
             if directory and not self.force:  # another process may have started this run in the meantime
@@ -207,7 +207,7 @@ class RunPlan:
             raise InputError(f"{path}: ran without --verify, so its program was not kept; --force runs it again")
         return results
 
-    def _prepare(self, progress: Progress) -> tuple[TaskStore, int]:
+    def prepare(self, progress: Progress) -> tuple[TaskStore, int]:
         """Build and check each arm's problem. Returns the task store and the number of processes."""
         scenario, identity = self.scenario, self.identity
         expected_device = likely_device(scenario, identity.with_gradients)

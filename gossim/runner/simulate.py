@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..errors import Diverged, ProcessLost, RunError
 from ..execute.planes import Gradients, Nothing, Plane
@@ -26,6 +26,10 @@ from ..tables.utilisation import overload_warnings
 from .checkpoint import Checkpoints, NotRepeated, rows_in_use
 from .progress import Progress
 from .task import Outcome, OutOfMemory, Resources, Task
+
+if TYPE_CHECKING:  # torch
+    from ..execute.recorder import OnProbe
+    from ..problems.problem import Problem
 
 RESTARTED = (
     "restarted from the beginning, because replaying its timing does not reproduce its checkpoint; gossim or other "
@@ -83,7 +87,7 @@ def _run_planes(task: Task, resources: Resources, progress: Progress, record: Re
         if task.with_gradients:
             planes = Gradients({task.name: arm}, task.identity.executor, resources.stopwatch, resources.exchange)
         plane = planes.plane(arm, task.seed, record.observed)
-    with plane.tuned(), _threads(task, resources.threads):
+    with plane.tuned(), task_threads(task, resources.threads):
         with watch.share("events"):
             world = new_world(task, arm)
         try:
@@ -163,6 +167,12 @@ class _Member:
         self.job, self.task = job, job.task
         self.record = Recording(job.task.name, job.task.seed, job.resources.parts, job.task.place)
 
+    def recorder(self, problem: Problem) -> OnProbe:
+        """Return the function that records a probe in the task's tables."""
+        from ..execute.recorder import Recorder  # imports torch
+
+        return Recorder.of(problem, self.record.observed, self.task.arm, self.task.seed).measure
+
     def begin(self, world: World, lane: Any) -> None:
         self.world, self.lane, resources = world, lane, self.job.resources
         if resources.parts:
@@ -206,19 +216,16 @@ def _run_together(clocks: list[list[_Member]]) -> None:
     watch, row_bytes = resources.stopwatch or Unwatched(), parameter_bytes(task.arm)
     with watch.share("preparing"):
         specifications = [
-            (members[0].task.arm, members[0].task.seed, [member.record.observed for member in members])
-            for members in clocks
+            (members[0].task.arm, members[0].task.seed, [member.recorder for member in members]) for members in clocks
         ]
         buffer = SharedBuffer(specifications, resources.stopwatch)
-        worlds = [
-            new_world(members[0].task, _with_rates([member.task.arm for member in members])) for members in clocks
-        ]
+        worlds = [new_world(members[0].task, with_rates([member.task.arm for member in members])) for members in clocks]
         for members, world, lanes in zip(clocks, worlds, buffer.lanes, strict=True):
             for member, lane in zip(members, lanes, strict=True):
                 member.begin(world, lane)
     ahead = [world.windows(*window_size(len(world.workers), row_bytes)) for world in worlds]
     while active := [clock for clock, members in enumerate(clocks) if not all(member.outcome for member in members)]:
-        with buffer.tuned(), _threads(task, resources.threads):
+        with buffer.tuned(), task_threads(task, resources.threads):
             with watch.share("events"):
                 windows = {clock: window for clock in active if (window := next(ahead[clock], None)) is not None}
             with watch.share("combining"):
@@ -233,7 +240,7 @@ def _run_together(clocks: list[list[_Member]]) -> None:
                     member.save_if_due()
 
 
-def _with_rates(arms: list[Arm]) -> Arm:
+def with_rates(arms: list[Arm]) -> Arm:
     """Return a copy of the first arm that has one learning rate per lane."""
     first, rates = arms[0], tuple([arm.optimizer.learning_rate for arm in arms if arm.optimizer])
     if first.optimizer is None or len(set(rates)) == 1:
@@ -241,8 +248,8 @@ def _with_rates(arms: list[Arm]) -> Arm:
     return first.model_copy(update={"optimizer": first.optimizer.model_copy(update={"learning_rate": ByLane(rates)})})
 
 
-def new_world(task: Task, arm: Arm, machines: Machines | None = None) -> World:
-    intervals = TIMELINE_INTERVALS if task.has_timeline else 0
+def new_world(task: Task, arm: Arm, machines: Machines | None = None, with_timeline: bool = True) -> World:
+    intervals = TIMELINE_INTERVALS if task.has_timeline and with_timeline else 0
     return World(
         arm,
         arm.algorithm,
@@ -259,7 +266,7 @@ def _diverged(task: Task, error: Diverged) -> dict[str, Any]:
     return {"status": "diverged", "error": f"{task}: {error}; earlier results are kept"}
 
 
-def _threads(task: Task, threads: int | None) -> AbstractContextManager[None]:
+def task_threads(task: Task, threads: int | None) -> AbstractContextManager[None]:
     """Set torch's thread count. A single worker gets one: rounding depends on how threads split a convolution."""
     count = 1 if task.arm.workers == 1 else threads
     if not task.with_gradients or count is None:

@@ -12,7 +12,7 @@ from typing import Any
 
 import pandas as pd
 
-from ..analysis.search import Search
+from ..analysis.search import Search, SortKey
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device, require_feasible
 from ..files.atomic import atomic_path
@@ -27,14 +27,18 @@ from .figures import draw_run
 from .manifest import is_finished, reject_overwrite, stored_state, task_errors
 from .progress import Progress
 from .progress_bars import LiveProgress
-from .run import run, usable_directory
+from .run import plan_run, run, usable_directory
 from .scheduler import AnyCluster, check_backend, open_backend
+from .screening import Screening
 from .task import Identity
 
 Bars = Callable[[Scenario], AbstractContextManager[Progress]]
 
 MAX_ROUNDS = 8
 """The maximum number of times that a grid is widened. An optimum beyond that suggests a different problem."""
+
+SCREENING, LEADERS = "screening_", "leaders_"
+"""The prefixes of the numbered folders of a search with pruning: for a screening, and for its leaders' full trials."""
 
 
 @dataclass(frozen=True)
@@ -44,7 +48,8 @@ class Tuned:
     Attributes:
         results: The results of the chosen arms, on the scenario's seeds.
         trials: One row for each arm, combination of values and trial seed, with `arm`, the values by key, `seed`,
-            `status`, the columns of `per_seed`, and whether it was `chosen`.
+            `status`, the columns of `per_seed`, and whether it was `chosen`. The columns of `per_seed` are empty
+            where the status is `pruned`.
         chosen: The chosen values by arm, for the arms that have at least one of the tuned keys.
         warnings: Warnings about the choice, one sentence each.
         criterion: A description of the criterion by which the values were chosen.
@@ -66,6 +71,7 @@ def tune(
     seeds: int = 3,
     metric: str | None = None,
     widen: bool = False,
+    prune: bool = False,
     force: bool = False,
     progress: Bars | None = None,
     limits: bool = True,
@@ -93,6 +99,9 @@ def tune(
             otherwise `train_loss`, or `validation_loss` if there is validation data. With validation data, trials
             evaluate a target for test data on the validation data instead.
         widen: Whether to extend the grid as long as the best value lies at its edge.
+        prune: Whether to stop trials that can no longer reach the target first. The chosen values and the results are
+            the same, but the stopped trials have the status `pruned` and no measurements. This has no effect if the
+            metric is not the time to the target, and cannot be combined with `cluster`.
         force: Whether to start over, replacing any run in `out`.
         progress: A function that takes each scenario about to run, and returns a context manager that yields its
             `gossim.runner.progress.Progress`. By default, progress is shown on standard error unless `quiet` is set.
@@ -113,6 +122,8 @@ def tune(
     base = scenario if isinstance(scenario, Scenario) else load(scenario)
     log_warnings([] if quiet else base.warnings)
     check_backend(cluster, jobs)
+    if prune and cluster is not None:
+        raise InputError("--prune: runs on the processes of one machine, so it accepts neither --cluster nor torchrun")
     search = Search(base, over, seeds, metric)
     if limits:
         _require_feasible_trials(search)
@@ -121,10 +132,9 @@ def tune(
         console = new_console(stderr=True, force_jupyter=False, force_terminal=sys.stderr.isatty())
         progress = partial(LiveProgress, console=console)
     with open_backend(cluster, 1, likely_device(base) == "cuda") if cluster else nullcontext() as backend:
-        running = partial(run, force=force, limits=limits, jobs=jobs, cluster=backend, figures=False, quiet=True)
-        recorded = partial(_run_stage, running, progress, directory, force)
-        trials, best = _run_trials(search, widen, lambda arms, name: recorded(search.trial(arms), name))
-        final = recorded(search.final(best), None)
+        stages = _Stages(search, directory, progress, force, limits, jobs, backend)
+        trials, best = stages.trials(widen, prune and search.can_prune)
+        final = stages.run(search.final(best))
     trials["chosen"] = trials.pop("name").isin({variant.name for variant in best.values()})
     if directory:
         _write(directory, trials, final, figures)
@@ -132,6 +142,8 @@ def tune(
         raise RunError(errors, final)
     chosen = {arm: variant.values for arm, variant in best.items()}
     warnings = search.warnings(best, trials)
+    if prune and not search.can_prune:
+        warnings.append("no trial was pruned: that needs the time to a target as the metric, in every tuned arm")
     show_warnings(list(warnings), quiet)
     return Tuned(final, trials, chosen, warnings, search.criterion)
 
@@ -143,31 +155,102 @@ def _write(directory: RunDirectory, trials: pd.DataFrame, final: Results, figure
         draw_run(final, directory)
 
 
-def _run_stage(
-    running: Callable[..., Results],
-    progress: Bars | None,
-    directory: RunDirectory | None,
-    force: bool,
-    scenario: Scenario,
-    trial: str | None,
-) -> Results:
-    """Return the results of a round of trials, or of the final run. Errors of tasks are recorded in the manifest."""
-    folder = RunDirectory(directory.path / TRIALS / trial) if directory and trial else directory
-    if (
-        directory
-        and folder
-        and trial
-        and not force
-        and stored_state(folder, scenario, Identity.of(scenario)) != "finished"
-    ):
-        reject_overwrite(directory)  # now, because new trials may choose other values than the stored run has
-    try:
-        with progress(scenario) if progress else nullcontext() as bar:
-            return running(scenario, folder and folder.path, progress=bar)
-    except RunError as error:
-        if error.results is None or not is_finished(error.results.manifest, scenario):
-            raise
-        return error.results
+@dataclass
+class _Stages:
+    """Runs the stages of a search, each in its own folder. It has the options of `tune`, and counts `screenings`."""
+
+    search: Search
+    directory: RunDirectory | None
+    progress: Bars | None
+    force: bool
+    limits: bool
+    jobs: int | None
+    cluster: AnyCluster
+    screenings: int = 0
+
+    def trials(self, widen: bool, prune: bool) -> tuple[pd.DataFrame, dict[str, Variant]]:
+        """Run all trials, and return them with the best values of each arm. Rounds of trials are numbered."""
+        search, prune = self.search, prune and not self._has_full_trials()
+        trials, todo, best = pd.DataFrame(), search.first, {}
+        for number in range(1 + MAX_ROUNDS * widen):
+            if todo and prune:
+                trials = pd.concat([trials, self._pruned_round(todo, search.best_keys(trials))], ignore_index=True)
+            elif todo:
+                results = self.run(search.trial(todo), str(number + 1))
+                trials = pd.concat([trials, search.rows([results])], ignore_index=True)
+            best = search.best(trials)
+            todo = search.beyond(best) if widen else []
+            if not todo:
+                break
+        return trials, best
+
+    def run(self, scenario: Scenario, trial: str | None = None) -> Results:
+        """Return the results of full trials, or of the final run. Errors of tasks are recorded in the manifest."""
+        folder = self._folder(trial) if trial else self.directory
+        if trial and folder and not self.force and stored_state(folder, scenario, Identity.of(scenario)) != "finished":
+            self._reject_overwrite()
+        try:
+            with self._bars(scenario) as bar:
+                return run(
+                    scenario,
+                    folder and folder.path,
+                    force=self.force,
+                    progress=bar,
+                    limits=self.limits,
+                    jobs=self.jobs,
+                    cluster=self.cluster,
+                    figures=False,
+                    quiet=True,
+                )
+        except RunError as error:
+            if error.results is None or not is_finished(error.results.manifest, scenario):
+                raise
+            return error.results
+
+    def _pruned_round(self, variants: Sequence[Variant], bounds: Mapping[str, SortKey]) -> pd.DataFrame:
+        """Return the trials of these variants, of which only the leaders of a screening run in full.
+
+        This chooses what full trials of all variants would. A screening finds the number of missed targets and the mean
+        time of a variant exactly, so a leader that completes its trials beats all variants that are not leaders. Ties
+        are decided by the full trials. If no leader of an arm completes, its other variants are screened again.
+        """
+        search, todo, runs = self.search, variants, list[Results]()
+        while leaders := self._leaders(todo, bounds):
+            runs.append(self.run(search.trial(leaders), f"{LEADERS}{self.screenings}"))
+            failed = {variant.arm for variant in leaders} - search.best_keys(search.rows(runs[-1:])).keys()
+            todo = [variant for variant in todo if variant.arm in failed and variant not in leaders]
+        in_full = {name for results in runs for name in results.scenario.arms}
+        return search.rows(runs, [variant for variant in variants if variant.name not in in_full])
+
+    def _leaders(self, variants: Sequence[Variant], bounds: Mapping[str, SortKey]) -> list[Variant]:
+        if not variants:
+            return []
+        self.screenings += 1
+        scenario, folder = self.search.trial(variants), self._folder(f"{SCREENING}{self.screenings}")
+        plan = plan_run(scenario, None, force=self.force, limits=self.limits, jobs=self.jobs)
+        screening = Screening(self.search, variants, bounds, plan, folder)
+        if not screening.is_finished:
+            self._reject_overwrite()
+            with self._bars(scenario) as bar:
+                screening.run(bar)
+        names = screening.leaders()
+        return [variant for variant in variants if variant.name in names]
+
+    def _has_full_trials(self) -> bool:
+        """Return whether the directory holds a search without pruning, which is then resumed as it was started."""
+        full, screened = self._folder("1"), self._folder(f"{SCREENING}1")
+        return bool(full and screened and not self.force and full.begun and not screened.path.exists())
+
+    def _reject_overwrite(self) -> None:
+        """Raise InputError before new trials if there is a final run, because they may choose other values."""
+        if self.directory and not self.force:
+            reject_overwrite(self.directory)
+
+    def _folder(self, name: str) -> RunDirectory | None:
+        return self.directory and RunDirectory(self.directory.path / TRIALS / name)
+
+    def _bars(self, scenario: Scenario) -> AbstractContextManager[Progress | None]:
+        return self.progress(scenario) if self.progress else nullcontext()
 
 
 def _require_feasible_trials(search: Search) -> None:
@@ -175,18 +258,3 @@ def _require_feasible_trials(search: Search) -> None:
         require_feasible(search.trial(search.first))
     except InputError as error:
         raise InputError(f"the trials, with seeds = {search.seeds}: {error}") from None
-
-
-def _run_trials(
-    search: Search, widen: bool, run_round: Callable[[Sequence[Variant], str], Results]
-) -> tuple[pd.DataFrame, dict[str, Variant]]:
-    """Run all trials, and return them with the best values of each arm. Rounds of trials are numbered."""
-    trials, todo, best = pd.DataFrame(), search.first, {}
-    for number in range(1 + MAX_ROUNDS * widen):
-        if todo:
-            trials = pd.concat([trials, search.rows(run_round(todo, str(number + 1)))], ignore_index=True)
-        best = search.best(trials)
-        todo = search.beyond(best) if widen else []
-        if not todo:
-            break
-    return trials, best

@@ -25,7 +25,7 @@ class Backend(Executor):
 
     slots = 1
     processes = 0
-    """The number of processes that accept groups of tasks; 0 if the backend accepts only single tasks."""
+    """The number of processes that accept groups of tasks and other work; 0 if only single tasks are accepted."""
 
     def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
         """Start a task. An exception in the future means that no further task can run."""
@@ -35,6 +35,12 @@ class Backend(Executor):
         self, jobs: Sequence[tuple[Task, Resources]], lanes: int, progress: Progress
     ) -> Future[list[Outcome | None]]:
         """Start tasks that are computed together; see `simulate_group`."""
+        raise NotImplementedError
+
+    def start_work(
+        self, work: Callable[[Job], Any], task: Task, resources: Resources, progress: Progress
+    ) -> Future[Any]:
+        """Start `work` instead of the simulation of a task. Like an `Outcome`, its result has the field `raised`."""
         raise NotImplementedError
 
     def poll(self) -> None:
@@ -64,6 +70,11 @@ class ThisProcess(Backend):
         return self.submit(
             simulate_group, [Job(task, resources, _TaskProgress(task, progress)) for task, resources in jobs], lanes
         )
+
+    def start_work(
+        self, work: Callable[[Job], Any], task: Task, resources: Resources, progress: Progress
+    ) -> Future[Any]:
+        return self.submit(work, Job(task, resources, _TaskProgress(task, progress)))
 
 
 class _TaskProgress(NoProgress):

@@ -20,7 +20,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import InputError, RunError, error_line
-from ...estimates.grouping import MOST_RUNS
+from ...estimates.grouping import MAX_RUNS
 from ...estimates.machine import cores, visible_gpus
 from ...process.call_cache import call_cache, one_call_until_the_end
 from ...process.signals import ENDING, kept_from_children, signals_deferred
@@ -69,7 +69,7 @@ class Processes(Pool, Backend):
 
     def __init__(self, jobs: int):
         self.processes, self.slots, self.threads = jobs, 2 * jobs, max(1, cores() // jobs)
-        shared = process_context().RawArray("d", FIELDS * self.slots * MOST_RUNS)
+        shared = process_context().RawArray("d", FIELDS * self.slots * MAX_RUNS)
         self.counters = _by_slot(shared)
         self.started: dict[int, tuple[Future[Any], Task, Progress]] = {}
         self.code: tuple[object, bytes] = (None, b"")
@@ -82,6 +82,11 @@ class Processes(Pool, Backend):
         self, jobs: Sequence[tuple[Task, Resources]], lanes: int, progress: Progress
     ) -> Future[list[Outcome | None]]:
         return self._start(partial(_simulate_group, lanes), jobs, progress)
+
+    def start_work(
+        self, work: Callable[[Job], Any], task: Task, resources: Resources, progress: Progress
+    ) -> Future[Any]:
+        return self._start(partial(_work, work), [(task, resources)], progress)
 
     def _start(
         self, work: Callable[..., Any], jobs: Sequence[tuple[Task, Resources]], progress: Progress
@@ -132,6 +137,10 @@ def _simulate_group(lanes: int, *sent: tuple[Any, ...]) -> list[Outcome | None]:
     return [
         outcome and _portable(outcome) for outcome in simulate_group([_job(*arguments) for arguments in sent], lanes)
     ]
+
+
+def _work(work: Callable[[Job], Any], sent: tuple[Any, ...]) -> Any:
+    return _portable(work(_job(*sent)))
 
 
 def _job(order: Order, code: bytes, resources: Resources, slot: int) -> Job:

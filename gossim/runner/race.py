@@ -1,0 +1,281 @@
+"""Race the variants of an arm to the target, and stop each as soon as it cannot be the fastest.
+
+A trial is simulated as in a full run, but its probes evaluate only the measure of the target, and it stops when it
+reaches the target. Its time to the target is therefore that of the full trial, to the bit. A race cannot show that a
+trial would not diverge later, so its winners are only candidates, which `gossim.runner.tune` runs in full.
+"""
+
+from __future__ import annotations
+
+import itertools
+import logging
+import math
+from collections import deque
+from collections.abc import Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import pandas as pd
+
+from ..analysis.search import SortKey, sort_key
+from ..analysis.summary import is_higher_better
+from ..errors import Diverged, RunError
+from ..estimates.grouping import batching_key, groups_of
+from ..execute.planes import Executed, Gradients
+from ..problems.metrics import of_mean_model, part_of
+from ..process.gc_control import collector_resting
+from ..process.global_rng import PROCESS
+from ..process.memory import is_out_of_memory, release_memory
+from ..program import Op
+from ..scenario.derived import parameter_bytes, window_size
+from ..sim.state.probe_stats import ProbeStats
+from ..sim.world import World
+from ..tables.probe_rows import Observations
+from .checkpoint import rows_in_use
+from .simulate import Job, new_world, task_threads, with_rates
+from .task import OutOfMemory, Task
+
+if TYPE_CHECKING:  # torch
+    import torch
+
+    from ..execute.recorder import OnProbe, Rows
+    from ..problems.problem import Losses, Problem
+
+WINDOW_GRADIENTS = 16
+"""Gradients per worker between two decisions. A trial runs up to this much longer than necessary."""
+
+MAX_GROUPS = {"cpu": 12, "cuda": 2}
+"""The maximum number of groups of trials that take turns, and are therefore in memory together."""
+
+MARGIN = 1 + 1e-9
+"""A variant is beaten only if it is slower by this factor, so that rounding in a mean never decides a tie."""
+
+UNBOUNDED: SortKey = (math.inf, math.inf, math.inf)
+
+
+class Heat(NamedTuple):
+    """Variants of one arm that race in one process.
+
+    Attributes:
+        names: Their names in the scenario of the trials.
+        loss: The column of the loss that breaks ties.
+        bound: The sort key of the best variant of this arm outside the heat.
+    """
+
+    names: Sequence[str]
+    loss: str
+    bound: SortKey = UNBOUNDED
+
+
+class HeatResult(NamedTuple):
+    """The outcome of a heat.
+
+    Attributes:
+        keys: For each variant, None if it cannot win. Otherwise its sort key, provided that its full trials complete.
+            The final loss in a key is −∞ unless all trials missed the target, and so ran to their end.
+        last_probes: The simulated time and the gradient steps at which each trial stopped, by name and seed.
+        raised: The exception that stopped the heat, if any.
+    """
+
+    keys: dict[str, SortKey | None]
+    last_probes: dict[tuple[str, int], tuple[float, int]]
+    raised: BaseException | None = None
+
+
+def heat_size(task: Task) -> int:
+    """Return how many variants like that of `task` can race side by side with all their seeds."""
+    device = task.identity.device or "cpu"
+    key = batching_key(task.arm, task.seed, False, device)
+    return max(1, MAX_GROUPS[device] * key.most // task.scenario.repeats) if key else 1
+
+
+def run_heat(heat: Heat, job: Job) -> HeatResult:
+    """Race the variants with all seeds. `job` has one of the trials, and receives the progress of all."""
+    try:
+        with task_threads(job.task, job.resources.threads):
+            return _Race(heat, job).run()
+    except Exception as error:  # a user's code may raise anything
+        return HeatResult({}, {}, OutOfMemory.caused_by(error, job.task) if is_out_of_memory(error) else error)
+
+
+class _OnePart:
+    """Stands in for a problem at probes. It evaluates one part of the data, and keeps the last model evaluated."""
+
+    def __init__(self, problem: Problem, part: str):
+        self.problem, self.part, self.own_losses = problem, part, problem.own_losses
+
+    def losses(self, x: torch.Tensor) -> Losses:
+        self.last = x.clone()
+        return self.problem.losses(x)
+
+
+class _Trial:
+    """One variant with one seed.
+
+    Attributes:
+        state: `running`, `reached` or `missed` (the target), or `out` if its variant cannot win.
+        time_s: The time of its last probe. This is the time to the target, or a lower bound on it while it is running.
+        final_loss: The loss at its end, if it has missed the target.
+    """
+
+    def __init__(self, task: Task, loss: str):
+        target = task.scenario.target
+        assert target is not None
+        self.task, self.loss, self.column, self.goal = task, loss, target.measure, target.goal
+        self.higher = is_higher_better(task.scenario, self.column)
+        self.state, self.time_s, self.steps, self.final_loss = "running", 0.0, 0, math.nan
+        self.evaluated: Any = None
+        self.recorder: Any = None
+
+    def begin(self, problem: Problem) -> OnProbe:
+        """Start from the beginning, and return the function to call at each probe."""
+        from ..execute.recorder import Recorder  # imports torch
+
+        arm, seed, of_mean = self.task.arm, self.task.seed, of_mean_model(self.column)
+        probe = arm.probe.model_copy(update={"gradient_gap": False, "layers": False})
+        scored = () if of_mean == self.column else probe.scored_workers(arm.workers, seed)
+        self.evaluated = _OnePart(problem, part_of(of_mean) or "train")
+        self.recorder = Recorder(self.evaluated, Observations(self.task.name, seed), probe, scored, arm.custom_measures)
+        return self.measure
+
+    def measure(self, rows: Rows, stats: ProbeStats) -> None:
+        if self.state != "running":
+            return
+        self.time_s, self.steps = stats.time_s, stats.gradient_steps
+        try:
+            value = self.recorder.measured(rows, stats).losses.get(self.column)
+        except Diverged:  # the full trial checks the same numbers and more, so it diverges too
+            return self.stop("out")
+        if value is not None and (value >= self.goal if self.higher else value <= self.goal):
+            self.stop("reached")
+
+    def miss(self) -> None:
+        """Record that the simulation has come to its end, if the trial is still running."""
+        from ..execute.runtime import repeatable, threads_for  # imports torch
+
+        if self.state == "running":
+            problem = self.evaluated.problem
+            with PROCESS, threads_for(problem), repeatable(problem.device, self.task.arm.dtype):
+                self.final_loss = problem.losses(self.evaluated.last).columns()[self.loss]
+            self.stop("missed")
+
+    def stop(self, state: str) -> None:
+        if self.state == "running":
+            self.state, self.evaluated, self.recorder = state, None, None
+
+
+class _Race:
+    """The trials of a heat, and the `keys` of the variants that are decided."""
+
+    def __init__(self, heat: Heat, job: Job):
+        self.job, self.bound, seeds = job, heat.bound, job.task.scenario.seeds
+        self.trials = {
+            name: [_Trial(job.task._replace(name=name, seed=seed), heat.loss) for seed in seeds] for name in heat.names
+        }
+        self.keys: dict[str, SortKey | None] = {}
+
+    def run(self) -> HeatResult:
+        trials, device = [*itertools.chain(*self.trials.values())], self.job.task.identity.device or "cpu"
+        keyed = [(trial, batching_key(trial.task.arm, trial.task.seed, False, device)) for trial in trials]
+        groups = groups_of([(trial, key) for trial, key in keyed if key], processes=1)
+        has_failed = False
+        try:
+            self._take_turns(map(self._together, groups), MAX_GROUPS[device])
+        except Exception:  # a user's code may raise anything
+            logging.getLogger("gossim").debug("a group failed; its trials now run one at a time", exc_info=True)
+            has_failed = True
+        if has_failed:
+            release_memory()
+        # One after the other, because these may be large, or have a custom algorithm with a state outside its run.
+        for trial in trials:
+            if trial.state == "running":
+                self._take_turns([self._alone(trial)], 1)
+        self._decide()
+        last_probes = {(trial.task.name, trial.task.seed): (trial.time_s, trial.steps) for trial in trials}
+        return HeatResult(self.keys, last_probes)
+
+    def _take_turns(self, simulations: Iterable[Iterator[World]], at_once: int) -> None:
+        """Advance up to `at_once` simulations in turn, by one window each, until all have stopped."""
+        waiting, active = iter(simulations), deque[Iterator[World]]()
+        while active.extend(itertools.islice(waiting, at_once - len(active))) or active:
+            with collector_resting():
+                world = next(simulation := active.popleft(), None)
+            if world:
+                active.append(simulation)
+                self.job.progress.advance(world.clock.now_s, world.gradient_steps)
+            self._decide()
+
+    def _decide(self) -> None:
+        """Record the keys of variants whose trials have all stopped, and stop the variants that cannot win."""
+        undecided = {name: trials for name, trials in self.trials.items() if name not in self.keys}
+        for name, trials in undecided.items():
+            if all(trial.state in ("reached", "missed") for trial in trials):
+                self.keys[name] = key = _key(trials)
+                self.bound = min(self.bound, key)
+        for name, trials in undecided.items():
+            if name not in self.keys and _is_beaten(trials, self.bound):
+                self.keys[name] = None
+                for trial in trials:
+                    trial.stop("out")
+
+    def _alone(self, trial: _Trial) -> Iterator[World]:
+        task = trial.task
+        planes = Gradients({task.name: task.arm}, task.identity.executor)
+        problem = planes.problem(task.arm, task.seed)
+        plane = Executed(problem, planes.executor(problem, trial.begin(problem)), task.arm.dtype)
+        try:
+            world = new_world(task, task.arm, with_timeline=False)
+            for window in _windows(world, task):
+                plane.run(window, rows_in_use(world))
+                yield world
+                if trial.state != "running":
+                    return
+        except RunError as error:  # the full trial fails with the same error, unless memory was short
+            if is_out_of_memory(error):
+                raise
+            trial.stop("out")
+        trial.miss()
+
+    def _together(self, clocks: list[list[_Trial]]) -> Iterator[World]:
+        """Simulate trials in one parameter buffer. Those of one clock differ only in their learning rate."""
+        from ..execute.shared_buffer import SharedBuffer  # imports torch
+
+        tasks = [lanes[0].task for lanes in clocks]
+        buffer = SharedBuffer(
+            [(task.arm, task.seed, [trial.begin for trial in lanes]) for task, lanes in zip(tasks, clocks, strict=True)]
+        )
+        worlds = [
+            new_world(task, with_rates([trial.task.arm for trial in lanes]), with_timeline=False)
+            for task, lanes in zip(tasks, clocks, strict=True)
+        ]
+        ahead = list(map(_windows, worlds, tasks))
+        while active := [clock for clock, lanes in enumerate(clocks) if any(t.state == "running" for t in lanes)]:
+            windows = {clock: window for clock in active if (window := next(ahead[clock], None)) is not None}
+            buffer.run((clock, window, rows_in_use(worlds[clock])) for clock, window in windows.items())
+            for trial in (trial for clock in active if clock not in windows for trial in clocks[clock]):
+                trial.miss()
+            yield worlds[active[0]]
+
+
+def _windows(world: World, task: Task) -> Iterator[list[Op]]:
+    """Return short windows. Their length does not affect any number."""
+    gradients, freed_rows = window_size(task.arm.workers, parameter_bytes(task.arm))
+    return world.windows(min(gradients, WINDOW_GRADIENTS * task.arm.workers), freed_rows)
+
+
+def _key(trials: Sequence[_Trial]) -> SortKey:
+    """Return the sort key of a variant whose trials have all reached or missed the target."""
+    times = pd.Series([trial.time_s if trial.state == "reached" else math.nan for trial in trials], dtype=float)
+    missed, mean, loss = sort_key(times, pd.Series([trial.final_loss for trial in trials], dtype=float))
+    return missed, mean, loss if missed == len(trials) else -math.inf
+
+
+def _is_beaten(trials: Sequence[_Trial], bound: SortKey) -> bool:
+    """Return whether a variant sorts after `bound` even if all its running trials reach the target at once.
+
+    A trial that reaches the target later only raises the mean time, and one that misses it raises the number of missed
+    targets, which counts first.
+    """
+    if any(trial.state == "out" for trial in trials):
+        return True
+    times = [trial.time_s for trial in trials if trial.state != "missed"]
+    return (len(trials) - len(times), math.fsum(times) / max(1, len(times))) > (bound[0], bound[1] * MARGIN)
