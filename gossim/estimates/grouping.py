@@ -1,6 +1,6 @@
-"""Which runs are computed together. This changes their speed, and on a CPU none of their numbers.
+"""Decide which runs are computed together. This changes their speed, but on a CPU none of their numbers.
 
-Runs of one problem share a bank of rows. Those that differ only in their learning rate also share a clock.
+Runs of one problem share a parameter buffer. Those that differ only in their learning rate also share a clock.
 """
 
 from __future__ import annotations
@@ -19,17 +19,17 @@ from .cost import cost
 
 Run = TypeVar("Run")
 
-LEAST_STEPS, LONGEST_STEP_S = 2000, 5e-4
-"""A shorter run gains nothing. Nor, on a CPU, does one with longer steps, whose time is arithmetic and not calls."""
+LEAST_STEPS, LONGEST_STEP_S = 64, 5e-4
+"""Grouping does not speed up a run with fewer steps, or on a CPU one with longer steps, where arithmetic dominates."""
 
 MAX_RUNS = 24
 
 ROOM = {"cpu": (512, 2**22), "cuda": (8192, 2**27)}
-"""The most workers in a bank, and bytes of their parameters: on a CPU, about what its cache holds."""
+"""The maximum number of workers in a buffer, and of bytes of their parameters: on a CPU, about its cache size."""
 
 
 class BatchingKey(NamedTuple):
-    """Runs with the same `problem` can share a bank, at `most` this many; with the same `clock` too, a clock."""
+    """Up to `most` runs with the same `problem` can share a buffer. With the same `clock`, they also share a clock."""
 
     problem: Hashable
     clock: Hashable
@@ -39,16 +39,16 @@ class BatchingKey(NamedTuple):
 def batching_key(arm: Arm, seed: int, has_timeline: bool, device: str) -> BatchingKey | None:
     """Return what a run with gradients can share with others, or None if it runs alone."""
     if ("batching key", id(arm)) not in call_cache():
-        call_cache()["batching key", id(arm)] = arm, _of_arm(arm, device)  # with the arm, so that its id stays its own
-    if (found := call_cache()["batching key", id(arm)][1]) is None:
+        call_cache()["batching key", id(arm)] = arm, _of_arm(arm, device)  # holds the arm, so its id is not reused
+    if (key := call_cache()["batching key", id(arm)][1]) is None:
         return None
-    # Your own network may have frozen parameters or constants that depend on the seed.
-    is_own = arm.problem is not None and ":" in arm.problem.model.name
-    return BatchingKey((found.problem, seed if is_own else None), (found.clock, seed, has_timeline), found.most)
+    # A custom model may have frozen parameters or constants that depend on the seed.
+    is_custom = arm.problem is not None and ":" in arm.problem.model.name
+    return BatchingKey((key.problem, seed if is_custom else None), (key.clock, seed, has_timeline), key.most)
 
 
 def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
-    # A single worker's gradients are rounded in another way, and your own algorithm may keep a state outside its run.
+    # A single worker's gradients are rounded differently, and a custom algorithm may keep state outside its run.
     if (
         not (arm.problem and arm.optimizer)
         or arm.workers == 1
@@ -71,14 +71,14 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
 def groups_of(runs: Sequence[tuple[Run, BatchingKey]], processes: int) -> Iterator[list[list[Run]]]:
     """Yield groups of clocks, each with the same number of lanes. There are enough groups for all `processes`."""
     by_clock: dict[BatchingKey, list[Run]] = defaultdict(list)
-    for run, kin in runs:
-        by_clock[kin].append(run)
-    banks: dict[tuple[Hashable, int, int], list[list[Run]]] = defaultdict(list)
-    for kin, own in by_clock.items():
-        most = min(kin.most, math.ceil(len(runs) / processes))
-        for lanes in _even_parts(own, math.ceil(len(own) / most)):
-            banks[kin.problem, len(lanes), most].append(lanes)
-    for (_, count, most), clocks in banks.items():
+    for run, key in runs:
+        by_clock[key].append(run)
+    buffers: dict[tuple[Hashable, int, int], list[list[Run]]] = defaultdict(list)
+    for key, members in by_clock.items():
+        most = min(key.most, math.ceil(len(runs) / processes))
+        for lanes in _even_parts(members, math.ceil(len(members) / most)):
+            buffers[key.problem, len(lanes), most].append(lanes)
+    for (_, count, most), clocks in buffers.items():
         rounds = math.ceil(len(clocks) / (most // count) / processes)
         yield from _even_parts(clocks, min(len(clocks), rounds * processes))
 
