@@ -63,7 +63,7 @@ class Search:
                 grid = self.values.setdefault(item.arm, {}).setdefault(key, [])
                 grid.extend([value] if value not in grid else [])
 
-        self._first_trials = self.trial(self.first)
+        self._first_trials = self._new_trial(self.first)  # kept, because validating many arms is slow
         self._require_comparable_trials()
 
     def _require_comparable_trials(self) -> None:
@@ -81,6 +81,9 @@ class Search:
 
     def trial(self, arms: Sequence[Variant]) -> Scenario:
         """Return a scenario that runs these variants with the trial seeds, which follow the scenario's seeds."""
+        return self._first_trials if arms is self.first else self._new_trial(arms)
+
+    def _new_trial(self, arms: Sequence[Variant]) -> Scenario:
         first = self.scenario.seed + self.scenario.repeats
         return with_arms(self.scenario, arms, "the trials", seed=first, repeats=self.seeds, target=self.target or None)
 

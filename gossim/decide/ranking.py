@@ -47,8 +47,8 @@ PROBES, TIMEOUT_S, MAX_S_PER_STEP = 64, 1.0, 1.0
 PROCESS_BYTES = 1.5e9
 """The memory to allow for each parallel process."""
 
-TUNING_OVERHEAD = 1.8
-"""The ratio of a tuned run's total time to the estimate for its steps alone, as measured on the small ranking."""
+TUNING_OVERHEAD = 1.0
+"""The ratio of a tuned run's total time to the estimate for full trials, as measured on the small ranking."""
 
 
 class Rules(NamedTuple):

@@ -27,6 +27,7 @@ from ..process.global_rng import PROCESS
 from ..process.memory import is_out_of_memory, release_memory
 from ..program import Op
 from ..scenario.derived import parameter_bytes, window_size
+from ..settings import Target
 from ..sim.state.probe_stats import ProbeStats
 from ..sim.world import World
 from ..tables.probe_rows import Observations
@@ -109,7 +110,7 @@ class _OnePart:
 
 
 class _Trial:
-    """One variant with one seed.
+    """One variant with one seed. `higher` says whether higher values of the target's measure are better.
 
     Attributes:
         state: `running`, `reached` or `missed` (the target), or `out` if its variant cannot win.
@@ -117,11 +118,9 @@ class _Trial:
         final_loss: The loss at its end, if it has missed the target.
     """
 
-    def __init__(self, task: Task, loss: str):
-        target = task.scenario.target
-        assert target is not None
+    def __init__(self, task: Task, target: Target, higher: bool, loss: str):
         self.task, self.loss, self.column, self.goal = task, loss, target.measure, target.goal
-        self.higher = is_higher_better(task.scenario, self.column)
+        self.higher = higher
         self.state, self.time_s, self.steps, self.final_loss = "running", 0.0, 0, math.nan
         self.evaluated: Any = None
         self.recorder: Any = None
@@ -167,9 +166,12 @@ class _Race:
     """The trials of a heat, and the `keys` of the variants that are decided."""
 
     def __init__(self, heat: Heat, job: Job):
-        self.job, self.bound, seeds = job, heat.bound, job.task.scenario.seeds
+        self.job, self.bound, scenario = job, heat.bound, job.task.scenario
+        assert scenario.target is not None
+        rules = scenario.target, is_higher_better(scenario, scenario.target.measure), heat.loss
         self.trials = {
-            name: [_Trial(job.task._replace(name=name, seed=seed), heat.loss) for seed in seeds] for name in heat.names
+            name: [_Trial(job.task._replace(name=name, seed=seed), *rules) for seed in scenario.seeds]
+            for name in heat.names
         }
         self.keys: dict[str, SortKey | None] = {}
 

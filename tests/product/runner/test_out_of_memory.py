@@ -26,7 +26,8 @@ RATES = {"optimizer.learning_rate": [0.05, 0.1]}
 
 
 @pytest.fixture(autouse=True)
-def frequent_checkpoints(pretend):
+def frequent_checkpoints_and_no_groups(pretend):
+    pretend.limits(steps_to_share=NEVER)
     pretend.checkpoints_after(gradients=20)
 
 
@@ -105,6 +106,17 @@ def test_a_group_that_does_not_fit_is_freed_and_its_tasks_run_alone(tmp_path, mo
     gossim.run(described(repeats=4), tmp_path / "cut", checkpoint_every_s=0.0)
     assert alive == [0] * 4
     assert table_bytes(tmp_path / "cut") == table_bytes(tmp_path / "whole")
+
+
+@pytest.mark.slow
+def test_a_screening_reports_it_and_does_not_count_it_against_a_learning_rate(tmp_path, monkeypatch, pretend):
+    pretend.short_runs_share_banks()
+    searched = described(target={"train_loss": 0.1})
+    with monkeypatch.context() as patch, pytest.raises(RunError, match="out of memory"):
+        exhaust_memory(patch, 20)
+        gossim.tune(searched, RATES, tmp_path, prune=True, quiet=True)
+    resumed = gossim.tune(searched, RATES, tmp_path, prune=True, quiet=True)
+    assert resumed.trials.equals(gossim.tune(searched, RATES, prune=True, quiet=True).trials)
 
 
 def test_a_sweep_keeps_its_checkpoints_even_if_memory_is_still_short_at_the_next_start(tmp_path, monkeypatch):

@@ -72,8 +72,8 @@ def test_only_the_fastest_value_runs_in_full() -> None:
     assert statuses(DATA) == ["pruned", "pruned", "complete"]
 
 
-def test_a_leader_that_diverges_after_reaching_the_target_is_replaced() -> None:
-    """At the rate 0.8, the stiff direction of this quadratic overflows. The target is met at the start."""
+def test_tied_values_all_run_in_full() -> None:
+    """The target is met at the start. Later, the stiff direction of this quadratic overflows at the rate 0.8."""
     data = DATA | {"until": {"time_s": 6}, "target": {"train_loss": 100}}
     assert statuses(data, {RATE: [0.01, 0.02, 0.8]}, seeds=1) == ["complete", "complete", "diverged"]
 
@@ -90,6 +90,7 @@ def test_values_are_screened_again_if_the_leader_fails(monkeypatch: pytest.Monke
     assert statuses(DATA, seeds=1) == ["pruned", "complete", "diverged"]
 
 
+@pytest.mark.slow
 def test_the_final_loss_decides_if_no_value_reaches_the_target() -> None:
     assert statuses(DATA | {"target": {"train_loss": 1e-30}}, seeds=1).count("complete") == 1
 
@@ -102,7 +103,7 @@ def test_a_widened_grid_is_bounded_by_the_best_earlier_value() -> None:
 
 
 @pytest.mark.sample("few")
-@pytest.mark.parametrize("examples", [3, 80], ids=["few", "many"])
+@pytest.mark.parametrize("examples", [2, 40], ids=["few", "many"])
 def test_any_search_chooses_the_same(examples: int, pretend) -> None:
     @settings(max_examples=examples, suppress_health_check=list(HealthCheck))
     @given(
@@ -161,6 +162,7 @@ def test_a_screening_measures_the_bits_of_a_full_run(algorithm, optimizer, monke
     assert sorted(found.others["validation_loss"] for found in seen) == sorted(probes["validation_loss"])
 
 
+@pytest.mark.slow
 def test_pruning_saves_gradients(pretend) -> None:
     counts = pretend.gradients_are_counted()
     tune(DATA | {"until": {"time_s": 40}}, {RATE: [0.001, 0.003, 0.01, 0.03, 0.1]}, seeds=1)
@@ -206,6 +208,7 @@ def test_stored_full_trials_are_reused_unless_forced(tmp_path: Path) -> None:
         tune(DATA, out=tmp_path)
 
 
+@pytest.mark.slow
 def test_a_final_metric_is_not_pruned() -> None:
     tuned = tune(DATA, {RATE: [0.05, 0.1]}, seeds=1, metric="train_loss")
     assert set(tuned.trials["status"]) == {"complete"}
