@@ -198,7 +198,10 @@ class _Race:
     def _take_turns(self, simulations: Iterable[Iterator[World]], at_once: int) -> None:
         """Advance up to `at_once` simulations in turn, by one window each, until all have stopped."""
         waiting, active = iter(simulations), deque[Iterator[World]]()
-        while active.extend(itertools.islice(waiting, at_once - len(active))) or active:
+        while True:
+            active.extend(itertools.islice(waiting, at_once - len(active)))
+            if not active:
+                return
             with collector_resting():
                 world = next(simulation := active.popleft(), None)
             if world:

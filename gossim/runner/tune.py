@@ -193,7 +193,7 @@ class _Stages:
             with self._bars(scenario) as bar:
                 return run(
                     scenario,
-                    folder and folder.path,
+                    folder.path if folder else None,
                     force=self.force,
                     progress=bar,
                     limits=self.limits,
