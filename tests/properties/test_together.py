@@ -19,6 +19,12 @@ from support.registry import TABLES
 from support.scenarios import BASE, DIGITS, scenario
 
 
+@pytest.fixture(autouse=True)
+def alone_by_default(pretend):
+    """Give each test its baseline: tasks run alone until it calls `short_runs_share_banks`."""
+    pretend.limits(steps_to_share=10**9)
+
+
 def frozen_first_layer():
     return nn.Sequential(nn.Flatten(), nn.Linear(64, 6).requires_grad_(False), nn.Dropout(0.2), nn.Linear(6, 10))
 

@@ -27,7 +27,8 @@ CHECKPOINT = Path("unfinished", "0-0-under-way.part")
 
 @pytest.fixture(autouse=True)
 def many_windows(pretend):
-    """Some five windows in a short run, and a checkpoint after each."""
+    """Some five windows in a short run, and a checkpoint after each. Tasks run alone, not in groups."""
+    pretend.limits(steps_to_share=NEVER)
     pretend.checkpoints_after(gradients=20)
 
 

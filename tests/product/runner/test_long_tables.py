@@ -22,7 +22,7 @@ ROWS = 48
 @pytest.fixture(autouse=True)
 def short_pieces(pretend):
     pretend.checkpoints_after(gradients=16)
-    pretend.limits(rows_of_a_piece=ROWS, rows_in_memory=2 * ROWS)
+    pretend.limits(rows_of_a_piece=ROWS, rows_in_memory=2 * ROWS, steps_to_share=10**9)
     pretend.processes_are_forked()
 
 
