@@ -8,15 +8,15 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, NamedTuple
 
 from ...cluster.link_rates import End, LinkRates
 from ...units import PER_SECOND, ticks
 from ..core.clock import Clock
+from .flows import Checked, Flow, Star, batched, split_due
 from .link_sharing import NEVER, Transfer, Unshared
-from .max_min import OtherShares, Share, passages, settle
+from .max_min import OtherShares, Share, new_rates, passages, settle
 from .traffic import PAIRS
 
 FOREVER = float(NEVER)
@@ -27,33 +27,16 @@ CROWD = 32
 All its changes at one tick are then applied together, and a single event checks all its flows.
 """
 
-
-@dataclass(eq=False, slots=True)
-class _Flow:
-    """A transfer that is currently being sent.
-
-    `left` is the number of bytes that remained at the tick `since`. `ends_at` is the tick at which the flow finishes at
-    its current rate. `due` is the tick of its next check, which may be earlier.
-    """
-
-    transfer: Transfer
-    latency_s: float
-    arrive: Callable[[], Any]
-    left: float
-    shares: Sequence[Share[_Flow]] = ()
-    rate: float = 0.0
-    since: int = 0
-    ends_at: int = NEVER
-    due: int = NEVER
-    over: bool = False
+STAR_FACTOR = 2
+"""The flows of an end move into a `Star` above STAR_FACTOR × CROWD flows, and out of it at CROWD flows."""
 
 
 class _Route(NamedTuple):
     """The ends that a connection passes through, their `Share` objects, and each share paired with the others."""
 
     ends: tuple[End, ...]
-    shares: tuple[Share[_Flow], ...]
-    passages: list[tuple[Share[_Flow], Share[_Flow] | OtherShares[_Flow]]]
+    shares: tuple[Share[Flow], ...]
+    passages: list[tuple[Share[Flow], Share[Flow] | OtherShares[Flow]]]
 
 
 class Fair(Unshared):
@@ -70,13 +53,14 @@ class Fair(Unshared):
 
     def __init__(self, clock: Clock, links: LinkRates, jitters: bool = False, seed: int = 0):
         super().__init__(clock, links, jitters, seed)
-        self._at: dict[End, Share[_Flow]] = {}
+        self._at: dict[End, Share[Flow]] = {}
         # The queue of each connection: the transfer that is being sent, followed by those that are waiting.
         self._connections: dict[tuple[int, int], deque[tuple[Transfer, Callable[[], None]]]] = {}
-        self._begun: Sequence[Share[_Flow]] = ()  # the shares used by the transfer that has just started
+        self._begun: Sequence[Share[Flow]] = ()  # the shares used by the transfer that has just started
         self._arrived: dict[tuple[int, int], int] = {}
         self._changing: set[End] = set()  # ends whose next capacity change is scheduled
-        self._crowded: dict[Share[_Flow], None] = {}  # ends whose bulk update is pending
+        self._crowded: dict[Share[Flow], None] = {}  # ends whose bulk update is pending
+        self._stars: dict[Share[Flow], Star] = {}  # by hub
         self._route = lru_cache(PAIRS)(self._find_route)
 
     def start(self, transfer: Transfer, begin: Callable[[], None]) -> None:
@@ -98,9 +82,11 @@ class Fair(Unshared):
         ends, self._begun, passed = route
         for end in ends if self.links.measured else ():
             self._track_capacity(end)
-        flow = _Flow(transfer, latency_s, arrive, transfer.size_bytes, self._begun)
+        flow = Flow(transfer, latency_s, arrive, transfer.size_bytes, self._begun)
         for share, others in passed:
             share.flows[flow] = others
+        if self._stars:
+            self._join_star(flow)
 
     def drop(self, sender: int) -> None:
         sending = self._at.get(("up", sender))
@@ -125,7 +111,7 @@ class Fair(Unshared):
         ends: tuple[End, ...] = ("up", sender), ("pair", (sender, receiver)), *links.uplinks(sender, receiver)
         return tuple(end for end in ends if end[0] != "in") if gone else (*ends, ("down", receiver))
 
-    def _begin_first(self, link: tuple[int, int]) -> Sequence[Share[_Flow]]:
+    def _begin_first(self, link: tuple[int, int]) -> Sequence[Share[Flow]]:
         """Start queued transfers of a connection until one needs bandwidth. Return its shares, if any."""
         queue = self._connections[link]
         while queue:
@@ -137,6 +123,18 @@ class Fair(Unshared):
         del self._connections[link]
         return ()
 
+    def _join_star(self, flow: Flow) -> None:
+        """Add a new flow to the star at one of its ends. Dissolve each star that it touches but cannot join."""
+        for share in flow.shares:
+            # At an end that is not a hub, a flow of a star was alone until now, so it is the first.
+            star = self._stars.get(share) or next(iter(share.flows)).star
+            if star is None or star is flow.star:
+                continue
+            if star.accepts(flow, self.clock.now):
+                star.add(flow)
+            else:
+                self._stars.pop(star.hub).dissolve()
+
     def _track_capacity(self, end: End) -> None:
         """Start tracking the time-varying capacity of an end that is about to be used."""
         share = self._at[end]
@@ -144,7 +142,7 @@ class Fair(Unshared):
             share.capacity = self.links.capacity(end)
         self._schedule_capacity_change(end, share)
 
-    def _schedule_capacity_change(self, end: End, share: Share[_Flow]) -> None:
+    def _schedule_capacity_change(self, end: End, share: Share[Flow]) -> None:
         """Schedule a recomputation of rates for the next change in the capacity of `end`."""
         tick = self.links.over_time(*end).until(self.clock.now)
         if tick is None or end in self._changing:
@@ -160,15 +158,19 @@ class Fair(Unshared):
         self._changing.add(end)
         self.clock.at(tick, change)
 
-    def _next(self, flow: _Flow) -> None:
+    def _next(self, flow: Flow) -> None:
         """Remove `flow`, the first transfer of its connection, and start the next one."""
         flow.over, link = True, (flow.transfer.sender, flow.transfer.receiver)
         for share in flow.shares:
             del share.flows[flow]
+        if star := flow.star:
+            star.remove(flow)
+            if len(star.hub.flows) <= CROWD:
+                self._stars.pop(star.hub).dissolve()
         self._connections[link].popleft()
         self._share((*flow.shares, *self._begin_first(link)))
 
-    def _finish(self, flow: _Flow) -> None:
+    def _finish(self, flow: Flow) -> None:
         transfer, clock = flow.transfer, self.clock
         transfer.leaves = clock.now
         if transfer.left is not None:
@@ -181,38 +183,45 @@ class Fair(Unshared):
         clock.at(arrives, flow.arrive)
         self._next(flow)
 
-    def _share(self, shares: Sequence[Share[_Flow]]) -> None:
+    def _share(self, shares: Sequence[Share[Flow]]) -> None:
         """Recompute rates after a change at these ends, and schedule the checks of the affected flows."""
         for share in shares:
             if len(share.flows) > CROWD or self._crowded:
                 if not self._crowded:
                     self.clock.at(self.clock.now, self._share_crowded)
                 return self._crowded.update(dict.fromkeys(shares))
-        for flow in self._set_rates(shares):
+        for flow in self._set_rates(settle(shares)):
             flow.due = flow.ends_at
             self.clock.at(flow.due, self._check, flow, flow.due)
 
     def _share_crowded(self) -> None:
         shares, self._crowded = self._crowded, {}
-        self._schedule_together(self._set_rates(shares))
+        for share in () if self.links.measured else shares:  # a star needs constant capacities
+            is_large = len(share.flows) > STAR_FACTOR * CROWD
+            if is_large and share not in self._stars and (star := Star.form(share, self.clock.now)):
+                self._stars[share] = star
+        sooner: Checked = []
+        for share in settle(shares):
+            star = self._stars.get(share)
+            sooner += star.set_rates(self.clock.now) if star else self._set_rates((share,))
+        self._schedule_together(sooner)
 
-    def _schedule_together(self, flows: list[_Flow]) -> None:
+    def _schedule_together(self, flows: Checked) -> None:
         if (due := min([flow.ends_at for flow in flows], default=NEVER)) < NEVER:
             self.clock.at(due, self._check_together, flows, due)
         for flow in flows:
             flow.due = due
 
-    def _check_together(self, flows: list[_Flow], due: int) -> None:
-        flows = [flow for flow in flows if flow.due == due and not flow.over]
-        ending = [flow for flow in flows if flow.ends_at <= due]
-        self._schedule_together([flow for flow in flows if flow.ends_at > due])
+    def _check_together(self, flows: Checked, due: int) -> None:
+        ending, later = split_due(flows, due)
+        self._schedule_together(batched(later) if self._stars and len(later) > 1 else later)
         for flow in ending:
             self._check(flow, due)
 
-    def _set_rates(self, shares: Iterable[Share[_Flow]]) -> list[_Flow]:
-        """Update the rates of all flows affected by these ends. Return the flows that need an earlier check."""
+    def _set_rates(self, shares: Iterable[Share[Flow]]) -> list[Flow]:
+        """Update the rates of the flows of these settled ends. Return the flows that need an earlier check."""
         now, sooner = self.clock.now, []
-        for flow, rate in settle(shares):
+        for flow, rate in new_rates(shares):
             left = flow.left - flow.rate * ((now - flow.since) / PER_SECOND)
             flow.left, flow.rate, flow.since = left if left > 0 else 0.0, rate, now
             duration = flow.left / rate * PER_SECOND
@@ -221,7 +230,7 @@ class Fair(Unshared):
                 sooner.append(flow)
         return sooner
 
-    def _check(self, flow: _Flow, due: int) -> None:
+    def _check(self, flow: Flow, due: int) -> None:
         """Finish a flow at its `due` tick, or schedule another check if it has slowed down in the meantime."""
         if flow.over or flow.due != due:
             return

@@ -23,14 +23,16 @@ class Share(Generic[Flow]):
     """One end of a link, such as an uplink, whose `capacity` is shared by the flows that pass through it.
 
     `level` is the fair share: the rate of each flow whose bottleneck is this end. `flows` maps each flow to the other
-    ends that it passes through.
+    ends that it passes through. If every flow is alone at its other ends, `limits` may hold the sorted levels of these
+    ends, which are then constant; otherwise it is None.
     """
 
-    __slots__ = ("capacity", "flows", "level")
+    __slots__ = ("capacity", "flows", "level", "limits")
 
     def __init__(self, capacity: float):
         self.capacity = self.level = capacity
         self.flows: dict[Flow, Share[Flow] | OtherShares[Flow]] = {}
+        self.limits: list[float] | None = None
 
     def fair_level(self) -> float:
         """Return the level at which the flows saturate this end, given the levels of their other ends.
@@ -40,8 +42,9 @@ class Share(Generic[Flow]):
         left, unlimited = self.capacity, len(self.flows)
         if not unlimited or left == math.inf:
             return left
-        limits = [other.level for other in self.flows.values()]
-        limits.sort()
+        if (limits := self.limits) is None:
+            limits = [other.level for other in self.flows.values()]
+            limits.sort()
         for limit in limits:
             if limit * unlimited > left:
                 return left / unlimited
@@ -71,7 +74,7 @@ def passages(shares: Sequence[Share[Flow]]) -> list[tuple[Share[Flow], Share[Flo
     return [(share, OtherShares([other for other in shares if other is not share])) for share in shares]
 
 
-def settle(shares: Iterable[Share[Flow]]) -> Iterator[tuple[Flow, float]]:
+def settle(shares: Iterable[Share[Flow]]) -> Iterable[Share[Flow]]:
     """Recompute the levels after flows have started or finished, or capacities have changed, at these ends.
 
     When the level of an end changes, the ends that it limits, or used to limit, are checked again. The lowest level is
@@ -80,8 +83,8 @@ def settle(shares: Iterable[Share[Flow]]) -> Iterator[tuple[Flow, float]]:
 
     Source: Charny, Clark and Jain 1995, Congestion control with explicit rate indication.
 
-    Yields:
-        Each flow whose rate changes, with its new rate. The caller must set the rate before taking the next item.
+    Returns:
+        These ends, followed by the others whose level has changed. Only their flows can have `new_rates`.
     """
     changed: dict[Share[Flow], None] = {}
     pending = changed.copy()
@@ -97,6 +100,8 @@ def settle(shares: Iterable[Share[Flow]]) -> Iterator[tuple[Flow, float]]:
             continue
         share.level = level
         changed[share] = None
+        if share.limits is not None:
+            continue
         lower = level if level < before else before
         for other in share.flows.values():
             if other.level > lower:
@@ -104,7 +109,15 @@ def settle(shares: Iterable[Share[Flow]]) -> Iterator[tuple[Flow, float]]:
                     pending.update(dict.fromkeys(other.shares))
                 elif len(other.flows) > 1 or other.level != other.capacity:
                     pending[other] = None
-    for share in changed:
+    return changed
+
+
+def new_rates(shares: Iterable[Share[Flow]]) -> Iterator[tuple[Flow, float]]:
+    """Yield each flow of these settled ends whose rate changes, with its new rate.
+
+    The caller must set the rate before taking the next item.
+    """
+    for share in shares:
         level = share.level
         for flow, other in share.flows.items():
             rate = other.level

@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from gossim.sim.network.max_min import Share, passages, settle
+from gossim.sim.network.max_min import Share, new_rates, passages, settle
 from support.max_min import max_min_rates
 
 
@@ -26,7 +26,7 @@ def add_flow(flow, shares):
 def settled(shares):
     """Give flows their new rates; return the numbers of those that have one."""
     found = set()
-    for flow, rate in settle(shares):
+    for flow, rate in new_rates(settle(shares)):
         flow.rate = rate
         found.add(flow.number)
     return found
