@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Annotated, Any
 
 from pydantic import Discriminator, Tag, model_validator
@@ -105,6 +105,17 @@ def latency_s(
     if isinstance(model, Distribution):
         return next(model.draws(seed, Purpose.NETWORK, sender, receiver))
     return model
+
+
+def latency_groups(model: Any) -> Callable[[int], int]:
+    """Return a function that maps a node to its group. The latency between two nodes depends only on their groups."""
+    if isinstance(model, Regions):
+        regions = {node: number for number, region in enumerate(model.regions) for node in region}
+        return lambda node: regions.get(node, -1 - node)
+    if isinstance(model, PlaceLatency):
+        return model.places.of
+    is_uniform = isinstance(model, int | float) or (isinstance(model, LatencyOverTime) and not model.worker)
+    return lambda node: 0 if is_uniform else node
 
 
 def _kind(value: Any) -> str:

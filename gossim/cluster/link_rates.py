@@ -100,6 +100,14 @@ class LinkRates:
             return (pairs.within if together else pairs.between) * self._efficiency
         return float(pairs.between(sender, receiver)) * self._efficiency
 
+    def group(self, node: int) -> int:
+        """Return the group of a node. `pair` and `uplinks` of two different nodes depend only on their groups."""
+        if isinstance(self._pairs, RegionBandwidth):
+            return self._region[node]
+        if isinstance(self._pairs, PlaceBandwidth):
+            return self._pairs.places.of(node)
+        return node if self.paired else 0
+
     def uplinks(self, sender: int, receiver: int) -> tuple[End, ...]:
         """Return the region uplinks that a transfer between these workers shares with the rest of their regions."""
         if not self._uplinks or self._region[sender] == self._region[receiver]:

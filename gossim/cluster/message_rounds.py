@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Sequence
-from itertools import zip_longest
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from itertools import product, zip_longest
 from typing import NamedTuple
 
 import numpy as np
 
-from .link_rates import LinkRates
+from .link_rates import End, LinkRates
 
 
 class Sending(NamedTuple):
@@ -164,6 +164,68 @@ def duration_s(rounds: Sequence[Round], nodes: Sequence[int], links: Links) -> f
         np.maximum.at(ready, receivers, begins + out_s + latency_s)
         np.add.at(ready, receivers, added_s)
     return float(ready.max())
+
+
+def all_to_all_s(nodes: Sequence[int], size_bytes: float, links: Links, group_of: Callable[[int], Hashable]) -> float:
+    """Return `duration_s` for two rounds in which every member sends to all others, and only the first is reduced.
+
+    Members of one group with the same upload and download rates are interchangeable, so each such kind is computed
+    once. The floating-point operations are those of `duration_s`, and the results are equal.
+
+    Args:
+        nodes: The node index of each of at least two members.
+        size_bytes: The size of one message.
+        links: The network between the members.
+        group_of: Maps a node to its group. The latency, the rate and the region uplinks of a pair may depend only on
+            the groups of its nodes.
+    """
+    rates, peers = links.rates, len(nodes) - 1
+    groups = grouped(nodes, group_of)
+    crossing = uplink_pairs(groups, rates)
+    latency_s, pair_rate = np.zeros((2, len(groups), len(groups)))
+    for row, column, sender, receiver, _ in group_pairs(groups):
+        uplinks = (rates.capacity(end) / crossing[end] for end in rates.uplinks(sender, receiver))
+        pair_rate[row, column] = min([rates.pair(sender, receiver), *uplinks])
+        latency_s[row, column] = links.latency_s(sender, receiver)
+    kinds = Counter((number, *rates.worker(node)) for number, group in enumerate(groups) for node in group)
+    group, up, down = map(np.array, zip(*kinds, strict=True))
+    ready = np.zeros(len(kinds))
+    for added_s in (size_bytes * links.reduction_s_per_byte, 0.0):
+        begins = ready.copy()
+        for kind, count in enumerate(kinds.values()):
+            receivers = np.flatnonzero((np.arange(len(kinds)) != kind) | (count > 1))
+            pairs = group[kind], group[receivers]
+            rate = np.minimum(np.minimum(up[kind], down[receivers]) / peers, pair_rate[pairs])
+            sent = begins[kind] + size_bytes / rate
+            ready[kind] = max(ready[kind], sent.max())
+            ready[receivers] = np.maximum(ready[receivers], sent + latency_s[pairs])
+        for _ in range(peers if added_s else 0):  # one by one, because a product would be rounded differently
+            ready += added_s
+    return float(ready.max())
+
+
+def grouped(nodes: Iterable[int], group_of: Callable[[int], Hashable]) -> list[list[int]]:
+    """Return the nodes of each group."""
+    groups = defaultdict(list)
+    for node in nodes:
+        groups[group_of(node)].append(node)
+    return list(groups.values())
+
+
+def group_pairs(groups: Sequence[Sequence[int]]) -> Iterator[tuple[int, int, int, int, int]]:
+    """Yield the indices of two groups, a sender in one and a receiver in the other, and the number of such pairs."""
+    for (row, senders), (column, receivers) in product(enumerate(groups), repeat=2):
+        if count := len(senders) * (len(receivers) - (row == column)):
+            yield row, column, senders[0], receivers[-1], count
+
+
+def uplink_pairs(groups: Sequence[Sequence[int]], rates: LinkRates) -> Counter[End]:
+    """Return how many ordered pairs of these nodes use each region uplink."""
+    counts = Counter[End]()
+    for _, _, sender, receiver, count in group_pairs(groups):
+        for end in rates.uplinks(sender, receiver):
+            counts[end] += count
+    return counts
 
 
 class _Timed(NamedTuple):

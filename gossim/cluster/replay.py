@@ -58,7 +58,7 @@ class Replay(FromFile):
 
     def of_worker(self, worker: int) -> Recorded:
         """Return the times of a worker, which must occur in the file."""
-        return Recorded(self.recorded()[worker], self.at_end == "wrap")
+        return Recorded(self.read().content[worker].times, self.at_end == "wrap")
 
     def unfit(self, workers: int) -> str | None:
         """Return the reason why the file is incompatible with this number of workers, or None."""

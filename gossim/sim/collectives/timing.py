@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Generator, Iterator, Sequence
+from itertools import repeat
 from typing import Any
 
 import simpy
 
 from ...cluster.collective import NOTHING
-from ...cluster.collectives import Collective, CollectiveCost, Link, RingEvents, RingGather
-from ...cluster.message_rounds import Links, Round, Sending, bytes_by_place, duration_s, ring
+from ...cluster.collectives import Collective, CollectiveCost, Direct, Link, RingEvents, RingGather
+from ...cluster.latency import latency_groups
+from ...cluster.message_rounds import Links, Round, Sending, all_to_all_s, bytes_by_place, duration_s, ring
 from ...units import PER_SECOND, ticks
 from ..network.link_sharing import NEVER, Transfer
 from ..network.transport import Average
@@ -47,6 +49,7 @@ class CollectiveRun:
         self.reduction_s_per_byte = reduction_s_per_byte
         self._conditions: tuple[tuple[int, ...], int] = ((), 0)
         self._costs: dict[tuple[int, int], CollectiveCost] = {}  # cache for `_conditions`, by (size_bytes, at_once)
+        self._crossing_bytes: dict[int, float] = {}  # likewise for the bytes between regions, by size_bytes
         self._state_bytes = 0  # bytes in flight to recovering workers
         self._idle_since: int | None = None
 
@@ -72,7 +75,7 @@ class CollectiveRun:
         """
         clock, size = self.context.clock, self.context.message_bytes if size_bytes is None else size_bytes
         cost = self.cost(members, size, at_once)
-        self.context.network.count(cost.messages, cost.size_bytes, self._links(members, size))
+        self._count(members, size, cost)
         extra_bytes, self._state_bytes = self._state_bytes, 0
 
         def ended() -> None:
@@ -115,8 +118,7 @@ class CollectiveRun:
 
     def exchange(self, members: Sequence[int], size_bytes: int) -> MessageExchange:
         """Return an exchange in which each member starts independently. All its messages are counted now."""
-        cost = self.cost(members, size_bytes)
-        self.context.network.count(cost.messages, cost.size_bytes, self._links(members, size_bytes))
+        self._count(members, size_bytes, self.cost(members, size_bytes))
         return self._exchange(members, size_bytes)
 
     def cost(self, members: Sequence[int], size_bytes: int, at_once: int = 1) -> CollectiveCost:
@@ -124,7 +126,7 @@ class CollectiveRun:
         members = tuple(members)
         conditions = members, self.context.clock.now if self.context.network.changes else 0
         if conditions != self._conditions:
-            self._conditions, self._costs = conditions, {}
+            self._conditions, self._costs, self._crossing_bytes = conditions, {}, {}
         if (size_bytes, at_once) not in self._costs:
             self._costs[size_bytes, at_once] = self._compute_cost(members, size_bytes, at_once)
         return self._costs[size_bytes, at_once]
@@ -151,6 +153,23 @@ class CollectiveRun:
 
         return takes_s
 
+    def _count(self, members: Sequence[int], size_bytes: int, cost: CollectiveCost) -> None:
+        """Add one collective to the traffic counters. `cost` must be the latest result of the method `cost`."""
+        network = self.context.network
+        if network.regions:
+            if size_bytes not in self._crossing_bytes:
+                self._crossing_bytes[size_bytes] = self._bytes_between_regions(members, size_bytes)
+            network.bytes_between_regions += self._crossing_bytes[size_bytes]
+        network.count(cost.messages, cost.size_bytes)
+
+    def _bytes_between_regions(self, members: Sequence[int], size_bytes: int) -> float:
+        regions = self.context.network.regions
+        if type(self.collective) is Direct:
+            sizes = Counter(regions[member] for member in members).values()
+            pairs = len(members) ** 2 - sum(size**2 for size in sizes)
+            return sum(repeat(2 * (size_bytes / len(members)), pairs))  # a product would be rounded differently
+        return sum(size for one, other, size in self._links(members, size_bytes) if regions[one] != regions[other])
+
     def _links(self, members: Sequence[int], size_bytes: int) -> Iterator[tuple[int, int, float]]:
         """Yield (sender, receiver, bytes) for each pair. If the message pattern is unknown, a ring is assumed."""
         if (count := len(members)) > 1:
@@ -170,8 +189,8 @@ class CollectiveRun:
             return NOTHING
         cost = self.collective.cost(count, size_bytes, self._link(members, at_once))
         differs = self.context.network.settings.differs and count <= MAX_TIMED_MEMBERS
-        rounds = self.collective.rounds(count, size_bytes) if differs else None
-        return cost if rounds is None else cost._replace(seconds=self._over_links_s(members, rounds))
+        seconds = self._over_links_s(members, size_bytes) if differs else None
+        return cost if seconds is None else cost._replace(seconds=seconds)
 
     def _link(self, members: Sequence[int], at_once: int) -> Link:
         """Return a single latency and bandwidth for the formula, derived from the ring of these members."""
@@ -184,13 +203,19 @@ class CollectiveRun:
         round_s = latency_s + network.settings.message_overhead_s
         return Link(round_s, at_once / slowest, self.reduction_s_per_byte)
 
-    def _over_links_s(self, members: Sequence[int], rounds: Sequence[Round]) -> float:
+    def _over_links_s(self, members: Sequence[int], size_bytes: int) -> float | None:
+        """Return the time of the collective's messages on the links that they use, or None if they are unknown."""
         network = self.context.network
 
         def latency_s(sender: int, receiver: int) -> float:
             return network.latency_s(sender, receiver) + network.settings.message_overhead_s
 
-        return duration_s(rounds, self._nodes(members), Links(latency_s, network.links, self.reduction_s_per_byte))
+        links, count = Links(latency_s, network.links, self.reduction_s_per_byte), len(members)
+        if type(self.collective) is Direct:  # avoids listing p² messages
+            group = latency_groups(network.settings.latency_s)
+            return all_to_all_s(members, size_bytes / count, links, lambda node: (group(node), links.rates.group(node)))
+        rounds = self.collective.rounds(count, size_bytes)
+        return None if rounds is None else duration_s(rounds, self._nodes(members), links)
 
     def _nodes(self, members: Sequence[int]) -> list[int]:
         workers = self.context.settings.workers

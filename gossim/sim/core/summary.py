@@ -77,7 +77,8 @@ class Summary(NamedTuple):
         pairs: The traffic between nodes, sorted by sender and receiver.
         uplinks: The load on the uplink of each node.
         downlinks: The load on the downlink of each node.
-        other_links: The load on the links of pairs and regions. Empty unless pairs have individual bandwidths.
+        other_links: The load on the links of pairs and regions. Empty unless pairs have individual bandwidths. It may
+            also be empty if none of these links is overloaded.
         timeline: The recorded intervals, as one list per field of `Interval`.
     """
 

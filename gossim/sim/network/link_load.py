@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
+from ...cluster.collectives import Direct
 from ...cluster.link_rates import End
-from ...cluster.message_rounds import bytes_by_place, ring
+from ...cluster.message_rounds import bytes_by_place, group_pairs, grouped, ring, uplink_pairs
 from ..core.summary import LinkLoad, NodeLinks, PairTraffic
 from .network import Network
 from .traffic import by_pair
@@ -41,9 +43,12 @@ def node_links(network: Network, nodes: int) -> tuple[NodeLinks, NodeLinks]:
 
 
 def other_links(network: Network, workers: int) -> Iterator[LinkLoad]:
-    """Yield the load on the link of each pair, then on the links that regions share, if the network has such links."""
+    """Yield the load on the link of each pair, then on the links that regions share, if the network has such links.
+
+    If direct all-reduces have used all p² pairs, but no link can be overloaded, nothing is yielded.
+    """
     links, region_bytes = network.links, defaultdict[End, float](float)
-    if not links.paired:
+    if not links.paired or _direct_traffic_fits(network, workers):
         return
     for (sender, receiver), size_bytes in _bytes_by_pair(network, workers).items():
         yield LinkLoad(f"the link from {sender} to {receiver}", size_bytes, links.pair(sender, receiver))
@@ -52,6 +57,29 @@ def other_links(network: Network, workers: int) -> Iterator[LinkLoad]:
     for end, size_bytes in region_bytes.items():
         direction = "up" if end[0] == "out" else "down"
         yield LinkLoad(f"the {direction}link of region {end[1]}", size_bytes, links.capacity(end))
+
+
+def _direct_traffic_fits(network: Network, workers: int) -> bool:
+    """Return whether there are direct all-reduces, and upper bounds show that no pair or region link is overloaded."""
+    links, region_bytes = network.links, defaultdict[End, float](float)
+    pair_bytes, slowest = 0.0, math.inf
+    for (collective, members, size), count in network.by_formula.items():
+        if type(collective) is Direct:
+            groups, size_bytes = grouped(members, links.group), count * 2 * size / len(members)
+            pair_bytes += size_bytes
+            slowest = min(slowest, *(links.pair(sender, receiver) for _, _, sender, receiver, _ in group_pairs(groups)))
+            for end, pairs in uplink_pairs(groups, links).items():
+                region_bytes[end] += pairs * size_bytes
+    if not pair_bytes:
+        return False
+    seconds = network.clock.now_s
+    for (sender, receiver), size_bytes in _bytes_by_pair(network, workers, with_direct=False).items():
+        if size_bytes + pair_bytes > links.pair(sender, receiver) * seconds:
+            return False
+        for end in links.uplinks(sender, receiver):
+            region_bytes[end] += size_bytes
+    regions_fit = all(size_bytes <= links.capacity(end) * seconds for end, size_bytes in region_bytes.items())
+    return regions_fit and pair_bytes <= slowest * seconds
 
 
 def _bytes_by_node(network: Network, nodes: int, carried: bool) -> tuple[list[Any], list[Any]]:
@@ -78,14 +106,14 @@ def _bytes_by_node(network: Network, nodes: int, carried: bool) -> tuple[list[An
     )
 
 
-def _bytes_by_pair(network: Network, workers: int) -> dict[tuple[int, int], float]:
+def _bytes_by_pair(network: Network, workers: int, with_direct: bool = True) -> dict[tuple[int, int], float]:
     """Return the bytes sent between each pair of nodes, including collectives whose formula depends on bandwidth."""
     totals: dict[tuple[int, int], float] = defaultdict(float)
     for (sender, receiver), exchange in network.exchanges.items():
         if receiver is not None:
             totals[sender, receiver] += exchange.size_bytes
     for (collective, members, size), count in network.by_formula.items():
-        if collective.depends_on_links:
+        if collective.depends_on_links and (with_direct or type(collective) is not Direct):
             nodes = [*members, *range(workers, workers + collective.servers)]
             rounds = collective.rounds(len(members), size) or ring(range(len(members)), size)
             for (sender, receiver), size_bytes in bytes_by_place(rounds).items():
