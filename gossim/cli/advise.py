@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 ADVICE_FILE = "advice.txt"
 """The advice as text. Its presence also identifies a directory that this command may write to."""
 
+SEEDS = 10
+
 
 def _option(metavar: str, text: str, **kwargs: Any) -> Any:
     return typer.Option(metavar=metavar, help=text, **kwargs)
@@ -55,7 +57,9 @@ def advise_command(
     price: Annotated[str | None, _option("AMOUNT", "Price per worker and hour, e.g. 2.5EUR.")] = None,
     changes: Changes = [],  # noqa: B006 (typer reads it and never changes it)
     what_if: Annotated[list[str], _option("KEY=VALUE", "Also evaluate this change; *= multiplies.")] = [],  # noqa: B006
-    seeds: Annotated[int, _option("N", "Number of seeds for the final runs.", min=3)] = 10,
+    seeds: Annotated[
+        int | None, _option("N", "Number of seeds for the final runs  [default: 10, or fewer for many workers]", min=3)
+    ] = None,
     minutes: Annotated[
         float, _option("N", "Time budget. If training would take longer, report timing only.", min=0)
     ] = 10,
@@ -91,7 +95,8 @@ def advise_command(
     for key, value in (stated | _prices(price)).items():
         question.set(key, value)
     _complete(question, set_values(changes), logs, out)
-    _answer(Advisor(question, out, seeds, minutes, jobs, force), set_values(what_if, "--what-if"), quiet)
+    advisor = Advisor(question, out, seeds or SEEDS, minutes, jobs, force, may_reduce_seeds=seeds is None)
+    _answer(advisor, set_values(what_if, "--what-if"), quiet)
 
 
 def _require_units(quantities: dict[str, str | None], model_size: str | None) -> None:

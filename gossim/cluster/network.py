@@ -16,7 +16,7 @@ from ..schema.fields import (
     named,
 )
 from ..schema.violations import broken_at, violations
-from .bandwidth import UpDown
+from .bandwidth import UpDown, measured_rates
 from .durations import DurationDistribution
 from .latency import Latency, LatencyMatrix, Regions
 from .link_rates import PAIRED, Bandwidth
@@ -120,6 +120,11 @@ class NetworkSettings(Frozen):
     def latency_changes(self) -> bool:
         """Whether the latency changes with time."""
         return isinstance(self.latency_s, OverTime)
+
+    @property
+    def changes(self) -> bool:
+        """Whether the latency or any bandwidth changes with time."""
+        return self.latency_changes or measured_rates(self.bandwidth_bytes_per_s, 0, self.efficiency) is not None
 
     @property
     def differs(self) -> bool:

@@ -14,6 +14,7 @@ import numpy as np
 import pandas as pd
 
 from ..analysis.summary import per_seed
+from ..cluster.prices import of_all
 from ..cluster.replay import Replay
 from ..errors import InputError, RunError
 from ..estimates.cost import cost
@@ -44,7 +45,8 @@ from .candidates import (
     timing_totals,
 )
 from .question import Question, matrix_machines
-from .run_length import StepLog, rounds_for_log
+from .run_length import MIN_PERIODS, StepLog, rounds_for_log
+from .short_runs import RunLength, ShortRuns, can_shorten, period_of, settled_step_s, with_lengths
 from .standings import BySeed, spent_to_target
 
 PILOT_ROUNDS, PILOT_FACTORS = 400, (0.003, 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30)
@@ -68,9 +70,6 @@ PILOT_RUNS = 100
 MAX_LOG_ERROR = 0.05
 """If the step times replayed in training deviate from the log by more than this fraction, the whole log is used."""
 
-MIN_PERIODS = 100
-"""The minimum number of averaging periods in a run that may stop mid-period, so that the last one hardly matters."""
-
 
 @dataclass
 class Advisor:
@@ -85,6 +84,7 @@ class Advisor:
         force: Whether to overwrite stored runs.
         bars: Creates the progress display for a scenario.
         on_stage: Called with a description of each stage when it starts.
+        may_reduce_seeds: Whether timing-only runs of a large cluster may use fewer than `seeds` seeds.
     """
 
     question: Question
@@ -95,6 +95,7 @@ class Advisor:
     force: bool = False
     bars: Bars | None = None
     on_stage: Callable[[str], None] = lambda stage: None
+    may_reduce_seeds: bool = False
 
     def answer(self, what_if: Mapping[str, Any]) -> Answer:
         """Return the answer for the cluster and, if `what_if` has changes, for the changed cluster.
@@ -118,7 +119,7 @@ class Advisor:
             pilot = self._pilot(sections, arms[BASELINE])
             outcomes = [self._training_outcome(name, case, arms, *pilot) for name, case in cases.items()]
         else:
-            outcomes = [self._timing_outcome(name, case, arms) for name, case in cases.items()]
+            outcomes = self._timing_outcomes(cases, arms)
         for outcome in outcomes:
             notes_by_arm = {
                 entry["arm"]: (entry.get("warnings") or [entry.get("error")])[0]
@@ -177,24 +178,39 @@ class Advisor:
                 quiet=True,
             )
 
-    def _timing_outcome(self, name: str, sections: Sections, arms: dict[str, Candidate]) -> Outcome:
-        """Measure each candidate's time, cost and energy per step in a timing-only simulation."""
-        self.on_stage(f"running a timing-only simulation{' for --what-if' * (name != 'run')}")
+    def _timing_outcomes(self, cases: dict[str, Sections], candidates: dict[str, Candidate]) -> list[Outcome]:
+        """Measure each candidate's time, cost and energy per step in timing-only simulations of these cases."""
         self.question.assumed.append(
             "Nothing was trained: algorithms that communicate less often may need many more steps. Dropped "
             "gradients do not count as steps."
         )
-        distributed = {name: arm for name, arm in _arms(arms).items() if "workers" not in arm}
-        min_rounds = max(_min_rounds(arms), int(get_path(sections, "until.gradient_steps") or 0) // sections["workers"])
-        rates = steps_per_s(sections, distributed, min_rounds)
-        rounds, distributed = self._cover_log(sections, distributed, min_rounds, self.seeds)
-        steps = {
-            arm: get_path(distributed[arm], "until.gradient_steps") or rounds * sections["workers"]
-            for arm in distributed
-        }
-        for arm, rate in rates.items():
-            distributed[arm]["probe"] = {"every_s": round_2_digits(steps[arm] / rate / 50)}
-        data = timing_scenario(sections, distributed, rounds, self.seeds)
+        arms = {name: arm for name, arm in _arms(candidates).items() if "workers" not in arm}
+        min_rounds, plans = _min_rounds(candidates), {}
+        for name, sections in cases.items():
+            if not get_path(sections, "until.gradient_steps") and can_shorten(cluster := _cluster(sections, arms)):
+                plans[name] = ShortRuns(cluster, min_rounds)
+        seeds = self.seeds  # the same in all cases, because they are compared seed by seed
+        if self.may_reduce_seeds and plans:
+            seeds = min(plan.seeds(self.seeds) for plan in plans.values())
+        outcomes = []
+        for name, sections in cases.items():
+            self.on_stage(f"running a timing-only simulation{' for --what-if' * (name != 'run')}")
+            if name in plans:
+                outcomes.append(self._short_outcome(name, sections, arms, plans[name], seeds))
+                continue
+            at_least = max(min_rounds, int(get_path(sections, "until.gradient_steps") or 0) // sections["workers"])
+            rates = steps_per_s(sections, arms, at_least)
+            rounds, covering = self._cover_log(sections, arms, at_least, seeds)
+            outcomes.append(self._timing_outcome(name, sections, covering, rounds, rates, seeds))
+        return outcomes
+
+    def _timing_outcome(
+        self, name: str, sections: Sections, arms: dict[str, Sections], rounds: int, rates: pd.Series, seeds: int
+    ) -> Outcome:
+        """Run the arms for `rounds`, unless they have their own `until`. `rates` estimates their steps per second."""
+        steps = {arm: get_path(arms[arm], "until.gradient_steps") or rounds * sections["workers"] for arm in arms}
+        probed = {arm: arms[arm] | {"probe": {"every_s": round_2_digits(steps[arm] / rates[arm] / 50)}} for arm in arms}
+        data = timing_scenario(sections, probed, rounds, seeds)
         results = self._run(name, data, gradients=False)
         self._write(name, data)
         runs = per_seed(results)
@@ -205,6 +221,41 @@ class Advisor:
             for key in _cost_columns(results)
         }
         return Outcome(results, spent, {})
+
+    def _short_outcome(
+        self, name: str, sections: Sections, arms: dict[str, Sections], plan: ShortRuns, seeds: int
+    ) -> Outcome:
+        """Measure the arms in the short runs of `plan`, and note their lengths and errors."""
+        workers, algorithms = plan.workers, {arm: arms[arm]["algorithm"] for arm in arms}
+        lengths = {arm: plan.length(algorithm, seeds) for arm, algorithm in algorithms.items()}
+        # Shorter runs come first, to choose the probe intervals. For pairwise gossip and gossip on a ring, which have
+        # a start-up phase, they also show how much the result depends on the length.
+        controls = {arm: plan.length(algorithms[arm], seeds, 0.5) for arm in arms if "local_steps" in algorithms[arm]}
+        controls = {arm: length for arm, length in controls.items() if length.rounds < 0.75 * lengths[arm].rounds}
+        first = {arm: RunLength(2 * period_of(algorithm) + 1) for arm, algorithm in algorithms.items()} | controls
+        rates = steps_per_s(sections, with_lengths(arms, first, workers))
+        listed = ", ".join(f"{arm} {length.rounds:,}" for arm, length in lengths.items())
+        self.on_stage(f"short runs for {workers:,} workers, with {seeds} seeds; steps per worker: {listed}")
+        rounds = lengths[BASELINE].rounds
+        outcome = self._timing_outcome(name, sections, with_lengths(arms, lengths, workers), rounds, rates, seeds)
+        changes = {arm: abs(workers / rates[arm] / outcome.times[arm][0] - 1) for arm in controls}
+        notes = [f"With {workers:,} workers, the runs are kept short: {seeds} seeds; steps per worker: {listed}."]
+        if min(length.rounds for length in lengths.values()) < plan.full_rounds:
+            notes[0] += (
+                f" For {plan.full_rounds:,} steps per worker with every algorithm, pass --set "
+                f"until.gradient_steps={plan.full_rounds * workers}."
+            )
+        if plan.log:
+            error = max(0.001, *(length.log_error for length in lengths.values()))
+            notes.append(f"The replayed steps represent the whole log within about {error:.1%}.")
+        if "dpsgd" in arms and (note := _settle_ring(outcome, "dpsgd")):
+            notes.append(note)
+            changes.pop("dpsgd", None)
+        listed = " and ".join(f"{change:.1%} for {arm}" for arm, change in changes.items())
+        effect = f": with runs about half as long, the time per step differs by {listed}" if changes else ""
+        notes.append(f"The confidence intervals do not include the effect of the run length{effect}.")
+        self.question.assumed += [note if name == "run" else f"With the change: {note}" for note in notes]
+        return outcome
 
     def _cover_log(
         self, sections: Sections, arms: dict[str, Sections], at_least: int, seeds: int
@@ -344,6 +395,27 @@ class Advisor:
 
 def _cluster(sections: Sections, arms: dict[str, Sections]) -> Settings:
     return Scenario.parse(timing_scenario(sections, arms, 1), "advise").arms[BASELINE]
+
+
+def _settle_ring(outcome: Outcome, arm: str) -> str | None:
+    """If the ring of `arm` has not settled, add the waiting that it would settle to, and return a note for the user."""
+    results, measured_s = outcome.results, list(outcome.times[arm])
+    settled_s = [settled_step_s(results.of_run("workers", arm, seed)) for seed in results.scenario.seeds]
+    if not any(settled_s):
+        return None
+    settings = results.scenario.arms[arm]
+    waiting_s = np.array([(new or old) - old for new, old in zip(settled_s, measured_s, strict=True)])
+    per_hour = {
+        "time_s": 3600,
+        "cost": of_all(settings.prices.worker_per_hour, settings.workers) if settings.prices else 0,
+        "energy_kwh": of_all(settings.watts or 0, settings.workers) / 1000,
+    }
+    for key, spent in outcome.spent.items():
+        outcome.spent[key] = {**spent, arm: (spent[arm] + waiting_s * per_hour[key] / 3600).tolist()}
+    return (
+        f"{arm} is listed with the time per step of its slowest worker, to which a ring slows down in a long run. In "
+        f"these runs and their curves, most workers are still ahead, and the mean is {np.mean(measured_s):.3g} s."
+    )
 
 
 def _to_target(results: Results, column: str, log_totals: pd.DataFrame | None) -> BySeed:

@@ -22,6 +22,9 @@ STANDARD_ERROR = 0.01
 MAX_STEPS = 100_000
 """The maximum number of gradient steps in a run, unless a single pass through the log has more."""
 
+MIN_PERIODS = 100
+"""The minimum number of averaging periods in a run that may stop mid-period, so that the last one hardly matters."""
+
 
 class StepLog:
     """The recorded step times of each worker, which a run replays cyclically."""
@@ -31,6 +34,7 @@ class StepLog:
         self.times = [recorded[worker] for worker in range(workers)]
         self.length = max(map(len, self.times))
         self.means = np.array([times.mean() for times in self.times])
+        self._barrier_s: dict[tuple[int, int], float] = {}  # over the whole log, by period and backup workers
 
     def error(self, rounds: int) -> float:
         """Return by how much the mean step time of a run differs from that of the whole log, as a fraction.
@@ -45,6 +49,17 @@ class StepLog:
             self._asynchronous_ratio(replayed.size),
         ]
         return float(np.abs(np.subtract(ratios, 1)).max())
+
+    def barrier_error(self, rounds: int, period: int, backup: int) -> float:
+        """Return the relative error of a run with a barrier after each `period` steps, which `backup` workers miss."""
+        if (period, backup) not in self._barrier_s:
+            passes = math.ceil(MIN_PERIODS * period / self.length)
+            self._barrier_s[period, backup] = self._barrier_step_s(passes * self.length, period, backup)
+        return abs(self._barrier_step_s(rounds, period, backup) / self._barrier_s[period, backup] - 1)
+
+    def asynchronous_error(self, rounds: int) -> float:
+        """Return the relative error of a run in which no worker waits."""
+        return abs(self._asynchronous_ratio(rounds * len(self.times)) - 1)
 
     def representative_rounds(self, at_least: int) -> int:
         """Return the shortest run within TOLERANCE, or else the most accurate one within MAX_STEPS.
@@ -62,6 +77,11 @@ class StepLog:
 
     def _replayed(self, rounds: int) -> np.ndarray:
         return np.stack([np.resize(times, rounds) for times in self.times])
+
+    def _barrier_step_s(self, rounds: int, period: int, backup: int) -> float:
+        starts = np.arange(0, rounds, period)
+        periods_s = np.stack([np.add.reduceat(np.resize(times, rounds), starts) for times in self.times])
+        return float(np.partition(periods_s, -1 - backup, axis=0)[-1 - backup].sum() / rounds)
 
     def _asynchronous_ratio(self, steps: int) -> float:
         """Return the time that independent workers need for `steps` in total, relative to that at their mean rates."""

@@ -1,0 +1,172 @@
+"""Plan short timing-only runs for a large cluster.
+
+The cost of a run grows with the number of workers, but its statistical error does not. On a large cluster, each arm
+therefore runs for a limited number of its periods, instead of as long as the arm with the longest period. A *period*
+is the number of steps between two exchanges of a worker, and lengths are in rounds: steps per worker.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from functools import partial
+from typing import NamedTuple
+
+import numpy as np
+import pandas as pd
+
+from ..cluster.replay import Replay
+from ..settings import Settings
+from .candidates import Sections
+from .run_length import STANDARD_ERROR, StepLog
+
+MAX_SMALL_CLUSTER = 32
+"""Runs with at most this many workers are never shortened."""
+
+EXCHANGES, MIN_EXCHANGES, PREFERRED_EXCHANGES = 60_000, 32, 100
+"""The budget of exchanges per gossip arm, over all workers and seeds, and the minimum per worker and seed.
+
+Below PREFERRED_EXCHANGES per worker and seed, fewer seeds are used, unless the user has set their number.
+"""
+
+MIN_SEEDS = 3
+
+FORMULA_FACTOR = 3
+"""Arms whose collective is timed by a formula are cheaper to simulate, and get this multiple of the budget."""
+
+MIN_LONG_PERIODS = 8
+"""The minimum number of periods of local SGD and push gossip, whose time per step has no start-up phase."""
+
+SAMPLED_STEPS = 2**19
+"""The number of step times that are drawn to estimate the statistical error of a run."""
+
+LOG_TOLERANCE, RING_TOLERANCE = 0.01, 0.05
+"""The relative error at which a run represents its log, and the same for the effect of a barrier on gossip on a ring.
+
+A ring waits less than a barrier, so that error is only an upper estimate.
+"""
+
+LAG_FACTOR = 1.1
+"""A ring has not settled if its slowest worker consistently takes this multiple of the mean time per step."""
+
+
+class RunLength(NamedTuple):
+    """The rounds of a run, and the relative error with which they represent a log of step times, if there is one."""
+
+    rounds: int
+    log_error: float = 0.0
+
+
+def can_shorten(cluster: Settings) -> bool:
+    """Return whether the cluster is large, and nothing in it depends on how much simulated time has passed."""
+    network, source = cluster.network, cluster.compute.time_s
+    if cluster.workers <= MAX_SMALL_CLUSTER or network is None or cluster.faults or cluster.restart or cluster.times_of:
+        return False
+    return (
+        not (network.partitions or network.changes)
+        and all(rule.time_independent for rule in cluster.compute.stragglers)
+        and not (isinstance(source, Replay) and source.at_end == "stop")
+    )
+
+
+class ShortRuns:
+    """The run lengths for a cluster for which `can_shorten` is true. `full_rounds` is the length without shortening."""
+
+    def __init__(self, cluster: Settings, full_rounds: int):
+        self.workers, self.full_rounds = cluster.workers, full_rounds
+        source = cluster.compute.time_s
+        self.log = StepLog(source, cluster.workers) if isinstance(source, Replay) else None
+        # Step times with a heavy tail need more exchanges, because a barrier waits for the slowest worker.
+        needed = 0.0 if self.log else (_barrier_variation(cluster) / STANDARD_ERROR) ** 2 / FORMULA_FACTOR
+        self.exchanges = max(EXCHANGES / self.workers, needed)
+        """The budget of exchanges per worker, over all seeds."""
+
+    def seeds(self, at_most: int) -> int:
+        """Return the number of seeds that the budget allows."""
+        return min(at_most, max(MIN_SEEDS, int(self.exchanges / PREFERRED_EXCHANGES)))
+
+    def length(self, algorithm: Sections, seeds: int, fraction: float = 1.0) -> RunLength:
+        """Return the length of an arm's runs, or of runs with a `fraction` of its exchanges."""
+        budget, period = max(MIN_EXCHANGES, self.exchanges / seeds), period_of(algorithm)
+        exchanges = FORMULA_FACTOR * budget if isinstance(algorithm.get("collective"), str) else budget
+        if period > 1 and "local_steps" not in algorithm:  # local SGD and push gossip
+            # Equal rounds give about the error of all-reduce. Twice as many make the last, partial period negligible.
+            exchanges = min(exchanges, max(MIN_LONG_PERIODS, 2 * FORMULA_FACTOR * budget / period))
+        periods = math.ceil(fraction * min(exchanges, self.full_rounds // period))
+        if self.log is None:
+            return RunLength(_rounds(periods, period))
+        return _representative(self.log, algorithm, max(1, periods))
+
+
+def period_of(algorithm: Sections) -> int:
+    """Return the mean number of steps between two exchanges of a worker."""
+    if probability := algorithm.get("push_probability"):
+        return round(1 / probability)
+    return int(algorithm.get("period") or algorithm.get("local_steps") or 1)
+
+
+def _rounds(periods: int, period: int) -> int:
+    """Return the rounds of these periods, plus one if needed so that the run includes the last exchange."""
+    return max(1, periods) * period + (period > 1)
+
+
+def _barrier_variation(cluster: Settings) -> float:
+    """Return the coefficient of variation of the slowest step time in a round."""
+    rounds, slowest = max(MIN_EXCHANGES, SAMPLED_STEPS // cluster.workers), np.zeros(1)
+    for worker in range(cluster.workers):
+        pace = cluster.gradient_s(0, worker)
+        slowest = np.maximum(slowest, [pace(0.0) for _ in range(rounds)])
+    return float(slowest.std() / slowest.mean())
+
+
+def _representative(log: StepLog, algorithm: Sections, periods: int) -> RunLength:
+    """Return a short run of at least `periods` periods that represents the log, or else the most accurate one."""
+    period, backup = period_of(algorithm), algorithm.get("backup", 0)
+    whole = math.ceil(log.length / period)
+    choices = {whole * passes for passes in (1, 2) if whole * passes >= periods}
+    limit = max(2 * periods, 2 * whole)
+    while periods <= limit:
+        choices.add(periods)
+        periods = math.ceil(1.05 * periods)
+    barrier_error = partial(log.barrier_error, period=period, backup=backup)
+    lengths = []
+    for rounds in (_rounds(count, period) for count in sorted(choices)):
+        error = barrier_error(rounds) if "collective" in algorithm else log.asynchronous_error(rounds)
+        ring_error = barrier_error(rounds) if algorithm["name"] == "dpsgd" else 0.0
+        lengths.append(RunLength(rounds, max(error, ring_error)))
+        if error <= LOG_TOLERANCE and ring_error <= RING_TOLERANCE:
+            return lengths[-1]
+    return min(lengths, key=lambda length: length.log_error)
+
+
+def with_lengths(arms: Mapping[str, Sections], lengths: Mapping[str, RunLength], workers: int) -> dict[str, Sections]:
+    """Return the arms, each set to stop after its length. The dropped gradients of backup workers are not steps."""
+    return {
+        name: arm | {"until": {"gradient_steps": lengths[name].rounds * (workers - arm["algorithm"].get("backup", 0))}}
+        for name, arm in arms.items()
+    }
+
+
+def settled_step_s(workers: pd.DataFrame) -> float | None:
+    """Return the time per step that a ring approaches, or None if the run already shows that time.
+
+    In the long run, no worker of a ring is faster than the slowest one. But a delay spreads by only one worker per
+    exchange, so in a large ring most workers run ahead for hundreds of exchanges.
+
+    Args:
+        workers: The rows of one run in the table `workers`.
+    """
+    steps = workers.groupby("time_s")["steps"].agg(["min", "mean"])
+    if len(steps) < 8:
+        return None
+    halves = steps["min"].iloc[: len(steps) // 2], steps["min"].iloc[len(steps) // 2 :]
+    mean_rate = steps["mean"].iloc[-1] / steps.index[-1]
+    # A single stall, or random variation, holds back the slowest worker mostly in one half.
+    if not all(mean_rate > LAG_FACTOR * _slope(half) > 0 for half in halves):
+        return None
+    return 1 / _slope(steps["min"])
+
+
+def _slope(steps: pd.Series) -> float:
+    """Return the steps per second, by least squares over the probes."""
+    return float(np.polyfit(steps.index, steps, 1)[0])
