@@ -9,6 +9,7 @@ import numpy as np
 import torch
 
 from ..problems.problem import Problem
+from ..problems.threads import one_thread
 from ..profiling import Stopwatch, Unwatched
 from ..program import INITIAL_ROW, Apply, Combine, Grad, LocalSteps, Op
 from ..program.lanes import ByLane, fields_in_lane
@@ -123,7 +124,8 @@ class ParameterBuffer:
     def _apply(self, read: torch.Tensor, functions: Sequence[Any]) -> torch.Tensor:
         if self.lanes > 1:
             functions = [fields_in_lane(function, lane) for function in functions for lane in range(self.lanes)]
-        found = apply(functions, *read.view(-1, len(functions), self.dim).unbind())
+        with one_thread():  # threads would divide a sum over a single row, which changes its rounding
+            found = apply(functions, *read.view(-1, len(functions), self.dim).unbind())
         return found.reshape(-1, self.lanes, self.dim)
 
     def _index(self, numbers: Sequence[int] | np.ndarray) -> torch.Tensor:

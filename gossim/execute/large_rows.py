@@ -97,10 +97,14 @@ class LargeRows:
         return {row: original for row, original in originals.items() if original != row}
 
     def restore(self, rows: Sequence[int], values: torch.Tensor) -> None:
-        """Set these rows to `values`, `(rows, dim)`. Unless other memory is free, that of `values` is taken over."""
+        """Set these rows to `values`, `(rows, dim)`, which may be on any device.
+
+        On a CPU, the memory of `values` is reused unless other memory is free. On a GPU it is not, because the
+        alignment of a row affects the choice of kernels, and therefore the rounding.
+        """
         for row, content in zip(rows, values, strict=True):
             value = self.rows[row] = _Value(next(self._serials))
-            value.storage = self._free.pop() if self._free else _Storage(content)
+            value.storage = self._allocate() if self._free or is_gpu(self._like.device) else _Storage(content)
             value.storage.row.copy_(content)
 
     def _values_of(self, ops: Sequence[Op], known: dict[object, _Value]) -> list[_Value]:
@@ -196,7 +200,9 @@ class LargeRows:
             self.measure(rows, op.stats)
         elif type(op) is Apply:
             first.storage = self._allocate()
-            first.storage.row.copy_(apply([op.function], *[row.unsqueeze(0) for row in rows])[0])
+            arguments = [row.unsqueeze(0).clone() for row in rows]  # as in `Batched`, a function may overwrite them
+            with one_thread():  # threads would divide a sum over the row, which changes its rounding
+                first.storage.row.copy_(apply([op.function], *arguments)[0])
         else:
             for value in batch:
                 value.storage = self._allocate()

@@ -148,7 +148,8 @@ class Gradients:
     def _key(self, arm: Arm, seed: int) -> tuple[Any, ...]:
         """Identify the problem of an arm. The structure of a custom model may depend on the seed."""
         assert arm.problem is not None
-        return arm.problem.model_dump_json(), arm.dtype, arm.device, None if arm.problem.model.known else seed
+        settings = repr(arm.problem.model_dump())  # in JSON, a model's arguments inf, NaN and None would all be null
+        return settings, arm.dtype, arm.device, None if arm.problem.model.known else seed
 
     def plane(self, arm: Arm, seed: int, observed: Observations) -> Plane:
         from .divided import Divided
@@ -217,4 +218,8 @@ class Executed:
     def restore(self, rows: Sequence[int], values: np.ndarray) -> None:
         import torch
 
-        self.executor.restore(rows, torch.from_numpy(values).to(self.problem.device))
+        from .large_rows import LargeRows
+
+        on_host = torch.from_numpy(values)
+        copies_by_row = isinstance(self.executor, LargeRows)  # a GPU then never holds the rows twice
+        self.executor.restore(rows, on_host if copies_by_row else on_host.to(self.problem.device))

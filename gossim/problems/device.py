@@ -27,6 +27,9 @@ class GpuMemory(NamedTuple):
 def device_named(name: str) -> torch.device:
     """Return the device with this name. `auto` selects the GPU if there is one.
 
+    A GPU is returned with the index of the current device. The current device is thread-local, so a device without an
+    index would mean GPU 0 in every additional thread.
+
     Raises:
         InputError: If the name is unknown, or is `cuda` on a machine without a GPU.
     """
@@ -36,7 +39,7 @@ def device_named(name: str) -> torch.device:
         raise InputError(f"device = {name!r}: unknown device{nearest(name, ('auto', 'cpu', 'cuda'))}")
     if name == "auto":
         name = "cuda" if torch.cuda.is_available() else "cpu"
-    return torch.device(name)
+    return torch.device("cuda", torch.cuda.current_device()) if name == "cuda" else torch.device(name)
 
 
 def device_name(device: torch.device) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 import sys
 import threading
@@ -34,6 +35,14 @@ def with_batch_norm() -> nn.Module:
 
 def instance_norm() -> nn.Module:
     return nn.Sequential(nn.InstanceNorm2d(1, track_running_stats=True), nn.Flatten(), nn.Linear(64, 10))
+
+
+def stateful_if_limited(limit: float | None) -> nn.Module:
+    """Return a model that is correct only if `limit` is None. Otherwise its output depends on earlier calls."""
+    model, calls = nn.Sequential(nn.Flatten(), nn.Linear(64, 10)), itertools.count(1)
+    if limit is not None:
+        model.register_forward_hook(lambda module, inputs, logits: logits * next(calls))
+    return model
 
 
 def too_few_logits() -> nn.Module:

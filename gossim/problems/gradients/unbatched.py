@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable, Collection, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from functools import partial
 from queue import SimpleQueue
 from typing import Any, NamedTuple, TypeVar
@@ -140,10 +140,15 @@ class Copies:
         self.layout = self._fastest_layout(sample)
         self.made: list[Copy] = []
         self.missing: set[frozenset[str]] = set()
+        # The threads outlive a call, because oneDNN and MKL cache kernels and buffers per thread. They start on demand,
+        # and exit when this object is freed.
+        self._pool: ThreadPoolExecutor | None = None
+        self._pool_size = 0
 
     def each(self, work: Callable[..., Found], jobs: Sequence[tuple[Any, ...]]) -> list[Found]:
         """Call `work(copy, *job)` for all `jobs`, each on one thread, several at a time."""
-        threads = min(torch.get_num_threads(), len(jobs))
+        limit = torch.get_num_threads()
+        threads = min(limit, len(jobs))
         with one_thread():
             if threads == 1:
                 return self.in_turn(work, jobs)
@@ -154,12 +159,18 @@ class Copies:
             def at_work(job: tuple[Any, ...]) -> Found:
                 mine = idle.get()
                 try:
-                    return work(mine, *job)
+                    with one_thread():  # the setting is thread-local
+                        return work(mine, *job)
                 finally:
                     idle.put(mine)
 
-            with ThreadPoolExecutor(threads, initializer=torch.set_num_threads, initargs=(1,)) as pool:
-                return list(pool.map(at_work, jobs))
+            if self._pool is None or self._pool_size != limit:
+                self._pool, self._pool_size = ThreadPoolExecutor(limit), limit
+            futures = [self._pool.submit(at_work, job) for job in jobs]
+            try:
+                return [future.result() for future in futures]
+            finally:  # after an error or an interrupt, no job may continue to write to its output
+                wait([future for future in futures if not future.cancel()])
 
     def in_turn(self, work: Callable[..., Found], jobs: Sequence[tuple[Any, ...]]) -> list[Found]:
         """Call `work(copy, *job)` for all `jobs`, one after the other. Each operation uses all threads."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import Any
 
 import pytest
@@ -124,6 +125,16 @@ def test_a_state_that_has_an_effect_only_later_fails_the_run(conv):
 def test_random_numbers_in_a_global_dict_are_refused() -> None:
     with pytest.raises(InputError, match="the network draws random numbers at its first call and keeps them"):
         problem_of("caching", kind="dict")
+
+
+def test_each_arm_is_checked_even_if_its_settings_are_equal_as_json():
+    def arm(limit):
+        model = {"name": "support.networks:stateful_if_limited", "limit": limit}
+        return {"algorithm": {"name": "allreduce"}, "problem": {"model": model}}
+
+    problem = {"data": DIGITS, "batch_size": 6}
+    with pytest.raises(InputError, match=r"arm 'faulty'.* changes from call to call"):
+        gossim.run(scenario(problem=problem, arms={"correct": arm(None), "faulty": arm(math.inf)}))
 
 
 def test_a_cache_may_keep_constants() -> None:

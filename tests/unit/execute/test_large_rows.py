@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import threading
+from types import SimpleNamespace
+from typing import NamedTuple
+
 import numpy as np
 import pandas as pd
 import pytest
@@ -9,13 +13,17 @@ import torch
 from hypothesis import HealthCheck, given, settings
 
 import gossim
+from gossim.algorithms._averages import NormFunction
+from gossim.algorithms._compression import SignFunction
 from gossim.execute import large_rows, recorder, tiled
+from gossim.execute.batched import Batched
 from gossim.execute.functions import FUNCTIONS
 from gossim.execute.large_rows import LargeRows
 from gossim.execute.recorder import stacked
 from gossim.execute.reference import Reference
 from gossim.optimizers.adam import AdamStep
 from gossim.problems.threads import threads_for_torch
+from gossim.program import INITIAL_ROW, Apply
 from gossim.testing import trajectory
 from support.algorithms import ALGORITHMS, on_a_ring
 from support.engine import by_the_reference, gradients_of
@@ -93,6 +101,54 @@ def test_bytes_depend_neither_on_windows_nor_on_threads(problem):
     expected = trajectory(arm, window=10**6)[2]
     with threads_for_torch(3):
         torch.testing.assert_close(trajectory(arm, window=3)[2], expected, rtol=0, atol=0)
+
+
+def applied(executor, function, initial):
+    """Return the initial row and the result, after applying a function to the former."""
+    running = executor(SimpleNamespace(initial=initial.clone), lambda *_: None)
+    running.run([Apply(INITIAL_ROW + 1, function, (INITIAL_ROW,))])
+    return running.values([INITIAL_ROW, INITIAL_ROW + 1])
+
+
+@pytest.mark.parametrize("executor", [LargeRows, Batched])
+@pytest.mark.parametrize("function", [SignFunction(), NormFunction()], ids=["sign", "norm"])
+def test_a_sum_over_a_long_row_does_not_depend_on_threads(executor, function):
+    for row in torch.randn(8, 100_001, generator=torch.Generator().manual_seed(0)):
+        with threads_for_torch(1):
+            expected = applied(executor, function, row)
+        with threads_for_torch(3):
+            assert torch.equal(applied(executor, function, row), expected)
+
+
+@pytest.mark.parametrize("executor", [LargeRows, Batched])
+def test_a_custom_function_that_works_in_place_does_not_change_its_input_row(executor, monkeypatch):
+    class Clamp(NamedTuple):
+        limit: float
+
+    monkeypatch.setitem(FUNCTIONS, Clamp, lambda clamps, v: v.clamp_(max=clamps[0].limit))
+    assert applied(executor, Clamp(1.0), torch.tensor([0.5, 2.0])).tolist() == [[0.5, 2.0], [0.5, 1.0]]
+
+
+def test_restored_rows_are_aligned_like_new_ones_on_a_gpu(pretend):
+    pretend.gpu()
+    executor, values = LargeRows(SimpleNamespace(initial=lambda: torch.zeros(7)), lambda *_: None), torch.rand(3, 7)
+    executor.restore([1, 2, 3], values)
+    assert torch.equal(executor.values([1, 2, 3]), values)
+    assert {value.storage.row.data_ptr() % 64 for value in executor.rows.values()} == {0}
+
+
+def test_threads_are_reused_and_each_computes_on_one_core():
+    copies, both_started = gradients_of(only_arm(problem=PROBLEMS["conv"])).unbatched, threading.Barrier(2, timeout=60)
+
+    def work(_):
+        both_started.wait()
+        return threading.current_thread(), torch.get_num_threads()
+
+    with threads_for_torch(2):
+        first, second = (set(copies.each(work, [(), ()])) for _ in range(2))
+        assert torch.get_num_threads() == 2
+    assert first == second
+    assert [cores for _, cores in first] == [1, 1]
 
 
 @pytest.mark.parametrize("freed_rows", [1, 10**6])

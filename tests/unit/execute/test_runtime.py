@@ -9,7 +9,7 @@ import torch
 
 import gossim
 from gossim import InputError, ScenarioError
-from gossim.problems.device import repeatable
+from gossim.problems.device import device_named, repeatable
 from support.engine import bytes_of_a_message
 from support.scenarios import only_arm, scenario
 
@@ -61,6 +61,13 @@ def test_precisions_that_the_user_set_per_operation_are_overridden_and_restored(
         with repeatable(GPU, "float32"):
             assert [operation.fp32_precision for operation in operations] == ["ieee"] * 3
         assert [operation.fp32_precision for operation in operations] == chosen
+
+
+@pytest.mark.parametrize("name", ["auto", "cuda"])
+def test_a_gpu_has_the_index_of_the_current_device_so_that_all_threads_use_it(name, monkeypatch):
+    monkeypatch.setattr(torch.cuda, "is_available", lambda: True)
+    monkeypatch.setattr(torch.cuda, "current_device", lambda: 3)
+    assert device_named(name) == torch.device("cuda", 3)
 
 
 def test_settings_of_torch_are_unchanged_on_a_cpu() -> None:
