@@ -1,1 +1,1 @@
-"""Estimate the events and the memory of a run from its scenario alone, without building anything."""
+"""Estimate the cost of a run from its scenario, compare it with the machine's limits, and plan how to group tasks."""

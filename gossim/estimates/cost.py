@@ -1,6 +1,6 @@
-"""A rough estimate of what an arm costs: memory from rows and their size, work from steps.
+"""Roughly estimate the cost of an arm: memory from the number and size of rows, and run time from the number of steps.
 
-It knows no algorithm, and nothing of workers that wait for each other or of messages that queue.
+The estimate uses only what an algorithm declares about itself. It ignores waiting and message queues.
 """
 
 from __future__ import annotations
@@ -30,18 +30,18 @@ SHARED_ROWS, CHECK_ROWS = 4, 12
 """The rows that a large model needs regardless of the workers (module, initial value, mean), and at start-up."""
 
 STORED_ROWS, MINIBATCHES = 2**17, 64
-"""Rows in memory of tables that go to the disk, and minibatches of each worker that are drawn at a time."""
+"""The table rows held in memory if tables are written to disk, and the minibatches drawn at a time per worker."""
 
 TASK_S, EVENT_S, PROBE_S, FLOPS_PER_S, REUSES = 5e-3, 3e-5, 1e-3, 2e10, 15
-"""The speed of one core, and a guess of how often a network with more than linear layers uses each parameter."""
+"""The speed of one core, and a guess of how often per sample a convolutional or custom model uses each parameter."""
 
 QUANTILES = 64
 
 MEASURED_S = 0.01
-"""A guess of the time of a gradient that a real run has yet to measure."""
+"""The assumed time of a gradient with `compute.time_s: measured`, before a real run has measured it."""
 
 Amounts = dict[str, float]
-"""Numbers by what they count, with the keys that decide it."""
+"""Amounts by description. Each description ends with the scenario keys that determine the amount, in parentheses."""
 
 
 class Cost(NamedTuple):
@@ -60,7 +60,7 @@ class Cost(NamedTuple):
 
     @property
     def clock_s(self) -> float:
-        """The part of `work_s` that the events take."""
+        """The part of `work_s` that is spent in the timing plane."""
         return sum(self.events.values()) * EVENT_S
 
 
@@ -77,7 +77,7 @@ def cost(
         "messages (until, workers, compute.time_s, topology)": steps * peers if peers else 0,
         "probes (until, probe.every_s)": probes,
         "measurements of a worker (until, workers, probe.every_s)": probes * arm.workers,
-        "failures and slow spells (until, workers, faults, compute.stragglers)": _changes(arm, end_s),
+        "failures and slow intervals (until, workers, faults, compute.stragglers)": _state_changes(arm, end_s),
     }
     rows = min(probes * arm.workers, STORED_ROWS + 2 * arm.workers) if stored else seeds * probes * arm.workers
     memory = {
@@ -95,15 +95,15 @@ def cost(
 
 
 def run_length(arm: Arm, size_bytes: float) -> tuple[float, float]:
-    """Return the steps of all workers, and the simulated seconds. Where workers wait, a step includes a message."""
-    end_s, limit, own = (
+    """Estimate the total steps and the simulated seconds. If workers wait for peers, a step includes one message."""
+    end_s, limit, time_s = (
         min(arm.until.time_s or math.inf, arm.budget_s()),
         max(steps_limit(arm) or math.inf, arm.algorithm.steps_counted_together()),
         arm.compute.time_s,
     )
-    if isinstance(own, Replay) and own.at_end == "stop":
-        limit = min(limit, sum(map(len, own.recorded().values())))
-    if not (step_s := mean_gradient_s(arm, end_s)):  # the run ends with an error at once
+    if isinstance(time_s, Replay) and time_s.at_end == "stop":
+        limit = min(limit, sum(map(len, time_s.recorded().values())))
+    if not (step_s := mean_gradient_s(arm, end_s)):  # the run fails immediately
         return 0, 0
     shortest_s = min(end_s, limit / arm.workers * step_s)
     if arm.network and arm.workers > 1 and arm.algorithm.waits_for != "nobody":
@@ -114,22 +114,22 @@ def run_length(arm: Arm, size_bytes: float) -> tuple[float, float]:
 
 
 def mean_gradient_s(arm: Arm, end_s: float) -> float:
-    """Return the mean time of a gradient. Draws count as at most `end_s`, because no run sees more of them."""
-    own = arm.compute.time_s
+    """Return the mean time of a gradient. Random times are capped at `end_s`, when the run stops."""
+    time_s = arm.compute.time_s
     if arm.times_of:
         return float(arm.times_of.seconds(0, Kind("gradient", 0)).mean())
-    if own == "measured":
+    if time_s == "measured":
         return MEASURED_S
-    if isinstance(own, Distribution):
-        times_s = [min(own.quantile((place + 0.5) / QUANTILES), end_s) for place in range(QUANTILES)]
-    elif isinstance(own, Replay):
-        times_s = [float(each.mean()) for each in own.recorded().values()]
-    elif isinstance(own, WorkTime):
+    if isinstance(time_s, Distribution):
+        times_s = [min(time_s.quantile((place + 0.5) / QUANTILES), end_s) for place in range(QUANTILES)]
+    elif isinstance(time_s, Replay):
+        times_s = [float(recorded.mean()) for recorded in time_s.recorded().values()]
+    elif isinstance(time_s, WorkTime):
         times_s = [arm.work_s(0) or 0]
-    elif isinstance(own, str) and arm.trace:
-        times_s = [each.s_per_sample * (arm.samples_per_gradient(0) or 1) for each in arm.trace.devices()]
+    elif isinstance(time_s, str) and arm.trace:
+        times_s = [device.s_per_sample * (arm.samples_per_gradient(0) or 1) for device in arm.trace.devices()]
     else:
-        times_s = [float(own)]
+        times_s = [float(time_s)]
     mean_s = sum(times_s) / len(times_s)
     for rule in arm.compute.stragglers:
         share = rule.count(arm.workers) / arm.workers
@@ -140,8 +140,8 @@ def mean_gradient_s(arm: Arm, end_s: float) -> float:
     return mean_s
 
 
-def _changes(arm: Arm, end_s: float) -> float:
-    """Return how often a worker fails or recovers, and begins or ends a slow spell."""
+def _state_changes(arm: Arm, end_s: float) -> float:
+    """Estimate the total number of failures, recoveries, and starts and ends of slow intervals."""
     failures = [(rule, rule.mean_up_s + rule.mean_down_s) for rule in arm.faults if isinstance(rule, Churn)]
     intervals = [(r, r.mean_length_s + r.mean_between_s) for r in arm.compute.stragglers if isinstance(r, Bursty)]
     machines = [
@@ -184,7 +184,7 @@ def _large_rows(arm: Arm, peers: float) -> float:
 
 
 def _operations(arm: Arm, steps: float, probes: float) -> float:
-    """Return the arithmetic for each parameter. Moving it through memory counts as 100 operations."""
+    """Estimate the arithmetic operations per parameter. Moving a parameter through memory counts as 100."""
     problem, moved = arm.problem, 100 * (steps + probes * arm.workers)
     if problem is None or problem.data is None:
         return moved

@@ -1,4 +1,4 @@
-"""The batched executor: operations that do not depend on each other run in one call on the bank of rows."""
+"""The batched executor: independent operations run together, in one call on a shared parameter buffer."""
 
 from __future__ import annotations
 
@@ -20,11 +20,17 @@ from .schedule import Batch, Schedule, Tenant
 from .tiled import MANY_TERMS
 
 Window = tuple[Tenant, Sequence[Op], Sequence[int] | None]
-"""The operations of a tenant, and the rows that are still read after them; None if any may be."""
+"""The operations of a tenant, and the rows that may still be read after them, or None if that is unknown."""
 
 
 class ParameterBuffer:
-    """The rows of one or more programs, each with the same number of `lanes`. `slots` is `(slots, lanes, dim)`."""
+    """Stores the rows of one or more programs, its tenants, in one tensor, and executes their operations.
+
+    Attributes:
+        lanes: The number of lanes of each tenant: runs that share a program and differ only in its coefficients.
+        slots: The storage, of shape `(slots, lanes, dim)`.
+        width: The maximum number of operations in one batch.
+    """
 
     watch: Stopwatch | Unwatched = Unwatched()
 
@@ -33,12 +39,12 @@ class ParameterBuffer:
         initial = problem.initial()
         self.dim, self.slots = len(initial), initial.new_empty(0, lanes, len(initial))
         self.used, self.tenants = 0, list[Tenant]()
-        # `testing.trajectory` takes any object with `initial` and `gradients` for a problem.
+        # `testing.trajectory` accepts any object with `initial` and `gradients` as a problem.
         fitting = getattr(problem, "piece_bytes", Problem.piece_bytes) // (lanes * initial.nbytes)
         self.width = max(1, fitting)
 
     def admit(self, initial: torch.Tensor, measures: Sequence[OnProbe], first_worker: int = 0) -> Tenant:
-        """Return a new tenant, which starts from the parameters `initial`."""
+        """Add and return a tenant that starts from the parameters `initial`."""
         self.tenants.append(tenant := Tenant({}, measures, first_worker))
         self.write(tenant, [INITIAL_ROW], initial.unsqueeze(0))
         return tenant
@@ -49,7 +55,7 @@ class ParameterBuffer:
 
     def write(self, tenant: Tenant, rows: Sequence[int], values: torch.Tensor) -> None:
         """Set these rows to `values`, `(rows, dim)`, in every lane."""
-        taken = {slot for each in self.tenants for slot in each.rows.values()}
+        taken = {slot for other in self.tenants for slot in other.rows.values()}
         free = [slot for slot in range(len(taken) + len(rows)) if slot not in taken][: len(rows)]
         if free:
             self._grow(free[-1] + 1)
@@ -57,7 +63,7 @@ class ParameterBuffer:
             tenant.rows.update(zip(rows, free, strict=True))
 
     def run(self, windows: Iterable[Window]) -> None:
-        """Execute one window of some of the tenants."""
+        """Execute one window for each of the given tenants."""
         with self.watch.share("scheduling"):
             schedule = Schedule(self.used)
             for tenant, ops, live in windows:
@@ -67,7 +73,7 @@ class ParameterBuffer:
             batches = schedule.batches(self.width)
             slots, lengths = schedule.place(batches, self.tenants)
             self._grow(schedule.slots)
-        with torch.inference_mode(not getattr(self.problem, "needs_autograd", True)):  # small calls cost less
+        with torch.inference_mode(not getattr(self.problem, "needs_autograd", True)):  # reduces call overhead
             indices = iter(self._index(slots).split_with_sizes(lengths))
             self._execute(batches, indices, list(schedule.rates))
 
@@ -77,35 +83,39 @@ class ParameterBuffer:
         sizes = [len(batch.outs) for batch in sums for _ in range(len(batch.reads) // len(batch.outs))]
         coefficients, steps = (
             iter(numbers.split_with_sizes(sizes)),
-            [self._common(each) for each in zip(*rates, strict=True)],
+            [self._common(factors) for factors in zip(*rates, strict=True)],
         )
         for (_, kind, values, read_values, details), reads, outs in zip(batches, indices, indices, strict=True):
             if kind is Combine:
                 columns = [next(coefficients) for _ in range(len(read_values) // len(values))]
-                found = self._combine(reads, columns, len(values))
+                result = self._combine(reads, columns, len(values))
             elif kind is LocalSteps:
-                found = self._descend(self.slots.index_select(0, reads), details, steps)
+                result = self._descend(self.slots.index_select(0, reads), details, steps)
             elif kind is Grad:
                 x = self.slots.index_select(0, reads)
-                workers, numbers_of_steps = zip(*[each for each in details for _ in range(self.lanes)], strict=True)
-                found = self.problem.gradients(x.flatten(0, 1), workers, numbers_of_steps).reshape_as(x)
+                workers, numbers_of_steps = zip(*[pair for pair in details for _ in range(self.lanes)], strict=True)
+                result = self.problem.gradients(x.flatten(0, 1), workers, numbers_of_steps).reshape_as(x)
             elif kind is Apply:
-                found = self._apply(self.slots.index_select(0, reads), details)
+                result = self._apply(self.slots.index_select(0, reads), details)
             else:
                 with torch.inference_mode(False):
                     for lane, measure in enumerate(details[0].measures):
                         measure(self.slots[:, lane].index_select(0, reads), details[1])
                 continue
-            self.slots.index_copy_(0, outs, found)
+            self.slots.index_copy_(0, outs, result)
 
     def _combine(self, reads: torch.Tensor, coefficients: list[torch.Tensor], count: int) -> torch.Tensor:
-        """Return `count` sums. Each term has its coefficients, `(count, lanes, 1)`."""
+        """Return `count` linear combinations. `coefficients` has one tensor `(count, lanes, 1)` per term."""
         if not coefficients:
             return self.slots.new_zeros(count, *self.slots.shape[1:])
         if len(coefficients) > MANY_TERMS:
-            each = zip(torch.cat(coefficients, dim=2), reads.view(-1, count).T, strict=True)
+            combinations = zip(torch.cat(coefficients, dim=2), reads.view(-1, count).T, strict=True)
             lanes = self.slots.unbind(1)
-            sums = [c @ lane.index_select(0, rows) for own, rows in each for c, lane in zip(own, lanes, strict=True)]
+            sums = [
+                weights @ lane.index_select(0, rows)
+                for by_lane, rows in combinations
+                for weights, lane in zip(by_lane, lanes, strict=True)
+            ]
             return torch.stack(sums).view(count, self.lanes, -1)
         terms = self.slots.index_select(0, reads).chunk(len(coefficients))
         total = terms[0].mul_(coefficients[0])
@@ -116,7 +126,8 @@ class ParameterBuffer:
     def _descend(self, x: torch.Tensor, details: np.ndarray, steps: list[float | torch.Tensor]) -> torch.Tensor:
         workers, numbers, _ = details.repeat(self.lanes, axis=0).T
         keep, rate = (
-            each[self._index(details[:, 2])].view(-1, 1) if isinstance(each, torch.Tensor) else each for each in steps
+            factor[self._index(details[:, 2])].view(-1, 1) if isinstance(factor, torch.Tensor) else factor
+            for factor in steps
         )
         self.problem.descend(x.flatten(0, 1), workers, numbers, keep, rate)
         return x
@@ -125,22 +136,22 @@ class ParameterBuffer:
         if self.lanes > 1:
             functions = [fields_in_lane(function, lane) for function in functions for lane in range(self.lanes)]
         with one_thread():  # threads would divide a sum over a single row, which changes its rounding
-            found = apply(functions, *read.view(-1, len(functions), self.dim).unbind())
-        return found.reshape(-1, self.lanes, self.dim)
+            result = apply(functions, *read.view(-1, len(functions), self.dim).unbind())
+        return result.reshape(-1, self.lanes, self.dim)
 
     def _index(self, numbers: Sequence[int] | np.ndarray) -> torch.Tensor:
         return torch.from_numpy(np.asarray(numbers, np.int64)).to(self.slots.device)
 
     def _by_lane(self, numbers: Sequence[Any]) -> torch.Tensor:
-        """Return a tensor `(numbers, lanes, 1)`."""
+        """Return the value of each number in each lane, as a tensor `(numbers, lanes, 1)`."""
         if self.lanes > 1:
             numbers = [number.values if type(number) is ByLane else (number,) * self.lanes for number in numbers]
         return torch.from_numpy(np.array(numbers, dtype=float).reshape(-1, self.lanes, 1)).to(self.slots)
 
     def _common(self, numbers: Sequence[Any]) -> float | torch.Tensor:
-        """Return the one number that all have, which is faster, or else all `_by_lane`."""
+        """Return a scalar if all numbers are equal in all lanes, which is faster, and otherwise `_by_lane`."""
         first, *others = {
-            each for number in numbers for each in (number.values if type(number) is ByLane else [number])
+            value for number in numbers for value in (number.values if type(number) is ByLane else [number])
         }
         return self._by_lane(numbers) if others or abs(first) > torch.finfo(self.slots.dtype).max else first
 
@@ -153,7 +164,7 @@ class ParameterBuffer:
 
 
 class Batched:
-    """Executes the windows of one program, in a bank of its own."""
+    """Executes the windows of one program, in a parameter buffer that it does not share."""
 
     def __init__(self, problem: Problem, measure: OnProbe, watch: Stopwatch | Unwatched | None = None):
         self.buffer = ParameterBuffer(problem)
@@ -161,7 +172,7 @@ class Batched:
         self.tenant = self.buffer.admit(problem.initial(), [measure])
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
-        """Execute a window. If the rows that are `live` after it are given, the others are forgotten."""
+        """Execute a window. If `live` is given, all other rows are discarded afterwards."""
         self.buffer.run([(self.tenant, ops, live)])
 
     def values(self, rows: Sequence[int]) -> torch.Tensor:

@@ -1,4 +1,4 @@
-"""The batched executor for large models, whose cost is memory traffic and not the number of calls.
+"""The batched executor for large models, whose cost is dominated by memory traffic rather than call overhead.
 
 Gathering rows into batches would copy them, so every row is a separate tensor and is updated in place. Equal operations
 on equal values are computed once, and their result is stored once. Under `allreduce`, all workers therefore share one
@@ -46,6 +46,7 @@ class _Value:
         identity: Equal for values that are computed by the same operations from the same gradients.
         op: The operation that computes it; None once it has been computed.
         operands: The values that `op` reads.
+        storage: Its memory, once it has been computed.
         uses: The number of rows and pending operations that need it.
     """
 
@@ -72,12 +73,12 @@ class LargeRows:
         self.rows = {INITIAL_ROW: initial}
         scratch = torch.empty_like(initial.storage.tiles[0])
         self._scratch = [scratch[: len(tile)] for tile in initial.storage.tiles]
-        self._like = scratch.new_empty(()).expand(initial.storage.row.shape)
+        self._template = scratch.new_empty(()).expand(initial.storage.row.shape)
         self._concurrent = concurrent_gradients(getattr(problem, "activation_bytes", 0) + initial.storage.row.nbytes)
         self._largest = torch.finfo(scratch.dtype).max
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
-        """Execute a window. If the rows that are `live` after it are given, the others are forgotten."""
+        """Execute a window. If `live` is given, all other rows are discarded afterwards."""
         with self.watch.share("scheduling"):
             before = {value.identity: value for value in self.rows.values()}
             pending = self._values_of(ops, dict(before))
@@ -104,7 +105,7 @@ class LargeRows:
         """
         for row, content in zip(rows, values, strict=True):
             value = self.rows[row] = _Value(next(self._serials))
-            value.storage = self._allocate() if self._free or is_gpu(self._like.device) else _Storage(content)
+            value.storage = self._allocate() if self._free or is_gpu(self._template.device) else _Storage(content)
             value.storage.row.copy_(content)
 
     def _values_of(self, ops: Sequence[Op], known: dict[object, _Value]) -> list[_Value]:
@@ -138,7 +139,7 @@ class LargeRows:
         return None
 
     def _scalar(self, number: Any) -> float:
-        """Return a number that torch accepts as a scalar argument: it raises for one that overflows the dtype."""
+        """Replace a number that overflows the dtype by infinity, because PyTorch rejects it as a scalar argument."""
         return math.copysign(math.inf, number) if abs(number) > self._largest else float(number)
 
     def _count_uses(self, pending: list[_Value], stored: list[_Value]) -> list[_Value]:
@@ -218,4 +219,4 @@ class LargeRows:
                 self._free.append(operand.storage)
 
     def _allocate(self) -> _Storage:
-        return self._free.pop() if self._free else _Storage(self._like.new_empty(self._like.shape))
+        return self._free.pop() if self._free else _Storage(self._template.new_empty(self._template.shape))

@@ -1,4 +1,4 @@
-"""The numeric plane of a run: real gradients by torch, or none at all."""
+"""The numeric plane of a run: either training with PyTorch, or nothing in a timing-only simulation."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from ..program import Op, Probe
 from ..scenario.arm import Arm
 from ..tables.probe_rows import Observations
 
-if TYPE_CHECKING:  # torch
+if TYPE_CHECKING:  # these import torch
     from ..problems.problem import Problem
     from .divided import RowExchange
 
@@ -37,10 +37,10 @@ class Snapshot(NamedTuple):
 
 
 class Plane(Protocol):
-    """Executes the windows of a program, inside `tuned`."""
+    """Executes the windows of a program. All calls must be made within the context `tuned()`."""
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
-        """Execute a window. Of all rows, only those that are `live` are read after it."""
+        """Execute a window. If `live` is given, no other rows are read afterwards."""
 
     def snapshot(self, rows: Sequence[int]) -> Snapshot:
         """Return the contents of these rows. They are valid until the next window is executed."""
@@ -52,12 +52,12 @@ class Plane(Protocol):
 
 
 class Nothing:
-    """A run without gradients: only the probes of a program are used. torch is not imported."""
+    """Creates the planes of a timing-only simulation, which only record probes and do not import PyTorch."""
 
     device, device_name = "none", "none"
 
     def check(self, arm: Arm, seeds: Sequence[int]) -> None:
-        """Do nothing, because nothing can be wrong."""
+        """Do nothing, because there is no model or data to check."""
 
     def plane(self, arm: Arm, seed: int, observed: Observations) -> Plane:
         return _ProbesOnly(observed)
@@ -81,9 +81,13 @@ class _ProbesOnly:
 
 
 class Gradients:
-    """Real gradients, by the executor with this name, with or without a stopwatch.
+    """Checks problems and creates the planes that train them.
 
-    With an `exchange`, several processes carry out each arm with a seed together.
+    Args:
+        arms: The arms to run, by name.
+        executor: `batched` or `reference`.
+        stopwatch: If given, the executor reports its time to it.
+        exchange: If given, each task is divided among the processes that it connects.
     """
 
     def __init__(
@@ -109,29 +113,29 @@ class Gradients:
         self.devices = {arm.device: device_named(arm.device) for arm in arms.values()}
         first = next(iter(self.devices.values()))
         self.device, self.device_name = first.type, device_name(first)
-        self.divided: list[tuple[Any, int]] = []  # data, and a number of workers among whom they can be divided
+        self.partitioned: list[tuple[Any, int]] = []  # the pairs of data and worker count already checked
 
     def check(self, arm: Arm, seeds: Sequence[int]) -> None:
-        """Raise InputError unless the arm's model and data can be loaded and fit together."""
+        """Raise InputError unless the arm's model and data can be loaded and are compatible."""
         from ..problems.build import check_partitions
 
         assert arm.problem is not None
         device = self.devices[arm.device]
         if arm.dtype == "tf32" and device.type != "cuda":
-            raise InputError(f"dtype = tf32: is a way of GPUs, and the device here is {device.type}; use float32")
-        division = (arm.problem.data, arm.workers)
-        if division not in self.divided:
+            raise InputError(f"dtype = tf32: requires a GPU, but the device is {device.type}; use float32")
+        partitioning = (arm.problem.data, arm.workers)
+        if partitioning not in self.partitioned:
             check_partitions(arm.problem, arm.workers, seeds)
-            self.divided.append(division)
+            self.partitioned.append(partitioning)
         decays = bool(getattr(arm.optimizer, "weight_decay", 0))
         key = ("checked", self._key(arm, seeds[0]), arm.workers, decays)
         if key not in call_cache():
             call_cache()[key] = self._check_model(arm, seeds[0], decays)
-        spare = call_cache()[key]
-        if spare:
+        unused = call_cache()[key]
+        if unused:
             raise InputError(
-                f"problem.model: the loss does not depend on '{spare[0]}', to which torch's optimizers apply no weight "
-                "decay; remove it, or set optimizer.weight_decay to 0"
+                f"problem.model: the loss does not depend on '{unused[0]}', to which PyTorch's optimizers apply no "
+                "weight decay; remove it, or set optimizer.weight_decay to 0"
             )
 
     def _check_model(self, arm: Arm, seed: int, decays: bool) -> list[str]:
@@ -146,7 +150,7 @@ class Gradients:
                 return unused_parameters(problem) if decays else []
 
     def _key(self, arm: Arm, seed: int) -> tuple[Any, ...]:
-        """Identify the problem of an arm. The structure of a custom model may depend on the seed."""
+        """Return the cache key of an arm's problem. The structure of a custom model may depend on the seed."""
         assert arm.problem is not None
         settings = repr(arm.problem.model_dump())  # in JSON, a model's arguments inf, NaN and None would all be null
         return settings, arm.dtype, arm.device, None if arm.problem.model.known else seed
@@ -162,7 +166,7 @@ class Gradients:
         return Executed(problem, self.executor(problem, recorder.measure), arm.dtype)
 
     def problem(self, arm: Arm, seed: int, like: Problem | None = None) -> Problem:
-        """Build the problem of an arm, with the samples of one `like` it."""
+        """Build the problem of an arm. It shares the samples of `like`, a problem with the same settings, if given."""
         from ..problems.build import build
         from ..problems.threads import one_thread
 
@@ -175,9 +179,9 @@ class Gradients:
 
 
 class Executed:
-    """An executor. While it runs a window, the process is set up for its problem and the arm's `dtype`.
+    """A plane that wraps an executor, and applies the thread and precision settings of its problem to each window.
 
-    These settings belong to the process. So threads that run scenarios at the same time take turns, one window each.
+    These settings are process-wide, so threads that run scenarios concurrently take turns, one window at a time.
     """
 
     def __init__(self, problem: Problem, executor: Any, dtype: str):
@@ -185,14 +189,15 @@ class Executed:
 
     @contextmanager
     def tuned(self) -> Iterator[None]:
-        """Raise RunError after a `with` block in which your own network has become another function."""
+        """Pause garbage collection in a `with` block. Raises RunError if a custom model or loss changed during it."""
         before = self._fingerprint()
         with collector_resting():
             yield
         if before is not None and not self.problem.is_repetition(before, self._fingerprint()):
             raise RunError(
-                "problem: network or loss give other numbers than before the run, for the same parameters and samples, "
-                "so these results are not those of torch's own loop; nothing may depend on earlier calls"
+                "problem: the model or loss gives different numbers than before the run for the same parameters and "
+                "samples, so these results differ from those of a plain PyTorch loop; neither may depend on "
+                "earlier calls"
             )
 
     def _fingerprint(self) -> Any:

@@ -1,7 +1,7 @@
-"""The executors with a stopwatch: the same numbers, and the time for gradients, scheduling and probes.
+"""Executors that report the time spent on gradients, scheduling and probes to a stopwatch. Results are unchanged.
 
-All other time of an executor counts for the share that runs it. On a GPU, each share waits until its own kernels are
-done, which does not happen without a stopwatch. So the shares are right, but the run is slower.
+An executor's remaining time is charged to the caller's category. On a GPU, the stopwatch synchronizes the device
+whenever the category changes, so that times are attributed correctly. This makes a profiled run slower.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from .reference import Reference
 
 
 class TimedGradients(Problem):
-    """A problem whose gradients are timed."""
+    """Wraps a problem, and times its gradients."""
 
     def __init__(self, watch: Stopwatch, problem: Problem):
         self.watch, self.problem = watch, problem
@@ -70,7 +70,7 @@ def _timed(watch: Stopwatch, measure: OnProbe) -> OnProbe:
 
 
 def settle_with(watch: Stopwatch, device: torch.device) -> Stopwatch:
-    """Let a stopwatch wait for the device before it is read."""
+    """Make a stopwatch synchronize the device before each reading, and return it."""
     if device.type == "cuda":
         watch.settle = partial(torch.cuda.synchronize, device)
     return watch

@@ -1,4 +1,4 @@
-"""What the numeric plane measures at a probe."""
+"""Evaluate a probe: consensus distances, losses and metrics, and the optional gradient gaps."""
 
 from __future__ import annotations
 
@@ -25,14 +25,19 @@ Rows = torch.Tensor | Sequence[torch.Tensor]
 OnProbe = Callable[[Rows, Any], None]
 """Called at each probe, in order, with the probed rows and the statistics of the timing plane."""
 
-WHOLE_ELEMENTS, TILE_ELEMENTS, MIN_COLUMNS = 2**22, 2**18, 64
-"""Rows with more than `WHOLE_ELEMENTS` in total are converted to float64 in tiles of columns of about this size."""
+MAX_UNTILED_ELEMENTS, TILE_ELEMENTS, MIN_COLUMNS = 2**22, 2**18, 64
+"""Above `MAX_UNTILED_ELEMENTS` in total, rows are converted to float64 in column tiles of about `TILE_ELEMENTS`."""
 
 
 class Recorder:
-    """Measures probed rows and adds them to `observed`; `probe` says what else is measured.
+    """Evaluates probes and records the measurements.
 
-    The own models of the workers `scored` get the measures `scores`.
+    Args:
+        problem: Computes losses and gradients.
+        observed: Receives the measurements.
+        probe: Selects the optional measurements.
+        scored: The workers whose local models are evaluated.
+        scores: The losses and metrics of local models to summarize over these workers, by column.
     """
 
     def __init__(
@@ -58,8 +63,8 @@ class Recorder:
     def measured(self, rows: Rows, stats: ProbeStats) -> Measurements:
         """Measure `rows`, `(workers, dim)`, or `(workers + 1, dim)` with a server's.
 
-        These are the distances from the mean of the workers that are up, each with its share, and the losses of this
-        mean or of the server's parameters. Raises Diverged if they are not finite.
+        The result has each worker's distance from the weighted mean of the workers that are up, and the losses of this
+        mean, or of the server's parameters if there is a server. Raises Diverged if any of these is not finite.
         """
         present = stats.participants
         model = rows[-1] if stats.served else None
@@ -74,8 +79,9 @@ class Recorder:
         if self.probe.layers:
             measured = measured._replace(layers=layers)
         scored = sorted(self.scored.intersection(present)) if self.scored else []
-        if own := {m: self.problem.own_losses(rows[m].clone(), m).columns() for m in scored}:
-            measured = measured._replace(losses=losses.columns() | self._over_workers(own), own_models=[*own.items()])
+        if local := {m: self.problem.local_losses(rows[m].clone(), m).columns() for m in scored}:
+            columns = losses.columns() | self._over_workers(local)
+            measured = measured._replace(losses=columns, own_models=[*local.items()])
         return measured
 
     def _spread(self, rows: Rows, stats: ProbeStats) -> tuple[torch.Tensor, list[float], dict[str, float]]:
@@ -86,7 +92,7 @@ class Recorder:
         present, mean, dim = stats.participants, torch.empty_like(rows[0]), len(rows[0])
         shares = None if stats.counts_for is None else mean.new_tensor(stats.shares, dtype=torch.float64)
         tile = TILE_ELEMENTS * (64 if is_gpu(mean.device) else 1)
-        width = dim if len(rows) * dim <= WHOLE_ELEMENTS else max(MIN_COLUMNS, tile // len(rows))
+        width = dim if len(rows) * dim <= MAX_UNTILED_ELEMENTS else max(MIN_COLUMNS, tile // len(rows))
         layers = self.problem.layers if self.probe.layers else {}
         spans = dict(zip(layers, itertools.pairwise([0, *itertools.accumulate(layers.values())]), strict=True))
         norms, layer_norms = [], {name: list[torch.Tensor]() for name in layers}
@@ -107,33 +113,33 @@ class Recorder:
         by_layer = {name: float(_joined(parts).mean()) if parts else 0.0 for name, parts in layer_norms.items()}
         return mean, _joined(norms).tolist(), by_layer
 
-    def _over_workers(self, own: dict[int, dict[str, float | None]]) -> dict[str, float]:
-        """Return the mean of each score over the workers, and over the worst tenth of them, rounded up."""
-        found = {}
+    def _over_workers(self, local: dict[int, dict[str, float | None]]) -> dict[str, float]:
+        """Return the mean of each score over all workers, and over the worst tenth (rounded up) of them."""
+        summary = {}
         for column, measure in self.scores.items():
-            values = np.array([scores[column] for scores in own.values()], dtype=float)
-            found[f"own_{column}"] = float(values.mean())
+            values = np.array([scores[column] for scores in local.values()], dtype=float)
+            summary[f"own_{column}"] = float(values.mean())
             if measure.better:
                 sign = 1 if measure.better == "lower" else -1  # NaN sorts last, as the worst
-                found[f"worst_{column}"] = sign * float(np.sort(sign * values)[-math.ceil(len(values) / 10) :].mean())
-        return found
+                summary[f"worst_{column}"] = sign * float(np.sort(sign * values)[-math.ceil(len(values) / 10) :].mean())
+        return summary
 
     def _gaps(self, rows: Rows, mean: torch.Tensor, stats: ProbeStats) -> list[tuple[float, float]]:
         """Return ‖∇L^m(x_m) − ∇L^m(x̄)‖ and ‖∇L^m(x̄)‖ on each worker's next minibatch.
 
-        Gradients depend only on (seed, worker, step), so the worker's own gradient on the same minibatch is not
-        affected.
+        Gradients depend only on (seed, worker, step), so this does not affect the gradient that the worker later
+        computes on the same minibatch.
         """
         present = stats.participants
         steps = [stats.by_worker.gradients[worker] for worker in present]
         # Two calls with the same shape, so that equal parameters have exactly equal gradients.
         count, gaps = 1 if self.problem.large_rows else len(present), list[tuple[float, float]]()
         for first in range(0, len(present), count):
-            workers, own_steps = present[first : first + count], steps[first : first + count]
+            workers, next_steps = present[first : first + count], steps[first : first + count]
             local = self.problem.gradients(
-                torch.stack([rows[worker] for worker in workers]), workers, own_steps
+                torch.stack([rows[worker] for worker in workers]), workers, next_steps
             ).double()
-            common = self.problem.gradients(mean.expand(len(workers), -1).contiguous(), workers, own_steps).double()
+            common = self.problem.gradients(mean.expand(len(workers), -1).contiguous(), workers, next_steps).double()
             gaps += zip(*(torch.linalg.vector_norm(g, dim=1).tolist() for g in (local - common, common)), strict=True)
         return gaps
 

@@ -1,4 +1,4 @@
-"""The reference executor: one operation at a time, in the order of events. The fast executor is tested against it."""
+"""The reference executor: one operation at a time, in program order. The batched executor is tested against it."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from .functions import apply
 class Reference:
     """Executes one operation at a time.
 
-    `measure` is called at each probe with the probed rows, `(workers, dim)`, and its facts.
+    `measure` is called at each probe with the probed rows, `(workers, dim)`, and the probe statistics.
     """
 
     def __init__(self, problem: Problem, measure: Callable[[torch.Tensor, Any], None]):

@@ -1,4 +1,4 @@
-"""How the process computes during a run: the number of threads, and, on a GPU, rounding and order."""
+"""Process-wide settings during a run: the number of threads and, on a GPU, precision and determinism."""
 
 from __future__ import annotations
 
@@ -10,8 +10,7 @@ from ..problems.threads import one_thread
 
 
 def threads_for(problem: Problem) -> AbstractContextManager[None]:
-    """Use all of torch's threads for problems with large operations, and one thread for others. The number is restored
-    afterwards.
+    """Return a context that uses all of PyTorch's threads if the problem has large operations, and one otherwise.
 
     For small operations, a second thread costs more than it gains (docs/performance.md). On one thread, the rounding of
     a sum does not depend on the number of cores.

@@ -1,4 +1,4 @@
-"""Builds a problem with gradients from its description."""
+"""Build a `Problem` from the `problem` section of a scenario."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from .samples import Samples
 from .settings import ProblemSettings
 
 DTYPES = {"float32": torch.float32, "float64": torch.float64, "tf32": torch.float32}
-"""The type in which numbers are stored; `device.repeatable` sets how products are rounded."""
+"""The storage dtype for each `dtype` of a scenario. TF32 arithmetic is enabled by `device.repeatable`."""
 
 
 def check_partitions(settings: ProblemSettings, workers: int, seeds: Iterable[int]) -> None:
-    """Raise InputError if, for one of the seeds, the data cannot be divided among the workers."""
+    """Raise InputError if, for one of the seeds, the data cannot be partitioned among the workers."""
     if settings.data is not None:
         for seed in seeds:
             worker_indices(settings.data, workers, seed)
@@ -38,27 +38,37 @@ def build(
     like: Problem | None = None,
     method: Method | None = None,
 ) -> Problem:
-    """Build the problem for `workers` workers and a seed. Raises InputError if model and data do not fit.
+    """Build a problem.
 
-    A problem `like` it, with the same settings, lends its samples. A known `method` saves the trial gradients.
+    Args:
+        settings: The `problem` section of a scenario.
+        workers: The number of workers.
+        seed: Determines the initial parameters, the partition and the minibatches.
+        dtype: A key of `DTYPES`.
+        device: The device on which to compute.
+        like: A problem with the same settings, whose samples are reused.
+        method: How gradients are computed, if an earlier build has determined it. This skips the trial gradients.
+
+    Raises:
+        InputError: If the model and the data are incompatible.
     """
-    spec, kind = settings.model, DTYPES[dtype]
+    spec, torch_dtype = settings.model, DTYPES[dtype]
     if isinstance(spec, Noise):
-        return NoiseProblem(spec, workers, seed, kind, device)
+        return NoiseProblem(spec, workers, seed, torch_dtype, device)
     if isinstance(spec, Quadratic):
-        return QuadraticProblem(spec, settings.batch_sizes(workers), workers, seed, kind, device)
+        return QuadraticProblem(spec, settings.batch_sizes(workers), workers, seed, torch_dtype, device)
     assert settings.data is not None
     settings.require_samples()
     if isinstance(like, SupervisedProblem):
         samples = like.samples
     else:
         data = load_data(settings.data)
-        if kind == torch.float32:
+        if torch_dtype == torch.float32:
             require_float32_precision(f"problem.data = {settings.data.name}", data)
-        samples = Samples(data, settings.data.crop, kind, device)
+        samples = Samples(data, settings.data.crop, torch_dtype, device)
         samples.measure_on(dict(settings.evaluate))
-    drawing = settings.batch_sizes(workers), settings.sampling
-    learning = settings.loss_function(), settings.measured_metrics
+    sampling = settings.batch_sizes(workers), settings.sampling
+    objective = settings.loss_function(), settings.measured_metrics
     assigned = worker_indices(settings.data, workers, seed)
     with repeatable(device, "float32"):  # its trial gradients are compared with tolerances that TF32 would exceed
-        return SupervisedProblem(spec, samples, *learning, assigned, drawing, seed, method)
+        return SupervisedProblem(spec, samples, *objective, assigned, sampling, seed, method)

@@ -1,4 +1,4 @@
-"""The interface between a problem and the numeric plane, and the two problems with gradients in closed form."""
+"""The interface between a problem and the numeric plane, and the two problems with closed-form gradients."""
 
 from __future__ import annotations
 
@@ -23,23 +23,23 @@ Numbers = Sequence[int] | np.ndarray
 Tensors = Sequence[torch.Tensor]
 
 Factor = float | torch.Tensor
-"""A number, or one for each row, `(batch, 1)`."""
+"""A scalar, or a tensor `(batch, 1)` with one value per row."""
 
 
-def move(x: torch.Tensor, slope: torch.Tensor, keep: Factor, rate: Factor) -> None:
-    """Update x ← keep · x − rate · slope in place. `x` is `(batch, size)`, and `slope` has as many numbers."""
+def move(x: torch.Tensor, gradient: torch.Tensor, keep: Factor, rate: Factor) -> None:
+    """Update x ← keep · x − rate · gradient in place. `gradient` is reshaped to match `x`, `(batch, size)`."""
     if isinstance(keep, torch.Tensor) or keep != 1.0:
         x.mul_(keep)
     if isinstance(rate, torch.Tensor):
-        x.addcmul_(slope.reshape_as(x), rate, value=-1)
+        x.addcmul_(gradient.reshape_as(x), rate, value=-1)
     else:
-        x.add_(slope.reshape_as(x), alpha=-rate)
+        x.add_(gradient.reshape_as(x), alpha=-rate)
 
 
 class Losses(NamedTuple):
-    """Losses and metrics for one parameter vector; None for those that the problem does not have.
+    """Losses and metrics for one parameter vector. Those that the problem does not define are None.
 
-    `others` has further ones by their column, such as `test_<metric>` and `validation_loss`.
+    `others` holds any further values by column name, such as `test_<metric>` and `validation_loss`.
     """
 
     train_loss: float | None
@@ -49,8 +49,8 @@ class Losses(NamedTuple):
 
     def columns(self) -> dict[str, float | None]:
         """Return the value of each column of a probe."""
-        own = {"train_loss": self.train_loss, "test_loss": self.test_loss, "test_accuracy": self.test_accuracy}
-        return {**own, **self.others}
+        standard = {"train_loss": self.train_loss, "test_loss": self.test_loss, "test_accuracy": self.test_accuracy}
+        return {**standard, **self.others}
 
     @property
     def diverged(self) -> bool:
@@ -59,7 +59,7 @@ class Losses(NamedTuple):
 
 
 class Problem(ABC):
-    """Parameters of shape `(dim,)`, and gradients that depend only on (parameters, worker, step)."""
+    """An objective with parameters of shape `(dim,)`. Its gradients depend only on (parameters, worker, step)."""
 
     dim: int
     dtype: torch.dtype
@@ -67,9 +67,9 @@ class Problem(ABC):
     keys: StepKeys
     needs_autograd: bool = True
     large_operations: bool = False
-    """Whether one operation is enough work for several cores."""
+    """Whether a gradient is enough work to benefit from several cores."""
     piece_bytes: int = 2**25
-    """The bytes of rows that are processed at a time. On a CPU, larger allocations go to the operating system."""
+    """The maximum total size of the rows in one batch. On a CPU, larger allocations would each need a system call."""
     large_rows: bool = False
     """Whether the model is so large that rows are stored separately; see `execute.large_rows`."""
     activation_bytes: int = 0
@@ -88,7 +88,7 @@ class Problem(ABC):
 
     @abstractmethod
     def gradient(self, x: torch.Tensor, worker: int, step: int) -> torch.Tensor:
-        """Return ∇L at `x` on the `step`-th minibatch of `worker`, `(dim,)`, computed alone and in the simplest way."""
+        """Return ∇L at `x` on the `step`-th minibatch of `worker`, `(dim,)`, without batching."""
 
     @abstractmethod
     def gradients(self, x: torch.Tensor, workers: Numbers, steps: Numbers) -> torch.Tensor:
@@ -108,29 +108,30 @@ class Problem(ABC):
         """Return the losses and metrics of `x`."""
 
     def in_float64(self) -> Self:
-        """Return the same problem, computed by the same method in float64. A formula has no need for it."""
+        """Return the same problem, computed by the same method in float64. Closed-form problems return themselves."""
         return self
 
     def is_repetition(self, first: torch.Tensor, second: torch.Tensor) -> bool:
-        """Return whether two results are as equal as those of the same computation must be on this device."""
+        """Return whether two results of one computation match: exactly, unless a kernel is nondeterministic."""
         return (identical if self.deterministic else is_close)(first, second)
 
     def joined(self, problems: Sequence[Any]) -> Self:
-        """Return a problem with the gradients of the workers of all `problems`, numbered through.
+        """Return a problem with the workers of all `problems`, numbered consecutively.
 
-        They may differ from this one only in their workers' samples and random numbers, and have one batch size.
+        The problems may differ from this one only in their workers' samples and random numbers, and all workers must
+        have the same batch size.
         """
         joined = copy(self)
-        joined.keys = self.keys.joined([each.keys for each in problems])
+        joined.keys = self.keys.joined([problem.keys for problem in problems])
         return joined
 
-    def own_losses(self, x: torch.Tensor, worker: int) -> Losses:
-        """Return the same, and, where there are data, those on the worker's own share."""
+    def local_losses(self, x: torch.Tensor, worker: int) -> Losses:
+        """Return `losses(x)`, plus the losses and metrics on the worker's local data if the problem has data."""
         return self.losses(x)
 
 
 class FormulaProblem(Problem):
-    """A problem whose gradients are a formula, on all rows at once; it starts at 0."""
+    """A problem with a closed-form gradient, which is evaluated for all rows at once. It starts from x⁰ = 0."""
 
     def initial(self) -> torch.Tensor:
         return torch.zeros(self.dim, dtype=self.dtype, device=self.device)
@@ -170,18 +171,18 @@ class QuadraticProblem(FormulaProblem):
         self.curvatures = torch.logspace(0, 1, spec.dim, spec.condition_number, dtype=dtype, device=device)
         self.optimum = torch.ones(spec.dim, dtype=dtype, device=device)
         self.deviation = [spec.gradient_noise / size**0.5 for size in batch_sizes]
-        self.alike = len(set(batch_sizes)) == 1
+        self.equal_batch_sizes = len(set(batch_sizes)) == 1
         self.keys = StepKeys(seed, Purpose.GRADIENT_NOISE, workers, device)
 
     def gradients(self, x: torch.Tensor, workers: Numbers, steps: Numbers) -> torch.Tensor:
-        slope = self.curvatures * (x - self.optimum)
+        gradient = self.curvatures * (x - self.optimum)
         if not self.deviation[0]:
-            return slope
+            return gradient
         keys = self.keys(*(torch.tensor(numbers, device=self.device) for numbers in (workers, steps)))
-        if self.alike:
-            return slope + self.deviation[0] * normals(keys, self.dim, self.dtype)
-        own = torch.tensor([self.deviation[worker] for worker in workers], dtype=self.dtype, device=self.device)
-        return slope + own.unsqueeze(1) * normals(keys, self.dim, self.dtype)
+        if self.equal_batch_sizes:
+            return gradient + self.deviation[0] * normals(keys, self.dim, self.dtype)
+        scales = torch.tensor([self.deviation[worker] for worker in workers], dtype=self.dtype, device=self.device)
+        return gradient + scales.unsqueeze(1) * normals(keys, self.dim, self.dtype)
 
     def losses(self, x: torch.Tensor) -> Losses:
         distance = x - self.optimum

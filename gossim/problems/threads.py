@@ -1,4 +1,4 @@
-"""The number of threads that torch uses."""
+"""Context managers that set the number of threads that PyTorch uses."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import torch
 
 @contextmanager
 def threads_for_torch(count: int) -> Iterator[None]:
-    """Let torch compute on `count` threads within a `with` block."""
+    """Make PyTorch use `count` threads within a `with` block."""
     threads = torch.get_num_threads()
     if threads == count:  # setting the number clears oneDNN's caches
         yield
@@ -23,5 +23,5 @@ def threads_for_torch(count: int) -> Iterator[None]:
 
 
 def one_thread() -> AbstractContextManager[None]:
-    """Let torch compute on one thread within a `with` block, so that rounding does not depend on their number."""
+    """Make PyTorch use one thread within a `with` block, so that rounding does not depend on the number of cores."""
     return threads_for_torch(1)

@@ -11,19 +11,19 @@ RTOL, ATOL = 1e-3, 1e-4
 """The relative and absolute tolerance for gradients and outputs. `ATOL` is a fraction of the largest magnitude."""
 
 ROUNDING_FACTOR = 100.0
-"""By what factor two gradients may differ more than one of them changes if its parameters change in their last digits.
+"""The allowed difference between two gradients, as a multiple of the change caused by perturbing the last digits of x.
 
-Gradients that consist of rounding errors, such as that of a bias before BatchNorm, differed by a factor of at most 5,
-and wrong gradients by more than 10,000.
+For gradients that consist only of rounding errors, such as that of a bias before BatchNorm, the measured multiple is at
+most 5. For wrong gradients it is more than 10,000.
 """
 
 SMALL_LAYER = 8
 """In layers with fewer parameters, the rounding errors may by chance be the same after each perturbation."""
 
 
-def is_close(expected: torch.Tensor, found: torch.Tensor) -> bool:
+def is_close(expected: torch.Tensor, actual: torch.Tensor) -> bool:
     """Return whether two tensors are equal up to the rounding of sums."""
-    return torch.allclose(expected, found, rtol=RTOL, atol=ATOL * _largest(expected), equal_nan=True)
+    return torch.allclose(expected, actual, rtol=RTOL, atol=ATOL * _largest(expected), equal_nan=True)
 
 
 def identical(one: torch.Tensor, other: torch.Tensor) -> bool:
@@ -34,7 +34,7 @@ def identical(one: torch.Tensor, other: torch.Tensor) -> bool:
 def different_layer(
     layers: Mapping[str, int],
     expected: torch.Tensor,
-    found: torch.Tensor,
+    actual: torch.Tensor,
     perturbed: Iterable[torch.Tensor],
     strict: bool,
 ) -> str | None:
@@ -45,15 +45,15 @@ def different_layer(
     Args:
         layers: The number of parameters in each layer, in the order of the gradient.
         expected: A gradient of shape `(dim,)`.
-        found: The same gradient, computed in another way.
+        actual: The same gradient, computed in another way.
         perturbed: `expected` for parameters that differ in their last digits. These show how large rounding errors
             are, and are consumed only while a difference remains unexplained.
         strict: Whether the gradients must also satisfy `is_close`, however sensitive they are to rounding.
     """
-    if torch.equal(expected, found):
+    if torch.equal(expected, actual):
         return None
-    errors, scales = _by_layer(layers, _distances(expected, found)), _by_layer(layers, expected)
-    if strict and not is_close(expected, found):
+    errors, scales = _by_layer(layers, _distances(expected, actual)), _by_layer(layers, expected)
+    if strict and not is_close(expected, actual):
         return max(errors, key=errors.__getitem__)
     tiny = torch.finfo(expected.dtype).eps * max(scales.values())
     rounding = {name: tiny if size < SMALL_LAYER or not scales[name] else 0.0 for name, size in layers.items()}

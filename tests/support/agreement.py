@@ -28,7 +28,7 @@ class Outcome(NamedTuple):
 
 
 def event_by_event(arm, seed):
-    """Event by event, each step an event of its own. Rows are poisoned the moment they are freed or handed out afresh.
+    """Event by event, one event per step. Rows are poisoned the moment they are freed or handed out afresh.
 
     Checks besides that time does not decrease and that no message on its way has lost its rows.
     """
@@ -83,7 +83,7 @@ def by_the_batched(arm, seed, window, timeline_limit):
 
 
 def by_the_clock(arm, seed, timeline_limit):
-    """Run the clock alone, without gradients and rows."""
+    """Run a timing-only simulation, without gradients and rows."""
     options: dict[str, Any] = {"with_gradients": False, "timeline_limit": timeline_limit}
     world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), **options)
     stats: list[Any] = []
@@ -97,7 +97,7 @@ def by_the_clock(arm, seed, timeline_limit):
 
 
 def agree(arm, seed, window, timeline_limit=0):
-    """Check that all ways to run an arm agree, the clock's part to the byte. Returns the result of the reference."""
+    """Check that all ways to run an arm agree, the timing results exactly. Returns the result of the reference."""
     plain = event_by_event(arm, seed)
     fast = by_the_batched(arm, seed, window, timeline_limit)
     clock = by_the_clock(arm, seed, timeline_limit)

@@ -98,7 +98,7 @@ KEPT_ROWS = {
     "choco": 3,  # its public copy, the weighted sum over its in-neighbours, the change that it sends
     "d2": 2,  # where its last step led, and what it corrects by
     "exact_diffusion": 2,  # the same
-    "extra": 3,  # what it corrects by, its own x and the mean of the neighbours'
+    "extra": 3,  # what it corrects by, its local x and the mean of the neighbours'
     "qg_dsgdm": 2,  # the velocity, x before the round
     "decentlam": 2,  # the same
     "rennala": 1,  # the sum of a batch
@@ -109,7 +109,7 @@ KEPT_ROWS = {
     "async_local_sgd": 2,  # where it began; the server's sum and momentum
     "prague": 1,  # what it brings to the average
     "sparta": 2,  # the numbers that it brings to the average, and their mean
-    "eager_sgd": 1,  # the mean of a round, or its own gradient that waits for one
+    "eager_sgd": 1,  # the mean of a round, or its local gradient that waits for one
     "decoupled_diloco": 6,  # the anchors, a change that it sends; the syncer's two velocities, and changes that wait
     "swift": 5,  # the parameters of each neighbour, among six workers
     "relay_sgd": 5,  # the sums of four neighbours, and one that it sends
@@ -130,7 +130,7 @@ PLAIN_ALONE: dict[str, dict[str, Any]] = {
     "rennala": {"batch_gradients": 1},
     "demo": {"chunk": 1},
 }
-"""What to set of those with a momentum or a batch of their own, so that a single worker does what plain SGD does."""
+"""Settings that disable an algorithm's built-in momentum or batching, so that a single worker runs plain SGD."""
 
 
 def on_a_ring(name: str) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Networks that torch trains and that are difficult for simulators. Each takes samples `(batch, 1, 8, 8)`."""
+"""Models that PyTorch trains and that are difficult for simulators. Each takes samples `(batch, 1, 8, 8)`."""
 
 from __future__ import annotations
 

@@ -23,7 +23,7 @@ FREE = {"latency_s": 0.0, "bandwidth_bytes_per_s": None}
 
 
 DIM = 64
-"""Of the noise: each dimension is a run of its own, and costs next to nothing."""
+"""The dimension of the noise problem. Each dimension is an independent run, and costs almost nothing."""
 
 
 class Averaging(Algorithm):

@@ -74,7 +74,7 @@ def together(ranks: int, work: Callable[[ThreadExchange], Outcome]) -> list[Outc
 
 
 class Seen:
-    """A recorder for tests, which keeps the probed rows with their facts."""
+    """A recorder for tests, which keeps the probed rows with their probe statistics."""
 
     def __init__(self, problem: Any):
         self.problem, self.observed = problem, self

@@ -30,7 +30,7 @@ def no_figures() -> Iterator[None]:
 
 @contextmanager
 def no_layout() -> Iterator[None]:
-    """Leave the panels of figures where matplotlib first puts them. Their texts may then cover each other."""
+    """Leave the panels of figures where matplotlib first puts them. Their labels may then overlap."""
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(fitting, "_arrange", lambda *_: None)

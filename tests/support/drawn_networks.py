@@ -1,4 +1,4 @@
-"""Random networks, built from parts that users combine."""
+"""Random models, built from parts that users combine."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ class Drawn(nn.Module):
 
 
 def drawn(parts: list[str], frozen: list[int] = (), lazy: bool = False) -> nn.Module:  # type: ignore[assignment]
-    """Return a network for digits, `(1, 8, 8)`. The parts with the numbers in `frozen` have frozen parameters."""
+    """Return a model for digits, `(1, 8, 8)`. The parts with the numbers in `frozen` have frozen parameters."""
     network = Drawn(parts, lazy)
     for number in frozen:
         network.parts[number].requires_grad_(False)

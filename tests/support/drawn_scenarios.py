@@ -59,7 +59,7 @@ def drawn(random: np.random.Generator) -> dict[str, Any]:
 
 
 def drawn_with_accounts(random: np.random.Generator) -> dict[str, Any]:
-    """Return a random scenario that may also have prices, restarts, places, validation data and own models."""
+    """Return a random scenario that may also have prices, restarts, places, validation data and local models."""
     data, (priced, restarts, placed, judged) = drawn(random), random.random(4) < (0.3, 0.3, 0.15, 0.4)
     if priced:
         data |= {"prices": {"worker_per_hour": 3600, "sent_per_gb": 1e5}, "watts": 300}
@@ -197,7 +197,7 @@ def _algorithm(random: np.random.Generator, name: str, workers: int, fails: bool
 
 
 def _compress_if_possible(algorithm: dict[str, Any], fails: bool) -> None:
-    """Change a compression that the algorithm would refuse."""
+    """Change a compression that the algorithm would reject."""
     from gossim.algorithms import ALGORITHMS as REGISTRY
 
     name = algorithm["name"]

@@ -56,7 +56,7 @@ def random_stream(seed, purpose, *index):
 
 
 def random_key(seed, purpose, *index):
-    """Return the whole number from which a run makes counter-based draws for a purpose."""
+    """Return the integer key from which a run makes counter-based draws for a purpose."""
     return rng.key(seed, rng.Purpose(purpose), *index)
 
 
@@ -73,7 +73,7 @@ def rows_following(world, arm, seed=0):
 
 
 def probes_of(world):
-    """Run the clock of a world to its end, and return the facts of each probe."""
+    """Run the timing plane of a world to its end, and return the statistics of each probe."""
     return [op.stats for ops in world.windows(1000, 10**9) for op in ops if isinstance(op, Probe)]
 
 

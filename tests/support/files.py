@@ -30,7 +30,7 @@ def of_earlier_version(run: Path, *newer: str) -> None:
 
 
 def read_yaml(text):
-    """Return the data in a text as a scenario file would have them: `1e5` is a number."""
+    """Parse a string as a scenario file would be parsed: `1e5` is a number."""
     return yaml12.read(text)
 
 

@@ -151,7 +151,7 @@ DIVERGED = 1e100
 
 
 def check_valid(random: np.random.Generator, folder: Path) -> Outcome:
-    """Batched = reference = step by step = the clock alone = the same again; Σα = 1; time goes on."""
+    """Batched = reference = step by step = timing-only = a repetition; Σα = 1; time never decreases."""
     from gossim.errors import ScenarioError
     from gossim.scenario.scenario import Scenario
 
@@ -206,7 +206,7 @@ def _moved_by_rounding(arm: Any, seed: int, plain: list[Any]) -> list[float]:
 def _trajectory(
     arm: Any, executor: Any, seed: int, window: int, stepwise: bool, rounding: bool = False
 ) -> tuple[str | None, list[Any], Any]:
-    """Return the error in which the run ended, if any, the facts of its probes, and the probed rows.
+    """Return the error in which the run ended, if any, its probe statistics, and the probed rows.
 
     With `rounding`, each gradient has another error of the size of a rounding.
     """
@@ -259,7 +259,7 @@ NEEDS_PARAMETERS = [
     "test_loss",
     "test_accuracy",
 ]
-"""Columns that the clock alone leaves empty."""
+"""Columns that a timing-only simulation leaves empty."""
 
 
 def _check_tables(described: Any) -> str:
@@ -301,7 +301,7 @@ MOST_EVENTS, MOST_WORKERS = 20_000, 50_000
 
 
 def check_mutated(random: np.random.Generator, folder: Path) -> Outcome:
-    """Check that the exit status is 0 or 2, without a traceback, and that a refused scenario writes nothing."""
+    """Check that the exit status is 0 or 2, without a traceback, and that a rejected scenario writes nothing."""
     path, out = folder / "mutated.yaml", folder / "out"
     path.write_bytes(mutated(random))
     status, text = command("validate", str(path))
@@ -397,7 +397,7 @@ def within_limits(longest_s: float) -> Iterator[None]:
     def hangs(number: int, *_: Any) -> None:
         raise Hang(f"more than {longest_s} s of work" if number == signal.SIGPROF else f"more than {LONGEST_WAIT_S} s")
 
-    # By the work done, since others may use the machine, and by the clock where nothing is done at all.
+    # Limit processor time, because the machine may be shared, and wall time in case the process hangs.
     signal.signal(signal.SIGPROF, hangs)
     signal.signal(signal.SIGALRM, hangs)
     signal.setitimer(signal.ITIMER_PROF, longest_s, longest_s)

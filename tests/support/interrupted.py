@@ -13,7 +13,7 @@ from support.registry import ALL_TABLES, TABLES
 
 
 class Stopped:
-    """Progress that interrupts a run after `pairs` arms and seeds, when the next one has reached `time_s`."""
+    """Progress that interrupts a run after `pairs` tasks, when the next one has reached `time_s`."""
 
     def __init__(self, pairs: int, time_s: float = 0.0):
         self.pairs, self.time_s = pairs, time_s

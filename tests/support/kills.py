@@ -101,7 +101,7 @@ class Field:
         return self.whole[command]
 
     def check(self, kill: Kill, number: int) -> bool:
-        """Kill, and go on. Returns whether it was killed before it had ended; AssertionError if anything is wrong."""
+        """Kill and resume. Returns whether the kill came before the end. Raises AssertionError on any fault."""
         expected, out = self.expected(kill.command, kill.jobs), self.folder / f"killed-{number}"
         killed = self._kill(kill, out)
         readable(kill.command, out)

@@ -98,7 +98,7 @@ def decides_by_data() -> nn.Module:
 
 
 def scaled() -> nn.Module:
-    """Return a network with a scalar parameter."""
+    """Return a model with a scalar parameter."""
     return _Wrapped("scaled")
 
 

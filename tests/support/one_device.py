@@ -1,4 +1,4 @@
-"""Finds operations that a GPU would refuse or wait for, without a GPU."""
+"""Finds operations that a GPU would reject or wait for, without a GPU."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ LIMITS = {
         for module in ("tables.pieces", "tables.parquet", "tables.stored_table", "tables.recording")
     ],
 }
-"""Where each limit stands that only large runs reach."""
+"""The location of each limit that only large runs reach."""
 
 WRITERS = {
     "figures": "gossim.plots.figure_files.write_figures",
@@ -124,7 +124,7 @@ class Pretend:
         return flushed
 
     def short_runs_share_banks(self):
-        """Returns a list that gets the number of clocks and of lanes of each group that ran to its end together."""
+        """Returns a list that gets the number of timing planes and of lanes of each group that finished together."""
         self.limits(steps_to_share=0, step_s_to_share=math.inf)
         real, shapes = resolve_name("gossim.runner.simulate._run_together"), []
         self._set(
@@ -137,12 +137,12 @@ class Pretend:
         self._set("gossim.execute.batched.Batched.run", lambda *_: work())
 
     def a_push_keeps_a_quarter(self):
-        """Change what the clock does, as another version of gossim may."""
+        """Change the timing plane, as another version of gossim may."""
         real = resolve_name("gossim.sim.nodes.messaging.Messaging.halved")
         self._set("gossim.sim.nodes.messaging.Messaging.halved", lambda worker: real(worker) and real(worker))
 
     def intervals(self, *intervals):
-        """Give each bursty straggler these spells: whether it is slow, and until when."""
+        """Give each bursty straggler these intervals: whether it is slow, and until when."""
         self._set("gossim.cluster.stragglers.Bursty.intervals", lambda *_: iter(intervals))
 
     def processes_are_forked(self, then=lambda: None):

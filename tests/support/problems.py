@@ -32,7 +32,7 @@ def samples_of(section):
 
 
 def check_network(problem):
-    """Raise the InputError with which a run would refuse the network of what `gradients_of` returned."""
+    """Raise the InputError with which a run would reject the model of a problem from `gradients_of`."""
     build.check_gradients(problem)
 
 
@@ -42,7 +42,7 @@ def initial_network(model, shape, outputs, seed):
 
 
 def same_dropout(*arguments):
-    """Within a `with` block, let a fresh network draw the masks that belong to the key of a minibatch."""
+    """Within a `with` block, let a new model draw the masks that belong to the key of a minibatch."""
     return dropout.keyed_draws(*arguments)
 
 

@@ -12,7 +12,7 @@ from gossim.results import Results
 from support.scenarios import BASE
 
 EVIL = "<script>alert(1)</script> & <b>"
-"""The name of an arm, which has to stay a text."""
+"""The name of an arm, which must be escaped."""
 
 
 def small_run(**sections: Any) -> Results:

@@ -34,7 +34,7 @@ def hashes_of(scenario):
 
 
 def estimate_of(arm):
-    """Return the `events` and the `memory` by which a run may be refused."""
+    """Return the `events` and the `memory` by which a run may be rejected."""
     return limits.cost(arm)
 
 

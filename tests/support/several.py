@@ -1,4 +1,4 @@
-"""A quadratic that exposes mistakes: each worker has its own optimum, x⁰ is not 0, and all gradients are recorded."""
+"""A quadratic that exposes mistakes: workers have different optima, x⁰ is not 0, and all gradients are recorded."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def observed(seed: int = 0, noise: float = 0.3, **sections: Any) -> tuple[Severa
 
 
 def scattered(arm: Any, seed: int, start: torch.Tensor | None = None, noise: float = 0.0) -> tuple[World, Reference]:
-    """A world that has not begun, and its rows: each node has a start of its own, `(nodes, dim)`, or random."""
+    """A world in its initial state, and its rows: initial parameters for each node, `(nodes, dim)`, or random."""
     problem = Several(arm.workers, seed, noise, DIM if start is None else start.shape[1])
     world = World(arm, arm.algorithm, seed, problem.dim * 8, arm.until.gradient_steps)
     reference = Reference(problem, lambda rows, stats: None)

@@ -1,4 +1,4 @@
-"""Networks that keep state, write into their parameters or draw random numbers, and some that only seem to."""
+"""Models that keep state, write into their parameters or draw random numbers, and some that only seem to."""
 
 from __future__ import annotations
 
@@ -161,7 +161,7 @@ def hooked(kind: str) -> nn.Module:
 
 
 def clipped(kind: str, most: float) -> nn.Module:
-    """Return a network that clips the gradient of its hidden layer by a hook of this kind."""
+    """Return a model that clips the gradient of its hidden layer by a hook of this kind."""
 
     def clip(slopes: Any) -> tuple[torch.Tensor, ...]:
         return tuple(slope.clamp(-most, most) for slope in slopes)
@@ -188,7 +188,7 @@ def clipped(kind: str, most: float) -> nn.Module:
 
 
 def reversed_below(depth: int) -> nn.Module:
-    """Return a deep sigmoid network that reverses the gradient of its first layer in torch's own loop, but not if its
+    """Return a deep sigmoid model that reverses the gradient of its first layer in a plain PyTorch loop, but not if its
     parameters are replaced by other tensors. This gradient is 10⁻⁵ of the largest.
     """
 
@@ -262,7 +262,7 @@ def odd_dropout() -> nn.Module:
 
 
 def recomputed() -> nn.Module:
-    """Return a network with dropout in an activation checkpoint."""
+    """Return a model with dropout in an activation checkpoint."""
 
     class Recomputed(nn.Module):
         def __init__(self) -> None:
@@ -278,7 +278,7 @@ def recomputed() -> nn.Module:
 
 
 def at_random() -> nn.Module:
-    """Return a network whose initial parameters come from an unseeded generator."""
+    """Return a model whose initial parameters come from an unseeded generator."""
     network = nn.Linear(64, 10)
     network.weight.data.copy_(torch.from_numpy(np.random.default_rng().random((10, 64))))
     return nn.Sequential(nn.Flatten(), network)
@@ -407,7 +407,7 @@ def in_eval_mode(what: str = "all") -> nn.Module:
 
 
 def kept_in_eval_mode() -> nn.Module:
-    """Return a network with a dropout layer that stays in eval mode."""
+    """Return a model with a dropout layer that stays in eval mode."""
 
     class Kept(nn.Sequential):
         def train(self, mode: bool = True) -> Kept:
@@ -419,7 +419,7 @@ def kept_in_eval_mode() -> nn.Module:
 
 
 def precise(kind: str, what: str = "parameter") -> nn.Module:
-    """Return a network with a layer or a buffer in another precision."""
+    """Return a model with a layer or a buffer in another precision."""
     network = nn.Sequential(nn.Flatten(), nn.Linear(64, 10))
     if what == "buffer":
         network.register_buffer("scale", torch.ones(1, dtype=getattr(torch, kind)))

@@ -41,7 +41,7 @@ class Given:
         return self.gradients[step]
 
     def optimizer(self, name, **more):
-        """On a row of its own, that is no worker's."""
+        """Uses a separate row, which belongs to no worker."""
         described = optimizer_settings({**OPTIMIZERS[name], **more})
         return optimizer_for(described, self.program, self.program.copy(0), self.clock)
 
@@ -62,7 +62,7 @@ def optimizer_settings(written):
 
 
 def reads_and_writes(world):
-    """Run the clock of a world, and yield the rows that each piece of arithmetic reads, and the row that it writes."""
+    """Run the timing plane of a world, and yield the rows that each operation reads, and the row that it writes."""
     for window in world.windows(50, 10**9):
         for op in window:
             if isinstance(op, Combine | Apply):

@@ -1,4 +1,4 @@
-"""A network in torch's own training loop: one module in train mode, and `loss.backward()`."""
+"""The plain PyTorch training loop that gossim is checked against: one module in train mode, and `loss.backward()`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ..tolerance import identical
 
 
 class TorchLoop:
-    """The network of a problem, as its factory makes it. Only its random draws come from gossim's keys."""
+    """The model of a problem, as its factory returns it. Only its random draws are replaced by gossim's."""
 
     def __init__(self, problem: SupervisedProblem):
         self.problem = problem
@@ -32,8 +32,8 @@ class TorchLoop:
         inputs, labels, keys = self.problem.batch([case.worker], [case.step])
         with keyed_draws(self.draws, keys[0]):
             self.problem.loss.mean(self.network(inputs[0]), labels[0]).backward()
-        slopes = [torch.zeros_like(p) if p.grad is None else p.grad.to_dense() for p in self.learned]
-        return torch.cat([slope.flatten() for slope in slopes])
+        grads = [torch.zeros_like(p) if p.grad is None else p.grad.to_dense() for p in self.learned]
+        return torch.cat([grad.flatten() for grad in grads])
 
     def unreached(self) -> set[str]:
         """Return the parameters for which the latest backward pass left no gradient."""
@@ -43,7 +43,7 @@ class TorchLoop:
     def outputs(self, x: torch.Tensor, inputs: torch.Tensor) -> torch.Tensor:
         """Return the outputs in eval mode.
 
-        The statistics of BatchNorm come from a pass over the same samples as gossim's, as in
+        The BatchNorm statistics come from a pass over the same samples as gossim's, as in
         `torch.optim.swa_utils.update_bn`.
         """
         self._move_to(x)
@@ -51,8 +51,8 @@ class TorchLoop:
             self._update_norms(x)
         self.network.eval()
         try:
-            found: torch.Tensor = self.network(inputs.clone())
-            return found.detach()
+            outputs: torch.Tensor = self.network(inputs.clone())
+            return outputs.detach()
         finally:
             self.network.train()
 
@@ -67,7 +67,7 @@ class TorchLoop:
                 self.network(batch)
 
     def changed_parameter(self, x: torch.Tensor) -> str | None:
-        """Return a parameter that is no longer what `x` says."""
+        """Return the name of a parameter whose value differs from `x`, or None."""
         now = dict(self.network.named_parameters())
         parts = zip(self.problem.parameters, x.split(self.problem.sizes), strict=True)
         return next((name for name, part in parts if not identical(now[name].detach().flatten(), part)), None)

@@ -1,4 +1,4 @@
-"""A network as a function of its parameters in one vector, with its losses and metrics."""
+"""Evaluate the outputs, losses and metrics of a model as functions of its flat parameter vector."""
 
 from __future__ import annotations
 
@@ -30,17 +30,20 @@ from .norms import Statistics, replace_norms, statistics_batches
 from .unbatched import Copies, Copy
 
 EVALUATION_CHUNK = 1000
-"""Samples that are evaluated at a time."""
+"""The default number of samples that are evaluated at a time."""
 
 PENDING_CHUNKS, PENDING_OUTPUTS = 16, 2**24
-"""The most chunks, and the most outputs in them, that threads evaluate before their results are used."""
+"""The maximum number of chunks, and of output elements, that threads evaluate before the results are consumed."""
 
 
 class NetworkProblem(Problem):
-    """The network of a problem, with its parameters in one vector, and its losses and metrics.
+    """A problem whose parameters are those of a `torch.nn.Module`, flattened into one vector.
 
-    `unbatched` has copies that evaluate parts of the samples, each on its own thread; None if the network itself
-    evaluates them. `chunk` is the number of samples that are evaluated at a time.
+    Attributes:
+        unbatched: Copies of the model that evaluate chunks of samples in parallel, or None if `network` evaluates them.
+        chunk: The number of samples that are evaluated at a time.
+        known: Whether the model, the loss and the metrics are all built in.
+        from_torch: Whether layers draw from PyTorch's global generator.
     """
 
     unbatched: Copies | None = None
@@ -55,7 +58,7 @@ class NetworkProblem(Problem):
         self.known = spec.known and loss.known and not any(":" in metric.name for metric in metrics)
         self._make()
         if not self.parameters:
-            raise InputError("problem.model: the network has no parameters to learn")
+            raise InputError("problem.model: the model has no parameters to learn")
         self.sizes = [p.numel() for p in self.parameters.values()]
         self.shapes = [p.shape for p in self.parameters.values()]
         self.dim = sum(self.sizes)
@@ -66,7 +69,7 @@ class NetworkProblem(Problem):
         self.parameters = {name: p for name, p in self.network.named_parameters() if p.requires_grad}
 
     def fresh(self) -> tuple[nn.Module, Draws]:
-        """Return the network as its factory makes it with this seed, and how its layers draw random numbers."""
+        """Build a new module with this seed. Returns it, and the source of its layers' random numbers."""
         samples = self.samples
         has_tokens = not samples.train_x.is_floating_point()
         network = initial_network(self.spec, samples.shape, samples.classes, self.seed, lambda: has_tokens)
@@ -87,23 +90,23 @@ class NetworkProblem(Problem):
         return self._losses(x, self.samples.measured)
 
     def _losses(self, x: torch.Tensor, parts: Mapping[str, tuple[torch.Tensor | Mapped, torch.Tensor]]) -> Losses:
-        statistics, found = self.statistics(x), {}
+        statistics, values = self.statistics(x), {}
         self.samples.require_unchanged()
         for part, samples in parts.items():
             meters = {on_part(part, column): make() for column, make in self.meters.items() if part != "train"}
-            found[f"{part}_loss"] = self._evaluate(x, statistics, *samples, meters.values())
-            found |= {column: meter.value() for column, meter in meters.items()}
-        return Losses(found.pop("train_loss"), found.pop("test_loss"), found.pop("test_accuracy", None), found)
+            values[f"{part}_loss"] = self._evaluate(x, statistics, *samples, meters.values())
+            values |= {column: meter.value() for column, meter in meters.items()}
+        return Losses(values.pop("train_loss"), values.pop("test_loss"), values.pop("test_accuracy", None), values)
 
     @torch.no_grad()
     def statistics(self, x: torch.Tensor) -> Statistics:
-        """Return the statistics of BatchNorm at `x`, from a pass in train mode over `statistics_batches`.
+        """Return the BatchNorm statistics at `x`, from a pass in train mode over `statistics_batches`.
 
         See `problems.gradients.norms`.
         """
         if self.norms is None:
             return ()
-        parameters = self._unflatten(self._own(x))
+        parameters = self._unflatten(self._protected(x))
         with one_thread(), self.norms.collecting():
             for inputs, draws_key in self.statistics_batches():
                 with keyed_draws(self.draws, draws_key):
@@ -111,15 +114,15 @@ class NetworkProblem(Problem):
             return self.norms.means(x)
 
     def statistics_batches(self) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
-        """Return the samples for the statistics of BatchNorm, batch by batch, and the keys for layers' random draws."""
+        """Yield the batches that determine the BatchNorm statistics, each with the key for the layers' random draws."""
         first = key(self.seed, Purpose.STATISTICS)
         for number, indices in enumerate(statistics_batches(len(self.samples.train_x))):
             index = torch.from_numpy(indices).to(self.device)
             inputs = self.samples.central(self.samples.train_x.index_select(0, index))
             yield inputs, mix(torch.tensor(first ^ number, device=self.device))
 
-    def _own(self, x: torch.Tensor) -> torch.Tensor:
-        """Return `x`, or a copy for your own network, which may write into its parameters or its inputs."""
+    def _protected(self, x: torch.Tensor) -> torch.Tensor:
+        """Return `x`, or a copy if custom code is involved, which may modify its parameters or inputs in place."""
         return x if self.known else x.clone()
 
     def _parts(self, x: torch.Tensor) -> list[torch.Tensor]:
@@ -143,8 +146,8 @@ class NetworkProblem(Problem):
     ) -> float:
         """Return the mean loss, and pass the outputs for each sample to `meters`."""
         loss = torch.zeros((), dtype=torch.float64, device=self.device)
-        answers = map(as_int64, labels.split(self.chunk))
-        for outputs, targets in zip(self.outputs(x, statistics, inputs, self.chunk), answers, strict=True):
+        label_chunks = map(as_int64, labels.split(self.chunk))
+        for outputs, targets in zip(self.outputs(x, statistics, inputs, self.chunk), label_chunks, strict=True):
             loss = loss + self.loss.of_samples(outputs, targets).double().sum()
             for meter in meters:
                 meter.add(outputs, targets)
@@ -154,46 +157,46 @@ class NetworkProblem(Problem):
     def outputs(
         self, x: torch.Tensor, statistics: Statistics, inputs: torch.Tensor | Mapped, chunk: int
     ) -> Iterator[torch.Tensor]:
-        """Return logits in eval mode, computed `chunk` samples at a time."""
+        """Yield the outputs in eval mode, for `chunk` samples at a time."""
         central = self.samples.central
         if self.unbatched:
-            parts, cut = self._parts(x), inputs.split(chunk)
+            parts, chunks = self._parts(x), inputs.split(chunk)
             count = max(1, min(PENDING_CHUNKS, PENDING_OUTPUTS // (chunk * math.prod(self.samples.output_shape))))
-            for some in (cut[first : first + count] for first in range(0, len(cut), count)):
-                yield from self.unbatched.each(Copy.logits, [(parts, central(part), statistics) for part in some])
+            for group in (chunks[first : first + count] for first in range(0, len(chunks), count)):
+                yield from self.unbatched.each(Copy.logits, [(parts, central(part), statistics) for part in group])
             return
-        parameters = self._unflatten(self._own(x))
+        parameters = self._unflatten(self._protected(x))
         if self.norms is not None:
             self.norms.fix(statistics)
         self.network.eval()
         try:
             for part in inputs.split(chunk):
-                yield functional_call(self.network, parameters, self._own(central(part))).detach()
+                yield functional_call(self.network, parameters, self._protected(central(part))).detach()
         finally:
             self.network.train()
 
     def check_output(self) -> None:
-        """Raise InputError unless the network's outputs, and your own loss of them, are what they must be."""
-        # A copy, because your own network may write into its parameters.
+        """Raise InputError unless the model's outputs, and a custom loss of them, have the right type and shape."""
+        # A new module, because a custom model may modify its parameters.
         network, _ = self.fresh()
         sample = self.samples.central(self.samples.test_x[:2])
         try:
             with torch.no_grad():
                 network.eval()
-                output = reject_cached_draws("problem.model: the network", lambda: network(sample.clone()))
-            network.train()  # the same layers may be in another network, which is refused later
+                output = reject_cached_draws("problem.model: the model", lambda: network(sample.clone()))
+            network.train()  # the factory may reuse these layers, which a later check rejects
         except CachedDrawsError:
             raise
-        except Exception as error:  # a user's network may do anything
+        except Exception as error:  # a custom model may raise anything
             raise not_taken(self.samples.shape, not sample.is_floating_point(), error) from None
         if not isinstance(output, torch.Tensor):
-            raise InputError(f"problem.model: gives a {type(output).__name__}, not a tensor of logits")
+            raise InputError(f"problem.model: returns a {type(output).__name__}, not a tensor of logits")
         wanted = (len(sample), *self.samples.output_shape)
         if tuple(output.shape) != wanted or not output.is_floating_point():
             what = "numbers" if self.samples.task == "regression" else "logits"
             raise InputError(
-                f"problem.model: gives {output.dtype} of shape {tuple(output.shape)} for {len(sample)} samples, not "
-                f"{wanted} {what}"
+                f"problem.model: returns {output.dtype} of shape {tuple(output.shape)} for {len(sample)} samples, "
+                f"not {wanted} {what}"
             )
         if isinstance(self.loss, CustomLoss):
             loss, targets, logits = self.loss, as_int64(self.samples.test_y[: len(sample)]), output.detach()
@@ -203,10 +206,10 @@ class NetworkProblem(Problem):
 def initial_network(
     spec: ModelSpec, shape: tuple[int, ...], classes: int, seed: int, tokens: Callable[[], bool] = lambda: False
 ) -> nn.Module:
-    """Return the network with its initial parameters, including those of lazy layers.
+    """Build the module with its initial parameters, including those of lazy layers.
 
-    Layers draw from torch's global generator when they are made, and your own factory may use those of numpy or Python.
-    All of them start from the stream (seed, initialisation).
+    Layers draw from PyTorch's global generator when they are constructed, and a custom factory may use those of NumPy
+    or Python. All three are seeded from the random stream (seed, initialisation).
     """
 
     def make() -> nn.Module:
@@ -218,9 +221,9 @@ def initial_network(
         call_cache()["made", spec] = None
         try:
             reject_cached_draws("problem.model: its factory", make)
-        except CachedDrawsError as error:  # only the first calls show it, and their caller may not report it
+        except CachedDrawsError as error:  # cached, because only the first calls raise it, and a caller may ignore it
             call_cache()["made", spec] = error
-    if refusal := call_cache().get(("made", spec)):
-        raise refusal
+    if rejection := call_cache().get(("made", spec)):
+        raise rejection
     with seeded(key(seed, Purpose.INITIALISATION)):
         return make()

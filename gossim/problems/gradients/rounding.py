@@ -88,8 +88,8 @@ def mismatched_layer(
     See `tolerance.different_layer` for `strict`.
     """
     for case, gradient in zip(cases, gradients, strict=True):
-        alone = problem.gradient(case.x, case.worker, case.step)
-        if name := different_layer(problem.layers, alone, gradient, _perturbed(problem, case), strict):
+        expected = problem.gradient(case.x, case.worker, case.step)
+        if name := different_layer(problem.layers, expected, gradient, _perturbed(problem, case), strict):
             return name
     return None
 

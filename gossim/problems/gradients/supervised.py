@@ -1,12 +1,21 @@
-"""The gradients of a network for many workers, on minibatches.
+"""Minibatch gradients of a model for many workers.
 
-There are three ways to compute them. Networks of linear layers with ReLU have explicit formulas (`dense`). For
-others, `vmap` computes many gradients in one call, if this gives the same gradients and each of them is small: on a
-CPU, at most TOGETHER_BYTES of activations and no convolutions. All others are computed one network at a time
-(`problems.gradients.unbatched`).
+Each problem uses the first of three methods that applies:
 
-The choice depends only on the scenario and the network, never on the speed of the machine. Each way rounds sums
-differently, and a run must give the same bytes everywhere.
+1. Explicit formulas (`dense`), for linear layers with ReLU between them and the built-in cross-entropy loss.
+2. `vmap`, which computes the gradients of many workers in one call. All of the following must hold:
+    - The model is smaller than `LARGE_ROW_BYTES` for its device.
+    - It neither draws from PyTorch's global generator nor uses gradient hooks (see `Trial`).
+    - On a CPU, it has no convolutions, and one gradient saves at most `MAX_VMAP_BYTES` of activations. On a GPU, the
+      parameters and activations of at least two gradients fit into `device.wave_bytes`.
+    - In a trial, `vmap` supports its operations and gives the same gradients as an unbatched computation.
+3. One gradient at a time, on copies of the model (`unbatched`). On a CPU, several threads each compute one.
+
+The batched executor never stacks the rows of a large model. It calls `write_gradients`, which applies method 1 or 3 to
+each row separately.
+
+Each method rounds sums differently, and results must be reproducible, so the choice never depends on a measured time.
+On a CPU it depends only on the scenario and the model. On a GPU it also depends on the device's memory.
 """
 
 from __future__ import annotations
@@ -41,24 +50,22 @@ from .trial import Trial, try_gradient
 from .unbatched import CONVOLUTIONS, Batch, Copies, Copy
 
 CONVOLUTION_CHUNK = 50
-"""Samples that networks with convolutions evaluate at a time on a CPU, so that activations stay in its cache."""
+"""The number of samples that an unbatched convolutional model evaluates at a time, so that activations stay cached."""
 
-TOGETHER_BYTES = 2**24
-"""The most bytes of activations of one gradient on a CPU. Larger gradients are faster one after the other."""
+MAX_VMAP_BYTES = 2**24
+"""The maximum activation size of one gradient for `vmap` on a CPU. Larger gradients are faster one at a time."""
 
 PIECE_BYTES = 2**25
-"""The most bytes of activations of all gradients in one call. If they exceed the caches, this costs more than the saved
-calls.
-"""
+"""The maximum activation size of one `vmap` call on a CPU. Beyond it, cache misses cost more than batching saves."""
 
 OUTPUT_BYTES = 2**27
-"""The most bytes of activations for evaluating samples at a time, judged by what a gradient would keep."""
+"""The maximum activation size of one evaluation chunk, estimated from what a gradient would save."""
 
 DENSE_PIECE_BYTES = 2**21
-"""Bytes of rows whose linear layers are updated at a time on a CPU, so that everything stays in a core's cache."""
+"""The total size of the rows that explicit formulas update at a time on a CPU, so that they stay in a core's cache."""
 
-TRIED = 2
-"""Samples of the gradient that shows how to compute the others."""
+TRIAL_SAMPLES = 2
+"""The batch size of the trial gradient, from which the method is chosen."""
 
 
 class Method(NamedTuple):
@@ -70,7 +77,7 @@ class Method(NamedTuple):
 
 
 class SupervisedProblem(NetworkProblem):
-    """The mean loss of a model over a minibatch, as a function of its parameters in one vector.
+    """The mean loss of a model over a minibatch, as a function of its flat parameter vector.
 
     Given the `method` of a problem with the same model and data, it skips the trials that determine it.
     """
@@ -84,24 +91,24 @@ class SupervisedProblem(NetworkProblem):
         loss: Loss,
         metrics: Sequence[Metric],
         assigned: list[np.ndarray],
-        drawing: tuple[Sequence[int], Sampling],
+        batching: tuple[Sequence[int], Sampling],
         seed: int,
         method: Method | None = None,
     ):
         super().__init__(spec, samples, loss, metrics, seed)
-        sizes, sampling = drawing
+        sizes, sampling = batching
         self.batch_sizes = np.array(sizes)
-        drawn = {size: SAMPLINGS[sampling](assigned, samples.views, size, seed) for size in dict.fromkeys(sizes)}
-        self.minibatches = drawn[sizes[0]] if len(drawn) == 1 else OfEachSize(drawn, self.batch_sizes)
+        samplers = {size: SAMPLINGS[sampling](assigned, samples.views, size, seed) for size in dict.fromkeys(sizes)}
+        self.minibatches = samplers[sizes[0]] if len(samplers) == 1 else OfEachSize(samplers, self.batch_sizes)
         self.workers, self.assigned = len(assigned), assigned
         self.keys = StepKeys(seed, Purpose.DROPOUT, len(assigned), self.device)
         self.convolutions = any(isinstance(module, tuple(CONVOLUTIONS)) for module in self.network.modules())
-        by_hand = samples.task == "classification" and type(loss) is CrossEntropy
-        self.dense = Dense.of(self.network) if by_hand else None
+        has_formulas = samples.task == "classification" and type(loss) is CrossEntropy
+        self.dense = Dense.of(self.network) if has_formulas else None
         self.large_rows = self.dim * self.dtype.itemsize >= LARGE_ROW_BYTES["cuda" if is_gpu(self.device) else "cpu"]
         if method is None:
             self.check_output()
-        self.at_once = 2**62  # rows in one call
+        self.at_once = 2**62  # the maximum number of rows in one `vmap` call
         if self.dense:
             self.piece_bytes, self.needs_autograd = DENSE_PIECE_BYTES, False
             self._fit_waves(max(sizes) * sum(self.dense.widths) * self.dtype.itemsize)
@@ -113,8 +120,8 @@ class SupervisedProblem(NetworkProblem):
         """Choose between `vmap` and one model at a time."""
         trial = known.trial if known else self.trial()
         self.from_torch = trial.from_torch
-        self.chunk = min(self.chunk, max(1, OUTPUT_BYTES * TRIED // max(1, trial.kept_bytes)))
-        fits = self._fit_waves(max(1, trial.kept_bytes * batch_size // TRIED))
+        self.chunk = min(self.chunk, max(1, OUTPUT_BYTES * TRIAL_SAMPLES // max(1, trial.kept_bytes)))
+        fits = self._fit_waves(max(1, trial.kept_bytes * batch_size // TRIAL_SAMPLES))
         tries_vmap = known is None and fits and not (self.large_rows or self.from_torch or trial.hooked)
         self.deterministic = known.deterministic if known else trial.failed or self._has_deterministic_kernels()
         self.method = known or Method(trial, self.deterministic, tries_vmap and self._vmap_agrees())
@@ -135,7 +142,7 @@ class SupervisedProblem(NetworkProblem):
         self.activation_bytes = activation_bytes
         if not is_gpu(self.device):
             self.at_once = max(1, PIECE_BYTES // activation_bytes)
-            return not self.convolutions and activation_bytes <= TOGETHER_BYTES
+            return not self.convolutions and activation_bytes <= MAX_VMAP_BYTES
         row_bytes = self.dim * self.dtype.itemsize
         self.at_once = max(1, wave_bytes(self.device) // (row_bytes + activation_bytes))
         self.piece_bytes = self.at_once * row_bytes
@@ -157,22 +164,24 @@ class SupervisedProblem(NetworkProblem):
         return precise
 
     def trial(self) -> Trial:
-        """Compute a gradient on TRIED samples. Raises InputError if the network keeps random numbers for later ones."""
+        """Compute a gradient on TRIAL_SAMPLES samples. Raises InputError if the model caches random numbers."""
         network, draws = self.fresh()
-        batch = self.samples.batch(np.arange(TRIED) % len(self.samples.train_x), np.zeros(TRIED, np.int64))
-        trials: list[Trial] = []  # the first counts: in a second one, the parameters have gradients already
+        batch = self.samples.batch(
+            np.arange(TRIAL_SAMPLES) % len(self.samples.train_x), np.zeros(TRIAL_SAMPLES, np.int64)
+        )
+        trials: list[Trial] = []  # only the first is used: afterwards, the parameters already have gradients
         reject_cached_draws(
-            "problem.model: the network", lambda: trials.append(try_gradient(network, draws, self.loss, *batch))
+            "problem.model: the model", lambda: trials.append(try_gradient(network, draws, self.loss, *batch))
         )
         return trials[0]
 
     def joined(self, problems: Sequence[Any]) -> Self:
         joined = super().joined(problems)
-        joined.minibatches = problems[0].minibatches.joined([each.minibatches for each in problems])
-        joined.batch_sizes = np.concatenate([each.batch_sizes for each in problems])
+        joined.minibatches = problems[0].minibatches.joined([problem.minibatches for problem in problems])
+        joined.batch_sizes = np.concatenate([problem.batch_sizes for problem in problems])
         return joined
 
-    def own_losses(self, x: torch.Tensor, worker: int) -> Losses:
+    def local_losses(self, x: torch.Tensor, worker: int) -> Losses:
         return self._losses(x, self.samples.measured | {"share": self.samples.share(self.assigned[worker])})
 
     def outputs(
@@ -194,12 +203,12 @@ class SupervisedProblem(NetworkProblem):
         return out
 
     def gradients(self, x: torch.Tensor, workers: Numbers, steps: Numbers) -> torch.Tensor:
-        if parts := self._of_one_size(workers):
+        if parts := self._by_batch_size(workers):
             out = torch.empty_like(x)
-            for places, own, of in self._parts_of(parts, x, workers, steps):
-                out[places] = self.gradients(own, *of)
+            for positions, rows, minibatches in self._split_rows(parts, x, workers, steps):
+                out[positions] = self.gradients(rows, *minibatches)
             return out
-        if self._needs_company(workers):
+        if self._needs_padding(workers):
             return self.gradients(x.repeat(2, 1), [*workers] * 2, [*steps] * 2)[:1]
         if self.dense:
             return self.dense.gradients(x, *self.samples.batch(*self.minibatches.indices(workers, steps)))
@@ -207,13 +216,15 @@ class SupervisedProblem(NetworkProblem):
         if self.unbatched:
             out = torch.empty_like(x)
             batches = map(Batch, inputs, labels, keys)
-            self._alone(self.unbatched, Copy.gradient, list(zip(self._rows(x), batches, self._rows(out), strict=True)))
+            self._run_unbatched(
+                self.unbatched, Copy.gradient, list(zip(self._rows(x), batches, self._rows(out), strict=True))
+            )
             return out
-        if self._is_always_alone(workers):
+        if self._is_only_worker(workers):
             return self._gradient(x[0], inputs[0], labels[0], keys[0]).unsqueeze(0)
         pieces = [
-            torch.cat([slope.reshape(len(rows), -1) for slope in slopes], dim=1)
-            for rows, slopes in self._together(x, inputs, labels, keys)
+            torch.cat([grad.reshape(len(rows), -1) for grad in grads], dim=1)
+            for rows, grads in self._vmap_gradients(x, inputs, labels, keys)
         ]
         return torch.cat(pieces) if len(pieces) > 1 else pieces[0]
 
@@ -228,54 +239,58 @@ class SupervisedProblem(NetworkProblem):
                 jobs.append((self._parts(row), Batch(inputs[0], labels[0], keys[0]), self._parts(gradient)))
         if jobs:
             assert self.unbatched is not None
-            self._alone(self.unbatched, Copy.gradient, jobs)
+            self._run_unbatched(self.unbatched, Copy.gradient, jobs)
 
     def descend(self, x: torch.Tensor, workers: Numbers, steps: Numbers, keep: Factor, rate: Factor) -> None:
-        if self.dense and not (isinstance(self.minibatches, OfEachSize) or self._needs_company(workers)):
+        if self.dense and not (isinstance(self.minibatches, OfEachSize) or self._needs_padding(workers)):
             return self.dense.descend(x, *self.samples.batch(*self.minibatches.indices(workers, steps)), keep, rate)
-        is_plain = self.dense or self.unbatched or self._is_always_alone(workers)
+        is_plain = self.dense or self.unbatched or self._is_only_worker(workers)
         if is_plain or isinstance(keep, torch.Tensor) or isinstance(rate, torch.Tensor):
             return super().descend(x, workers, steps, keep, rate)
-        if parts := self._of_one_size(workers):
-            for places, own, of in self._parts_of(parts, x, workers, steps):
-                self.descend(own, *of, keep, rate)
-                x[places] = own
+        if parts := self._by_batch_size(workers):
+            for positions, rows, minibatches in self._split_rows(parts, x, workers, steps):
+                self.descend(rows, *minibatches, keep, rate)
+                x[positions] = rows
             return None
         inputs, labels, keys = self.batch(workers, steps)
-        for rows, slopes in self._together(x, inputs, labels, keys):
-            for part, slope in zip(rows.split(self.sizes, dim=1), slopes, strict=True):
-                move(part, slope, keep, rate)
+        for rows, grads in self._vmap_gradients(x, inputs, labels, keys):
+            for part, grad in zip(rows.split(self.sizes, dim=1), grads, strict=True):
+                move(part, grad, keep, rate)
         return None
 
-    def _needs_company(self, workers: Numbers) -> bool:
-        """Return whether this is a single product with a vector, which is rounded in another way than among others."""
+    def _needs_padding(self, workers: Numbers) -> bool:
+        """Return whether a single row must be duplicated to get the same rounding as in a larger batch.
+
+        This is the case if the explicit formulas would compute a single matrix-vector product.
+        """
         return (
             len(workers) == 1 < self.workers
             and self.dense is not None
             and 1 in (self.batch_sizes[workers[0]], *self.dense.widths)
         )
 
-    def _is_always_alone(self, workers: Numbers) -> bool:
-        """Return whether there is one worker. One of several goes the same way whether it steps with others or not,
-        because each way rounds in its own order.
+    def _is_only_worker(self, workers: Numbers) -> bool:
+        """Return whether the problem has only one worker, which then needs no `vmap`.
+
+        One of several workers uses `vmap` even when it steps alone, so that its rounding does not depend on the others.
         """
         return len(workers) == self.workers == 1
 
-    def _of_one_size(self, workers: Numbers) -> list[np.ndarray]:
-        """Return the places of `workers`, grouped by batch size, or nothing if all have the same size."""
+    def _by_batch_size(self, workers: Numbers) -> list[np.ndarray]:
+        """Return the positions in `workers`, grouped by batch size, or an empty list if all have the same size."""
         if not isinstance(self.minibatches, OfEachSize):
             return []
         sizes = self.batch_sizes[np.asarray(workers)]
-        found = [np.flatnonzero(sizes == size) for size in np.unique(sizes)]
-        return found if len(found) > 1 else []
+        groups = [np.flatnonzero(sizes == size) for size in np.unique(sizes)]
+        return groups if len(groups) > 1 else []
 
-    def _parts_of(
+    def _split_rows(
         self, parts: list[np.ndarray], x: torch.Tensor, workers: Numbers, steps: Numbers
     ) -> Iterator[tuple[torch.Tensor, torch.Tensor, tuple[np.ndarray, np.ndarray]]]:
-        """Return for each part its places, a copy of its rows of `x`, and its workers and steps."""
+        """Yield for each group its positions, a copy of its rows of `x`, and its workers and steps."""
         for part in parts:
-            places = torch.from_numpy(part).to(x.device)
-            yield places, x.index_select(0, places), (np.asarray(workers)[part], np.asarray(steps)[part])
+            positions = torch.from_numpy(part).to(x.device)
+            yield positions, x.index_select(0, positions), (np.asarray(workers)[part], np.asarray(steps)[part])
 
     def _vmap_agrees(self) -> bool:
         """Return whether `vmap` supports all operations of the model and gives the right gradients in a trial."""
@@ -296,18 +311,20 @@ class SupervisedProblem(NetworkProblem):
     def _gradient(
         self, x: torch.Tensor, inputs: torch.Tensor, labels: torch.Tensor, draws_key: torch.Tensor
     ) -> torch.Tensor:
-        leaves = {name: part.detach().requires_grad_() for name, part in self._unflatten(self._own(x.detach())).items()}
+        leaves = {
+            name: part.detach().requires_grad_() for name, part in self._unflatten(self._protected(x.detach())).items()
+        }
         with keyed_draws(self.draws, draws_key):
             outputs = functional_call(self.network, leaves, inputs)
             loss = self.loss.mean(outputs, labels)
-            slopes = torch.autograd.grad(loss, list(leaves.values()), allow_unused=True, materialize_grads=True)
-        return torch.cat([slope.flatten() for slope in slopes])
+            grads = torch.autograd.grad(loss, list(leaves.values()), allow_unused=True, materialize_grads=True)
+        return torch.cat([grad.flatten() for grad in grads])
 
-    def _alone(self, copies: Copies, work: Callable[..., None], jobs: Sequence[tuple[Any, ...]]) -> None:
-        """Compute gradients one by one.
+    def _run_unbatched(self, copies: Copies, work: Callable[..., None], jobs: Sequence[tuple[Any, ...]]) -> None:
+        """Compute gradients without batching.
 
-        A single worker uses all threads for each convolution. If there are several, each has one thread for its whole
-        gradient. Networks that draw from torch's global generator take turns.
+        A GPU computes them sequentially. On a CPU, each gradient runs on one thread, in parallel with others unless the
+        model draws from PyTorch's global generator. A convolutional model with a single worker uses all threads.
         """
         if is_gpu(self.device) or (self.workers == 1 and self.convolutions):
             copies.in_turn(work, jobs)
@@ -317,27 +334,27 @@ class SupervisedProblem(NetworkProblem):
         else:
             copies.each(work, jobs)
 
-    def _together(
+    def _vmap_gradients(
         self, x: torch.Tensor, inputs: torch.Tensor, labels: torch.Tensor, keys: torch.Tensor
     ) -> Iterator[tuple[torch.Tensor, Sequence[torch.Tensor]]]:
-        """Yield rows of `x`, at most `at_once`, with their gradients, `(rows, *shape)` for each parameter."""
+        """Yield views of at most `at_once` rows of `x`, with a gradient `(rows, *shape)` for each parameter."""
         count = -(-len(x) // self.at_once)
         for piece in np.array_split(np.arange(len(x)), count):
-            here = slice(int(piece[0]), int(piece[-1]) + 1)
-            taken = [x[here], inputs[here], labels[here], keys[here]]
-            if len(piece) == 1:  # with itself, because a matrix product of one rounds in its own way
-                taken = [torch.cat([part, part]) for part in taken]
-            rows = self._unflatten(self._own(taken[0]))
+            span = slice(int(piece[0]), int(piece[-1]) + 1)
+            arguments = [x[span], inputs[span], labels[span], keys[span]]
+            if len(piece) == 1:  # duplicate the row, because a batch of one is rounded differently
+                arguments = [torch.cat([part, part]) for part in arguments]
+            rows = self._unflatten(self._protected(arguments[0]))
             leaves = {name: part.detach().requires_grad_() for name, part in rows.items()}
-            # No loss depends on another's parameters, so the gradient of their sum gives the gradient of each.
-            total = vmap(self._loss_of_one)(leaves, *taken[1:]).sum()
-            slopes = torch.autograd.grad(total, list(leaves.values()), allow_unused=True, materialize_grads=True)
-            yield x[here], [slope[: len(piece)] for slope in slopes]
+            # Each loss depends only on its row, so the gradient of their sum contains the gradient of each.
+            total = vmap(self._worker_loss)(leaves, *arguments[1:]).sum()
+            grads = torch.autograd.grad(total, list(leaves.values()), allow_unused=True, materialize_grads=True)
+            yield x[span], [grad[: len(piece)] for grad in grads]
 
     def _rows(self, x: torch.Tensor) -> list[list[torch.Tensor]]:
         return [self._parts(row) for row in x]
 
-    def _loss_of_one(
+    def _worker_loss(
         self, parameters: dict[str, torch.Tensor], inputs: torch.Tensor, labels: torch.Tensor, draws_key: torch.Tensor
     ) -> torch.Tensor:
         with keyed_draws(self.draws, draws_key):

@@ -1,8 +1,8 @@
-"""Networks that are computed one at a time, with as many at a time as there are threads.
+"""Compute gradients and outputs without batching, on one copy of the model per thread.
 
-On a CPU, a batched convolution is slower than one network after the other. And if an operation is divided among cores,
-it waits for the slowest of them, layer after layer. So each thread has a copy of the network and computes whole
-gradients on one core. The results do not depend on the number of threads.
+On a CPU, a batched convolution is slower than one convolution per worker. An operation that is divided among cores also
+waits for the slowest core at every layer. So each thread has a copy of the model and computes whole gradients on one
+core. The results do not depend on the number of threads.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ from .layers import learned_parameters
 from .norms import Norms, Statistics
 
 Tensors = Sequence[torch.Tensor]
-"""Parameters or their gradients, in the shapes and the order of the network."""
+"""Parameters or their gradients, in the shapes and the order of the model's parameters."""
 
-Found = TypeVar("Found")
+Result = TypeVar("Result")
 
 CONVOLUTIONS = {nn.Conv1d, nn.Conv2d, nn.Conv3d}
 
@@ -57,7 +57,7 @@ class _GradientSink:
 
 
 class Copy:
-    """A copy of a model, which computes at any given parameters.
+    """A copy of a model that computes gradients and outputs at given parameters.
 
     Args:
         layout: The memory format of its filters and images.
@@ -104,19 +104,19 @@ class Copy:
         if len(self.missing) > 1:
             raise RunError(not_always_reached(frozenset.union(*self.missing) - frozenset.intersection(*self.missing)))
 
-    @torch.no_grad()  # in torch.inference_mode, a network could not differentiate in its forward pass
+    @torch.no_grad()  # in torch.inference_mode, a model could not use autograd in its forward pass
     def logits(self, x: Tensors, inputs: torch.Tensor, statistics: Statistics) -> torch.Tensor:
-        """Return the outputs `(B, classes)` at `x` without dropout, with these statistics of BatchNorm."""
+        """Return the outputs `(B, classes)` at `x` without dropout, using these BatchNorm statistics."""
         self._move_to(x)
         if self.norms is not None:
             self.norms.fix(statistics)
         self.network.eval()
         try:
-            # A copy, because all workers share the samples, and a network may change its inputs.
-            found: torch.Tensor = self.network(self._laid_out(inputs.clone()))
+            # A copy, because all workers share the samples, and a model may modify its inputs.
+            outputs: torch.Tensor = self.network(self._laid_out(inputs.clone()))
         finally:
             self.network.train()
-        return found.detach()
+        return outputs.detach()
 
     @torch.no_grad()
     def _move_to(self, x: Tensors) -> None:
@@ -131,22 +131,22 @@ class Copy:
 
 
 class Copies:
-    """Copies of `network`: one per torch thread, but not more than there are jobs."""
+    """A pool of copies of a model. They are created on demand, at most one per PyTorch thread."""
 
     def __init__(
         self, network: nn.Module, draws: Draws, norms: Norms | None, loss: Loss, sample: torch.Tensor, borrows: bool
     ):
         self.network, self.draws, self.norms, self.loss, self.borrows = network, draws, norms, loss, borrows
         self.layout = self._fastest_layout(sample)
-        self.made: list[Copy] = []
+        self.copies: list[Copy] = []
         self.missing: set[frozenset[str]] = set()
         # The threads outlive a call, because oneDNN and MKL cache kernels and buffers per thread. They start on demand,
         # and exit when this object is freed.
         self._pool: ThreadPoolExecutor | None = None
         self._pool_size = 0
 
-    def each(self, work: Callable[..., Found], jobs: Sequence[tuple[Any, ...]]) -> list[Found]:
-        """Call `work(copy, *job)` for all `jobs`, each on one thread, several at a time."""
+    def each(self, work: Callable[..., Result], jobs: Sequence[tuple[Any, ...]]) -> list[Result]:
+        """Call `work(copy, *job)` for all `jobs` in parallel, each on one thread. Returns the results in order."""
         limit = torch.get_num_threads()
         threads = min(limit, len(jobs))
         with one_thread():
@@ -156,37 +156,37 @@ class Copies:
             for number in range(threads):
                 idle.put(self._copy(number))
 
-            def at_work(job: tuple[Any, ...]) -> Found:
-                mine = idle.get()
+            def run_job(job: tuple[Any, ...]) -> Result:
+                model = idle.get()
                 try:
                     with one_thread():  # the setting is thread-local
-                        return work(mine, *job)
+                        return work(model, *job)
                 finally:
-                    idle.put(mine)
+                    idle.put(model)
 
             if self._pool is None or self._pool_size != limit:
                 self._pool, self._pool_size = ThreadPoolExecutor(limit), limit
-            futures = [self._pool.submit(at_work, job) for job in jobs]
+            futures = [self._pool.submit(run_job, job) for job in jobs]
             try:
                 return [future.result() for future in futures]
             finally:  # after an error or an interrupt, no job may continue to write to its output
                 wait([future for future in futures if not future.cancel()])
 
-    def in_turn(self, work: Callable[..., Found], jobs: Sequence[tuple[Any, ...]]) -> list[Found]:
-        """Call `work(copy, *job)` for all `jobs`, one after the other. Each operation uses all threads."""
+    def in_turn(self, work: Callable[..., Result], jobs: Sequence[tuple[Any, ...]]) -> list[Result]:
+        """Call `work(copy, *job)` for all `jobs`, sequentially. Each operation may use all threads."""
         return [work(self._copy(0), *job) for job in jobs]
 
     def _copy(self, number: int) -> Copy:
-        while len(self.made) <= number:
-            self.made.append(self._new_copy(self.layout))
-            self.made[-1].missing = self.missing
-        return self.made[number]
+        while len(self.copies) <= number:
+            self.copies.append(self._new_copy(self.layout))
+            self.copies[-1].missing = self.missing
+        return self.copies[number]
 
     def _new_copy(self, layout: torch.memory_format) -> Copy:
         try:
             return Copy(self.network, self.draws, self.norms, self.loss, layout, self.borrows)
         except Exception as error:  # a custom model may hold anything
-            raise InputError(f"problem.model: a copy of the network cannot be made: {error_line(error)}") from None
+            raise InputError(f"problem.model: the model cannot be copied: {error_line(error)}") from None
 
     def _fastest_layout(self, sample: torch.Tensor) -> torch.memory_format:
         """Return the memory format in which the model is fastest on a CPU.
@@ -207,13 +207,13 @@ class Copies:
 
 
 def not_always_reached(names: Collection[str]) -> str:
-    """Return the refusal of a network in which only some minibatches reach these parameters."""
+    """Return the error message for parameters that get a gradient from only some minibatches."""
     return (
-        f"problem.model: no gradient can be taken of '{min(names)}' on some minibatches, and there torch's optimizers "
-        "leave it alone; every minibatch must reach the same parameters"
+        f"problem.model: '{min(names)}' gets no gradient from some minibatches, and PyTorch's optimizers would skip it "
+        "in those steps; every minibatch must use the same parameters"
     )
 
 
 def laid_out(x: torch.Tensor, layout: torch.memory_format) -> torch.Tensor:
-    """Return `x` in this layout if it holds images or filters, with matching strides even for one channel."""
+    """Convert `x` to this memory format if it is 4-dimensional. The strides change even if it has one channel."""
     return x.to(memory_format=layout) if x.dim() == 4 else x

@@ -1,4 +1,4 @@
-"""What a model is: its settings, and the network that it builds."""
+"""The base class of models: their settings, and how they build a `torch.nn.Module`."""
 
 from __future__ import annotations
 
@@ -11,31 +11,31 @@ if TYPE_CHECKING:
     from torch import nn
 
 LARGE_ROW_BYTES = {"cpu": 2**19, "cuda": 2**26}
-"""The size of a model from which copying its parameters into a batch costs more than batching saves, by device."""
+"""By device type, the model size from which copying parameters into a batch costs more than batching saves."""
 
 
 class ModelSpec(Frozen):
     """A model and its settings.
 
     Attributes:
-        needs_data: Whether it is a network that learns from a data set.
-        measures: What can be measured of its parameters.
-        known: Whether gossim reproduces torch's own loop for this model, so that no run needs to check it.
+        needs_data: Whether it trains on a data set.
+        measures: The losses and metrics that probes can record for it.
+        known: Whether it is built in, so that runs need not compare it with a plain PyTorch training loop.
     """
 
     needs_data: ClassVar[bool] = True
     known: ClassVar[bool] = True
     measures: ClassVar[tuple[str, ...]] = ("train_loss", "test_loss", "test_accuracy")
     tasks: ClassVar[tuple[Task, ...]] = ("classification", "regression")
-    """The tasks that it can learn. The inputs of these two are real numbers; tokens are whole numbers `(length,)`."""
+    """The supported task types. These two have floating-point inputs, whereas `tokens` has integers `(length,)`."""
     name: str
 
     def unfit(self, shape: tuple[int, ...], task: Task) -> str | None:
-        """Return what kind of samples the network needs if it does not accept this shape, otherwise None."""
+        """Return the reason why the model is incompatible with samples of this shape, or None if it accepts them."""
         return None
 
     def parameters(self, shape: tuple[int, ...], classes: int) -> int | None:
-        """Return the number of parameters, or None if it is not known without building the network."""
+        """Return the number of parameters, or None if it is not known without building the model."""
         return None
 
     def activations(self, shape: tuple[int, ...], classes: int) -> int:
@@ -43,19 +43,19 @@ class ModelSpec(Frozen):
         return 0
 
     def network(self, shape: tuple[int, ...], classes: int) -> nn.Module:
-        """Build the network for samples of `shape` (channels, height, width).
+        """Build the module for samples of `shape` (channels, height, width).
 
-        It returns one logit per class, or one number per target of a regression, of which there are `classes`. For
+        It has `classes` outputs per sample: one logit per class, or one value per regression target. For
         sequences of tokens, `shape` is `(length,)`, and the output for B samples is `(B, length, classes)`.
         """
         raise NotImplementedError
 
 
 def channels_last(shape: tuple[int, ...]) -> str | None:
-    """Return what is wrong with samples that look like images `(height, width, channels)`, otherwise None."""
+    """Return an error message if samples look like images of shape `(height, width, channels)`, otherwise None."""
     if len(shape) != 3 or shape[2] not in (1, 3, 4) or min(shape[:2]) <= shape[2]:
         return None
     return (
-        f"needs images (channels, height, width), and problem.data gives samples of shape {shape}, which look like "
-        "(height, width, channels); transpose them, as by x.transpose(0, 3, 1, 2) in numpy"
+        f"needs images (channels, height, width), but problem.data has samples of shape {shape}, which look like "
+        "(height, width, channels); transpose them, for example with x.transpose(0, 3, 1, 2) in NumPy"
     )

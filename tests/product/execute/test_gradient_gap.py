@@ -81,7 +81,7 @@ def test_measuring_the_gradient_gap_changes_no_other_number(name: str, tmp_path:
         pd.testing.assert_frame_equal(again.layers, results.layers)
 
 
-def test_workers_that_agree_have_no_gap_to_the_bit() -> None:
+def test_workers_with_equal_parameters_have_a_gap_of_exactly_zero() -> None:
     results = gossim.run(scenario(algorithm=ALGORITHMS["allreduce"], probe=GAP, problem=MLP, dtype="float32"))
     assert (results.gaps["gradient_gap"] == 0).all()
     assert (results.gaps["gradient_norm"] > 0).all()
@@ -139,14 +139,14 @@ def test_the_figure_has_a_line_for_each_arm() -> None:
     assert axes.get_xlabel().endswith("of 2 seeds")
 
 
-def test_without_a_problem_it_is_refused() -> None:
+def test_the_gradient_gap_is_rejected_without_a_problem() -> None:
     network = {"latency_s": 0.1, "bandwidth_bytes_per_s": None, "message_bytes": 10}
     for key in ("gradient_gap", "layers"):
         with pytest.raises(ScenarioError, match=f"probe.{key} = true: cannot be measured without a `problem`"):
             scenario(problem="none", network=network, probe={"every_s": 1.0, key: True})
 
 
-def test_the_clock_alone_measures_neither_and_older_runs_are_read(tmp_path: Path) -> None:
+def test_timing_only_and_older_runs_have_no_gaps_or_layers(tmp_path: Path) -> None:
     results = gossim.run(scenario(probe=BOTH), out=tmp_path / "run", gradients=False)
     assert results.gaps.empty
     assert results.layers.empty

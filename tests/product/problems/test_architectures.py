@@ -49,5 +49,5 @@ def test_a_relu_that_rounding_flips_is_not_a_fault(model):
 
 
 def test_a_fault_is_found_in_a_model_that_insists_on_float32():
-    with pytest.raises(InputError, match="is not that of torch's own training loop"):
+    with pytest.raises(InputError, match="is not that of a plain PyTorch loop"):
         check_network(problem_of("float32_with_fault", 128))

@@ -1,4 +1,4 @@
-"""A user's network is trained as in torch's own loop, or refused with the layer and the reason."""
+"""A custom model is trained as in a plain PyTorch loop, or rejected with the layer and the reason."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def problem_of(name: str, workers: int = 2, dtype: str = "float64", **keys: Any)
     return gradients_of(arm, workers=workers, dtype=dtype)
 
 
-REFUSED: dict[str, tuple[dict[str, Any], str]] = {
+REJECTED: dict[str, tuple[dict[str, Any], str]] = {
     **{
         f"{way}, {kind}": ({"name": "own", "way": way, "conv": kind == "conv"}, message)
         for kind in ("dense", "conv")
@@ -52,11 +52,11 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     ),
     "small gradients reversed": (
         {"name": "reversed_below", "depth": 5, "dtype": "float32"},
-        "the gradient of 'first.weight' is not that of torch's own training loop",
+        "the gradient of 'first.weight' is not that of a plain PyTorch loop",
     ),
     "lambda that uses a layer": (
         {"name": "with_lambda"},
-        "the gradient of 'conv.*' is not that of torch's own training loop.* if a lambda uses layers, make it a method",
+        "the gradient of 'conv.*' is not that of a plain PyTorch loop.* if a lambda uses layers, make it a method",
     ),
     "pre-hook": ({"name": "hooked", "kind": "pre"}, "writes into its parameter '1.weight'"),
     "spectral norm": (
@@ -76,7 +76,7 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
         "layer '1', Linear, keeps its 'weight' .*; multiply by the mask in a parametrization",
     ),
     "dropout of a user": ({"name": "odd_dropout"}, "layer '1', Growing, has a custom forward"),
-    "unseeded": ({"name": "at_random"}, "two calls of its factory with one seed differ in '1.weight'"),
+    "unseeded": ({"name": "at_random"}, "two calls of its factory with the same seed differ in '1.weight'"),
     "shared": ({"name": "one_for_all"}, "the same layers at every call"),
     "complex": ({"name": "complex_parameter"}, "the parameter 'phase' has dtype torch.complex64"),
     "parametrization with state": (
@@ -87,9 +87,9 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
 
 
 @pytest.mark.filterwarnings("ignore:.*weight_norm. is deprecated:FutureWarning")
-@pytest.mark.parametrize("case", REFUSED)
-def test_what_is_not_torchs_own_loop_is_refused(case: str) -> None:
-    keys, message = REFUSED[case]
+@pytest.mark.parametrize("case", REJECTED)
+def test_models_that_differ_from_a_plain_loop_are_rejected(case: str) -> None:
+    keys, message = REJECTED[case]
     with pytest.raises(InputError, match=message):
         check_network(problem_of(**keys))
 
@@ -104,11 +104,11 @@ def test_gradients_that_are_only_rounding_errors_are_accepted(channels: int) -> 
     ("kind", "said"),
     [
         ("factory", "its factory draws random numbers at its first call and keeps them"),
-        ("forward", "the network draws random numbers at its first call and keeps them"),
-        ("training", "the network draws random numbers at its first call and keeps them"),
+        ("forward", "the model draws random numbers at its first call and keeps them"),
+        ("training", "the model draws random numbers at its first call and keeps them"),
     ],
 )
-def test_what_a_cache_keeps_of_earlier_calls_is_refused(kind: str, said: str) -> None:
+def test_cached_random_numbers_are_rejected(kind: str, said: str) -> None:
     stateful.cached.cache_clear()
     problem = {"model": {"name": "support.stateful:caching", "kind": kind}, "data": DIGITS, "batch_size": 6}
     with pytest.raises(InputError, match=said):
@@ -118,12 +118,12 @@ def test_what_a_cache_keeps_of_earlier_calls_is_refused(kind: str, said: str) ->
 @pytest.mark.parametrize("conv", [False, True])
 def test_a_state_that_has_an_effect_only_later_fails_the_run(conv):
     problem = {"model": {"name": "support.stateful:own", "way": "late", "conv": conv}, "data": DIGITS, "batch_size": 6}
-    with pytest.raises(gossim.RunError, match="give other numbers than before the run"):
+    with pytest.raises(gossim.RunError, match="gives different numbers than before the run"):
         gossim.run(scenario(problem=problem, workers=1, until={"gradient_steps": 60}, probe={"every_s": 100}))
 
 
-def test_random_numbers_in_a_global_dict_are_refused() -> None:
-    with pytest.raises(InputError, match="the network draws random numbers at its first call and keeps them"):
+def test_random_numbers_in_a_global_dict_are_rejected() -> None:
+    with pytest.raises(InputError, match="the model draws random numbers at its first call and keeps them"):
         problem_of("caching", kind="dict")
 
 
@@ -132,7 +132,7 @@ def test_each_arm_is_checked_even_if_its_settings_are_equal_as_json():
         model = {"name": "support.networks:stateful_if_limited", "limit": limit}
         return {"algorithm": {"name": "allreduce"}, "problem": {"model": model}}
 
-    problem = {"data": DIGITS, "batch_size": 6}
+    problem = arm(None)["problem"] | {"data": DIGITS, "batch_size": 6}
     with pytest.raises(InputError, match=r"arm 'faulty'.* changes from call to call"):
         gossim.run(scenario(problem=problem, arms={"correct": arm(None), "faulty": arm(math.inf)}))
 
@@ -141,7 +141,7 @@ def test_a_cache_may_keep_constants() -> None:
     check_network(problem_of("caching", kind="constant"))
 
 
-def test_a_precision_of_its_own_is_not_rounded() -> None:
+def test_tensors_of_another_dtype_are_not_silently_cast() -> None:
     for what, name in (("parameter", "1.weight"), ("buffer", "scale")):
         with pytest.raises(InputError, match=f"'{name}' is float64, but the scenario's dtype is float32; set dtype"):
             problem_of("precise", kind="float64", what=what, dtype="float32")
@@ -172,7 +172,7 @@ KEPT: dict[str, dict[str, Any]] = {
 
 @pytest.mark.sample("count", "log", "forward replaced", "mlp", "scaled")
 @pytest.mark.parametrize("case", KEPT)
-def test_accepted_networks_are_trained_as_by_torch(case: str) -> None:
+def test_accepted_models_train_as_in_a_plain_loop(case: str) -> None:
     """Twelve steps of one worker, by both executors, against a module in train mode with torch.optim.SGD."""
     keys = KEPT[case]
     problem = problem_of(**keys, workers=1)
@@ -213,7 +213,7 @@ def test_gradient_hooks_are_called_for_every_worker(kind: str) -> None:
             assert torch.allclose(found[worker], expected, rtol=1e-9, atol=1e-12) == same
 
 
-def test_hooks_for_all_networks_are_refused() -> None:
+def test_global_module_hooks_are_rejected() -> None:
     """A process that runs another seed would not have them."""
     hook = register_module_forward_hook(lambda *_: None)
     try:
@@ -266,7 +266,7 @@ def test_statistics_of_batch_norm_are_those_of_update_bn(kind: str, track: bool)
         assert problem.losses(x)[:3] == pytest.approx(losses[:3], rel=1e-12)
 
 
-def test_the_part_that_statistics_are_taken_of() -> None:
+def test_samples_used_for_batch_norm_statistics() -> None:
     batches = batch_norm_samples(1437)
     assert [len(batch) for batch in batches] == [100] * 10
     chosen = {int(index) for batch in batches for index in batch}

@@ -40,7 +40,7 @@ def test_workers_at_different_steps_share_the_calls_of_adam(monkeypatch) -> None
 
 
 @pytest.mark.parametrize("stepwise", [True, False])
-def test_gradients_meet_in_waves(stepwise: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_gradients_are_batched_in_waves(stepwise: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     """Whatever merges come between: a window of the slowest worker's few gradients is not cut into tiny batches."""
     arm = only_arm(until={"gradient_steps": 400}, workers=8, compute={"time_s": 0.1}, probe={"every_s": 1000.0})
     sizes: list[int] = []
@@ -112,7 +112,7 @@ def test_any_program_in_any_windows_gives_the_same_rows(windows: list[list[Any]]
         torch.testing.assert_close(fast, plain, rtol=1e-12, atol=1e-12)
 
 
-def test_the_bank_holds_only_what_is_still_read():
+def test_the_parameter_buffer_holds_only_live_rows():
     arm = only_arm(algorithm={"name": "dpsgd"}, topology="ring", until={"gradient_steps": 400})
     world, executor = world_of(arm), Batched(gradients_of(arm), lambda *_: None)
     for window in world.windows(200, 10**9):
@@ -122,7 +122,7 @@ def test_the_bank_holds_only_what_is_still_read():
 
 @pytest.mark.parametrize("limit", [50, 10**6])
 @pytest.mark.parametrize("time_s", [0.01, {"distribution": "expon", "scale": 0.01}])
-def test_planned_steps_have_the_timeline_of_single_ones(time_s, limit):
+def test_planned_steps_have_the_same_timeline_as_single_steps(time_s, limit):
     crash = {"name": "crash", "workers": [1], "at_s": 0.05, "back_after_s": 0.03, "parameters": "kept"}
     arm = only_arm(
         algorithm={"name": "gosgd_push", "push_probability": 0.1},

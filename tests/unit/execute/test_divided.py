@@ -27,7 +27,7 @@ from support.scenarios import only_arm, world_of
 
 @pytest.mark.sample("downpour", "noloco", "sparta")
 @pytest.mark.parametrize("name", sorted(ALGORITHMS))
-def test_processes_together_have_the_rows_of_one(name: str) -> None:
+def test_a_divided_run_has_the_same_rows_as_a_single_process(name: str) -> None:
     """Algorithm number n runs with optimizer number n and problem number n, cyclically."""
     place = sorted(ALGORITHMS).index(name)
     optimizer = list(OPTIMIZERS.values())[place % len(OPTIMIZERS)]
@@ -67,7 +67,7 @@ def test_several_processes_run_any_program_like_one(
 
 
 @pytest.mark.parametrize("executor", [Batched, Reference])
-def test_another_number_of_processes_goes_on(executor: Any) -> None:
+def test_a_run_resumes_with_a_different_number_of_processes(executor: Any) -> None:
     """They continue from the rows that the first process gathers, as in a checkpoint."""
     arm = only_arm(optimizer=OPTIMIZERS["adam"], workers=5)
     stop, numbers = 3, []
@@ -96,7 +96,7 @@ def test_another_number_of_processes_goes_on(executor: Any) -> None:
     assert same(rest, whole[-len(rest) :])
 
 
-def test_all_end_with_the_error_of_one() -> None:
+def test_an_error_in_one_process_stops_all() -> None:
     """An error in one process ends all of them in the same window, so that none waits for the others."""
 
     def run(exchange: ThreadExchange, fault: str) -> str:
@@ -118,7 +118,7 @@ def test_all_end_with_the_error_of_one() -> None:
     assert "window 1: the simulation of process 1 differs from that of process 0" in said
 
 
-def test_all_end_where_a_probe_diverges() -> None:
+def test_all_processes_stop_at_a_diverged_probe() -> None:
     class ProbeStats:
         time_s, gradient_steps = 2.5, 30
 

@@ -186,6 +186,26 @@ def test_a_resumed_run_has_the_bytes_of_an_uninterrupted_one(name, pretend, tmp_
     assert table_bytes(tmp_path / "resumed") == table_bytes(tmp_path / "whole")
 
 
+@pytest.mark.parametrize(
+    ("intact", "damaged"),
+    [(b"NUMPY\x01\x00v", b"NUMPY\x01\x00r"), (b", 4810)", b", 1810)"), (b", 4810)", b", 4810(")],
+    ids=["header length", "shape", "syntax"],
+)
+def test_a_checkpoint_with_a_damaged_array_header_is_ignored(intact, damaged, pretend, tmp_path):
+    pretend.checkpoints_after(6)
+    problem = DENSE | FEW | {"model": {"name": "mlp", "hidden": [64]}}  # 4810 parameters
+    described = scenario(problem=problem, until={"gradient_steps": 24})
+    with pytest.raises(KeyboardInterrupt):
+        gossim.run(described, tmp_path, checkpoint_every_s=0, progress=Stopped(0, 0.4))
+    (checkpoint,) = (tmp_path / "unfinished").glob("*under-way*")
+    content = checkpoint.read_bytes()
+    assert intact in content
+    checkpoint.write_bytes(content.replace(intact, damaged))
+    results = gossim.run(described, tmp_path, progress=(progress := Stopped(NEVER)))
+    assert not progress.resumed_after
+    pd.testing.assert_frame_equal(results.probes, gossim.run(described).probes, check_exact=True)
+
+
 @pytest.mark.parametrize("name", ["gosgd_push", "downpour"])
 def test_probes_in_tiles_equal_whole_ones(name, monkeypatch):
     probe = {"every_s": 0.25, "gradient_gap": True, "layers": True, "own_models": True}
@@ -194,7 +214,7 @@ def test_probes_in_tiles_equal_whole_ones(name, monkeypatch):
         algorithm=ALGORITHMS[name], problem=DENSE | FEW, probe=probe, faults=[crash] * (name == "gosgd_push")
     )
     whole = gossim.run(described, executor="reference")
-    monkeypatch.setattr(recorder, "WHOLE_ELEMENTS", 0)
+    monkeypatch.setattr(recorder, "MAX_UNTILED_ELEMENTS", 0)
     monkeypatch.setattr(recorder, "TILE_ELEMENTS", 0)
     in_tiles = gossim.run(described)
     for table in ("probes", "workers", "gaps", "layers", "own_models"):

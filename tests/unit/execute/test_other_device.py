@@ -63,7 +63,7 @@ def run_elsewhere(arm):
 
 
 @pytest.mark.parametrize("name", ALGORITHMS)
-def test_every_algorithm_keeps_to_its_device_and_waits_for_no_value(name: str) -> None:
+def test_every_algorithm_stays_on_its_device_and_never_synchronizes(name: str) -> None:
     alone = {"workers": 1} if name == "sgd" else {}
     with OneDevice():
         assert run_elsewhere(only_arm(algorithm=ALGORITHMS[name], topology=on_a_ring(name), **SHORT, **alone)) > 2
@@ -81,7 +81,7 @@ def test_every_optimizer_runs_on_another_device(name):
         assert run_elsewhere(only_arm(optimizer=OPTIMIZERS[name], **SHORT | {"until": {"gradient_steps": 4}})) > 1
 
 
-def test_a_shared_bank_runs_on_another_device():
+def test_a_shared_buffer_runs_on_another_device():
     problems, rates = (
         [gradients_of(only_arm(problem=problem_of("mlp")), seed, device=ELSEWHERE) for seed in (0, 1)],
         ByLane((0.1, 0.2)),
@@ -105,7 +105,7 @@ def test_a_shared_bank_runs_on_another_device():
     lambda there, here: there.diag().mm(here.diag()),
     lambda there, here: there.index_put_((here.long(),), there),
 ])  # fmt: skip
-def test_a_mixture_of_devices_is_seen(mixture: Any) -> None:
+def test_mixed_devices_are_detected(mixture: Any) -> None:
     there, here = torch.zeros(3, device=ELSEWHERE), torch.zeros(3)
     with OneDevice(), pytest.raises(Mixed, match="on cpu, meta"):
         mixture(there, here)

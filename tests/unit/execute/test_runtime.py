@@ -76,7 +76,7 @@ def test_settings_of_torch_are_unchanged_on_a_cpu() -> None:
         assert switches() == before
 
 
-def test_tf32_is_refused_where_there_is_none() -> None:
+def test_tf32_is_rejected_without_a_gpu() -> None:
     with pytest.raises(ScenarioError, match=r"dtype = tf32: .*device is cpu.*float32"):
         scenario(dtype="tf32", device="cpu")
     if torch.cuda.is_available():

@@ -16,7 +16,7 @@ from support.scenarios import DIGITS, only_arm
 @pytest.mark.sample("quadratic-0.9", "noise-1.0", "logistic-1.0", "mlp-1.0", "conv-0.9")
 @pytest.mark.parametrize("keep", [1.0, 0.9])
 @pytest.mark.parametrize("name", [*PROBLEMS, "by hand"])
-def test_a_wave_in_pieces_is_the_wave(name: str, keep: float) -> None:
+def test_splitting_a_wave_does_not_change_results(name: str, keep: float) -> None:
     """One row at a time or all, and as the gradients alone would have it."""
     by_hand = {"model": {"name": "mlp", "hidden": [6, 5]}, "data": DIGITS, "batch_size": 5}
     problem = gradients_of(only_arm(problem={**PROBLEMS, "by hand": by_hand}[name], workers=12))

@@ -69,7 +69,7 @@ def by_torch(problem, x, worker, step):
 
 @pytest.mark.sample("lstm of tokens", "resnet", "linear layers, one frozen")
 @pytest.mark.parametrize("case", CASES)
-def test_every_network_on_every_way_is_torchs_own(case: str) -> None:
+def test_every_gradient_method_matches_a_plain_loop(case: str) -> None:
     model, data, together = CASES[case]
     problem = problem_of(model, data)
     assert (problem.unbatched is None) == together
@@ -104,13 +104,13 @@ def test_both_executors_give_the_same_run(case: str) -> None:
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_bytes_are_those_of_the_parameters_that_are_learned(case: str) -> None:
+def test_message_size_counts_only_trainable_parameters(case: str) -> None:
     model, data, _ = CASES[case]
     arm = scenario(problem={"model": model, "data": data, "batch_size": 4}).arms["arm"]
     assert bytes_of_a_message(arm) == problem_of(model, data).dim * 8
 
 
-def test_networks_have_their_published_numbers_of_parameters() -> None:
+def test_models_have_their_published_numbers_of_parameters() -> None:
     """ResNet-20 with shortcuts of option A (He et al., table 6: 0.27 million), and GPT-2 small (124,439,808)."""
     from support.registry import MODELS
 
@@ -120,7 +120,7 @@ def test_networks_have_their_published_numbers_of_parameters() -> None:
     assert gpt.parameters((1024,), 50257) == 124_439_808
 
 
-def test_gpt_is_torchs_own_encoder_with_a_causal_mask() -> None:
+def test_gpt_equals_torchs_encoder_with_a_causal_mask() -> None:
     """`nn.TransformerEncoderLayer` with `norm_first` is the same block, written by others."""
     network: Any = problem_of(GPT, TOKENS).fresh()[0]
     x = torch.randint(256, (3, 6), generator=torch.Generator().manual_seed(0))
@@ -145,7 +145,7 @@ def test_gpt_is_torchs_own_encoder_with_a_causal_mask() -> None:
     torch.testing.assert_close(network(x), expected, rtol=1e-9, atol=1e-12)
 
 
-def test_frozen_parameters_are_no_part_of_rows_and_stay() -> None:
+def test_frozen_parameters_are_not_in_rows_and_do_not_change() -> None:
     keys = own("drawn", parts=["linear"], frozen=[0])
     problem = problem_of(keys)
     whole = initial_network(problem.spec, (1, 8, 8), 10, 0)
@@ -158,12 +158,12 @@ def test_frozen_parameters_are_no_part_of_rows_and_stay() -> None:
     assert torch.equal(frozen, whole.get_parameter("parts.0.inner.weight").double())
 
 
-def test_a_network_with_only_frozen_parameters_is_refused() -> None:
+def test_a_model_with_only_frozen_parameters_is_rejected() -> None:
     with pytest.raises(InputError, match="no parameters to learn"):
         problem_of({"name": "support.drawn_networks:all_frozen"})
 
 
-def test_lazy_layers_draw_what_layers_with_sizes_do() -> None:
+def test_lazy_layers_are_initialized_like_ordinary_ones() -> None:
     lazy, sized = (problem_of(own("drawn", parts=["linear"], lazy=lazy)) for lazy in (True, False))
     assert lazy.layers == sized.layers
     assert float(lazy.initial().std()) > 0
@@ -199,7 +199,7 @@ def test_draws_follow_from_seed_worker_and_step_and_leave_the_generator_alone() 
         torch.set_num_threads(threads)
 
 
-def test_what_draws_in_eval_mode_too_is_refused() -> None:
+def test_random_draws_in_eval_mode_are_rejected() -> None:
     with pytest.raises(InputError, match="in eval mode it draws from torch's global generator"):
         check_network(problem_of({"name": "support.drawn_networks:noisy"}))
 
@@ -226,7 +226,7 @@ def test_how_gradients_are_batched_does_not_depend_on_the_machine() -> None:
         ({"name": "resnet"}, TOKENS, "does not support"),
     ],
 )
-def test_settings_that_do_not_fit_are_refused(model: dict[str, Any], data: dict[str, Any], message: str) -> None:
+def test_settings_that_do_not_fit_are_rejected(model: dict[str, Any], data: dict[str, Any], message: str) -> None:
     with pytest.raises(ScenarioError, match=message):
         only_arm(problem={"model": model, "data": data, "batch_size": 4})
 
@@ -239,7 +239,7 @@ def test_settings_that_do_not_fit_are_refused(model: dict[str, Any], data: dict[
         ("gosgd_cnn", "needs images of 28 × 28 pixels, but problem.data gives 2;"),
     ],
 )
-def test_samples_that_do_not_fit_are_refused(name: str, message: str) -> None:
+def test_samples_that_do_not_fit_are_rejected(name: str, message: str) -> None:
     """With gradients, and where the clock alone asks how many bytes a message has."""
     Path("t.csv").write_text("a,b,kind\n" + "".join(f"{n},{n * n},{n % 3}\n" for n in range(30)))
     data = {"name": "csv", "file": "t.csv", "target": "kind", "task": "classification"}
@@ -250,7 +250,7 @@ def test_samples_that_do_not_fit_are_refused(name: str, message: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["lstm", "resnet", "gosgd_cnn"])
-def test_images_with_their_channels_last_are_refused(name: str) -> None:
+def test_images_with_their_channels_last_are_rejected(name: str) -> None:
     """Their rows would be taken for channels, without an error of torch."""
     images = np.arange(10 * 28 * 28 * 3, dtype=np.float32).reshape(10, 28, 28, 3)
     data = {"name": "npz", "file": "i.npz"}
