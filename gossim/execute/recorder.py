@@ -79,7 +79,7 @@ class Recorder:
         if self.probe.layers:
             measured = measured._replace(layers=layers)
         scored = sorted(self.scored.intersection(present)) if self.scored else []
-        if local := {m: self.problem.local_losses(rows[m].clone(), m).columns() for m in scored}:
+        if local := {m: self.problem.own_losses(rows[m].clone(), m).columns() for m in scored}:
             columns = losses.columns() | self._over_workers(local)
             measured = measured._replace(losses=columns, own_models=[*local.items()])
         return measured

@@ -181,7 +181,7 @@ class SupervisedProblem(NetworkProblem):
         joined.batch_sizes = np.concatenate([problem.batch_sizes for problem in problems])
         return joined
 
-    def local_losses(self, x: torch.Tensor, worker: int) -> Losses:
+    def own_losses(self, x: torch.Tensor, worker: int) -> Losses:
         return self._losses(x, self.samples.measured | {"share": self.samples.share(self.assigned[worker])})
 
     def outputs(
