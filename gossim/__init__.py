@@ -11,6 +11,7 @@ import importlib
 import os
 from typing import TYPE_CHECKING, Any
 
+from ._version import __version__ as __version__
 from .errors import InputError, RunError, ScenarioError
 
 if TYPE_CHECKING:
@@ -36,7 +37,6 @@ __all__ = [
     "sweep",
     "tune",
 ]
-__version__ = "0.3.0.dev0"
 
 os.environ.setdefault("MKL_CBWR", "AUTO")
 """Makes MKL's rounding independent of memory alignment; otherwise an additional probe could change the last bit of a

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import platform
+from importlib.metadata import version
 from typing import Any, NamedTuple
 
 import numpy as np
 
+from ._version import __version__
 from .errors import error_line
+from .estimates.machine import cores, machine_bytes, torch_supports_cuda, visible_gpus
+from .problems import device as devices
 from .profiling import Stopwatch
 from .runner.run import run
+from .units import readable_bytes
 
 WORKERS = 4
 
@@ -52,6 +58,24 @@ class Diagnosis(NamedTuple):
             if not error <= TOLERANCES[dtype]
         ]
         return faults if self.repeats else [*faults, "two identical runs gave different numbers"]
+
+
+def describe_machine(device: Any, requested: str) -> dict[str, str]:
+    """Describe the software and hardware that a run on this torch device would use. `requested` may be `auto`."""
+    described = f"{device.type} ({devices.device_name(device)})"
+    if devices.is_gpu(device):
+        free, total = map(readable_bytes, devices.gpu_memory(device))
+        described += f", {free} of {total} free; visible GPUs: {visible_gpus()}"
+    elif requested == "auto":
+        described += (
+            "; PyTorch finds no GPU" if torch_supports_cuda() else "; this build of PyTorch has no CUDA support"
+        )
+    return {
+        "gossim": f"{__version__}, Python {platform.python_version()}, PyTorch {version('torch')}",
+        "device": described,
+        "cores": str(cores()),
+        "memory": readable_bytes(machine_bytes()),
+    }
 
 
 def diagnose(model: str, device: str) -> Diagnosis | str:

@@ -54,7 +54,13 @@ class ADPSGD(BetweenExchanges, Compressing):
     def worker(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)
         while True:
-            for _ in range(self.local_steps - 1):  # single steps, because a neighbour can update x in between
+            # A neighbour can update x between two steps. They can be planned together only in a timing-only run, and
+            # only if messages take time, because the order within an instant affects their staleness.
+            network = w.context.settings.network
+            can_plan = not w.context.with_gradients and network is not None and network.limited
+            if can_plan:
+                yield from w.local_steps(self.local_steps - 1)
+            for _ in range(0 if can_plan else self.local_steps - 1):
                 gradient = w.gradient()
                 yield w.compute()
                 w.step(gradient)

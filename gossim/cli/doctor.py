@@ -2,18 +2,12 @@
 
 from __future__ import annotations
 
-import platform
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
-from .. import __version__
 from ..errors import RunError
 from ..process.console import new_console
-from ..units import readable_bytes
-
-if TYPE_CHECKING:
-    import torch
 
 
 def doctor_command(
@@ -27,11 +21,11 @@ def doctor_command(
     from rich import box
     from rich.table import Table
 
-    from ..doctor import MODELS, TOLERANCES, WORKERS, diagnose
+    from ..doctor import MODELS, TOLERANCES, WORKERS, describe_machine, diagnose
     from ..problems.device import device_named
 
     selected, console = device_named(device), new_console(highlight=False, markup=False)
-    for label, value in _machine(selected, device).items():
+    for label, value in describe_machine(selected, device).items():
         console.print(f"{label:<8}{value}", soft_wrap=True)
     table, faults = Table("model", "result", box=box.HORIZONTALS, pad_edge=False), []
     for heading in (*(f"error in\n{dtype}" for dtype in TOLERANCES), "steps/s", "reference\nsteps/s"):
@@ -54,25 +48,3 @@ def doctor_command(
     )
     if faults:
         raise RunError("\n".join([f"do not trust results from the device {selected.type}:", *faults]))
-
-
-def _machine(device: torch.device, requested: str) -> dict[str, str]:
-    """Describe the software and hardware that a run would use."""
-    import torch
-
-    from ..estimates.machine import cores, machine_bytes
-    from ..problems.device import device_name, gpu_memory, is_gpu
-
-    described = f"{device.type} ({device_name(device)})"
-    if is_gpu(device):
-        free, total = map(readable_bytes, gpu_memory(device))
-        described += f", {free} of {total} free; visible GPUs: {torch.cuda.device_count()}"
-    elif requested == "auto":
-        has_cuda = torch.backends.cuda.is_built()
-        described += "; PyTorch finds no GPU" if has_cuda else "; this build of PyTorch has no CUDA support"
-    return {
-        "gossim": f"{__version__}, Python {platform.python_version()}, PyTorch {torch.__version__}",
-        "device": described,
-        "cores": str(cores()),
-        "memory": readable_bytes(machine_bytes()),
-    }

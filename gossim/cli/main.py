@@ -9,7 +9,7 @@ from typing import Annotated, Any
 import typer
 from typer.core import TyperGroup
 
-from .. import __version__
+from .._version import __version__
 from ..errors import InputError, RunError, printable
 from ..process.call_cache import one_call
 from ..process.console import configure_streams, new_console

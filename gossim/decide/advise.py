@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Callable, Mapping
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -30,6 +30,7 @@ from ..scenario.overrides import get_path, plain_copy, set_path
 from ..scenario.scenario import Scenario
 from ..schema.violations import short
 from ..settings import Settings
+from ..tables.run_directory import RunDirectory
 from ..units import readable_bytes
 from .answer import Answer, Outcome
 from .candidates import (
@@ -187,7 +188,8 @@ class Advisor:
         arms = {name: arm for name, arm in _arms(candidates).items() if "workers" not in arm}
         min_rounds, plans = _min_rounds(candidates), {}
         for name, sections in cases.items():
-            if not get_path(sections, "until.gradient_steps") and can_shorten(cluster := _cluster(sections, arms)):
+            has_length = get_path(sections, "until.gradient_steps") or self._holds_full_length_run(name)
+            if not has_length and can_shorten(cluster := _cluster(sections, arms)):
                 plans[name] = ShortRuns(cluster, min_rounds)
         seeds = self.seeds  # the same in all cases, because they are compared seed by seed
         if self.may_reduce_seeds and plans:
@@ -203,6 +205,12 @@ class Advisor:
             rounds, covering = self._cover_log(sections, arms, at_least, seeds)
             outcomes.append(self._timing_outcome(name, sections, covering, rounds, rates, seeds))
         return outcomes
+
+    def _holds_full_length_run(self, name: str) -> bool:
+        """Return whether a run of gossim 0.2.0, which never shortened runs, is stored there and is to be reused."""
+        with suppress(InputError):
+            return not self.force and RunDirectory(self.out / name).manifest()["versions"]["gossim"].startswith("0.2.")
+        return False
 
     def _timing_outcome(
         self, name: str, sections: Sections, arms: dict[str, Sections], rounds: int, rates: pd.Series, seeds: int
@@ -362,6 +370,7 @@ class Advisor:
             {LEARNING_RATE: grid},
             self.out / name,
             seeds=TRIAL_SEEDS,
+            prune=True,
             force=self.force,
             progress=self.bars,
             jobs=self.jobs,

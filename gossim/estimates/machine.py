@@ -51,7 +51,7 @@ def concurrent_gradients(gradient_bytes: float) -> int:
 
 
 def gpu_bytes() -> float:
-    """Return the memory of the current GPU, or infinity if there is none or torch is not imported yet."""
+    """Return the memory of the current GPU, or infinity without a GPU or before torch is imported."""
     if (torch := sys.modules.get("torch")) and torch.cuda.is_available():
         return float(torch.cuda.get_device_properties(torch.cuda.current_device()).total_memory)
     return math.inf
@@ -65,7 +65,7 @@ def visible_gpus() -> int:
     """
     if torch := sys.modules.get("torch"):
         return int(torch.cuda.device_count()) if torch.cuda.is_available() else 0
-    return _driver_gpus() if _torch_supports_cuda() else 0
+    return _driver_gpus() if torch_supports_cuda() else 0
 
 
 def under_torchrun() -> bool:
@@ -73,7 +73,7 @@ def under_torchrun() -> bool:
     return any(name in os.environ for name in LAUNCHED)
 
 
-def _torch_supports_cuda() -> bool:
+def torch_supports_cuda() -> bool:
     """Return whether the installed torch is a CUDA build, according to its `version.py`."""
     spec = find_spec("torch")
     source = _read(Path(spec.origin).with_name("version.py")) if spec and spec.origin else ""

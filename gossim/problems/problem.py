@@ -107,6 +107,10 @@ class Problem(ABC):
     def losses(self, x: torch.Tensor) -> Losses:
         """Return the losses and metrics of `x`."""
 
+    def losses_on(self, x: torch.Tensor, part: str) -> Losses:
+        """Return the same values as `losses` for one part of the data. Those of the other parts may be missing."""
+        return self.losses(x)
+
     def in_float64(self) -> Self:
         """Return the same problem, computed by the same method in float64. Closed-form problems return themselves."""
         return self

@@ -106,7 +106,7 @@ class _OnePart:
 
     def losses(self, x: torch.Tensor) -> Losses:
         self.last = x.clone()
-        return self.problem.losses(x)
+        return self.problem.losses_on(x, self.part)
 
 
 class _Trial:

@@ -11,7 +11,7 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from .. import __version__
+from .._version import __version__
 from ..errors import RunError, error_line
 from ..files.trust import Trust, trusting
 from ..process.call_cache import call_cache

@@ -36,6 +36,7 @@ class Frozen(BaseModel):
         extra="forbid",
         strict=True,
         allow_inf_nan=False,
+        ser_json_inf_nan="constants",  # an argument of a custom function may be infinite, and must not become None
         protected_namespaces=(),
         defer_build=True,  # there are about a hundred classes, and a scenario uses sixteen
     )

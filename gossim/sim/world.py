@@ -21,7 +21,7 @@ from .nodes.checked_worker import worker_class
 from .nodes.failures import start_job
 from .nodes.server import Server
 from .nodes.worker import Worker
-from .state.accounting import Stalls, accounts, traffic_cost
+from .state.accounting import Stalls, accounting_totals, traffic_cost
 from .state.context import Context
 from .state.probe_stats import ProbeStats, by_worker
 from .state.protocols import DistributedAlgorithm, Peers
@@ -186,7 +186,7 @@ class World:
         down_s = sum(worker.activity.spent_s("down") for worker in self.workers) / len(self.workers)
         stalled_s = self.context.stalls.seconds / len(self.workers) if self.context.stalls else 0
         repeated_s = self.context.restarts.lost / PER_SECOND if self.context.restarts else 0
-        return accounts(self.context.settings, self.network, time_s, down_s + stalled_s + repeated_s)
+        return accounting_totals(self.context.settings, self.network, time_s, down_s + stalled_s + repeated_s)
 
     def _probe_and_reschedule(self, time_s: float) -> None:
         self._probe(time_s)

@@ -166,6 +166,8 @@ class Parts:
                     return None
                 if any(member.compress_type != zipfile.ZIP_STORED for member in archive.infolist()):
                     return None  # gossim never compresses members, and a ZIP bomb could expand to terabytes
+                if without is not None and archive.testzip() is not None:
+                    return None  # the caller streams that member, and may stop before its checksum is verified
                 names = [name for name in archive.namelist() if member in (None, name) and name != without]
                 return {name: archive.read(name) for name in names}
         except (OSError, ValueError, zipfile.BadZipFile, KeyError):

@@ -52,6 +52,7 @@ def test_the_requirements_allow_the_versions_of_colab():
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
     allowed = {each.name: each.specifier for each in map(Requirement, project["dependencies"])}
     assert [name for name, version in COLAB.items() if version not in allowed[name]] == []
+    assert "0.24.0" not in allowed["mlxtend"]  # it requires pandas 2.3.3, which pip would then install
 
 
 @pytest.mark.slow

@@ -52,6 +52,8 @@ def check_gradients(problem: Problem) -> None:
                 check_functions(problem)
                 _check_custom_model(problem)
                 problem.losses(problem.initial())  # so that a faulty custom metric fails before the run
+            elif isinstance(problem, SupervisedProblem) and problem.unbatched:  # there is no second method to compare
+                problem.gradient(problem.initial(), 0, 0)
             else:
                 x = problem.initial()
                 _check_gradients(problem, [Case(x, 0, 0), Case(x, 0, 1)])

@@ -72,7 +72,8 @@ class CSV(ReadSpec):
         if self.task == "classification" and targets.dtype.kind == "f":
             row = int(np.argmax(targets != np.round(targets)))
             raise InputError(
-                f"{_where(table, self.target, row)}: {targets[row]:g} is not a class label; for real-valued targets, "
+                f"{_where(table, self.target, row)}: {targets[row]:g} is not a class label; "
+                "for real-valued targets, "
                 "set task: regression"
             )
         columns = {groups: rank_values(table.texts(groups), lambda row: _where(table, groups, row))} if groups else {}

@@ -89,6 +89,9 @@ class NetworkProblem(Problem):
     def losses(self, x: torch.Tensor) -> Losses:
         return self._losses(x, self.samples.measured)
 
+    def losses_on(self, x: torch.Tensor, part: str) -> Losses:
+        return self._losses(x, {part: self.samples.measured[part]})
+
     def _losses(self, x: torch.Tensor, parts: Mapping[str, tuple[torch.Tensor | Mapped, torch.Tensor]]) -> Losses:
         statistics, values = self.statistics(x), {}
         self.samples.require_unchanged()
@@ -96,7 +99,8 @@ class NetworkProblem(Problem):
             meters = {on_part(part, column): make() for column, make in self.meters.items() if part != "train"}
             values[f"{part}_loss"] = self._evaluate(x, statistics, *samples, meters.values())
             values |= {column: meter.value() for column, meter in meters.items()}
-        return Losses(values.pop("train_loss"), values.pop("test_loss"), values.pop("test_accuracy", None), values)
+        train_loss, test_loss = values.pop("train_loss", None), values.pop("test_loss", None)
+        return Losses(train_loss, test_loss, values.pop("test_accuracy", None), values)
 
     @torch.no_grad()
     def statistics(self, x: torch.Tensor) -> Statistics:

@@ -34,7 +34,7 @@ def traffic_cost(settings: Settings, network: Network) -> float:
     return (within * prices.sent_per_gb + network.bytes_between_regions * (prices.between_regions_per_gb or 0)) / 1e9
 
 
-def accounts(settings: Settings, network: Network, time_s: float, lost_s: float) -> dict[str, float]:
+def accounting_totals(settings: Settings, network: Network, time_s: float, lost_s: float) -> dict[str, float]:
     """Return the totals named in `settings.accounts`. `lost_s` is the mean time per worker lost to failures."""
     hourly = of_all(settings.prices.worker_per_hour, settings.workers) if settings.prices else 0
     totals = {

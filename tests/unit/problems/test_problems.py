@@ -140,7 +140,7 @@ def test_dropout_keeps_the_right_share_and_scales_it() -> None:
     ("factory", "message"),
     [
         ("instance_norm", "layer '0', InstanceNorm2d, keeps running statistics"),
-        ("too_few_logits", r"gives torch.float64 of shape \(2, 3\) for 2 samples, not \(2, 10\)"),
+        ("too_few_logits", r"returns torch.float64 of shape \(2, 3\) for 2 samples, not \(2, 10\)"),
         ("not_a_module", "returned a int, not a torch.nn.Module"),
         ("absent", "cannot be imported: AttributeError: module 'support.networks' has no attribute 'absent'"),
     ],
@@ -371,10 +371,10 @@ def test_gradient_noise_falls_with_the_root_of_the_batch(batch_size: int) -> Non
 @pytest.mark.parametrize(
     ("factory", "message"),
     [
-        ("gives_a_tuple", "gives a tuple, not a tensor of logits"),
+        ("gives_a_tuple", "returns a tuple, not a tensor of logits"),
         ("raises", "cannot be called: KeyError: 'width'"),
         ("leaves", "cannot be called: SystemExit: 3"),
-        ("decides_by_data", "no gradient can be taken"),
+        ("decides_by_data", "gets no gradient from some minibatches"),
     ],
 )
 def test_models_without_reproducible_gradients_are_rejected(factory: str, message: str) -> None:
@@ -386,7 +386,7 @@ def test_minibatches_that_reach_other_parameters_end_the_run() -> None:
     """The few that are tried before it may all reach the same. torch's momentum would then rest, and gossim's not."""
     problem = problem_of("conv", model={"name": "support.networks:decides_by_data"})
     x = problem.initial().expand(40, -1)
-    with pytest.raises(RunError, match="no gradient can be taken of 'scale' on some minibatches"):
+    with pytest.raises(RunError, match="'scale' gets no gradient from some minibatches"):
         problem.gradients(x, [0] * 40, range(40))
 
 
@@ -422,7 +422,7 @@ def test_threads_change_nothing_about_convolutions(layout: str) -> None:
 
 
 def test_a_model_that_cannot_be_copied_is_rejected() -> None:
-    with pytest.raises(InputError, match="a copy of the network cannot be made: TypeError: cannot pickle"):
+    with pytest.raises(InputError, match="the model cannot be copied: TypeError: cannot pickle"):
         problem_of("conv", model={"name": "support.networks:not_to_be_copied"})
 
 
