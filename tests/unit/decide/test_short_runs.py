@@ -76,3 +76,12 @@ def test_a_stated_length_is_not_shortened(tmp_path, monkeypatch):
     advice = answer(tmp_path, {"time_s": 0.1}, 2, until={"gradient_steps": 700})
     assert len(advice.now.times["allreduce"]) == 10
     assert "kept short" not in " ".join(advice.assumed)
+
+
+@pytest.mark.slow
+def test_full_length_advice_of_the_previous_release_is_reused(tmp_path, monkeypatch, pretend):
+    pretend.versions(gossim="0.2.0.dev0")
+    stored = answer(tmp_path, {"time_s": 0.1}, 2)
+    pretend.undo()
+    monkeypatch.setattr(short_runs, "MAX_SMALL_CLUSTER", 1)
+    assert answer(tmp_path, {"time_s": 0.1}, 2).now.times == stored.now.times
