@@ -80,7 +80,7 @@ class Stopwatch:
         self._running, self._since = name, now
 
 
-class Unwatched:
+class NullStopwatch:
     """A stand-in for `Stopwatch` that measures nothing."""
 
     def share(self, name: str) -> AbstractContextManager[None]:

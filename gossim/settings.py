@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal, Self
 
 from pydantic import BeforeValidator, ConfigDict, GetJsonSchemaHandler, model_validator
 
-from .cluster.compute_time import LEAST_S, ComputeSettings, Pace, ReplayedPace
+from .cluster.compute_time import MIN_DURATION_S, ComputeSettings, Pace, ReplayedPace
 from .cluster.device_trace import Trace
 from .cluster.faults import AnyFault, Restart
 from .cluster.network import SHARINGS, NetworkSettings
@@ -181,11 +181,16 @@ class Settings(Frozen):
         for key in ("gradient_gap", "layers", "own_models"):
             if self.problem is None and getattr(self.probe, key):
                 raise broken_at(("probe", key), True, "cannot be measured without a `problem`")
-        if self.probe.own_models and not self.custom_measures:
+        if self.probe.own_models and not self.own_measures:
             raise broken_at(("probe", "own_models"), True, "this model has no loss to evaluate")
         if self.workers > 1 and self.network is None:
             raise broken_at(("network",), None, "is required if there is more than one worker", MISSING)
-        if self.workers > 1 and self.network is not None and self.network.limited and self.network.sharing is None:
+        if (
+            self.workers > 1
+            and self.network is not None
+            and self.network.is_bandwidth_limited
+            and self.network.sharing is None
+        ):
             rule = f"is required if bandwidth is limited and there are several workers: {', '.join(SHARINGS)}"
             raise broken_at(("network", "sharing"), None, rule, MISSING)
         self._check_network(self.workers)
@@ -236,14 +241,17 @@ class Settings(Frozen):
 
     def _check_trace(self) -> None:
         timed = self.compute.time_s == "trace"
-        limited = self.network is not None and self.network.bandwidth_bytes_per_s == "trace"
+        is_bandwidth_limited = self.network is not None and self.network.bandwidth_bytes_per_s == "trace"
         if self.trace is None:
-            for path, used in ((("compute", "time_s"), timed), (("network", "bandwidth_bytes_per_s"), limited)):
+            for path, used in (
+                (("compute", "time_s"), timed),
+                (("network", "bandwidth_bytes_per_s"), is_bandwidth_limited),
+            ):
                 if used:
                     raise broken_at(path, "trace", "there is no `trace: {file: ...}` in the scenario")
             return
         reason = self.trace.unfit(self.workers)
-        if reason and (timed or limited):
+        if reason and (timed or is_bandwidth_limited):
             raise broken_at(("trace",), self.trace.file, reason)
         if timed and self.samples_per_gradient(0) is None:
             raise broken_at(("trace", "samples_per_gradient"), None, "is required if there is no batch_size", MISSING)
@@ -309,15 +317,15 @@ class Settings(Frozen):
         return measure in self.probed_measures
 
     @property
-    def custom_measures(self) -> dict[str, Measure]:
+    def own_measures(self) -> dict[str, Measure]:
         """The losses and metrics of the workers' local models (the table `own_models`), by column."""
-        return self.problem.custom_measures if self.problem and self.probe.own_models else {}
+        return self.problem.own_measures if self.problem and self.probe.own_models else {}
 
     @property
     def probed_measures(self) -> dict[str, Measure]:
         """The losses and metrics in the table `probes`, by column."""
         measures = dict(self.problem.measures) if self.problem else {}
-        for column, measure in self.custom_measures.items():
+        for column, measure in self.own_measures.items():
             measures |= {f"own_{column}": measure} | ({f"worst_{column}": measure} if measure.better else {})
         return measures
 
@@ -362,7 +370,7 @@ class Settings(Frozen):
         """Return a worker's time per gradient if it is derived from the number of samples. Raises InputError."""
         time_s, samples = self.compute.time_s, self.samples_per_gradient(worker) or 0
         if time_s == "measured":
-            return 1000 * LEAST_S
+            return 1000 * MIN_DURATION_S
         if isinstance(time_s, PerSample):
             return time_s.fixed_s + time_s.per_sample_s * samples
         if isinstance(time_s, ByOperations):

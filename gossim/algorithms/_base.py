@@ -115,7 +115,7 @@ class Algorithm(Frozen):
         reply(other.row, alpha=other.halved(), version=other.version)
 
 
-def built_in_parameter(algorithm: Algorithm, name: str, otherwise: Any) -> Any:
+def standard_parameter(algorithm: Algorithm, name: str, otherwise: Any) -> Any:
     """Return the field `name` if the algorithm declares that it has the standard meaning, and `otherwise` if not.
 
     A user-defined algorithm may use the same name for something else.

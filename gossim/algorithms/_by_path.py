@@ -10,7 +10,7 @@ from pydantic import ConfigDict, create_model
 
 from ..errors import InputError, error_line, nearest
 from ..files import trust
-from ..process.global_rng import module_named
+from ..process.global_rng import import_seeded
 from ..schema.violations import broken_at
 from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import capabilities_of, declare
@@ -29,7 +29,7 @@ def algorithm_class(path: str) -> type[Algorithm]:
     """Return the class at `package.module:Class`. Raises a ValidationError that says what is wrong with it."""
     module_name, _, attribute = path.partition(":")
     try:
-        module = module_named(module_name)
+        module = import_seeded(module_name)
     except (Exception, SystemExit) as error:  # a user's module may do anything
         raise broken_at(("name",), path, f"cannot be imported: {error_line(error)}") from None
     try:
@@ -75,7 +75,7 @@ class Unimported(Algorithm):
 
     def refused(self) -> InputError:
         """Return the error for a command that needs its code."""
-        return InputError(f"algorithm.name = {self.name}: was not imported; {trust.ASK}")
+        return InputError(f"algorithm.name = {self.name}: was not imported; {trust.IMPORT_HINT}")
 
     def worker(self, w: Worker) -> Process:
         raise self.refused()

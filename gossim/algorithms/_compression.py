@@ -11,7 +11,7 @@ from typing import Annotated, Any, Literal, NamedTuple
 from ..rng import Purpose, key
 from ..schema.bounds import Bounds
 from ..schema.chosen import ChosenBy
-from ..schema.fields import AS_WHOLE, Count, Frozen, SomeProbability
+from ..schema.fields import AS_INTEGER, Count, Frozen, SomeProbability
 from ..sim.nodes.node import Node
 from ..sim.nodes.worker import Worker
 
@@ -189,7 +189,7 @@ class Quantize(Compression):
     """
 
     name: Literal["quantize"] = "quantize"
-    bits: Annotated[int, Bounds("an integer from 2 to 16", ge=2, le=16), AS_WHOLE]
+    bits: Annotated[int, Bounds("an integer from 2 to 16", ge=2, le=16), AS_INTEGER]
     chunk: Count = 512
 
     def bits_of(self, numbers: int, number_bits: int) -> int:

@@ -28,7 +28,7 @@ WAITS_FOR_ALL = "starts before the participants are known, so it cannot be combi
 
 def may_lose_answers(settings: Settings) -> bool:
     """Return whether a worker may wait for a message that never arrives."""
-    return settings.workers > 1 and bool(settings.faults or (settings.network and settings.network.loses))
+    return settings.workers > 1 and bool(settings.faults or (settings.network and settings.network.can_lose_messages))
 
 
 def unfit_in_pairs(settings: Settings, timeout_s: float | None, static: bool = False) -> str | None:
@@ -95,7 +95,7 @@ class WithCollective(Compressing):
             )
         if not self.collective.in_front and self.goes_on_without(settings):
             return f"collective.barrier = false: {WAITS_FOR_ALL}"
-        if settings.network and settings.network.uneven and not self.collective.sends:
+        if settings.network and settings.network.has_jitter_or_loss and not self.collective.sends:
             name = self.collective.name
             return (
                 f"collective = {name}: is an analytical model, which does not support jitter, loss or partitions; "
@@ -193,7 +193,7 @@ class InRounds(Compressing):
     def unfit(self, settings: Settings) -> str | None:
         if settings.workers == 1:
             return None
-        if settings.network and settings.network.loses:
+        if settings.network and settings.network.can_lose_messages:
             return "waits for each message of its neighbours: if messages can be lost, network.resend must be true"
         if settings.faults and self.timeout_s is None:
             return "must have a timeout_s if workers can fail: a neighbour's message may never arrive"
@@ -204,7 +204,7 @@ class InRounds(Compressing):
 
     def peers_each(self, settings: Settings) -> float:
         """Return the mean number of workers to which a worker sends in a round."""
-        return settings.topology.links_each(settings.workers)
+        return settings.topology.mean_degree(settings.workers)
 
 
 class BiasCorrected(BetweenExchanges, InRounds):

@@ -57,7 +57,7 @@ class ADPSGD(BetweenExchanges, Compressing):
             # A neighbour can update x between two steps. They can be planned together only in a timing-only run, and
             # only if messages take time, because the order within an instant affects their staleness.
             network = w.context.settings.network
-            can_plan = not w.context.with_gradients and network is not None and network.limited
+            can_plan = not w.context.with_gradients and network is not None and network.is_bandwidth_limited
             if can_plan:
                 yield from w.local_steps(self.local_steps - 1)
             for _ in range(0 if can_plan else self.local_steps - 1):

@@ -49,8 +49,8 @@ class D2(BiasCorrected):
     def unfit_topology(self, settings: Settings) -> str | None:
         unfit = super().unfit_topology(settings)
         # Random and very large graphs are checked when the run starts: the seed is known then, and memory was checked.
-        many = settings.workers * settings.topology.links_each(settings.workers) > MANY_LINKS
-        if unfit or settings.topology.is_drawn or many:
+        many = settings.workers * settings.topology.mean_degree(settings.workers) > MANY_LINKS
+        if unfit or settings.topology.is_random or many:
             return unfit
         return self.unfit_matrix(settings.topology, settings.workers, seed=0)
 

@@ -3,7 +3,7 @@ from __future__ import annotations
 from typing import Annotated, ClassVar, Literal
 
 from ..schema.bounds import Bounds
-from ..schema.fields import AS_WHOLE, Count
+from ..schema.fields import AS_INTEGER, Count
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
@@ -35,7 +35,7 @@ class Moshpit(WithCollective):
     waits_for: ClassVar[str] = "its group"
     sends_parameters: ClassVar[bool] = True
     name: Literal["moshpit"] = "moshpit"
-    group_size: Annotated[int, Bounds("an integer >= 2", ge=2), AS_WHOLE]
+    group_size: Annotated[int, Bounds("an integer >= 2", ge=2), AS_INTEGER]
     period: Count = 1
 
     def unfit(self, settings: Settings) -> str | None:

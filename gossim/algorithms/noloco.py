@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar, Literal
 
 from ..rng import Purpose, stream
 from ..schema.bounds import Bounds
-from ..schema.fields import AS_WHOLE, Count, Fraction01, NonNegative
+from ..schema.fields import AS_INTEGER, Count, Fraction01, NonNegative
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
@@ -46,7 +46,7 @@ class NoLoCo(InRounds):
     outer_momentum: Fraction01 = 0.5
     outer_rate: NonNegative = 0.7
     consensus_rate: NonNegative = 0.7
-    group_size: Annotated[int, Bounds("an integer >= 2", ge=2), AS_WHOLE] = 2
+    group_size: Annotated[int, Bounds("an integer >= 2", ge=2), AS_INTEGER] = 2
 
     def unfit_topology(self, settings: Settings) -> str | None:
         return None

@@ -3,7 +3,7 @@ from __future__ import annotations
 from typing import Annotated, ClassVar, Literal
 
 from ..schema.bounds import Bounds
-from ..schema.fields import AS_WHOLE, Count, Index
+from ..schema.fields import AS_INTEGER, Count, Index
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
@@ -34,7 +34,7 @@ class Prague(WithCollective):
     waits_for: ClassVar[str] = "its group"
     sends_parameters: ClassVar[bool] = True
     name: Literal["prague"] = "prague"
-    group_size: Annotated[int, Bounds("an integer >= 2", ge=2), AS_WHOLE]
+    group_size: Annotated[int, Bounds("an integer >= 2", ge=2), AS_INTEGER]
     period: Count = 1
     lead: Index | None = None
 

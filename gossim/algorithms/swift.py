@@ -46,7 +46,7 @@ class SWIFT(BetweenExchanges, Compressing):
         return settings.topology.unfit_to_average()
 
     def peers_each(self, settings: Settings) -> float:
-        return settings.topology.links_each(settings.workers)
+        return settings.topology.mean_degree(settings.workers)
 
     def worker(self, w: Worker) -> Process:
         exchange, weights = ParameterExchange(w, self), w.weights()

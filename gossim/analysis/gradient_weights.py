@@ -27,7 +27,7 @@ from ..scenario.derived import message_bytes, steps_limit
 from ..sim.state.probe_stats import ProbeStats
 from ..sim.world import World
 from ..tables.run_data import RunData
-from .replay import RecordedRun, clock_tables, require_repeated, why_unended
+from .replay import RecordedRun, require_repeated, timing_tables, why_unfinished
 from .tape import MAX_TAPE_SIZE, NoWeights, Tape
 
 
@@ -99,7 +99,7 @@ def unroll(arm: Arm, seed: int, limit: int = MAX_TAPE_SIZE) -> Unrolled:
         else [(share, rows[m]) for share, m in zip(stats.shares, participants, strict=True)]
     )
     coefficients, initial = tape.coefficients(final)
-    recorded = clock_tables(world, stats)
+    recorded = timing_tables(world, stats)
     return Unrolled(tape.workers, tape.steps, tape.time_s, tape.used_s, coefficients, initial, stats, recorded)
 
 
@@ -133,7 +133,7 @@ def of_run(results: RunData, name: str, seed: int) -> GradientWeights:
         raise InputError(f"arm '{name}': no arm has that name{nearest(name, scenario.arms)}")
     if seed not in scenario.seeds:
         raise InputError(f"seed {seed}: must be from {scenario.seed} to {scenario.seeds[-1]}")
-    if reason := why_unended(results, name, seed):
+    if reason := why_unfinished(results, name, seed):
         raise NoWeights(f"arm '{name}', seed {seed}: {reason}{'' if results.is_real else ', so it has no final model'}")
     with trusting(Trust(imports=scenario.imports)):
         arm = scenario.trusted(scenario.imports).arms[name]

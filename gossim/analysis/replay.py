@@ -22,7 +22,7 @@ NUMERIC = {"consensus_distance", "consensus_max", "distance", "train_loss", "tes
 UNFINISHED = {"diverged": "diverged", "failed": "failed", "interrupted": "was interrupted"}
 
 
-def clock_tables(world: World, last: ProbeStats) -> RecordedRun:
+def timing_tables(world: World, last: ProbeStats) -> RecordedRun:
     """Return the tables of a finished replay: its `last` probe, its exchanges and its activities."""
     from ..tables.frames import stack_columns, table
 
@@ -37,7 +37,7 @@ def clock_tables(world: World, last: ProbeStats) -> RecordedRun:
     }
 
 
-def why_unended(results: RunData, name: str, seed: int) -> str | None:
+def why_unfinished(results: RunData, name: str, seed: int) -> str | None:
     """Return why arm `name` with this seed did not finish, or None if it did."""
     if results.is_real:
         return "a real run cannot be replayed; simulate it with --times-of"

@@ -152,7 +152,7 @@ class Search:
         for arm, key, _, side in self.edges(best):
             numbers = sorted(self.values[arm][key])
             next_value = _extrapolate(numbers if side == "highest" else numbers[::-1])
-            if next_value is None or not self._allowed(arm, best[arm], key, next_value):
+            if next_value is None or not self._is_allowed_value(arm, best[arm], key, next_value):
                 continue
             others = [
                 variant for variant in self.known.values() if variant.arm == arm and variant.values[key] == numbers[0]
@@ -163,7 +163,7 @@ class Search:
             self.values[arm][key].append(next_value)
         return added
 
-    def _allowed(self, arm: str, variant: Variant, key: str, value: Any) -> bool:
+    def _is_allowed_value(self, arm: str, variant: Variant, key: str, value: Any) -> bool:
         try:
             self.trial([variant_of(arm, {**variant.values, key: value}, self.keys)])
         except InputError:

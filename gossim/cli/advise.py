@@ -11,7 +11,7 @@ import typer
 
 from ..errors import InputError
 from ..process.console import new_console
-from .options import Changes, Jobs, Quiet, permit_imports, set_values
+from .options import Changes, Jobs, Quiet, parse_set_option, permit_imports
 
 if TYPE_CHECKING:
     from ..decide.advise import Advisor
@@ -94,9 +94,9 @@ def advise_command(
     }
     for key, value in (stated | _prices(price)).items():
         question.set(key, value)
-    _complete(question, set_values(changes), logs, out)
+    _complete(question, parse_set_option(changes), logs, out)
     advisor = Advisor(question, out, seeds or SEEDS, minutes, jobs, force, may_reduce_seeds=seeds is None)
-    _answer(advisor, set_values(what_if, "--what-if"), quiet)
+    _answer(advisor, parse_set_option(what_if, "--what-if"), quiet)
 
 
 def _require_units(quantities: dict[str, str | None], model_size: str | None) -> None:

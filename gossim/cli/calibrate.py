@@ -9,7 +9,7 @@ import typer
 
 from ..errors import InputError, nearest
 from ..process.console import new_console, show_warnings
-from .options import number_in
+from .options import quantity_parser
 
 MAX_RESIDUAL = 0.5
 """A relative residual above this value triggers a warning about the fit."""
@@ -21,7 +21,7 @@ def calibrate_command(
         float | None,
         typer.Option(
             metavar="RATE",
-            parser=number_in("B/s"),
+            parser=quantity_parser("B/s"),
             help="Nominal bandwidth of the link, e.g. 1Gbit/s. If given, `efficiency` is fitted.",
         ),
     ] = None,

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ..errors import InputError
-from .options import set_values
+from .options import parse_set_option
 
 if TYPE_CHECKING:
     from ..scenario.scenario import Scenario
@@ -47,7 +47,7 @@ def load_with_changes(
     from ..scenario.overrides import overlapping_keys
     from ..scenario.scenario import load
 
-    overrides = set_values(changes)
+    overrides = parse_set_option(changes)
     if duplicates := [key for key in option_values if key in overrides]:
         raise InputError(f"--{duplicates[0]} {option_values[duplicates[0]]}: conflicts with --set {duplicates[0]}")
     overrides |= option_values

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import cache
 from types import FrameType
 
-from ..process.signals import ASKING, Terminated
+from ..process.signals import STOP_SIGNALS, Terminated
 from . import watchdog
 from .options import INTERRUPTED
 
@@ -26,7 +26,7 @@ SECOND_CTRL_C_S = 2.0
 def handle_signals() -> None:
     """Make Ctrl-C, SIGTERM and SIGHUP raise KeyboardInterrupt, unless they are ignored, as under nohup."""
     handler = _SignalHandler(_pipe_to_watchdog())
-    for number in ASKING:
+    for number in STOP_SIGNALS:
         if signal.getsignal(number) is not signal.SIG_IGN:
             signal.signal(number, handler.handle)
     sys.unraisablehook = handler.send_again
@@ -69,7 +69,7 @@ def _pipe_to_watchdog() -> int | None:
     read, write = os.pipe()
     command = [sys.executable, "-I", "-S", watchdog.__file__, str(os.getpid())]
     streams = [(os.POSIX_SPAWN_DUP2, read, 0), *((os.POSIX_SPAWN_OPEN, n, os.devnull, os.O_WRONLY, 0) for n in (1, 2))]
-    os.posix_spawn(sys.executable, command, os.environ, file_actions=streams, setpgroup=0, setsigmask=ASKING)
+    os.posix_spawn(sys.executable, command, os.environ, file_actions=streams, setpgroup=0, setsigmask=STOP_SIGNALS)
     os.close(read)
     os.set_blocking(write, False)
     signal.set_wakeup_fd(write, warn_on_full_buffer=False)

@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from ..process.console import show_warnings
-from .options import Changes, Quiet, ScenarioFile, permit_imports, set_values
+from .options import Changes, Quiet, ScenarioFile, parse_set_option, permit_imports
 
 
 def lab_command(
@@ -30,7 +30,7 @@ def lab_command(
 
     library()
     loaded = load(scenario)
-    if overrides := set_values(changes):
+    if overrides := parse_set_option(changes):
         loaded = loaded.override(overrides, source=f"{scenario} with {', '.join(overrides)}")
     show_warnings(loaded.warnings, quiet)
     serve(loaded, port, opened=not no_open)

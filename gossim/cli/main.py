@@ -13,7 +13,7 @@ from .._version import __version__
 from ..errors import InputError, RunError, printable
 from ..process.call_cache import one_call
 from ..process.console import configure_streams, new_console
-from ..process.gc_control import collect_seldom
+from ..process.gc_control import reduce_gc_frequency
 from .advise import advise_command
 from .calibrate import calibrate_command
 from .doctor import doctor_command
@@ -101,7 +101,7 @@ def main() -> None:
     """Run the `gossim` command. Exit status: 0 on success, 1 on failure, 2 for invalid input, 130 if interrupted."""
     configure_streams()
     handle_signals()
-    collect_seldom()
+    reduce_gc_frequency()
     try:
         with one_call():
             if follow_rank_0(sys.argv[1:]):

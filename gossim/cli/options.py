@@ -48,7 +48,7 @@ Changes = Annotated[
 ]
 
 
-def set_values(changes: list[str], flag: str = "--set") -> dict[str, Any]:
+def parse_set_option(changes: list[str], flag: str = "--set") -> dict[str, Any]:
     """Parse `KEY=VALUE` arguments, whose values are YAML. `flag` names the option in error messages."""
     import yaml
 
@@ -81,7 +81,7 @@ Varied = Annotated[
 ]
 
 
-def varied_values(options: list[str], flag: str = "--vary") -> dict[str, list[Any]]:
+def parse_vary_option(options: list[str], flag: str = "--vary") -> dict[str, list[Any]]:
     """Parse `KEY=V1,V2` arguments into lists by key. The values are a YAML list without its brackets."""
     import yaml
 
@@ -122,7 +122,7 @@ def _reject_comment(option: str, text: str) -> None:
         end = token.end_mark.index
 
 
-def number_in(unit: str) -> Callable[[str], float]:
+def quantity_parser(unit: str) -> Callable[[str], float]:
     """Return a parser for a non-negative number in `unit`. It also accepts explicit units, as in `2min`."""
 
     def parse(text: str) -> float:
@@ -155,7 +155,7 @@ def permit_imports() -> None:
         sys.path.insert(0, "")
 
 
-def say_what_is_read(path: Path, quiet: bool) -> None:
+def announce_reading(path: Path, quiet: bool) -> None:
     """Print a first status line on a terminal, because the imports that follow are slow."""
     if not quiet and sys.stderr.isatty():
         print(f"reading {path}", file=sys.stderr, flush=True)

@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from ..process.console import new_console
-from .options import Changes, Jobs, Quiet, permit_imports, set_values
+from .options import Changes, Jobs, Quiet, parse_set_option, permit_imports
 
 Entrants = Annotated[
     list[str] | None,
@@ -48,7 +48,7 @@ def rank_command(
 
     permit_imports()
     out = out or Path("runs/ranking" + "_small" * small)
-    rules = Rules.of("small" if small else "full", set_values(changes))
+    rules = Rules.of("small" if small else "full", parse_set_option(changes))
     ranking, numbers = Ranking(out, rules, read_entrants(entrants or []), force), count(1)
     show = new_console(quiet=quiet, highlight=False, markup=False, soft_wrap=True).print
     if total := len(ranking.missing):

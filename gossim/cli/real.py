@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from ..errors import InputError, ProcessLost
-from .options import INTERRUPTED, number_in
+from .options import INTERRUPTED, quantity_parser
 
 if TYPE_CHECKING:
     from ..runner.backends.real import RealProcesses
@@ -21,7 +21,9 @@ Real = Annotated[bool, typer.Option("--real", help="Run on real processes, one f
 Verify = Annotated[bool, typer.Option("--verify", help="With --real: replay the run, and compare its parameters.")]
 Patience = Annotated[
     float,
-    typer.Option(metavar="SECONDS", parser=number_in("s"), help="With --real: timeout for an unresponsive process."),
+    typer.Option(
+        metavar="SECONDS", parser=quantity_parser("s"), help="With --real: timeout for an unresponsive process."
+    ),
 ]
 TimesOf = Annotated[Path | None, typer.Option(metavar="RUN_DIR", help="Simulate with the times of this real run.")]
 
@@ -59,7 +61,7 @@ def real_processes(context: typer.Context, verify: bool, patience_s: float) -> R
 def preface(scenario: Scenario, times_of: Path | None) -> str:
     """Describe how long a real run takes, and which scenario settings it or a `--times-of` simulation ignores."""
     from ..estimates.cost import run_length
-    from ..scenario.warnings import not_real
+    from ..scenario.warnings import real_run_warnings
 
     if times_of:
         return (
@@ -73,5 +75,5 @@ def preface(scenario: Scenario, times_of: Path | None) -> str:
     if not is_timed and any(arm.compute.time_s == "measured" for arm in arms):
         duration = "as long as the machines need for the steps"
     return "\n".join(
-        [f"real time: {duration}, plus a few seconds to start each arm and seed", *not_real(scenario.arms)]
+        [f"real time: {duration}, plus a few seconds to start each arm and seed", *real_run_warnings(scenario.arms)]
     )

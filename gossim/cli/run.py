@@ -13,7 +13,7 @@ import typer
 from ..errors import InputError, RunError
 from ..process.console import new_console, show_warnings
 from ..process.signals import Terminated
-from ..profiling import Stopwatch, Unwatched
+from ..profiling import NullStopwatch, Stopwatch
 from .changes import default_name, load_with_changes
 from .joined import join_cluster, require_memory_for_ranks, world_size
 from .options import (
@@ -25,10 +25,10 @@ from .options import (
     Quiet,
     ScenarioFile,
     Varied,
-    number_in,
+    announce_reading,
+    parse_vary_option,
     permit_imports,
-    say_what_is_read,
-    varied_values,
+    quantity_parser,
 )
 from .outcome import show_arms, write_files
 from .real import Patience, Real, TimesOf, Verify, preface, real_processes
@@ -67,7 +67,9 @@ def run_command(
     times_of: TimesOf = None,
     no_gradients: Annotated[bool, typer.Option("--no-gradients", help=NO_GRADIENTS)] = False,
     force: Annotated[bool, typer.Option("--force", help="Replace the run in that directory, if there is one.")] = False,
-    checkpoint_every: Annotated[float, typer.Option(metavar="SECONDS", parser=number_in("s"), help=CHECKPOINTS)] = 60.0,
+    checkpoint_every: Annotated[
+        float, typer.Option(metavar="SECONDS", parser=quantity_parser("s"), help=CHECKPOINTS)
+    ] = 60.0,
     report: Annotated[bool, typer.Option("--report", help=REPORT)] = False,
     log: Annotated[list[str], typer.Option("--log", metavar="TRACKER", help=LOG)] = [],  # noqa: B006
     profile: Annotated[bool, typer.Option("--profile", help="Show where the wall time went.")] = False,
@@ -82,11 +84,11 @@ def run_command(
     if real and split:
         raise InputError("--real: starts one process per worker, so it does not accept --split")
     processes = real_processes(context, verify, patience) if real else None
-    say_what_is_read(scenario, quiet)
+    announce_reading(scenario, quiet)
     stopwatch, notes = Stopwatch() if profile else None, new_console(stderr=True, quiet=quiet)
-    with (stopwatch or Unwatched()).share("preparing"), _errors_prefixed_with_path(scenario):
+    with (stopwatch or NullStopwatch()).share("preparing"), _errors_prefixed_with_path(scenario):
         on_device = {} if device is None else {"device": device}
-        loaded = load_with_changes(scenario, changes, on_device, varied_values(vary))
+        loaded = load_with_changes(scenario, changes, on_device, parse_vary_option(vary))
         if split is None:
             split = not (no_gradients or real) and len(loaded.arms) * loaded.repeats < world_size()
         backend = (cluster or processes) if real else join_cluster(cluster, context, split)
@@ -170,7 +172,7 @@ def _show_and_exit(
     if isinstance(failure, Terminated):  # exit promptly; `gossim plot` can draw the figures later
         raise typer.Exit(INTERRUPTED)
     try:
-        with (stopwatch or Unwatched()).share("writing"), console.status("Drawing"):
+        with (stopwatch or NullStopwatch()).share("writing"), console.status("Drawing"):
             written = write()
     except RunError as error:
         failure = failure or error

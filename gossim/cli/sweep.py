@@ -20,9 +20,9 @@ from .options import (
     NoLimits,
     Quiet,
     ScenarioFile,
+    announce_reading,
+    parse_set_option,
     permit_imports,
-    say_what_is_read,
-    set_values,
 )
 
 if TYPE_CHECKING:
@@ -51,12 +51,12 @@ def sweep_command(
     Points that are already finished are not run again.
     """
     permit_imports()
-    say_what_is_read(scenario, quiet)
+    announce_reading(scenario, quiet)
     backend = join_cluster(cluster, context)
     from ..scenario.sweep import Sweep, override_sweep
     from ..scenario.yaml_file import read_scenario
 
-    overrides, place = set_values(changes), None if part is None else _parse_part(part)
+    overrides, place = parse_set_option(changes), None if part is None else _parse_part(part)
     source = f"{scenario} with {', '.join(overrides)}" if overrides else str(scenario)
     definition = Sweep.parse(override_sweep(read_scenario(scenario), overrides, source), source)
     from ..estimates.limits import require_feasible_points

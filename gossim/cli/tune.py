@@ -21,9 +21,9 @@ from .options import (
     NoLimits,
     Quiet,
     ScenarioFile,
+    parse_set_option,
+    parse_vary_option,
     permit_imports,
-    set_values,
-    varied_values,
 )
 
 
@@ -66,8 +66,8 @@ def tune_command(
     backend = join_cluster(cluster, context)
     from ..scenario.vary import variants
 
-    grid = varied_values(over, "--over")
-    if twice := [key for key in grid if key in set_values(changes)]:
+    grid = parse_vary_option(over, "--over")
+    if twice := [key for key in grid if key in parse_set_option(changes)]:
         raise InputError(f"--over {twice[0]}: is also set to a single value by --set")
     loaded = load_with_changes(scenario, changes, {}, {})
     variants(loaded, grid, str(scenario))  # raises the errors that name the file

@@ -24,7 +24,7 @@ class Rates(NamedTuple):
     down: float
 
 
-def _kind(value: Any) -> str:
+def _union_tag(value: Any) -> str:
     # These names appear in pydantic's error paths, so they must not be possible keys of the data.
     if isinstance(value, list | tuple):
         return "one per worker"
@@ -40,7 +40,7 @@ Rate = Annotated[
     | Annotated[tuple[PositiveQuantity, ...], AS_TUPLE, Tag("one per worker")]
     | Annotated[RateDistribution, Tag("a distribution")]
     | Annotated[RateOverTime, Tag("measurements")],
-    Discriminator(_kind),
+    Discriminator(_union_tag),
 ]
 
 

@@ -118,16 +118,18 @@ def network_section(fitted: Fit, nominal_bytes_per_s: float | None = None) -> di
         raise InputError(
             f"the measured rate, {rate:.4g} bytes/s, exceeds the link's nominal {nominal_bytes_per_s:.4g} bytes/s"
         )
-    section: dict[str, object] = {"latency_s": _rounded(fitted.latency_s)}
-    section["bandwidth_bytes_per_s"] = _rounded(rate if nominal_bytes_per_s is None else nominal_bytes_per_s)
+    section: dict[str, object] = {"latency_s": _round_to_four_digits(fitted.latency_s)}
+    section["bandwidth_bytes_per_s"] = _round_to_four_digits(
+        rate if nominal_bytes_per_s is None else nominal_bytes_per_s
+    )
     if nominal_bytes_per_s is not None:
-        section["efficiency"] = _rounded(rate / nominal_bytes_per_s)
+        section["efficiency"] = _round_to_four_digits(rate / nominal_bytes_per_s)
     if fitted.overhead_s is not None:
-        section["message_overhead_s"] = _rounded(fitted.overhead_s)
+        section["message_overhead_s"] = _round_to_four_digits(fitted.overhead_s)
     if fitted.after_idle_s is not None:
-        section["after_idle_s"] = _rounded(fitted.after_idle_s)
+        section["after_idle_s"] = _round_to_four_digits(fitted.after_idle_s)
     return {**section, "sharing": "fair"}
 
 
-def _rounded(value: float) -> float:
+def _round_to_four_digits(value: float) -> float:
     return float(f"{value:.4g}")

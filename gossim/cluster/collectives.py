@@ -105,7 +105,7 @@ class Tree(MessageCollective):
         return [*reduction(range(p), n), *broadcast(range(p), n)]
 
 
-def _folded(p: int, n: int, link: Link) -> CollectiveCost:
+def _non_power_of_two_cost(p: int, n: int, link: Link) -> CollectiveCost:
     """Return the additional cost if p is not a power of two.
 
     Each worker beyond the largest power of two sends its vector to a partner, which adds it to its local vector and
@@ -130,7 +130,7 @@ class RecursiveDoubling(MessageCollective):
         a, b, g = link
         rounds = int(math.log2(p))
         messages = rounds * 2**rounds
-        return CollectiveCost(rounds * (a + n * b + n * g), messages, messages * n) + _folded(p, n, link)
+        return CollectiveCost(rounds * (a + n * b + n * g), messages, messages * n) + _non_power_of_two_cost(p, n, link)
 
     def connections(self, p: int) -> int:
         rounds = int(math.log2(p))
@@ -156,7 +156,7 @@ class Rabenseifner(MessageCollective):
         rounds = int(math.log2(p))
         q = 2**rounds
         seconds = 2 * rounds * a + (q - 1) / q * n * (2 * b + g)
-        return CollectiveCost(seconds, 2 * rounds * q, 2 * (q - 1) * n) + _folded(p, n, link)
+        return CollectiveCost(seconds, 2 * rounds * q, 2 * (q - 1) * n) + _non_power_of_two_cost(p, n, link)
 
     def connections(self, p: int) -> int:
         rounds = int(math.log2(p))

@@ -17,7 +17,7 @@ from .replay import Recorded, Replay
 from .stragglers import AnyStraggler, Slowdown
 from .work_time import ByOperations, PerSample, WorkTime
 
-LEAST_S, MAX_DURATION_S = 1 / PER_SECOND, 2**50 / PER_SECOND
+MIN_DURATION_S, MAX_DURATION_S = 1 / PER_SECOND, 2**50 / PER_SECOND
 """Steps whose compute time is outside these limits are not planned ahead. Shorter times are below one clock tick, and
 the sum over a block of longer times (above about twenty minutes) could overflow a 64-bit tick count.
 """
@@ -25,7 +25,7 @@ the sum over a block of longer times (above about twenty minutes) could overflow
 NO_RULES: Sequence[Slowdown] = ()
 
 
-def _kind(value: Any) -> str:
+def _union_tag(value: Any) -> str:
     # These names appear in pydantic's error paths, so they must not be possible keys of the data.
     keys = {*value} if isinstance(value, dict) else {*type(value).model_fields}
     kinds = {
@@ -45,7 +45,7 @@ _Drawn = Annotated[
     | Annotated[Replay, Tag("recorded times")]
     | Annotated[PerSample, Tag("by samples")]
     | Annotated[ByOperations, Tag("by operations")],
-    Discriminator(_kind),
+    Discriminator(_union_tag),
 ]
 ComputeTime = Annotated[
     Annotated[AtLeastATick, Tag("a number")]
@@ -130,7 +130,9 @@ class Pace(Blocks):
         work_s = float(self._uneven.work_s[place])
         if isinstance(self.distribution, Distribution):
             self.distribution.duration(work_s)
-        return float(self._uneven.seconds[place]) if self.time_independent else self._lengthened(work_s, now_s)
+        return (
+            float(self._uneven.seconds[place]) if self.time_independent else self._apply_straggler_rules(work_s, now_s)
+        )
 
     def ahead(self) -> int:
         """Return the number of upcoming gradients whose times are known, possibly 0, without consuming them."""
@@ -154,39 +156,39 @@ class Pace(Blocks):
             return
         self.place = 0
         if not (isinstance(self.distribution, Distribution) or self.rules):
-            self.sums, self._uneven = _constant(self.distribution)
+            self.sums, self._uneven = _constant_block(self.distribution)
             return
-        self._lengthen(
+        self._set_block_with_stragglers(
             self.take(self.distribution.draw)
             if isinstance(self.distribution, Distribution)
             else np.full(LARGEST_BLOCK, self.distribution)
         )
 
-    def _lengthen(self, work_s: np.ndarray) -> None:
+    def _set_block_with_stragglers(self, work_s: np.ndarray) -> None:
         """Apply the straggler rules to these times and make them the current block."""
         if not self.rules:
             self.sums, self._uneven = _plan_block(work_s, work_s)
         elif self.time_independent:
             self.sums, self._uneven = _plan_block(
-                work_s, np.array([self._lengthened(float(time_s), 0.0) for time_s in work_s])
+                work_s, np.array([self._apply_straggler_rules(float(time_s), 0.0) for time_s in work_s])
             )
         else:
             self.sums, self._uneven = np.zeros(len(work_s), dtype=np.int64), Uneven(work_s, work_s, _no_ticks())
 
-    def _lengthened(self, seconds: float, now_s: float) -> float:
+    def _apply_straggler_rules(self, seconds: float, now_s: float) -> float:
         for rule in self.rules:
             seconds = rule(seconds, now_s)
         return seconds
 
 
-class RecordOver(Exception):
+class RecordingExhausted(Exception):
     """Raised when a worker starts a gradient after its recorded times are exhausted."""
 
 
 class ReplayedPace(Pace):
     """Compute times replayed from one worker's `recorded` times, of which the first `read` have been loaded.
 
-    Calling it raises RecordOver if no times are left.
+    Calling it raises RecordingExhausted if no times are left.
     """
 
     __slots__ = ("read", "recorded")
@@ -198,7 +200,7 @@ class ReplayedPace(Pace):
     def __call__(self, now_s: float) -> float:
         self._load()
         if self.place == len(self.sums):
-            raise RecordOver
+            raise RecordingExhausted
         return super().__call__(now_s)
 
     def _load(self) -> None:
@@ -209,7 +211,7 @@ class ReplayedPace(Pace):
         block = np.take(seconds, np.arange(self.read, end), mode="wrap")
         self.read = end % len(seconds) if wraps else end
         self.place = 0
-        self._lengthen(block)
+        self._set_block_with_stragglers(block)
 
 
 @cache
@@ -221,19 +223,21 @@ def _no_ticks() -> np.ndarray:
 def _plan_block(work_s: np.ndarray, seconds: np.ndarray) -> tuple[np.ndarray, Uneven | None]:
     """Return the cumulative ticks of a block, and an `Uneven` if some times cannot be planned (these count as 0)."""
     # With few numbers, calling ufuncs is faster than calling the methods of an array.
-    if np.minimum.reduce(seconds) >= LEAST_S and np.maximum.reduce(seconds) < MAX_DURATION_S:
-        return _sums(seconds), None
-    plannable = (seconds >= LEAST_S) & (seconds < MAX_DURATION_S)
-    return _sums(np.where(plannable, seconds, 0.0)), Uneven(work_s, seconds, np.flatnonzero(~plannable))
+    if np.minimum.reduce(seconds) >= MIN_DURATION_S and np.maximum.reduce(seconds) < MAX_DURATION_S:
+        return _cumulative_ticks(seconds), None
+    is_plannable = (seconds >= MIN_DURATION_S) & (seconds < MAX_DURATION_S)
+    return _cumulative_ticks(np.where(is_plannable, seconds, 0.0)), Uneven(
+        work_s, seconds, np.flatnonzero(~is_plannable)
+    )
 
 
-def _sums(seconds: np.ndarray) -> np.ndarray:
+def _cumulative_ticks(seconds: np.ndarray) -> np.ndarray:
     ticks: np.ndarray = np.rint(seconds * float(PER_SECOND)).astype(np.int64)
     return np.add.accumulate(ticks, out=ticks)
 
 
 @lru_cache(maxsize=8)
-def _constant(seconds: float) -> tuple[np.ndarray, Uneven | None]:
+def _constant_block(seconds: float) -> tuple[np.ndarray, Uneven | None]:
     """Return a block of equal durations, which all workers share."""
     block = np.full(LARGEST_BLOCK, seconds)
     return _plan_block(block, block)

@@ -95,7 +95,7 @@ def _read(file: str, columns: tuple[str, ...], units: TraceUnits) -> Reading[tup
         for worker, number in enumerate(table.numbers(column)):
             if number != worker:
                 raise InputError(
-                    f"{table.where(column, worker)}{table.texts(column)[worker]!r}: must be {worker}, "
+                    f"{table.where(column, worker)}{table.strings(column)[worker]!r}: must be {worker}, "
                     "because the rows "
                     "belong to workers 0, 1, 2, … in this order"
                 )

@@ -14,7 +14,7 @@ from ..errors import RunError, nearest
 from ..readers.column_units import stated_units, unit_validator
 from ..readers.from_file import Reading, cache_by_file, try_reading
 from ..readers.numerals import POSITIVE
-from ..readers.step_logs import doubts
+from ..readers.step_logs import step_log_warnings
 from ..readers.table import Table
 from ..rng import Purpose, in_blocks
 from ..schema.chosen import ChosenBy
@@ -155,7 +155,7 @@ class Empirical(Distribution):
 
     def read(self) -> Reading[tuple[float, ...]]:
         """Return the values in the unit of the scenario key. Raises InputError with the file and line of an error."""
-        return _column(self.file, self.column, self._usual, self.unit)
+        return _read_column(self.file, self.column, self._usual, self.unit)
 
     def quantile(self, share: float) -> float:
         ordered = _sorted_column(self.file, self.column, self._usual, self.unit)
@@ -166,16 +166,16 @@ class Empirical(Distribution):
 
 
 @cache_by_file
-def _column(file: str, column: str, usual: str | None, unit: str | None) -> Reading[tuple[float, ...]]:
+def _read_column(file: str, column: str, usual: str | None, unit: str | None) -> Reading[tuple[float, ...]]:
     table = Table(file, column)
     factor = table.factor(column, usual, unit, assume=True) if usual else 1.0
     numbers = tuple(number * factor for number in table.numbers(column, POSITIVE))
-    return Reading(numbers, [*table.notes, *(doubts(table, column) if usual == "s" else ())])
+    return Reading(numbers, [*table.notes, *(step_log_warnings(table, column) if usual == "s" else ())])
 
 
 @cache_by_file
 def _sorted_column(file: str, column: str, usual: str | None, unit: str | None) -> list[float]:
-    return sorted(_column(file, column, usual, unit).content)
+    return sorted(_read_column(file, column, usual, unit).content)
 
 
 DISTRIBUTIONS: dict[str, type[Distribution]] = {"shifted_exponential": ShiftedExponential, "empirical": Empirical}

@@ -148,7 +148,7 @@ class Availability(Fault, FromFile):
     parameters: RecoveryMode
 
     def read(self) -> Reading[tuple[_Row, ...]]:
-        return _rows(self.file, self.unit)
+        return _read_rows(self.file, self.unit)
 
     def beyond(self, workers: int) -> str | None:
         rows = self.read().content
@@ -183,18 +183,18 @@ def read_outages(file: str, unit: str | None) -> dict[int, list[tuple[float, flo
         InputError: If a row is not a valid outage. The message names the file and the line.
     """
     outages: dict[int, list[tuple[float, float]]] = {}
-    for row in _rows(file, unit).content:
+    for row in _read_rows(file, unit).content:
         outages.setdefault(row.worker, []).append((row.down_s, row.up_s))
     return outages
 
 
 @cache_by_file
-def _rows(file: str, unit: str | None) -> Reading[tuple[_Row, ...]]:
+def _read_rows(file: str, unit: str | None) -> Reading[tuple[_Row, ...]]:
     table = Table(
         file, Wanted("worker", ("rank",)), Wanted("down_s", ("down",)), Wanted("up_s", ("up",), may_be_empty=True)
     )
     workers, downs, ups = (
-        table.whole_numbers("worker", RANK),
+        table.integers("worker", RANK),
         table.numbers("down_s", SECONDS),
         table.numbers("up_s", SECONDS),
     )

@@ -118,7 +118,7 @@ def latency_groups(model: Any) -> Callable[[int], int]:
     return lambda node: 0 if is_uniform else node
 
 
-def _kind(value: Any) -> str:
+def _union_tag(value: Any) -> str:
     # These names appear in pydantic's error paths, so they must not be possible keys of the data.
     if isinstance(value, dict):
         kinds = {"matrix": "a matrix", "regions": "some regions", "replay": "measurements", "places": "some places"}
@@ -145,5 +145,5 @@ Latency = Annotated[
     | Annotated[Regions, Tag("some regions")]
     | Annotated[PlaceLatency, Tag("some places")]
     | Annotated[LatencyOverTime, Tag("measurements")],
-    Discriminator(_kind),
+    Discriminator(_union_tag),
 ]

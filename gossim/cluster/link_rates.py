@@ -26,7 +26,7 @@ PAIRED = (BandwidthMatrix, PlaceBandwidth, RegionBandwidth)
 """The bandwidth settings that define a rate for each ordered pair of workers."""
 
 
-def _kind(value: Any) -> str:
+def _union_tag(value: Any) -> str:
     # These names appear in pydantic's error paths, so they must not be possible keys of the data.
     if isinstance(value, dict):
         kinds = {"matrix": "a matrix", "regions": "some regions", "replay": "measurements", "places": "some places"}
@@ -50,7 +50,7 @@ Bandwidth = Annotated[
     | Annotated[PlaceBandwidth, Tag("some places")]
     | Annotated[Literal["trace"], Tag("a word")]
     | Annotated[RateOverTime, Tag("measurements")],
-    Discriminator(_kind),
+    Discriminator(_union_tag),
 ]
 
 

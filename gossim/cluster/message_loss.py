@@ -115,7 +115,7 @@ class NetworkPartition(Frozen):
     def group_of(self, worker: int) -> int | None:
         return next((number for number, group in enumerate(self.groups) if worker in group), None)
 
-    def parts(self, sender: int, receiver: int, time_s: float) -> bool:
+    def separates(self, sender: int, receiver: int, time_s: float) -> bool:
         """Return whether the partition separates the two workers at this time."""
         if not self.from_s <= time_s < self.until_s:
             return False

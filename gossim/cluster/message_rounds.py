@@ -48,9 +48,9 @@ def ring(places: Sequence[int], size_bytes: float) -> list[Round]:
 
 def reduction(places: Sequence[int], size_bytes: float) -> list[Round]:
     """Return the rounds of a binomial-tree reduction to the first member."""
-    reach = [2**number for number in range(_doublings(len(places)))]
+    reach = [2**number for number in range(_ceil_log2(len(places)))]
     return [
-        [Sending(places[first + step], places[first], size_bytes, True) for first in _roots(len(places), step)]
+        [Sending(places[first + step], places[first], size_bytes, True) for first in _subtree_roots(len(places), step)]
         for step in reach
     ]
 
@@ -63,11 +63,11 @@ def broadcast(places: Sequence[int], size_bytes: float) -> list[Round]:
     ]
 
 
-def _doublings(count: int) -> int:
+def _ceil_log2(count: int) -> int:
     return math.ceil(math.log2(count)) if count > 1 else 0
 
 
-def _roots(count: int, step: int) -> range:
+def _subtree_roots(count: int, step: int) -> range:
     return range(0, count - step, 2 * step)
 
 
@@ -100,7 +100,7 @@ def side_by_side(groups: Iterable[list[Round]]) -> list[Round]:
     return rounds
 
 
-def bytes_by_place(rounds: Sequence[Round]) -> dict[tuple[int, int], float]:
+def bytes_by_pair(rounds: Sequence[Round]) -> dict[tuple[int, int], float]:
     """Return the total bytes that each (sender, receiver) pair of positions transfers in these rounds.
 
     A round object that occurs repeatedly, as in a ring, is scanned only once.
@@ -123,7 +123,7 @@ class Load(NamedTuple):
 def loads(rounds: Sequence[Round], count: int) -> list[Load]:
     """Return the bytes that each of the first `count` members sends and receives in these rounds."""
     up, down = defaultdict[int, float](float), defaultdict[int, float](float)
-    for (sender, receiver), size_bytes in bytes_by_place(rounds).items():
+    for (sender, receiver), size_bytes in bytes_by_pair(rounds).items():
         up[sender] += size_bytes
         down[receiver] += size_bytes
     return [Load(up[place], down[place]) for place in range(count)]
@@ -157,7 +157,7 @@ def duration_s(rounds: Sequence[Round], nodes: Sequence[int], links: Links) -> f
     known: dict[int, _Timed] = {}  # a ring has many rounds, but only two distinct ones
     for messages in rounds:
         if id(messages) not in known:
-            known[id(messages)] = _timed(messages, nodes, links)
+            known[id(messages)] = _round_timing(messages, nodes, links)
         senders, receivers, early, out_s, latency_s, added_s = known[id(messages)]
         begins = np.where(early, ready[senders], np.maximum(ready[senders], ready[receivers]))
         np.maximum.at(ready, senders, begins + out_s)
@@ -239,7 +239,7 @@ class _Timed(NamedTuple):
     added_s: np.ndarray
 
 
-def _timed(messages: Round, nodes: Sequence[int], links: Links) -> _Timed:
+def _round_timing(messages: Round, nodes: Sequence[int], links: Links) -> _Timed:
     shared = Counter(end for s in messages for end in _link_ends(s, nodes, links.rates))
     rates = [
         min(links.rates.capacity(end) / shared[end] for end in _link_ends(s, nodes, links.rates)) for s in messages

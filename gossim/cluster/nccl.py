@@ -100,7 +100,7 @@ class Nccl(Collective):
     channels: Count = 16
 
     def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
-        seconds = min(self._seconds(protocol, p, n, link) for protocol in (LL, LL128, SIMPLE))
+        seconds = min(self._protocol_time_s(protocol, p, n, link) for protocol in (LL, LL128, SIMPLE))
         return ring_cost(p, n, link)._replace(seconds=seconds)
 
     def latency_s(self, ring: Sequence[float]) -> float:
@@ -109,7 +109,7 @@ class Nccl(Collective):
         between = [s for s, node, following in zip(ring, nodes, (*nodes[1:], 0), strict=True) if node != following]
         return sum(between) / len(between) if between else 0.0
 
-    def _seconds(self, protocol: Protocol, p: int, n: int, link: Link) -> float:
+    def _protocol_time_s(self, protocol: Protocol, p: int, n: int, link: Link) -> float:
         a, b, g = link
         nodes = -(-p // self.workers_per_node)
         between_s = (protocol.alone_s if nodes == p else protocol.between_s) + protocol.latencies * a

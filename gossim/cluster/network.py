@@ -8,8 +8,8 @@ from pydantic import GetJsonSchemaHandler, ValidationInfo, field_validator, mode
 
 from ..schema.bounds import Bounds
 from ..schema.fields import (
+    AS_INTEGER,
     AS_TUPLE,
-    AS_WHOLE,
     Frozen,
     Lasting,
     Quantity,
@@ -58,7 +58,7 @@ class NetworkSettings(Frozen):
     sharing: Annotated[str, named("sharing", SHARINGS)] | None = None
     message_overhead_s: Quantity = 0.0
     after_idle_s: Quantity = 0.0
-    message_bytes: Annotated[int, Bounds("from 1 to 2**40", ge=1, le=2**40), AS_WHOLE] | None = None
+    message_bytes: Annotated[int, Bounds("from 1 to 2**40", ge=1, le=2**40), AS_INTEGER] | None = None
     loss: AnyLoss | None = None
     partitions: Annotated[tuple[NetworkPartition, ...], AS_TUPLE] = ()
     resend: bool = False
@@ -109,7 +109,7 @@ class NetworkSettings(Frozen):
         return self
 
     @property
-    def limited(self) -> bool:
+    def is_bandwidth_limited(self) -> bool:
         """Whether the bandwidth of any worker is limited."""
         bandwidth = self.bandwidth_bytes_per_s
         return (
@@ -127,13 +127,13 @@ class NetworkSettings(Frozen):
         return self.latency_changes or measured_rates(self.bandwidth_bytes_per_s, 0, self.efficiency) is not None
 
     @property
-    def differs(self) -> bool:
+    def has_heterogeneous_links(self) -> bool:
         """Whether the latency or bandwidth can differ between links at a given time."""
 
-        def alike(value: Any) -> bool:
+        def is_uniform(value: Any) -> bool:
             return value is None or isinstance(value, int | float) or (isinstance(value, OverTime) and not value.worker)
 
-        return not (alike(self.latency_s) and alike(self.bandwidth_bytes_per_s))
+        return not (is_uniform(self.latency_s) and is_uniform(self.bandwidth_bytes_per_s))
 
     @property
     def shared(self) -> str:
@@ -146,12 +146,12 @@ class NetworkSettings(Frozen):
         return self.loss.share_lost if isinstance(self.loss, MessageLoss) else (self.loss or 0.0)
 
     @property
-    def loses(self) -> bool:
+    def can_lose_messages(self) -> bool:
         """Whether a message can be lost permanently."""
         return (self.share_lost > 0 or bool(self.partitions)) and not self.resend
 
     @property
-    def uneven(self) -> bool:
+    def has_jitter_or_loss(self) -> bool:
         """Whether messages of the same size can take different times on the same link, or be lost in transit."""
         return self.jitter_s is not None or self.share_lost > 0 or bool(self.partitions)
 

@@ -135,16 +135,18 @@ def _read(file: str, section: OverTime) -> Reading[dict[int | None, _Rows]]:
         table.factor("time_s", "s", section.time_unit, "time_unit: {}"),
     )
     times, measured = table.numbers("time_s", SECONDS), table.numbers(column, section.rule)
-    ranks = table.whole_numbers(worker, RANK) if worker else [None for _ in times]
+    ranks = table.integers(worker, RANK) if worker else [None for _ in times]
     hint = "" if worker else "; if each row is for one worker, set `worker` to the name of the column with its number"
     by_worker: dict[int | None, tuple[int, list[int], list[float]]] = {}
     for row, (rank, time) in enumerate(zip(ranks, times, strict=True)):
         _, since, values = by_worker.setdefault(rank, (table.rows[row].number, [], []))
         if not since and time:
-            raise InputError(f"{table.where('time_s', row)}{time:.15g}: the first row{_of(rank)} must be at 0")
+            raise InputError(
+                f"{table.where('time_s', row)}{time:.15g}: the first row{_worker_suffix(rank)} must be at 0"
+            )
         if since and ticks(time * to_s) <= since[-1]:
             raise InputError(
-                f"{table.where('time_s', row)}{time:.15g}: must be above that of the previous row{_of(rank)}{hint}"
+                f"{table.where('time_s', row)}{time:.15g}: must exceed the previous time{_worker_suffix(rank)}{hint}"
             )
         since.append(ticks(time * to_s))
         values.append(measured[row] * factor)
@@ -154,5 +156,5 @@ def _read(file: str, section: OverTime) -> Reading[dict[int | None, _Rows]]:
     )
 
 
-def _of(worker: int | None) -> str:
+def _worker_suffix(worker: int | None) -> str:
     return "" if worker is None else f" of worker {worker}"

@@ -21,7 +21,7 @@ FASTEST = "fastest"
 """The value of `up` or `down` that sets the limit to the worker's highest rate to or from any peer."""
 
 
-def _kind(value: Any) -> str:
+def _union_tag(value: Any) -> str:
     # These names appear in pydantic's error paths, so they must not be possible keys of the data.
     if isinstance(value, str):
         return "a word"
@@ -35,12 +35,12 @@ WorkerRate = Annotated[
     | Annotated[tuple[PositiveQuantity, ...], AS_TUPLE, Tag("one per worker")]
     | Annotated[RateDistribution, Tag("a distribution")]
     | Annotated[Literal["fastest"], Tag("a word")],
-    Discriminator(_kind),
+    Discriminator(_union_tag),
 ]
 Uplink = Annotated[
     Annotated[PositiveQuantity | None, Tag("the same for all")]
     | Annotated[tuple[PositiveQuantity, ...], AS_TUPLE, Tag("one per worker")],
-    Discriminator(_kind),
+    Discriminator(_union_tag),
 ]
 
 

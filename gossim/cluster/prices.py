@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Annotated, Any
 
-from ..schema.fields import Frozen, Quantity, must, one_or_each
+from ..schema.fields import Frozen, Quantity, must, scalar_or_per_worker
 
-PerWorker: Any = one_or_each(Quantity)
+PerWorker: Any = scalar_or_per_worker(Quantity)
 
 
 def of_all(per_worker: float | tuple[float, ...], workers: int) -> float:

@@ -9,7 +9,7 @@ import numpy as np
 from ..readers.column_units import unit_validator
 from ..readers.from_file import FromFile, Reading, cache_by_file
 from ..readers.numerals import POSITIVE, RANK
-from ..readers.step_logs import doubts
+from ..readers.step_logs import step_log_warnings
 from ..readers.table import Table
 from ..schema.fields import FileName, named
 from ..schema.unit_names import TIME
@@ -92,10 +92,8 @@ def _read(file: str, worker: str, column: str, unit: str | None) -> Reading[dict
     factor = table.factor(column, "s", unit, assume=True)
     times: dict[int, list[float]] = {}
     lines: dict[int, int] = {}
-    for row, rank, time in zip(
-        table.rows, table.whole_numbers(worker, RANK), table.numbers(column, POSITIVE), strict=True
-    ):
+    for row, rank, time in zip(table.rows, table.integers(worker, RANK), table.numbers(column, POSITIVE), strict=True):
         lines.setdefault(rank, row.number)
         times.setdefault(rank, []).append(time * factor)
     rows = {rank: _Rows(lines[rank], np.array(rank_times)) for rank, rank_times in times.items()}
-    return Reading(rows, [*table.notes, *doubts(table, column, worker)])
+    return Reading(rows, [*table.notes, *step_log_warnings(table, column, worker)])

@@ -47,7 +47,7 @@ class Chosen(Frozen):
             return sum(worker < workers for worker in self.workers)
         return workers if self.fraction is None else share(self.fraction, workers)
 
-    def chooses_nobody(self, workers: int) -> bool:
+    def selects_no_worker(self, workers: int) -> bool:
         """Return whether the selection is empty, unless `fraction: 0` explicitly requests that."""
         return self.fraction != 0 and not self.count(workers)
 
@@ -62,11 +62,11 @@ class Chosen(Frozen):
             return worker in self.workers
         if self.fraction is None:
             return True
-        return worker in _drawn(self.fraction, workers, seed, self.purpose, number)
+        return worker in _draw_workers(self.fraction, workers, seed, self.purpose, number)
 
 
 @lru_cache(maxsize=8)
-def _drawn(fraction: float, workers: int, seed: int, purpose: Purpose, number: int) -> frozenset[int]:
+def _draw_workers(fraction: float, workers: int, seed: int, purpose: Purpose, number: int) -> frozenset[int]:
     permutation = stream(seed, purpose, number).permutation(workers)
     return frozenset(permutation[: share(fraction, workers)].tolist())
 

@@ -80,7 +80,7 @@ def candidates(sections: Sections, reduction_s_per_byte: float = 0.0) -> tuple[d
     cluster = Scenario.parse(timing_scenario(sections, {"push": push}, 1), "advise").arms["push"]
     if cluster.workers < 2 or cluster.network is None:
         raise InputError("workers = 1: comparing algorithms needs at least 2 workers")
-    collective, round_s, averaging_s = _fastest_collective(sections, cluster.network.uneven)
+    collective, round_s, averaging_s = _fastest_collective(sections, cluster.network.has_jitter_or_loss)
     step_s, runnable, notes = mean_gradient_s(cluster, math.inf), {}, []
     is_iid = get_path(sections, "problem.data.partition") in (None, "iid", {"name": "iid"})
     for name, candidate in _default_candidates(collective, averaging_s / step_s, cluster.workers, is_iid).items():
@@ -90,7 +90,9 @@ def candidates(sections: Sections, reduction_s_per_byte: float = 0.0) -> tuple[d
                 algorithm["reduction_s_per_byte"] = float(f"{reduction_s_per_byte:.4g}")
             else:
                 notes.append(f"{name} does not include the measured reduction time, so it appears too fast.")
-        if (cluster.faults or cluster.network.loses) and not (cluster.restart and "collective" in algorithm):
+        if (cluster.faults or cluster.network.can_lose_messages) and not (
+            cluster.restart and "collective" in algorithm
+        ):
             steps = algorithm.get("period", algorithm.get("local_steps", 1))
             candidate.arm["algorithm"] = with_timeout(algorithm, round_2_digits(3 * (round_s + steps * step_s)))
         try:

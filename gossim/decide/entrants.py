@@ -10,7 +10,7 @@ from pathlib import Path
 
 from ..algorithms import ALGORITHMS, Algorithm
 from ..errors import InputError, error_line, nearest
-from ..process.global_rng import module_named
+from ..process.global_rng import import_seeded
 from ..scenario.overrides import set_path
 from ..scenario.yaml_file import read_scenario
 from .candidates import Sections
@@ -65,7 +65,7 @@ def _entrants(argument: str) -> Iterator[tuple[str, Sections]]:
 def _classes(file: Path) -> Iterator[tuple[str, Sections]]:
     """Yield the public subclasses of Algorithm that a Python file defines, excluding those that it imports."""
     try:
-        module = module_named(file.stem)
+        module = import_seeded(file.stem)
     except (Exception, SystemExit) as error:  # a user's module may do anything
         raise InputError(f"{file}: cannot be imported: {error_line(error)}") from None
     if Path(getattr(module, "__file__", None) or "").resolve() != file.resolve():

@@ -19,7 +19,7 @@ from .cost import cost
 
 Run = TypeVar("Run")
 
-LEAST_STEPS, LONGEST_STEP_S = 64, 5e-4
+MIN_GROUPED_STEPS, MAX_GROUPED_STEP_S = 64, 5e-4
 """Grouping does not speed up a run with fewer steps, or on a CPU one with longer steps, where arithmetic dominates."""
 
 MAX_RUNS = 24
@@ -59,8 +59,8 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
     row_bytes, (workers, size_bytes) = parameter_bytes(arm), ROOM[device]
     most = min(MAX_RUNS, min(workers, size_bytes // row_bytes) // arm.workers)
     estimate = cost(arm, dim=row_bytes * 8 // arm.number_bits)
-    is_slow = device == "cpu" and estimate.work_s - estimate.clock_s > LONGEST_STEP_S * estimate.steps
-    if most < 2 or row_bytes >= LARGE_ROW_BYTES[device] or estimate.steps < LEAST_STEPS or is_slow:
+    is_slow = device == "cpu" and estimate.work_s - estimate.clock_s > MAX_GROUPED_STEP_S * estimate.steps
+    if most < 2 or row_bytes >= LARGE_ROW_BYTES[device] or estimate.steps < MIN_GROUPED_STEPS or is_slow:
         return None
     rate = None if isinstance(arm.optimizer.learning_rate, tuple) else {"optimizer": {"learning_rate"}}
     return BatchingKey(

@@ -10,7 +10,7 @@ import torch
 
 from ..problems.problem import Problem
 from ..problems.threads import one_thread
-from ..profiling import Stopwatch, Unwatched
+from ..profiling import NullStopwatch, Stopwatch
 from ..program import INITIAL_ROW, Apply, Combine, Grad, LocalSteps, Op
 from ..program.lanes import ByLane, fields_in_lane
 from .functions import apply
@@ -32,7 +32,7 @@ class ParameterBuffer:
         width: The maximum number of operations in one batch.
     """
 
-    watch: Stopwatch | Unwatched = Unwatched()
+    watch: Stopwatch | NullStopwatch = NullStopwatch()
 
     def __init__(self, problem: Problem, lanes: int = 1):
         self.problem, self.lanes = problem, lanes
@@ -166,9 +166,9 @@ class ParameterBuffer:
 class Batched:
     """Executes the windows of one program, in a parameter buffer that it does not share."""
 
-    def __init__(self, problem: Problem, measure: OnProbe, watch: Stopwatch | Unwatched | None = None):
+    def __init__(self, problem: Problem, measure: OnProbe, watch: Stopwatch | NullStopwatch | None = None):
         self.buffer = ParameterBuffer(problem)
-        self.buffer.watch = watch or Unwatched()
+        self.buffer.watch = watch or NullStopwatch()
         self.tenant = self.buffer.admit(problem.initial(), [measure])
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:

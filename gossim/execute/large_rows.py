@@ -20,7 +20,7 @@ from ..estimates.machine import concurrent_gradients
 from ..problems.device import is_gpu
 from ..problems.problem import Problem
 from ..problems.threads import one_thread
-from ..profiling import Stopwatch, Unwatched
+from ..profiling import NullStopwatch, Stopwatch
 from ..program import INITIAL_ROW, Apply, Combine, Grad, Op, Probe, expanded
 from .functions import apply
 from .recorder import OnProbe
@@ -65,8 +65,8 @@ class LargeRows:
     `measure` receives the probed rows as a list of tensors, which it must neither change nor keep.
     """
 
-    def __init__(self, problem: Problem, measure: OnProbe, watch: Stopwatch | Unwatched | None = None):
-        self.problem, self.measure, self.watch = problem, measure, watch or Unwatched()
+    def __init__(self, problem: Problem, measure: OnProbe, watch: Stopwatch | NullStopwatch | None = None):
+        self.problem, self.measure, self.watch = problem, measure, watch or NullStopwatch()
         self._serials, self._free = itertools.count(), list[_Storage]()
         initial = _Value(next(self._serials))
         initial.storage = _Storage(problem.initial())

@@ -12,7 +12,7 @@ import numpy as np
 from ..errors import InputError, RunError
 from ..process.call_cache import call_cache
 from ..process.gc_control import collector_resting
-from ..process.global_rng import PROCESS
+from ..process.global_rng import GLOBAL_RNG_LOCK
 from ..profiling import Stopwatch
 from ..program import Op, Probe
 from ..scenario.arm import Arm
@@ -143,7 +143,7 @@ class Gradients:
         from ..problems.checks.check import check_gradients, unused_parameters
         from .runtime import repeatable, threads_for
 
-        with PROCESS, repeatable(self.devices[arm.device], "float32"):  # TF32 would exceed the tolerances
+        with GLOBAL_RNG_LOCK, repeatable(self.devices[arm.device], "float32"):  # TF32 would exceed the tolerances
             problem = self.problem(arm, seed)
             with threads_for(problem):
                 check_gradients(problem)
@@ -171,7 +171,7 @@ class Gradients:
         from ..problems.threads import one_thread
 
         assert arm.problem is not None
-        with PROCESS, one_thread():  # initial parameters must not depend on the number of cores
+        with GLOBAL_RNG_LOCK, one_thread():  # initial parameters must not depend on the number of cores
             key, device = ("method", self._key(arm, seed)), self.devices[arm.device]
             problem = build(arm.problem, arm.workers, seed, arm.dtype, device, like, call_cache().get(key))
         call_cache()[key] = getattr(problem, "method", None)
@@ -205,13 +205,13 @@ class Executed:
         from ..problems.threads import one_thread
         from .runtime import repeatable
 
-        with PROCESS, one_thread(), repeatable(self.problem.device, self.dtype):
+        with GLOBAL_RNG_LOCK, one_thread(), repeatable(self.problem.device, self.dtype):
             return fingerprint(self.problem)
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         from .runtime import repeatable, threads_for
 
-        with PROCESS, threads_for(self.problem), repeatable(self.problem.device, self.dtype):
+        with GLOBAL_RNG_LOCK, threads_for(self.problem), repeatable(self.problem.device, self.dtype):
             self.executor.run(ops, live)
 
     def snapshot(self, rows: Sequence[int]) -> Snapshot:

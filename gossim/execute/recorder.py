@@ -54,7 +54,7 @@ class Recorder:
 
     @classmethod
     def of(cls, problem: Problem, observed: Observations, arm: Settings, seed: int) -> Recorder:
-        return cls(problem, observed, arm.probe, arm.probe.scored_workers(arm.workers, seed), arm.custom_measures)
+        return cls(problem, observed, arm.probe, arm.probe.scored_workers(arm.workers, seed), arm.own_measures)
 
     def measure(self, rows: Rows, stats: ProbeStats) -> None:
         """Record a probe of `rows`. Raises Diverged, and records nothing, if the measurements are not finite."""
@@ -79,7 +79,7 @@ class Recorder:
         if self.probe.layers:
             measured = measured._replace(layers=layers)
         scored = sorted(self.scored.intersection(present)) if self.scored else []
-        if local := {m: self.problem.own_losses(rows[m].clone(), m).columns() for m in scored}:
+        if local := {m: self.problem.local_losses(rows[m].clone(), m).columns() for m in scored}:
             columns = losses.columns() | self._over_workers(local)
             measured = measured._replace(losses=columns, own_models=[*local.items()])
         return measured

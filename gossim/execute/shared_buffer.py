@@ -7,7 +7,7 @@ from typing import Any
 
 from ..errors import Diverged
 from ..problems.problem import Problem
-from ..process.global_rng import PROCESS
+from ..process.global_rng import GLOBAL_RNG_LOCK
 from ..profiling import Stopwatch
 from ..program import Op
 from ..scenario.arm import Arm
@@ -68,5 +68,5 @@ class SharedBuffer:
 
     def run(self, windows: Iterable[tuple[int, Sequence[Op], Sequence[int]]]) -> None:
         """Execute a window of some clocks: the number of each, its operations, and the rows still read after them."""
-        with PROCESS, threads_for(self.problem), repeatable(self.problem.device, self.dtype):
+        with GLOBAL_RNG_LOCK, threads_for(self.problem), repeatable(self.problem.device, self.dtype):
             self.buffer.run([(self.buffer.tenants[clock], ops, live) for clock, ops, live in windows])

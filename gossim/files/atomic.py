@@ -46,10 +46,10 @@ def atomic_path(path: Path, lasting: bool = False) -> Iterator[Path]:
         yield temporary
         temporary.chmod(0o666 & ~_umask())
         if lasting:
-            to_disk(temporary)
+            flush_to_disk(temporary)
         _replace(temporary, path)
         if lasting and os.name == "posix":  # other systems cannot open a directory
-            to_disk(path.parent)
+            flush_to_disk(path.parent)
     finally:
         temporary.unlink(missing_ok=True)
 
@@ -70,7 +70,7 @@ def _replace(temporary: Path, path: Path) -> None:
         time.sleep(0.02)
 
 
-def to_disk(path: Path) -> None:
+def flush_to_disk(path: Path) -> None:
     """Flush a file or directory to disk, so that it survives a power failure."""
     descriptor = os.open(path, os.O_RDWR if sys.platform == "win32" else os.O_RDONLY)  # Windows needs write access
     try:

@@ -16,7 +16,7 @@ SUPPORTED = f"{SCHEMA_VERSION}, the version that this gossim reads"
 RULE = f"must be {SUPPORTED}"
 
 
-def other_version(data: Mapping[Any, Any]) -> int | None:
+def unsupported_version(data: Mapping[Any, Any]) -> int | None:
     """Return the version of a file if it differs from the current one, otherwise None."""
     version = data.get("schema_version", 1)  # a file without the key has version 1
     return version if type(version) is int and version != SCHEMA_VERSION else None

@@ -44,5 +44,5 @@ def trusting(trust: Trust) -> Iterator[None]:
         _current.reset(token)
 
 
-ASK = "if you trust it, use --import, or imports=True in Results.open"
+IMPORT_HINT = "if you trust it, use --import, or imports=True in Results.open"
 """The hint appended to errors about a module or file that the trust level does not allow."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Protocol, Self
 
 from ..program import Program
-from ..schema.fields import Frozen, NonNegative, one_or_each
+from ..schema.fields import Frozen, NonNegative, scalar_or_per_worker
 from .schedules import AnySchedule, Constant
 
 
@@ -16,7 +16,7 @@ class SimulatedClock(Protocol):
     def now_s(self) -> float: ...
 
 
-LearningRate: Any = one_or_each(NonNegative)
+LearningRate: Any = scalar_or_per_worker(NonNegative)
 
 
 class OptimizerSettings(Frozen):

@@ -49,7 +49,7 @@ def _describe_mismatch(what: str, first: Scenario, second: Scenario, measure: st
     one, other = (
         {
             str(definition): short(definition)
-            for definition in (arm.problem.taken_of(measure) for arm in run.arms.values() if arm.problem)
+            for definition in (arm.problem.measure_definition(measure) for arm in run.arms.values() if arm.problem)
         }
         for run in (first, second)
     )

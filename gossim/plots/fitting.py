@@ -62,11 +62,11 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
             legend.set_visible(False)
         else:
             legend_height = legend.get_window_extent().y1 / figure.dpi
-    _arrange(figure, legend_height, legend_height + _wrap_long_labels(figure) / 72)
+    _arrange_panels(figure, legend_height, legend_height + _wrap_long_labels(figure) / 72)
     added_height = _wrap_long_labels(figure) / 72  # the panels have moved
     hidden = [_hide_overlapping_ticks(axis) for axes in _with_children(figure) for axis in (axes.xaxis, axes.yaxis)]
     if added_height or any(hidden):
-        _arrange(figure, legend_height, added_height)
+        _arrange_panels(figure, legend_height, added_height)
     if label := getattr(figure, "_supxlabel", None):
         label.set_y(label.get_position()[1] + legend_height / figure.get_figheight())
     with mpl.rc_context(NO_LAYOUT):
@@ -91,7 +91,7 @@ def _prepare_layout(figure: Figure, entries: Mapping[str, Any]) -> None:
     _named[figure] = (headline, list(dict.fromkeys(name for name in names if name)))
 
 
-def _arrange(figure: Figure, below_inches: float, higher_inches: float) -> None:
+def _arrange_panels(figure: Figure, below_inches: float, higher_inches: float) -> None:
     """Increase the figure's height by `higher_inches`, and lay out the panels above the space for the legend."""
     figure.set_figheight(figure.get_figheight() + higher_inches)
     share = below_inches / figure.get_figheight()

@@ -42,7 +42,7 @@ def draw_sweep(results: SweepData, width_inches: float | None = None, look: Look
     other = next((k for k in results.sweep.keys if k != key), None)
     with style(width_inches, look):
         figures = {
-            "sweep": _figure(results, completed, measure, key, other),
+            "sweep": _draw_figure(results, completed, measure, key, other),
             "speedup": draw_speedup(results, key, other),
         }
     return {name: figure for name, figure in figures.items() if figure is not None}
@@ -54,7 +54,7 @@ def _choose_measure(completed: pd.DataFrame) -> str | None:
     return next((name for name in candidates if name in completed and completed[name].notna().any()), None)
 
 
-def _figure(results: SweepData, completed: pd.DataFrame, measure: str, key: str, other: str | None) -> Figure:
+def _draw_figure(results: SweepData, completed: pd.DataFrame, measure: str, key: str, other: str | None) -> Figure:
     values = shown_values(results, other) if other else {None: ""}
     figure, grid = panel_rows(len(values))
     for axes, (cell, name) in zip(grid, values.items(), strict=True):

@@ -17,14 +17,14 @@ from ..rng import Purpose, key
 from .device import is_gpu
 
 
-def _signed(word: int) -> int:
+def _to_signed_int64(word: int) -> int:
     """Reinterpret an unsigned 64-bit word as a signed integer, so that it fits in an int64 tensor."""
     return word - (1 << 64) if word >> 63 else word
 
 
-GAMMA = _signed(0x9E3779B97F4A7C15)
-MIX_1 = _signed(0xBF58476D1CE4E5B9)
-MIX_2 = _signed(0x94D049BB133111EB)
+GAMMA = _to_signed_int64(0x9E3779B97F4A7C15)
+MIX_1 = _to_signed_int64(0xBF58476D1CE4E5B9)
+MIX_2 = _to_signed_int64(0x94D049BB133111EB)
 
 
 def _shift_right(words: torch.Tensor, bits: int) -> torch.Tensor:

@@ -88,8 +88,10 @@ def repeatable(device: torch.device, dtype: str) -> Iterator[None]:
     with ExitStack() as restore:
         restore.enter_context(deterministic_algorithms(warn_only=True))
         restore.enter_context(sdpa_kernel(SDPBackend.MATH))
-        _set(restore, torch.backends.cudnn, "benchmark", False)
-        _set(restore, torch.utils.deterministic, "fill_uninitialized_memory", False)  # gossim writes before it reads
+        _set_temporarily(restore, torch.backends.cudnn, "benchmark", False)
+        _set_temporarily(
+            restore, torch.utils.deterministic, "fill_uninitialized_memory", False
+        )  # gossim writes before it reads
         _set_tf32(restore, dtype == "tf32")
         yield
 
@@ -128,6 +130,6 @@ def _set_tf32(restore: ExitStack, allowed: bool) -> None:
         operation.fp32_precision = "tf32" if allowed else "ieee"
 
 
-def _set(restore: ExitStack, owner: object, name: str, value: object) -> None:
+def _set_temporarily(restore: ExitStack, owner: object, name: str, value: object) -> None:
     restore.callback(setattr, owner, name, getattr(owner, name))
     setattr(owner, name, value)

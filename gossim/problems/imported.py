@@ -8,7 +8,7 @@ from typing import Any
 
 from ..errors import InputError, error_line
 from ..files import trust
-from ..process.global_rng import module_named
+from ..process.global_rng import import_seeded
 
 
 def import_named(path: str, name: str) -> Any:
@@ -17,10 +17,10 @@ def import_named(path: str, name: str) -> Any:
     Raises InputError if the import fails or is not allowed.
     """
     if not trust.current_trust().imports:
-        raise InputError(f"{path} = {name!r}: must be imported; {trust.ASK}")
+        raise InputError(f"{path} = {name!r}: must be imported; {trust.IMPORT_HINT}")
     module_name, _, attribute = name.partition(":")
     try:
-        return getattr(module_named(module_name), attribute)
+        return getattr(import_seeded(module_name), attribute)
     except (Exception, SystemExit) as error:  # user code may raise anything
         raise InputError(f"{path} = {name!r}: cannot be imported: {error_line(error)}") from None
 

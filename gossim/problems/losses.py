@@ -32,7 +32,7 @@ class Loss(ABC):
         return self.mean(outputs, targets)
 
     @abstractmethod
-    def of_samples(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
+    def per_sample(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
         """Return the loss of each sample, `(B,)`, whose mean is `mean`."""
 
 
@@ -49,7 +49,7 @@ class CrossEntropy(Loss):
         """Compute the mean without `cross_entropy`, whose decomposition under `vmap` is slower."""
         return (torch.logsumexp(outputs, dim=-1) - outputs.gather(-1, targets.unsqueeze(-1)).squeeze(-1)).mean()
 
-    def of_samples(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
+    def per_sample(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
         losses = cross_entropy(outputs.flatten(0, -2), targets.flatten(), reduction="none")
         return losses if targets.dim() == 1 else losses.view_as(targets).mean(dim=1)
 
@@ -63,7 +63,7 @@ class SquaredError(Loss):
     def mean_for_vmap(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
         return (outputs - targets).square().mean()
 
-    def of_samples(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
+    def per_sample(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
         return (outputs - targets).square().mean(dim=1)
 
 
@@ -83,7 +83,7 @@ class CustomLoss(Loss):
         losses: torch.Tensor = self.function(outputs, targets)
         return losses.mean()
 
-    def of_samples(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
+    def per_sample(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
         # Pass copies, because the function may modify its arguments in place. The metrics reuse the outputs, and all
         # evaluations share the targets.
         losses: torch.Tensor = self.function(outputs.clone(), targets.clone())
@@ -114,7 +114,7 @@ class CustomLoss(Loss):
         `check` is not enough: its two samples would not reveal class weights computed from label frequencies.
         """
         batches = zip(outputs.split(CHECK_BATCH_SIZE), targets.split(CHECK_BATCH_SIZE), strict=True)
-        self._require_equal(self.of_samples(outputs, targets), [self.of_samples(*batch) for batch in batches])
+        self._require_equal(self.per_sample(outputs, targets), [self.per_sample(*batch) for batch in batches])
 
     def _require_equal(self, whole: torch.Tensor, parts: list[torch.Tensor]) -> None:
         if not is_close(whole, torch.cat(parts)):

@@ -72,7 +72,7 @@ class LossMask:
         """Return, for each position, the mean gradient minus that of the target, and the minimum and maximum."""
         leaf = outputs.detach().requires_grad_()
         try:
-            (gradient,) = torch.autograd.grad(self.loss.of_samples(leaf, targets).sum(), leaf)
+            (gradient,) = torch.autograd.grad(self.loss.per_sample(leaf, targets).sum(), leaf)
         except Exception as error:  # user code may raise anything
             raise self._error(f"it cannot be differentiated at constant outputs: {error_line(error)}") from None
         return gradient.mean(dim=-1) - gradient.gather(-1, targets[..., None])[..., 0], *gradient.aminmax(dim=-1)

@@ -82,7 +82,7 @@ class Metric(Frozen):
     unit: str = ""
 
     @model_validator(mode="after")
-    def _known(self) -> Metric:
+    def _require_known_metric(self) -> Metric:
         if ":" not in self.name:
             if self.name not in METRICS:
                 raise broken_at(("name",), self.name, f"unknown metric{nearest(self.name, METRICS)}")
@@ -97,7 +97,7 @@ class Metric(Frozen):
         return self
 
     @model_serializer
-    def _short(self) -> Any:
+    def _serialize_compactly(self) -> Any:
         """Serialize as a plain name if nothing else is set."""
         more = {key: value for key in ("better", "unit") if (value := getattr(self, key))}
         return {"name": self.name, **more} if more else self.name
@@ -121,8 +121,8 @@ class MaskedMetric(Metric):
     loss: str
 
 
-def _named(value: Any) -> Any:
+def _expand_plain_name(value: Any) -> Any:
     return {"name": value} if isinstance(value, str) else value
 
 
-AnyMetric = Annotated[Metric, BeforeValidator(_named, json_schema_input_type=Metric | str)]
+AnyMetric = Annotated[Metric, BeforeValidator(_expand_plain_name, json_schema_input_type=Metric | str)]

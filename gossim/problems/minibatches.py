@@ -100,7 +100,7 @@ class Shuffled(Minibatches):
         return order, random.integers(self.views, size=count, dtype=np.int32) if self.views > 1 else None
 
 
-class OfEachSize:
+class MinibatchesBySize:
     """Sampler for workers with different batch sizes. All workers in one request must have the same size.
 
     Args:

@@ -129,7 +129,7 @@ class Problem(ABC):
         joined.keys = self.keys.joined([problem.keys for problem in problems])
         return joined
 
-    def own_losses(self, x: torch.Tensor, worker: int) -> Losses:
+    def local_losses(self, x: torch.Tensor, worker: int) -> Losses:
         """Return `losses(x)`, plus the losses and metrics on the worker's local data if the problem has data."""
         return self.losses(x)
 

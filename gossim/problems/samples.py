@@ -21,16 +21,16 @@ with warnings.catch_warnings():
     torch.from_numpy(np.frombuffer(bytes(1), np.uint8))
 
 
-def _on(device: torch.device, array: np.ndarray, dtype: torch.dtype) -> torch.Tensor:
+def _to_device(device: torch.device, array: np.ndarray, dtype: torch.dtype) -> torch.Tensor:
     """Move an array to the device. Floats are cast to `dtype`; integers, such as labels or tokens, are not."""
     tensor = torch.from_numpy(array).to(device)
     return tensor.to(dtype) if tensor.is_floating_point() else tensor
 
 
-def _inputs(device: torch.device, array: np.ndarray, dtype: torch.dtype) -> torch.Tensor | Mapped:
+def _inputs_to_device(device: torch.device, array: np.ndarray, dtype: torch.dtype) -> torch.Tensor | Mapped:
     """Move inputs to the device. Memory-mapped inputs are read on demand on a CPU, but copied in full to a GPU."""
     if not (isinstance(array, np.memmap) and is_mapped(array)):
-        return _on(device, array, dtype)
+        return _to_device(device, array, dtype)
     mapped = Mapped(array, str(array.filename), dtype)
     return mapped.whole().to(device) if is_gpu(device) else mapped
 
@@ -54,14 +54,14 @@ class Samples:
     def __init__(self, data: Dataset, crop: int | None, dtype: torch.dtype, device: torch.device):
         self.crop, self.dtype = crop, dtype
         self.device = device
-        self.train_x, self.test_x = (_inputs(device, x, dtype) for x in (data.train_x, data.test_x))
-        self.train_y, self.test_y = (_on(device, y, dtype) for y in (data.train_y, data.test_y))
+        self.train_x, self.test_x = (_inputs_to_device(device, x, dtype) for x in (data.train_x, data.test_x))
+        self.train_y, self.test_y = (_to_device(device, y, dtype) for y in (data.train_y, data.test_y))
         self.task, self.classes, self.output_shape = data.task, data.outputs, data.output_shape
         self.measured = {"train": (self.train_x, self.train_y), "test": (self.test_x, self.test_y)}
         if data.validation:
             self.measured["validation"] = (
-                _inputs(device, data.validation[0], dtype),
-                _on(device, data.validation[1], dtype),
+                _inputs_to_device(device, data.validation[0], dtype),
+                _to_device(device, data.validation[1], dtype),
             )
         self.offsets = tuple(side - crop + 1 for side in data.shape[1:]) if crop else (1, 1)
         self.views = 2 * self.offsets[0] * self.offsets[1] if crop else 1
@@ -103,7 +103,7 @@ class Samples:
         inputs, labels = as_int64(self.train_x.index_select(0, index)), as_int64(self.train_y.index_select(0, index))
         inputs, labels = torch.unflatten(inputs, 0, samples.shape), torch.unflatten(labels, 0, samples.shape)
         if self.crop:
-            inputs = self._viewed(inputs, torch.from_numpy(views).to(self.device))
+            inputs = self._apply_views(inputs, torch.from_numpy(views).to(self.device))
         return inputs, labels
 
     def require_unchanged(self) -> None:
@@ -121,7 +121,7 @@ class Samples:
         top, left = (count // 2 for count in self.offsets)
         return x[..., top : top + self.crop, left : left + self.crop]
 
-    def _viewed(self, inputs: torch.Tensor, views: torch.Tensor) -> torch.Tensor:
+    def _apply_views(self, inputs: torch.Tensor, views: torch.Tensor) -> torch.Tensor:
         assert self.crop
         flipped, offset = views % 2, views // 2
         steps = torch.arange(self.crop, device=inputs.device)

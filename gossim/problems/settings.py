@@ -10,11 +10,11 @@ from pydantic import model_validator
 
 from ..errors import InputError
 from ..process.call_cache import call_cache
-from ..schema.fields import AS_TUPLE, Count, Frozen, must, one_or_each
+from ..schema.fields import AS_TUPLE, Count, Frozen, must, scalar_or_per_worker
 from ..schema.violations import MISSING, broken_at
 from .data import AnyData, load_data, outputs_of, task_of, worker_indices
 from .data._base import ReadSpec
-from .data._targets import ANY_TASK, found_tasks
+from .data._targets import ANY_TASK, inferred_tasks
 from .metrics import DEFAULT_METRICS, METRICS, AnyMetric, MaskedMetric, Measure, Metric, on_part, part_of
 from .models import AnyModel
 from .task import Task
@@ -28,7 +28,7 @@ DEFAULT_LOSS: dict[Task, str] = {"classification": "cross_entropy", "regression"
 
 LOSSES = ("train_loss", "test_loss")
 
-BatchSize: Any = one_or_each(Count)
+BatchSize: Any = scalar_or_per_worker(Count)
 
 LOSS_RULE = "cross_entropy, mse or package.module:function"
 
@@ -85,7 +85,10 @@ class ProblemSettings(Frozen):
         data = self.data
         if not isinstance(data, ReadSpec) or "task" not in type(data).model_fields or "task" in data.model_fields_set:
             return self
-        inferred, keys = found_tasks(), str(sorted(data.model_dump(exclude_unset=True, exclude={"partition"}).items()))
+        inferred, keys = (
+            inferred_tasks(),
+            str(sorted(data.model_dump(exclude_unset=True, exclude={"partition"}).items())),
+        )
         with suppress(InputError):  # the run reports the error
             inferred[keys] = data.tasks()
         possible, usual = inferred.get(keys, ANY_TASK)
@@ -175,11 +178,11 @@ class ProblemSettings(Frozen):
         return measures | (_also_on("validation", measures) if self.data.validates else {})
 
     @property
-    def custom_measures(self) -> dict[str, Measure]:
+    def own_measures(self) -> dict[str, Measure]:
         """The losses and metrics that can be recorded for a worker's local model, by column."""
         return self.measures | (_also_on("share", self.measures) if self.data else {})
 
-    def taken_of(self, measure: str) -> dict[str, Any]:
+    def measure_definition(self, measure: str) -> dict[str, Any]:
         """Return the settings that define a measure: the data set, plus the loss function for a loss column.
 
         For a problem without data, these are the model's settings. Two arms can be compared on a measure only if the

@@ -23,7 +23,7 @@ SMALL_LAYER = 8
 
 def is_close(expected: torch.Tensor, actual: torch.Tensor) -> bool:
     """Return whether two tensors are equal up to the rounding of sums."""
-    return torch.allclose(expected, actual, rtol=RTOL, atol=ATOL * _largest(expected), equal_nan=True)
+    return torch.allclose(expected, actual, rtol=RTOL, atol=ATOL * _max_abs(expected), equal_nan=True)
 
 
 def identical(one: torch.Tensor, other: torch.Tensor) -> bool:
@@ -78,8 +78,8 @@ def _distances(one: torch.Tensor, other: torch.Tensor) -> torch.Tensor:
 
 def _by_layer(layers: Mapping[str, int], numbers: torch.Tensor) -> dict[str, float]:
     parts = numbers.split(list(layers.values()))
-    return {name: _largest(part) for name, part in zip(layers, parts, strict=True)}
+    return {name: _max_abs(part) for name, part in zip(layers, parts, strict=True)}
 
 
-def _largest(numbers: torch.Tensor) -> float:
+def _max_abs(numbers: torch.Tensor) -> float:
     return float(numbers.abs().nan_to_num_(0.0).max()) if numbers.numel() else 0.0

@@ -14,7 +14,7 @@ from torch.utils.flop_counter import FlopCounterMode
 
 from ..errors import InputError
 from ..process.global_rng import seeded
-from .gradients.layers import real_as
+from .gradients.layers import cast_floats
 from .losses import Loss
 from .samples import Samples
 
@@ -22,9 +22,9 @@ UNCOUNTED = (nn.RNNBase, nn.Bilinear)
 """Layers whose matrix products PyTorch's FLOP counter misses."""
 
 
-def _gradient(network: nn.Module, loss: Loss, samples: Samples, count: int) -> Callable[[], None]:
+def _gradient_function(network: nn.Module, loss: Loss, samples: Samples, count: int) -> Callable[[], None]:
     """Return a function that computes one gradient as a plain PyTorch loop does, and synchronizes the device."""
-    real_as(network.to(samples.device), samples.dtype).train()
+    cast_floats(network.to(samples.device), samples.dtype).train()
     inputs, targets = samples.batch(np.arange(count) % len(samples.train_y), np.zeros(count, np.int64))
 
     def compute() -> None:
@@ -42,7 +42,7 @@ def count_flops(network: nn.Module, loss: Loss, samples: Samples, count: int) ->
     Raises InputError if the counter would miss some of them.
     """
     with seeded(0), sdpa_kernel(SDPBackend.MATH), FlopCounterMode(display=False) as counter:  # fused attention counts 0
-        _gradient(network, loss, samples, count)()
+        _gradient_function(network, loss, samples, count)()
     missed = next((type(layer).__name__ for layer in network.modules() if isinstance(layer, UNCOUNTED)), None)
     if missed or not counter.get_total_flops():
         raise InputError(
@@ -54,7 +54,7 @@ def count_flops(network: nn.Module, loss: Loss, samples: Samples, count: int) ->
 
 def time_gradient(network: nn.Module, loss: Loss, samples: Samples, count: int, repeats: int) -> float:
     """Return the median time of one gradient on `count` samples, in seconds, after two warm-up iterations."""
-    compute, times = _gradient(network, loss, samples, count), []
+    compute, times = _gradient_function(network, loss, samples, count), []
     with seeded(0):
         for _ in range(2 + repeats):
             begun_s = time.perf_counter()

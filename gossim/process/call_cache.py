@@ -40,6 +40,6 @@ def one_call() -> Iterator[None]:
         _current.reset(token)
 
 
-def one_call_until_the_end() -> None:
+def use_process_wide_cache() -> None:
     """Use a single cache for everything that this process does from now on."""
     _current.set({})

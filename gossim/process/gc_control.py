@@ -14,7 +14,7 @@ collections of each generation that trigger one of the next.
 """
 
 
-def collect_seldom() -> None:
+def reduce_gc_frequency() -> None:
     """Make this process collect garbage less often, and skip the collection at exit, when memory is freed anyway.
 
     Imports create hundreds of thousands of long-lived objects. Scanning them accounts for a quarter of the startup and

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from types import ModuleType
 
-PROCESS = threading.RLock()
+GLOBAL_RNG_LOCK = threading.RLock()
 """Lock held while a thread uses the global generators, because several threads may run scenarios at once."""
 
 UNSEEDED = 67280421310721
@@ -26,7 +26,7 @@ def seeded(key: int) -> Iterator[None]:
     """
     import numpy as np
 
-    with PROCESS:
+    with GLOBAL_RNG_LOCK:
         states = np.random.get_state(), random.getstate()  # noqa: NPY002
         torch = sys.modules.get("torch")
         torch_state = torch.get_rng_state() if torch else None
@@ -43,7 +43,7 @@ def seeded(key: int) -> Iterator[None]:
             random.setstate(states[1])
 
 
-def module_named(name: str) -> ModuleType:
+def import_seeded(name: str) -> ModuleType:
     """Import a module that a scenario names, with the global generators seeded.
 
     Random numbers drawn during the import, such as the parameters of a layer, then do not depend on what the process

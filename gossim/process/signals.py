@@ -9,10 +9,10 @@ from contextlib import contextmanager
 from types import FrameType
 from typing import Any
 
-ENDING = tuple(getattr(signal, name) for name in ("SIGTERM", "SIGHUP") if hasattr(signal, name))
+TERMINATION_SIGNALS = tuple(getattr(signal, name) for name in ("SIGTERM", "SIGHUP") if hasattr(signal, name))
 """Termination signals, sent by another process or when the terminal is closed. Windows has no SIGHUP."""
 
-ASKING = (signal.SIGINT, *ENDING)
+STOP_SIGNALS = (signal.SIGINT, *TERMINATION_SIGNALS)
 """All signals that ask a process to stop."""
 
 
@@ -54,7 +54,7 @@ class _DeferringHandler:
             self.received.append(number)
 
     def begin(self) -> None:
-        for number in ASKING:
+        for number in STOP_SIGNALS:
             handler = signal.getsignal(number)
             if handler not in (signal.SIG_IGN, None):  # ignored, as under nohup, or installed by a C library
                 self.previous[number] = handler
@@ -70,7 +70,7 @@ class _DeferringHandler:
 
 
 @contextmanager
-def kept_from_children(name: str) -> Iterator[None]:
+def signal_blocked_in_children(name: str) -> Iterator[None]:
     """Block a signal in the child processes that are started in the `with` block.
 
     A terminal sends signals to its whole process group, and children inherit the signal mask. In this process, the

@@ -13,7 +13,7 @@ from .cells import TableText
 from .column_units import is_unitless_name, stem
 from .header import HEADER_SEARCH_LINES, ColumnError, Wanted
 from .numerals import POSITIVE
-from .step_logs import WORKERS, doubts
+from .step_logs import WORKERS, step_log_warnings
 from .table import Table
 
 MACHINE = Wanted("rank", (*WORKERS, "machine", "hostname", "local_rank"))
@@ -91,7 +91,7 @@ def _read_steps(file: str, file_machine: str | None, notes: list[str]) -> Iterat
         raise InputError(f"{file}: the step times may be in {time}, or in {columns[0][0]}, …; remove the other")
     hosts, names = _host_names(table), _machine_names(table, MACHINE.name)
     if hosts == names and (device := next(filter(table.has, DEVICES), None)):
-        pairs = [f"{host}/{local}" for host, local in zip(hosts, table.texts(device), strict=True)]
+        pairs = [f"{host}/{local}" for host, local in zip(hosts, table.strings(device), strict=True)]
         if len({*pairs}) > len({*hosts}):
             names = pairs
             notes.append(f"Each {device} of a machine is a worker.")
@@ -101,7 +101,7 @@ def _read_steps(file: str, file_machine: str | None, notes: list[str]) -> Iterat
 def _read_seconds(table: Table, column: str, machine_column: str | None, notes: list[str]) -> list[float]:
     factor = table.factor(column, "s", None, assume=True, advice="end its name with _s or _ms")
     seconds = [time * factor for time in table.numbers(column, POSITIVE)]
-    notes += [*table.notes, *doubts(table, column, machine_column)]
+    notes += [*table.notes, *step_log_warnings(table, column, machine_column)]
     return seconds
 
 
@@ -145,7 +145,7 @@ def _host_names(table: Table) -> list[str]:
 
 
 def _machine_names(table: Table, column: str) -> list[str]:
-    names = [name.removesuffix(".0") if name.count(".") == 1 else name for name in table.texts(column)]
+    names = [name.removesuffix(".0") if name.count(".") == 1 else name for name in table.strings(column)]
     if "" in names:
         raise InputError(f"{table.where(column, names.index(''))}'': must name a machine")
     return names

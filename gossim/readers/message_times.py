@@ -53,7 +53,7 @@ def read_times(
     ]
     workers_column = next(filter(table.has, WORKERS), None)
     workers = (
-        table.whole_numbers(workers_column, AT_LEAST_TWO if complete else POSITIVE_INTEGER)
+        table.integers(workers_column, AT_LEAST_TWO if complete else POSITIVE_INTEGER)
         if workers_column
         else [0] * len(sizes)
     )
@@ -70,9 +70,9 @@ def read_times(
 def _row_operations(table: Table, complete: bool) -> list[str]:
     """Return the normalised operation of each row. Unless `complete`, only all-reduce rows stay in the table."""
     column = next(filter(table.has, ("operation", "op")), None)
-    if column is None or {text.lower() for text in table.texts(column)} == {"sum"}:  # torch's `op` is the reduction
+    if column is None or {text.lower() for text in table.strings(column)} == {"sum"}:  # torch's `op` is the reduction
         return ["allreduce"] * len(table.rows)
-    known, cells = {name.replace("_", ""): name for name in OPERATIONS}, table.texts(column)
+    known, cells = {name.replace("_", ""): name for name in OPERATIONS}, table.strings(column)
     operations = [known.get(re.sub(r"[-_\s]", "", text.lower()), text) for text in cells]
     for text in dict.fromkeys(name for name in operations if name not in OPERATIONS):
         unknown = f"{table.where(column, operations.index(text))}{text!r}: unknown operation"

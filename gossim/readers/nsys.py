@@ -26,13 +26,13 @@ def read_nsys(file: str, name: str) -> Profile:
         InputError: If the file has another format, has no such range, or has ranges of several threads.
     """
     table = Table(file, *ON_CPU, "Name", "PID", "TID")
-    names = table.texts("Name")
+    names = table.strings("Name")
     matches = [re.fullmatch(rf":?{re.escape(name)}[\s#_:-]*(\d*)", range_name) for range_name in names]
     table.rows = [row for row, match in zip(table.rows, matches, strict=True) if match]
     if not table.rows:
         seen = ", ".join(dict.fromkeys(range_name.removeprefix(":") for range_name in names[:1000]))
         raise InputError(f"{file}: has no range '{name}'; it has {short(seen)}")
-    if (threads := len({*zip(table.texts("PID"), table.texts("TID"), strict=True)})) > 1:
+    if (threads := len({*zip(table.strings("PID"), table.strings("TID"), strict=True)})) > 1:
         raise InputError(f"{file}: has ranges '{name}' of {threads} threads: each rank needs a separate file")
     ranges, numbers = _ranges_s(table, *ON_CPU), [int(match[1]) for match in matches if match and match[1]]
     if 0 < len(numbers) < len(ranges):

@@ -52,7 +52,7 @@ class PlainTable(Table):
     def line_number(self, row: int) -> int:
         return row + 2
 
-    def texts(self, column: str | int) -> list[str]:
+    def strings(self, column: str | int) -> list[str]:
         return self._strings.get(place := self.place(column)) or list(map(str, self._numbers[:, place]))
 
     def numbers(self, column: str | int, rule: Rule | None = None) -> Any:

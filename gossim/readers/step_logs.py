@@ -16,10 +16,10 @@ RISING = 4
 """The minimum number of increases that suggests timestamps. By chance, 1 in 120 logs of five steps only increases."""
 
 
-def doubts(table: Table, column: str, worker: str | None = None) -> Iterator[str]:
+def step_log_warnings(table: Table, column: str, worker: str | None = None) -> Iterator[str]:
     """Yield a warning for each suspicious pattern. `column` holds the times, and the column `worker` the worker ids."""
     worker = worker or next(filter(table.has, WORKERS), None)
-    times, worker_ids = table.numbers(column), table.texts(worker) if worker else [""] * len(table.rows)
+    times, worker_ids = table.numbers(column), table.strings(worker) if worker else [""] * len(table.rows)
     by_worker: dict[str, list[float]] = {}
     for name, time in zip(worker_ids, times, strict=True):
         by_worker.setdefault(name, []).append(time)
@@ -32,7 +32,7 @@ def doubts(table: Table, column: str, worker: str | None = None) -> Iterator[str
     elif len(times) > 3 and math.isclose(times[-1], sum(times[:-1]), rel_tol=1e-3):
         yield f"{table.where(column, -1)}{times[-1]:g}: is the sum of the rows above it, but is read as a step"
     for index, name in enumerate(table.names):
-        if any(phases <= {text.lower() for text in table.texts(index)} for phases in PHASES):
+        if any(phases <= {text.lower() for text in table.strings(index)} for phases in PHASES):
             yield f"{table.file}: {name} separates forward from backward, but each row is read as a step; add them up"
             return
     yield from _repeated_step(table, worker_ids)
@@ -43,8 +43,8 @@ def _repeated_step(table: Table, worker_ids: Sequence[str]) -> Iterator[str]:
     if step is None:
         return
     seen: dict[tuple[str, ...], int] = {}
-    epochs = table.texts("epoch") if table.has("epoch") else worker_ids
-    for row, key in enumerate(zip(table.texts(step), worker_ids, epochs, strict=True)):
+    epochs = table.strings("epoch") if table.has("epoch") else worker_ids
+    for row, key in enumerate(zip(table.strings(step), worker_ids, epochs, strict=True)):
         if seen.setdefault(key, row) != row:
             yield (
                 f"{table.where(step, row)}{key[0]}: is in line {table.rows[seen[key]].number} too, which suggests two "

@@ -83,7 +83,7 @@ class Table:
         """Return the prefix of a message about a cell: its file, line and column."""
         return f"{self.file}, line {self.line_number(row)}: {self.names[self.place(column)]} = "
 
-    def texts(self, column: str | int) -> list[str]:
+    def strings(self, column: str | int) -> list[str]:
         place = self.place(column)
         return [row.cells[place] for row in self.rows]
 
@@ -91,7 +91,7 @@ class Table:
         """Parse a column as numbers that satisfy `rule`. Missing values are NaN if there is no rule or they are
         allowed.
         """
-        strings, where = self.texts(column), partial(self.where, column)
+        strings, where = self.strings(column), partial(self.where, column)
         values = numbers_in(
             strings, self.separator, where, self.notes, (cell for row in self.rows for cell in row.cells)
         )
@@ -101,7 +101,7 @@ class Table:
             require(rule, [values[at] for at in given], [strings[at] for at in given], lambda at: where(given[at]))
         return values
 
-    def whole_numbers(self, column: str, rule: Rule) -> list[int]:
+    def integers(self, column: str, rule: Rule) -> list[int]:
         return [int(number) for number in self.numbers(column, rule)]
 
     def factor(
@@ -180,7 +180,7 @@ class Table:
             self.header = [f"{name} ({unit})" for name, unit in zip(self.names, units, strict=True)]
             del self.rows[0]
         for place in range(len(self.names)):
-            numbers, unit = without_unit(self.texts(place))
+            numbers, unit = without_unit(self.strings(place))
             if unit:
                 self.header[place] += f" ({unit})"
                 for row, number in zip(self.rows, numbers, strict=True):
@@ -189,7 +189,7 @@ class Table:
     def _leave_out_summaries(self) -> None:
         """Drop rows with a label such as `Total`, if it is in a numeric column or occurs only once, at the end."""
         for place in range(len(self.names)):
-            strings = self.texts(place)
+            strings = self.strings(place)
             words = set(filter(SUMMARY.fullmatch, set(strings)))
             others = [text for text in strings if text not in words] if words else []
             at_the_end = len(strings) == len(others) + len(words) and words == set(strings[len(others) :])

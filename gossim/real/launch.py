@@ -42,7 +42,7 @@ def _killed_on_exit(process: BaseProcess) -> Iterator[BaseProcess]:
 
 
 @contextmanager
-def on_this_machine(start: Start, order: Any, nodes: int, patience_s: float) -> Iterator[tuple[RendezvousInfo, float]]:
+def local_members(start: Start, order: Any, nodes: int, patience_s: float) -> Iterator[tuple[RendezvousInfo, float]]:
     """Run the members as local processes for the duration of a `with` block.
 
     Yields:
@@ -57,7 +57,7 @@ def on_this_machine(start: Start, order: Any, nodes: int, patience_s: float) -> 
         )
 
 
-def say_ready(store: dist.Store, node: int, gradient_s: float | str) -> None:
+def report_ready(store: dist.Store, node: int, gradient_s: float | str) -> None:
     """Publish the time of this node's first gradient, or an error message, and wait for the other members."""
     store.set(f"ready/{node}", json.dumps(gradient_s))
     while not store.check(["go"]):
@@ -99,7 +99,7 @@ class Launched(AbstractContextManager["Launched"]):
 
     @contextmanager
     def members(self, order: Any, nodes: int, patience_s: float) -> Iterator[tuple[RendezvousInfo, float]]:
-        """Like `on_this_machine`, but the other ranks start the members."""
+        """Like `local_members`, but the other ranks start the members."""
         rendezvous, start_s = (
             RendezvousInfo(self.address, f"{self.prefix}/{next(self.tasks)}", nodes, patience_s),
             time.monotonic(),

@@ -22,7 +22,7 @@ from .allreduce import AllReducer
 from .plain import decoded, pack, padding, raw_bytes, unpack
 from .stepper import Stepper
 from .vectors import Vectors
-from .wire import SWITCH_S, MessageHandler, RendezvousInfo, Wire, start_thread
+from .wire import SWITCH_INTERVAL_S, MessageHandler, RendezvousInfo, Wire, start_thread
 
 
 class Member:
@@ -74,7 +74,7 @@ class Member:
 
     def run(self) -> None:
         """Execute commands until the controller disconnects or falls silent, then exit the process."""
-        sys.setswitchinterval(SWITCH_S)
+        sys.setswitchinterval(SWITCH_INTERVAL_S)
         gc.freeze()
         threading.excepthook = lambda raised: self.report("failed", error_line(raised.exc_value or Exception()))
         start_thread(self._exit_if_orphaned)

@@ -38,7 +38,7 @@ MessageHandler = Callable[[int, Any, list[memoryview]], None]
 FOREVER = timedelta(days=20)
 """The timeout for gloo. One timeout closes all its connections, so only the controller may declare a peer lost."""
 
-SWITCH_S = 2e-4
+SWITCH_INTERVAL_S = 2e-4
 """The thread switch interval: how long a thread may hold the GIL while another has received a message."""
 
 

@@ -22,7 +22,7 @@ MAX_WORKERS = 64
 
 MAX_ARMS = 12
 
-MOST_CHARACTERS = 1_500_000
+MAX_ANIMATION_CHARACTERS = 1_500_000
 """The maximum size of the animation's JSON data. A longer animation is truncated in time."""
 
 FRAMES = 20_000
@@ -55,8 +55,8 @@ def animation(results: RunData) -> Animation | None:
     shown = arms[:MAX_ARMS]
     end_s = _end_s(results, shown)
     data = _animation_data(results, shown, end_s)
-    while (size := len(script_json(data))) > MOST_CHARACTERS:
-        end_s /= max(2, size // MOST_CHARACTERS)
+    while (size := len(script_json(data))) > MAX_ANIMATION_CHARACTERS:
+        end_s /= max(2, size // MAX_ANIMATION_CHARACTERS)
         data = _animation_data(results, shown, end_s)
     return data | {"left_out": len(arms) - len(shown)}
 

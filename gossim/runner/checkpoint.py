@@ -168,7 +168,7 @@ class Checkpoints:
             frames = frames_in(archive, PROBED)
             pieces = parts.pieces(record.place, record.arm, record.seed, int(about["pieces"]))
             if pieces is not None and len(self.values) == len(stored) and stored.issuperset(copies.values()):
-                record.take_up(pieces, frames)
+                record.restore_rows(pieces, frames)
                 return position
         return None
 

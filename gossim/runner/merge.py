@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import InputError
-from ..files.trust import ASK, Trust, trusting
+from ..files.trust import IMPORT_HINT, Trust, trusting
 from ..results import SweepResults
 from ..scenario.sweep import Point, Sweep
 from ..schema.violations import short
@@ -47,7 +47,9 @@ def merge(directories: Sequence[str | Path], out: str | Path, imports: bool = Fa
         if not imports and (
             modules := sorted({name for point in definition.points for name in point.scenario.own_code()})
         ):
-            raise InputError(f"{stores[0].path}: names {', '.join(modules)}, which has not been imported: {ASK}")
+            raise InputError(
+                f"{stores[0].path}: names {', '.join(modules)}, which has not been imported: {IMPORT_HINT}"
+            )
         located = _locate_points(definition, stores)
     require_same_inputs(located)
     with target.begin(definition):

@@ -23,7 +23,7 @@ from ..estimates.grouping import batching_key, groups_of
 from ..execute.planes import Executed, Gradients
 from ..problems.metrics import of_mean_model, part_of
 from ..process.gc_control import collector_resting
-from ..process.global_rng import PROCESS
+from ..process.global_rng import GLOBAL_RNG_LOCK
 from ..process.memory import is_out_of_memory, release_memory
 from ..program import Op
 from ..scenario.derived import parameter_bytes, window_size
@@ -102,7 +102,7 @@ class _OnePart:
     """Stands in for a problem at probes. It evaluates one part of the data, and keeps the last model evaluated."""
 
     def __init__(self, problem: Problem, part: str):
-        self.problem, self.part, self.own_losses = problem, part, problem.own_losses
+        self.problem, self.part, self.local_losses = problem, part, problem.local_losses
 
     def losses(self, x: torch.Tensor) -> Losses:
         self.last = x.clone()
@@ -133,7 +133,7 @@ class _Trial:
         probe = arm.probe.model_copy(update={"gradient_gap": False, "layers": False})
         scored = () if of_mean == self.column else probe.scored_workers(arm.workers, seed)
         self.evaluated = _OnePart(problem, part_of(of_mean) or "train")
-        self.recorder = Recorder(self.evaluated, Observations(self.task.name, seed), probe, scored, arm.custom_measures)
+        self.recorder = Recorder(self.evaluated, Observations(self.task.name, seed), probe, scored, arm.own_measures)
         return self.measure
 
     def measure(self, rows: Rows, stats: ProbeStats) -> None:
@@ -153,7 +153,7 @@ class _Trial:
 
         if self.state == "running":
             problem = self.evaluated.problem
-            with PROCESS, threads_for(problem), repeatable(problem.device, self.task.arm.dtype):
+            with GLOBAL_RNG_LOCK, threads_for(problem), repeatable(problem.device, self.task.arm.dtype):
                 self.final_loss = problem.losses(self.evaluated.last).columns()[self.loss]
             self.stop("missed")
 

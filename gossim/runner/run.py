@@ -12,12 +12,12 @@ from ..analysis.trackers import require_trackers, write_logs
 from ..errors import InputError, RunError
 from ..estimates.limits import affordable_jobs, default_jobs, likely_device, require_feasible
 from ..process.call_cache import one_call
-from ..profiling import Stopwatch, Unwatched
+from ..profiling import NullStopwatch, Stopwatch
 from ..results import Results
 from ..scenario.scenario import Scenario, load
 from ..scenario.typed_code import reject_redefined_classes
 from ..scenario.vary import vary_arms
-from ..scenario.warnings import log_warnings, not_real
+from ..scenario.warnings import log_warnings, real_run_warnings
 from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages, select_gpu
 from .figures import draw_run
@@ -90,7 +90,7 @@ def run(
         RunError: If the run fails, runs out of memory, or can no longer write to `out`. Everything recorded up to that
             point is kept.
     """
-    watch = stopwatch or Unwatched()
+    watch = stopwatch or NullStopwatch()
     with watch.share("preparing"):
         plan = plan_run(
             _load(scenario, vary, device, quiet),
@@ -109,7 +109,7 @@ def run(
             times_of=times_of,
         )
     if plan.identity.real and not quiet:
-        log_warnings(not_real(plan.scenario.arms))
+        log_warnings(real_run_warnings(plan.scenario.arms))
     results = plan.execute(progress or NoProgress())
     if plan.directory and figures:
         with watch.share("writing"):
@@ -181,7 +181,7 @@ class RunPlan:
         directory = self.directory
         if directory and self.is_stored:
             return Results.of(directory.read(imports=True))
-        with (self.resources.stopwatch or Unwatched()).share("preparing"):
+        with (self.resources.stopwatch or NullStopwatch()).share("preparing"):
             store, jobs = self.prepare(progress)
         on_gpu = store.identity.device == "cuda"
         with open_backend(self.cluster, jobs, on_gpu) as backend, directory.reserved() if directory else nullcontext():

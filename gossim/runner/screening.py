@@ -146,7 +146,7 @@ class Screening:
             yield result
 
     def _load(self, folder: RunDirectory) -> None:
-        if not (file := folder.own(STATE)).exists():
+        if not (file := folder.checked_path(STATE)).exists():
             return
         try:
             stored = json.loads(file.read_text(encoding="utf-8"))

@@ -11,7 +11,7 @@ from ..errors import Diverged, ProcessLost, RunError
 from ..execute.planes import Gradients, Nothing, Plane
 from ..process.gc_control import collector_resting
 from ..process.memory import is_out_of_memory, release_memory
-from ..profiling import Unwatched
+from ..profiling import NullStopwatch
 from ..program import Op
 from ..program.lanes import ByLane, ops_in_lane
 from ..scenario.arm import Arm
@@ -76,12 +76,12 @@ def simulate(
             entry["status"], raised = "interrupted" if isinstance(error, KeyboardInterrupt) else "failed", error
     if isinstance(raised, OutOfMemory):
         release_memory()
-    with (resources.stopwatch or Unwatched()).share("writing"):
+    with (resources.stopwatch or NullStopwatch()).share("writing"):
         return Outcome(entry, record.recorded(), raised)
 
 
 def _run_planes(task: Task, resources: Resources, progress: Progress, record: Recording, entry: dict[str, Any]) -> None:
-    arm, watch = task.arm, resources.stopwatch or Unwatched()
+    arm, watch = task.arm, resources.stopwatch or NullStopwatch()
     with watch.share("preparing"):
         planes: Gradients | Nothing = Nothing()
         if task.with_gradients:
@@ -103,7 +103,7 @@ def _run_windows(
     task: Task, resources: Resources, progress: Progress, world: World, plane: Plane, record: Recording
 ) -> None:
     """Run the timing plane window by window, and after each window the numeric plane, which fills `record`."""
-    watch, exchange, saved = resources.stopwatch or Unwatched(), resources.exchange, None
+    watch, exchange, saved = resources.stopwatch or NullStopwatch(), resources.exchange, None
 
     def agreed(value: Any) -> Any:
         return exchange.all(value)[0] if exchange else value
@@ -213,7 +213,7 @@ def _run_together(clocks: list[list[_Member]]) -> None:
     from ..execute.shared_buffer import SharedBuffer  # imports torch
 
     task, resources, _ = clocks[0][0].job
-    watch, row_bytes = resources.stopwatch or Unwatched(), parameter_bytes(task.arm)
+    watch, row_bytes = resources.stopwatch or NullStopwatch(), parameter_bytes(task.arm)
     with watch.share("preparing"):
         specifications = [
             (members[0].task.arm, members[0].task.seed, [member.recorder for member in members]) for members in clocks

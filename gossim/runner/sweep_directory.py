@@ -20,7 +20,7 @@ from ..files.atomic import atomic_path, drafts, write_text
 from ..files.guards import path_errors, reject_symlinks, require_writable
 from ..files.lock import LOCK
 from ..files.trust import Trust, trusting
-from ..problems.data._targets import Tasks, found_tasks
+from ..problems.data._targets import Tasks, inferred_tasks
 from ..process.call_cache import one_call
 from ..results import SweepResults
 from ..scenario.input_hashes import changed_weights, inputs
@@ -90,7 +90,7 @@ class SweepDirectory:
             raise InputError(f"{self.path}: holds no sweep: it has no sweep.yaml")
         if (tasks := self.path / "tasks.json").is_file():
             try:
-                found_tasks().update(TypeAdapter(dict[str, Tasks]).validate_json(tasks.read_bytes()))
+                inferred_tasks().update(TypeAdapter(dict[str, Tasks]).validate_json(tasks.read_bytes()))
             except (OSError, ValueError):
                 raise InputError(f"{tasks}: cannot be read; repeat the `gossim sweep` command to rewrite it") from None
         sweep = Sweep.load(path)
@@ -111,7 +111,7 @@ class SweepDirectory:
         missing = names - existing
         for name in sorted(existing - names) if missing else ():
             with suppress(InputError), trusting(Trust(imports=False, files=False)):
-                present = Point({}, load(RunDirectory(points / name).own("scenario.yaml"))).name
+                present = Point({}, load(RunDirectory(points / name).checked_path("scenario.yaml"))).name
                 if present in missing:
                     self._folders.setdefault(present, name)
 

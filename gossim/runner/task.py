@@ -17,7 +17,7 @@ from ..files.trust import Trust, trusting
 from ..process.call_cache import call_cache
 from ..profiling import Stopwatch
 from ..scenario.arm import Arm
-from ..scenario.code_hashes import EDITED, IN_NO_FILE
+from ..scenario.code_hashes import EDITED, NO_SOURCE_FILE
 from ..scenario.input_hashes import changed_weights, initial_weights, inputs
 from ..scenario.scenario import Scenario, load
 from ..scenario.warnings import log_warnings
@@ -83,7 +83,7 @@ class Identity(NamedTuple):
         This imports and opens nothing that its scenario names.
         """
         with trusting(Trust(imports=False, files=False)):
-            scenario = load(store.own("scenario.yaml"))
+            scenario = load(store.checked_path("scenario.yaml"))
         device = manifest.get("device", "none")
         executor, real = parse_executor(manifest.get("executor", "batched"))
         dependencies = manifest.get("inputs", {}), manifest.get("versions", {})
@@ -236,7 +236,7 @@ def stored_digest(store: RunDirectory, manifest: Mapping[str, Any]) -> str:
     new key has its default in both scenarios, whereas a changed default counts as a difference.
     """
     with trusting(Trust(imports=False, files=False)):
-        written = Identity.stored(store, manifest)._replace(scenario=read_scenario(store.own("scenario.yaml")))
+        written = Identity.stored(store, manifest)._replace(scenario=read_scenario(store.checked_path("scenario.yaml")))
     return written.digest()
 
 
@@ -247,7 +247,7 @@ def _changed_inputs(before: Mapping[str, str], now: Mapping[str, str]) -> list[s
         both = f"{before.get(name)} {now.get(name)}"
         if EDITED in both:
             changes.append(f"the file {name} was edited after its import, so restart Python or use importlib.reload")
-        elif IN_NO_FILE in both:
+        elif NO_SOURCE_FILE in both:
             changes.append(f"the code in {name} may have changed, which cannot be checked because it is not in a file")
         else:
             changes.append(f"what {name} returns has changed" if name.endswith(")") else f"the file {name} has changed")

@@ -14,7 +14,7 @@ from ..errors import InputError, RunError, error_line
 from ..estimates.limits import ScenarioRejected, require_feasible
 from ..execute.planes import Gradients, Nothing
 from ..process.memory import is_out_of_memory
-from ..profiling import Unwatched
+from ..profiling import NullStopwatch
 from ..results import Results
 from ..scenario.derived import message_bytes, parameter_bytes
 from ..scenario.scenario import Scenario
@@ -86,7 +86,7 @@ class TaskStore:
                 if part := parts.load(task.place, task.name, task.seed):
                     self._keep(task, part, is_saved=True)
             self.manifest |= carried_over(before) | {"recorded": len(self._recorded)}
-            directory.go_on(self.manifest, self._pieces())
+            directory.prepare_resume(self.manifest, self._pieces())
 
     def add(self, task: Task, outcome: Outcome) -> None:
         """Keep an outcome, and save it if the task has finished. Raises RunError if it cannot be saved."""
@@ -145,7 +145,7 @@ class TaskStore:
     def _pieces(self) -> dict[str, Iterator[pd.DataFrame]]:
         """Return the rows of each table in pieces, in the scenario's order of arms, then by seed."""
         metrics = {"probes": self.scenario.metric_columns, "own_models": self.scenario.own_columns}
-        is_scored = self.identity.with_gradients and any(arm.custom_measures for arm in self.scenario.arms.values())
+        is_scored = self.identity.with_gradients and any(arm.own_measures for arm in self.scenario.arms.values())
 
         def pieces(name: str) -> Iterator[pd.DataFrame]:
             recorded = (frame for key in sorted(self._recorded) for frame in self._recorded[key].of(name))
@@ -169,7 +169,7 @@ class TaskStore:
         """Raise RunError if a `with` block cannot write to the disk, and record it in the manifest if possible."""
         assert self.directory is not None
         try:
-            with (self.resources.stopwatch or Unwatched()).share("writing"):
+            with (self.resources.stopwatch or NullStopwatch()).share("writing"):
                 yield
         except OSError as error:
             why = f"{self.directory.path}: cannot be written: {error.strerror or error}"

@@ -34,8 +34,8 @@ class Arm(Settings):
         collective = getattr(self.algorithm, "collective", None)
         if not isinstance(collective, Collective):
             return 0
-        differs = self.network is not None and self.network.differs
-        return collective.servers if collective.sends or differs else 0
+        has_heterogeneous_links = self.network is not None and self.network.has_heterogeneous_links
+        return collective.servers if collective.sends or has_heterogeneous_links else 0
 
     @model_validator(mode="after")
     def _check_algorithm(self) -> Self:

@@ -14,7 +14,7 @@ from uuid import uuid4
 
 from ..readers.from_file import cache_by_file
 
-IN_NO_FILE = "in no file: "
+NO_SOURCE_FILE = "in no file: "
 """Prefix of the digest of code without a source file, such as notebook cells. Such a digest matches no other."""
 
 EDITED = ", edited since its import"
@@ -31,7 +31,7 @@ def code_digests(module: str) -> dict[str, str | None]:
     what runs.
     """
     if is_interactive(module):
-        return {module: f"{IN_NO_FILE}{uuid4()}"}
+        return {module: f"{NO_SOURCE_FILE}{uuid4()}"}
     module = getattr(getattr(sys.modules.get(module), "__spec__", None), "name", module)  # for `python -m package`
     digests: dict[str, str | None] = {}
     root, visited, todo = None, set(), [module.partition(".")[0]]
@@ -43,8 +43,8 @@ def code_digests(module: str) -> dict[str, str | None]:
         root = location.parent
         files = sorted(location.rglob("*.py")) if location.is_dir() else [location]
         digests |= {path.relative_to(root).as_posix(): _as_imported(path, root) for path in files}
-        if root not in _installed():
-            todo += {top for path in files for top in _imported(str(path))} - visited
+        if root not in _installed_package_directories():
+            todo += {top for path in files for top in _imported_packages(str(path))} - visited
     return digests
 
 
@@ -72,7 +72,7 @@ def _locate(package: str) -> Path | None:
     return Path(spec.origin).absolute() if spec is not None and spec.has_location and spec.origin else None
 
 
-def _installed() -> Iterable[Path]:
+def _installed_package_directories() -> Iterable[Path]:
     """Return the directories of installed packages. Their imports are not followed, because they are versioned."""
     return {Path(sysconfig.get_path(kind)) for kind in ("purelib", "platlib", "stdlib", "platstdlib")}
 
@@ -102,7 +102,7 @@ def file_digest(file: str) -> str | None:
 
 
 @cache_by_file
-def _imported(file: str) -> frozenset[str]:
+def _imported_packages(file: str) -> frozenset[str]:
     """Return the top-level packages of all absolute imports in a Python file."""
     try:
         tree = ast.parse(Path(file).read_bytes())

@@ -35,7 +35,9 @@ def unlike(measure: str, problems: Iterable[tuple[object, ProblemSettings | None
     """Like `Compared.unlike`, for pairs of a label and a problem. Problems without the measure are skipped."""
     measure = of_mean_model(measure)
     definitions = (
-        (label, problem.taken_of(measure)) for label, problem in problems if problem and measure in problem.measures
+        (label, problem.measure_definition(measure))
+        for label, problem in problems
+        if problem and measure in problem.measures
     )
     for (first, one), (second, other) in itertools.pairwise(definitions):
         if one != other:

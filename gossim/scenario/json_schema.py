@@ -26,8 +26,10 @@ def json_schema() -> dict[str, Any]:
     del sections["arms"]
     algorithm = arm["properties"]["algorithm"]
     overrides = {key: value for key, value in arm["properties"].items() if key != "algorithm"}
-    partial_definitions = {f"{name}_in_parts": _partial(definition) for name, definition in definitions.items()}
-    whole_arm = {**_partial({**arm, "properties": overrides}), "required": ["algorithm"]}
+    partial_definitions = {
+        f"{name}_in_parts": _without_required_keys(definition) for name, definition in definitions.items()
+    }
+    whole_arm = {**_without_required_keys({**arm, "properties": overrides}), "required": ["algorithm"]}
     whole_arm["properties"] = {"algorithm": algorithm, **whole_arm["properties"]}
     required = [key for key in model["required"] if key != "arms"]
     return {
@@ -35,8 +37,8 @@ def json_schema() -> dict[str, Any]:
         "title": "A gossim scenario",
         "type": "object",
         "properties": {
-            **_partial(sections),
-            "arms": _mapping_of(_partial(arm)),
+            **_without_required_keys(sections),
+            "arms": _mapping_of(_without_required_keys(arm)),
             "sweep": _mapping_of({"type": "array", "minItems": 1}),
         },
         "required": ["arms"],
@@ -65,13 +67,13 @@ def _mapping_of(values: dict[str, Any]) -> dict[str, Any]:
     return {"type": "object", "minProperties": 1, "additionalProperties": values}
 
 
-def _partial(schema: Any) -> Any:
+def _without_required_keys(schema: Any) -> Any:
     """Return a copy of the schema without required keys, which refers to the partial versions of other definitions."""
     if isinstance(schema, list):
-        return [_partial(item) for item in schema]
+        return [_without_required_keys(item) for item in schema]
     if not isinstance(schema, dict):
         return schema
-    parts = {key: _partial(value) for key, value in schema.items() if not _is_required(key, value)}
+    parts = {key: _without_required_keys(value) for key, value in schema.items() if not _is_required(key, value)}
     if isinstance(parts.get("oneOf"), list):  # without required keys, several alternatives may match
         parts["anyOf"] = parts.pop("oneOf")
     if isinstance(parts.get("$ref"), str):

@@ -157,17 +157,17 @@ def plain_copy(value: Any) -> Any:
         InputError: If a value contains itself or is nested too deeply.
     """
     try:
-        return _plain(value)
+        return _to_plain_python(value)
     except RecursionError:
         raise InputError("a list or mapping contains itself, or has too many levels") from None
 
 
-def _plain(value: Any) -> Any:
+def _to_plain_python(value: Any) -> Any:
     kind = type(value)
     if kind in _IMMUTABLE:
         return value
     if kind is list:
-        return [_plain(inner) for inner in value]
+        return [_to_plain_python(inner) for inner in value]
     if kind is dict or isinstance(value, Mapping):
-        return {key: _plain(inner) for key, inner in value.items()}
+        return {key: _to_plain_python(inner) for key, inner in value.items()}
     return value.tolist() if hasattr(value, "tolist") else copy.deepcopy(value)  # avoids importing numpy

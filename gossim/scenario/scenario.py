@@ -11,7 +11,7 @@ from pydantic import PrivateAttr
 
 from ..errors import ScenarioError
 from ..files import yaml12
-from ..files.schema_version import RULE, other_version
+from ..files.schema_version import RULE, unsupported_version
 from ..files.trust import OWN, Trust, current_trust, trusting
 from ..problems.metrics import Measure
 from ..process.call_cache import one_call
@@ -165,7 +165,7 @@ class Scenario(Compared):
     @property
     def own_columns(self) -> list[str]:
         """The scenario-specific metric columns of the table `own_models`, ordered by arm and metric."""
-        return _extra_columns(arm.custom_measures for arm in self.arms.values())
+        return _extra_columns(arm.own_measures for arm in self.arms.values())
 
     def _conflicting_metric(self) -> Violation | None:
         """Return a violation for a metric whose unit or `better` direction differs between arms, or None."""
@@ -236,7 +236,7 @@ def _require_scenario_data(data: Any, source: str) -> None:
     """Raise ScenarioError unless `data` is a mapping with the supported schema version and no sweep."""
     if not isinstance(data, Mapping):
         raise ScenarioError(source, ["must be a mapping of keys to values, such as `title: ...`"])
-    if (version := other_version(data)) is not None:  # keys may have other meanings in that version
+    if (version := unsupported_version(data)) is not None:  # keys may have other meanings in that version
         raise ScenarioError(source, [Violation(("schema_version",), version, RULE)])
     if "sweep" in data:
         raise ScenarioError(source, ["sweep: describes many runs; use `gossim sweep`, or gossim.sweep in Python"])

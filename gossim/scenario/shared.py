@@ -11,14 +11,14 @@ from ..errors import nearest
 from ..files.schema_version import SCHEMA_VERSION, SUPPORTED
 from ..problems.metrics import of_mean_model, part_of
 from ..schema.bounds import Bounds
-from ..schema.fields import AS_WHOLE, must, named
+from ..schema.fields import AS_INTEGER, must, named
 from ..schema.violations import broken_at
 from ..settings import Settings, Target
 
 MAX_SEED = 2**62
 """The maximum seed. Tables store seeds as signed 64-bit integers."""
 
-LONGEST_NAME, MAX_TITLE_LENGTH = 200, 1000
+MAX_NAME_LENGTH, MAX_TITLE_LENGTH = 200, 1000
 """The maximum lengths of an arm name and a title, in characters, so that they fit in a figure."""
 
 UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]")
@@ -29,13 +29,13 @@ bidirectional controls, which can make one name look like another.
 """
 
 
-def _writable(text: str) -> bool:
+def _is_writable_line(text: str) -> bool:
     """Return whether `text` can be written on a single line in every output format."""
     return not UNPRINTABLE.search(text)
 
 
 def _is_valid_title(text: str) -> bool:
-    return _writable(re.sub("[\t\n]", " ", text)) and len(text) <= MAX_TITLE_LENGTH
+    return _is_writable_line(re.sub("[\t\n]", " ", text)) and len(text) <= MAX_TITLE_LENGTH
 
 
 TITLE_RULE = f"a string of at most {MAX_TITLE_LENGTH:,} characters, without lone surrogates or control characters"
@@ -49,10 +49,10 @@ class Shared(Settings):
     """
 
     extra_keys = ("arms", "sweep")
-    schema_version: Annotated[int, Bounds(SUPPORTED, ge=SCHEMA_VERSION, le=SCHEMA_VERSION), AS_WHOLE] = SCHEMA_VERSION
+    schema_version: Annotated[int, Bounds(SUPPORTED, ge=SCHEMA_VERSION, le=SCHEMA_VERSION), AS_INTEGER] = SCHEMA_VERSION
     title: Annotated[str, must(TITLE_RULE, _is_valid_title)] = ""
-    seed: Annotated[int, Bounds(f"an integer from 0 to {MAX_SEED}", ge=0, le=MAX_SEED), AS_WHOLE] = 0
-    repeats: Annotated[int, Bounds(f"an integer from 1 to {MAX_SEED}", ge=1, le=MAX_SEED), AS_WHOLE] = 1
+    seed: Annotated[int, Bounds(f"an integer from 0 to {MAX_SEED}", ge=0, le=MAX_SEED), AS_INTEGER] = 0
+    repeats: Annotated[int, Bounds(f"an integer from 1 to {MAX_SEED}", ge=1, le=MAX_SEED), AS_INTEGER] = 1
     target: Target | None = None
     unused: Annotated[str, named("policy for unused settings", ("refuse", "warn"))] = "refuse"
 
@@ -79,11 +79,11 @@ class Shared(Settings):
 
 ARM_RULE = (
     "must be a string without $, [, ], \\, line breaks, surrogates or control characters, and with at most "
-    f"{LONGEST_NAME} characters, because it is shown in tables and figures"
+    f"{MAX_NAME_LENGTH} characters, because it is shown in tables and figures"
 )
 
 
 def is_valid_arm_name(name: Any) -> bool:
-    if not isinstance(name, str) or not name.strip() or len(name) > LONGEST_NAME:
+    if not isinstance(name, str) or not name.strip() or len(name) > MAX_NAME_LENGTH:
         return False
-    return _writable(name) and not set(name) & set("$[]\\")
+    return _is_writable_line(name) and not set(name) & set("$[]\\")

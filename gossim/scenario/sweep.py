@@ -14,7 +14,7 @@ from typing import Any
 
 from ..errors import ScenarioError, nearest
 from ..files.trust import trusting
-from ..problems.data._targets import Tasks, found_tasks
+from ..problems.data._targets import Tasks, inferred_tasks
 from ..process.call_cache import one_call
 from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation, short
@@ -107,18 +107,18 @@ class Sweep:
             except ScenarioError as error:
                 failures += [(problem, values) for problem in error.details()]
         if failures:
-            raise ScenarioError(source, _grouped(failures, len(combinations)))
+            raise ScenarioError(source, _group_messages(failures, len(combinations)))
         unused = unused_settings(point.scenario for point in points if point.scenario.unused == "refuse")
         if unused:
             raise ScenarioError(source, unused)
-        points = [_standalone(point, source) for point in points]
+        points = [_standalone_point(point, source) for point in points]
         runs: dict[str, Point] = {}
         for point in points:
             other = runs.setdefault(point.runs, point)
             if other is not point:
                 reason = "" if point.name == other.name else ": every arm overrides the values that differ"
                 raise ScenarioError(source, [f"sweep: {other} and {point} are the same run{reason}"])
-        return cls(tuple(grid), tuple(points), {**base, "sweep": grid}, dict(found_tasks()))
+        return cls(tuple(grid), tuple(points), {**base, "sweep": grid}, dict(inferred_tasks()))
 
     def part(self, number: int, parts: int) -> tuple[Point, ...]:
         """Return part `number` of `parts`, counted from 1. A part consists of every `parts`-th point."""
@@ -131,7 +131,7 @@ class Sweep:
         for point in self.points:
             with trusting(point.scenario.trust):
                 occurrences += [(warning, point.values) for warning in scenario_warnings(point.scenario)]
-        messages = _grouped(occurrences, len(self.points))
+        messages = _group_messages(occurrences, len(self.points))
         for arm in self.scenario.arms:
             if differs := unlike("train_loss", ((point, point.scenario.arms[arm].problem) for point in self.points)):
                 return [
@@ -211,14 +211,14 @@ def _scenario_at(base: Mapping[str, Any], values: Mapping[str, Any], source: str
     return Scenario.parse(data, source, alone=False)
 
 
-def _standalone(point: Point, source: str) -> Point:
+def _standalone_point(point: Point, source: str) -> Point:
     """Return the point as a standalone run, in which settings that only other points use cause a warning."""
     if point.scenario.unused == "warn" or not unused_settings([point.scenario]):
         return point
     return Point(point.values, Scenario.parse({**point.scenario.written(), "unused": "warn"}, source))
 
 
-def _grouped(occurrences: Sequence[tuple[object, Mapping[str, Any]]], points: int) -> list[str]:
+def _group_messages(occurrences: Sequence[tuple[object, Mapping[str, Any]]], points: int) -> list[str]:
     """Return one message per distinct problem, given each occurrence with the values of its grid point."""
     groups: dict[str, tuple[object, list[Mapping[str, Any]]]] = {}
     for problem, values in occurrences:
@@ -229,8 +229,8 @@ def _grouped(occurrences: Sequence[tuple[object, Mapping[str, Any]]], points: in
 def _with_points(problem: object, at: list[Mapping[str, Any]], points: int) -> str:
     """Format a problem with the points at which it occurs, unless it occurs at every point."""
     first = at[0]
-    common = {key: value for key, value in first.items() if all(_same(values[key], value) for values in at)}
-    unnamed = {key: value for key, value in common.items() if not _shows(problem, key, value)}
+    common = {key: value for key, value in first.items() if all(_are_same(values[key], value) for values in at)}
+    unnamed = {key: value for key, value in common.items() if not _already_shows_value(problem, key, value)}
     if len(at) == points or (common and not unnamed):
         return str(problem)
     if unnamed:
@@ -238,14 +238,14 @@ def _with_points(problem: object, at: list[Mapping[str, Any]], points: int) -> s
     return f"{problem} (at {len(at)} points, the first of them {_describe(first)})"
 
 
-def _shows(problem: object, key: str, value: Any) -> bool:
+def _already_shows_value(problem: object, key: str, value: Any) -> bool:
     """Return whether the problem already shows this key with this value."""
     if not isinstance(problem, Violation) or problem.value is None:
         return False
     return ".".join(problem.path) == key and short(problem.value) == short(value)
 
 
-def _same(one: Any, other: Any) -> bool:
+def _are_same(one: Any, other: Any) -> bool:
     """Return whether two grid values are the same. The identity check covers .nan, which is not equal to itself."""
     return one is other or bool(one == other)
 

@@ -83,7 +83,7 @@ def unused_settings(scenarios: Iterable[Compared]) -> list[Violation]:
         for name, arm in scenario.arms.items():
             for path, section, nodes in _worker_sections(arm):
                 workers = arm.nodes if nodes else arm.workers
-                if isinstance(section, Chosen) and section.chooses_nobody(workers):
+                if isinstance(section, Chosen) and section.selects_no_worker(workers):
                     section, workers = _as_written(shared.get(path), section), 0
                 where = path if shared.get(path) == section else ("arms", name, *path)
                 _record_use(uses, (path, _without_workers(section)), Use(where, section, workers))
@@ -131,7 +131,7 @@ def empty_selections(scenario: Compared) -> list[Violation]:
     for name, arm in scenario.arms.items():
         for path, rule in rules(arm):
             written = _as_written(shared.get(path), rule)
-            if rule.chooses_nobody(arm.workers) and not written.workers:
+            if rule.selects_no_worker(arm.workers) and not written.workers:
                 where = path if shared.get(path) == written else ("arms", name, *path)
                 arms_by_rule.setdefault((where, written), []).append(name)
     return [

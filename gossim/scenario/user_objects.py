@@ -19,7 +19,7 @@ MAX_DEPTH = 6
 def with_names(data: Any, key: str = "", depth: int = 0) -> Any:
     """Replace the classes and functions in `data` with their names. Raises InputError if one cannot be imported."""
     if isinstance(data, Mapping) and depth < MAX_DEPTH:
-        return {inner: with_names(value, _last(inner), depth + 1) for inner, value in data.items()}
+        return {inner: with_names(value, _last_key_component(inner), depth + 1) for inner, value in data.items()}
     if key not in SECTIONS + NAMES:
         if inspect.isclass(data) or inspect.isroutine(data):
             raise InputError(f"{key} = {data.__name__}: is stored with the run, so it must be a number, string or list")
@@ -41,6 +41,6 @@ def with_names(data: Any, key: str = "", depth: int = 0) -> Any:
     return {"name": name} if key in SECTIONS else name
 
 
-def _last(key: object) -> str:
+def _last_key_component(key: object) -> str:
     """Return the last component of a dotted key, such as a key of a sweep."""
     return key.rpartition(".")[2] if isinstance(key, str) else ""

@@ -85,7 +85,7 @@ def variant_of(arm: str, values: Mapping[str, Any], keys: Sequence[str]) -> Vari
     `keys` lists all varied keys, so that each can be shortened to a suffix that is still unique.
     """
     shown = short_keys(keys)
-    return Variant(arm, values, _label(arm, {shown[key]: value for key, value in values.items()}))
+    return Variant(arm, values, _variant_name(arm, {shown[key]: value for key, value in values.items()}))
 
 
 def with_arms(scenario: Scenario, arms: Iterable[Variant], source: str = "scenario", **shared: Any) -> Scenario:
@@ -97,7 +97,7 @@ def with_arms(scenario: Scenario, arms: Iterable[Variant], source: str = "scenar
     base = scenario.to_data()
     original = base.pop("arms")
     expanded = {
-        variant.name: _arm(scenario, variant, base, source) if variant.values else original[variant.arm]
+        variant.name: _variant_arm(scenario, variant, base, source) if variant.values else original[variant.arm]
         for variant in arms
     }
     with trusting(scenario.trust):
@@ -148,17 +148,17 @@ def _affected_arms(scenario: Scenario, key: str, values: Sequence[Any], source: 
         arms = {
             name
             for name in scenario.arms
-            if _differ([dump["arms"][name] for dump in dumps])
-            or all(_same(get_path(dump["arms"][name], key), get_path(dump, key)) for dump in dumps)
+            if _any_differ([dump["arms"][name] for dump in dumps])
+            or all(_serialize_identically(get_path(dump["arms"][name], key), get_path(dump, key)) for dump in dumps)
         }
     for (one, before), (other, after) in itertools.combinations(zip(values, dumps, strict=True), 2):
-        if _same(before["arms"], after["arms"]):
+        if _serialize_identically(before["arms"], after["arms"]):
             rule = f"{_describe(one)} and {_describe(other)} produce the same runs"
             raise ScenarioError(source, [Violation((key,), None, rule)])
     return arms
 
 
-def _arm(scenario: Scenario, variant: Variant, base: Mapping[str, Any], source: str) -> Any:
+def _variant_arm(scenario: Scenario, variant: Variant, base: Mapping[str, Any], source: str) -> Any:
     """Return the arm with its values, as the difference from `base`."""
     description = ", ".join(f"{key}={_describe(value)}" for key, value in variant.values.items())
     changed = scenario.override(dict(variant.values), f"{source} with {description}")
@@ -181,7 +181,7 @@ def short_keys(keys: Sequence[str]) -> dict[str, str]:
     return short
 
 
-def _label(name: str, point: Mapping[str, Any]) -> str:
+def _variant_name(name: str, point: Mapping[str, Any]) -> str:
     """Return the name of an arm with these values."""
     return f"{name} ({format_values(point)})" if point else name
 
@@ -200,10 +200,10 @@ def _describe(value: Any) -> str:
     return json.dumps(value, ensure_ascii=False)
 
 
-def _same(one: Any, other: Any) -> bool:
+def _serialize_identically(one: Any, other: Any) -> bool:
     """Return whether two values serialize identically, so that .nan equals itself."""
     return json.dumps(one, sort_keys=True) == json.dumps(other, sort_keys=True)
 
 
-def _differ(values: Sequence[Any]) -> bool:
-    return any(not _same(values[0], other) for other in values[1:])
+def _any_differ(values: Sequence[Any]) -> bool:
+    return any(not _serialize_identically(values[0], other) for other in values[1:])

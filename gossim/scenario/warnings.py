@@ -9,7 +9,7 @@ from typing import Any
 
 from pydantic import BaseModel
 
-from ..algorithms._base import built_in_parameter
+from ..algorithms._base import standard_parameter
 from ..cluster.durations import Empirical
 from ..cluster.faults import Availability, Crash
 from ..cluster.replay import Replay
@@ -33,17 +33,17 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
         *unused_settings([scenario]),
         *empty_selections(scenario),
         *_absent_workers(scenario),
-        *(_in_arms(scenario, _files) if trust.current_trust().files else ()),
+        *(_in_arms(scenario, _file_warnings) if trust.current_trust().files else ()),
         *_in_arms(scenario, _without_effect),
-        *_in_arms(scenario, _buckets),
+        *_in_arms(scenario, _bucket_warnings),
         *_in_arms(scenario, _counted_flops),
         *_surplus_prices(scenario),
-        *_restarts(scenario),
-        *_topologies(scenario),
-        *_replays(scenario),
-        *_arrays(scenario),
-        *_target(scenario),
-        *_losses(scenario),
+        *_restart_warnings(scenario),
+        *_topology_warnings(scenario),
+        *_replay_warnings(scenario),
+        *_array_warnings(scenario),
+        *_target_warnings(scenario),
+        *_loss_warnings(scenario),
         *_token_metrics(scenario),
     ):
         unique.setdefault(str(problem), problem)
@@ -88,11 +88,11 @@ def _in_arms(scenario: Compared, check: Callable[[Arm], Iterator[Violation]]) ->
             path = ("arms", name, *problem.path) if problem.path[0] == "algorithm" else problem.path
             affected.setdefault((path, problem.value, problem.rule), []).append(name)
     for (path, value, rule), arms in affected.items():
-        where = "" if len(arms) == len(scenario.arms) or path[0] == "arms" else f", in {_arms(arms)}"
+        where = "" if len(arms) == len(scenario.arms) or path[0] == "arms" else f", in {_arms_phrase(arms)}"
         yield Violation(path, value, rule + where)
 
 
-def _files(section: Any, path: tuple[str, ...] = ()) -> Iterator[Violation]:
+def _file_warnings(section: Any, path: tuple[str, ...] = ()) -> Iterator[Violation]:
     """Yield the readers' assumptions and warnings for the files named in a section and its subsections."""
     if isinstance(section, FromFile | Empirical):
         yield from (Violation(path, None, note) for note in dict.fromkeys(section.read().notes))
@@ -100,24 +100,24 @@ def _files(section: Any, path: tuple[str, ...] = ()) -> Iterator[Violation]:
         yield from (Violation(path, None, note) for note in section.notes())
     elif isinstance(section, BaseModel):
         for key, inner in section:
-            yield from _files(inner, (*path, key))
+            yield from _file_warnings(inner, (*path, key))
     elif isinstance(section, tuple) and section and isinstance(section[0], BaseModel):
         for number, inner in enumerate(section):
-            yield from _files(inner, (*path, str(number)))
+            yield from _file_warnings(inner, (*path, str(number)))
 
 
 def _without_effect(arm: Arm) -> Iterator[Violation]:
     """Yield the settings that have no effect in this arm, each with the reason."""
     yield from _too_late(arm)
     network, algorithm = arm.network, arm.algorithm
-    if network is not None and network.efficiency != 1 and not network.limited:
+    if network is not None and network.efficiency != 1 and not network.is_bandwidth_limited:
         rule = "has no effect, because no bandwidth is limited"
         yield Violation(("network", "efficiency"), network.efficiency, rule)
     if network is not None and network.resend and not (network.share_lost or network.partitions):
         yield Violation(("network", "resend"), True, "has no effect, because no message is lost")
     for key, rule in algorithm.without_effect().items():
         yield Violation(("algorithm", key), getattr(algorithm, key), f"has no effect, {rule}")
-    size = built_in_parameter(algorithm, "group_size", 0)
+    size = standard_parameter(algorithm, "group_size", 0)
     if size > arm.workers > 1:
         rule = f"is more than the {arm.workers} workers, so they all form one group"
         yield Violation(("algorithm", "group_size"), size, rule)
@@ -139,9 +139,9 @@ def _too_late(arm: Arm) -> Iterator[Violation]:
             yield Violation(path, time_s, f"never happens, because the run ends at {end_s:g} s")
 
 
-def _buckets(arm: Arm) -> Iterator[Violation]:
+def _bucket_warnings(arm: Arm) -> Iterator[Violation]:
     """Warn if DDP buckets are requested but the tensor sizes are unknown."""
-    if built_in_parameter(arm.algorithm, "buckets", None) == "ddp" and not arm.sends_a_network:
+    if standard_parameter(arm.algorithm, "buckets", None) == "ddp" and not arm.sends_a_network:
         rule = "the tensor sizes are unknown, so the first bucket is assumed to be 1 MiB and the others 25 MiB each"
         yield Violation(("algorithm", "buckets"), "ddp", rule)
 
@@ -166,15 +166,15 @@ def _surplus_prices(scenario: Compared) -> Iterator[Violation]:
             )
 
 
-def _restarts(scenario: Compared) -> Iterator[Violation]:
+def _restart_warnings(scenario: Compared) -> Iterator[Violation]:
     """Warn if `restart` is set for algorithms that do not use it."""
     others = [name for name, arm in scenario.arms.items() if arm.restart and not arm.algorithm.uses_restart()]
     if others:
-        rule = f"has no effect in {_arms(others)}; it is for allreduce, local_sgd and diloco without a timeout_s"
+        rule = f"has no effect in {_arms_phrase(others)}; it is for allreduce, local_sgd and diloco without a timeout_s"
         yield Violation(("restart",), None, rule)
 
 
-def _topologies(scenario: Compared) -> Iterator[Violation]:
+def _topology_warnings(scenario: Compared) -> Iterator[Violation]:
     """Warn about topologies that no algorithm uses. The shared topology is fine if at least one arm uses it."""
     arms = scenario.arms
     places = {name: ("arms", name) if arm.topology != scenario.topology else () for name, arm in arms.items()}
@@ -186,7 +186,7 @@ def _topologies(scenario: Compared) -> Iterator[Violation]:
             yield Violation((*place, "topology"), topology.name, rule)
 
 
-def _replays(scenario: Compared) -> Iterator[Violation]:
+def _replay_warnings(scenario: Compared) -> Iterator[Violation]:
     """Warn about recorded step times that are shorter than the run and are therefore repeated."""
     for arm in scenario.arms.values():
         replay, until = arm.compute.time_s, arm.until
@@ -199,7 +199,7 @@ def _replays(scenario: Compared) -> Iterator[Violation]:
             yield Violation(("compute", "time_s", "replay"), replay.file, f"{rule}; its times are repeated")
 
 
-def _arrays(scenario: Compared) -> Iterator[Violation]:
+def _array_warnings(scenario: Compared) -> Iterator[Violation]:
     """Warn about arrays in data files that no arm reads."""
     unused: dict[str, set[str]] = {}
     for arm in scenario.arms.values():
@@ -211,33 +211,33 @@ def _arrays(scenario: Compared) -> Iterator[Violation]:
             yield Violation(("problem", "data", "file"), file, f"has arrays that are not used: {listed}")
 
 
-def _target(scenario: Compared) -> Iterator[Violation]:
+def _target_warnings(scenario: Compared) -> Iterator[Violation]:
     """Warn if some arms do not measure the target."""
     for measure, goal in scenario.target or ():
         without = [name for name, arm in scenario.arms.items() if goal is not None and not arm.measures(measure)]
         if without:
-            yield Violation(("target", measure), goal, f"is not measured in {_arms(without)}")
+            yield Violation(("target", measure), goal, f"is not measured in {_arms_phrase(without)}")
 
 
-def _losses(scenario: Compared) -> Iterator[Violation]:
+def _loss_warnings(scenario: Compared) -> Iterator[Violation]:
     """Warn if the training loss is not comparable between arms."""
     if mismatch := scenario.unlike("train_loss"):
         rule = f"the loss does not mean the same in all arms ({mismatch}), and is not compared"
         yield Violation(("problem",), None, rule)
 
 
-def _arms(names: list[str]) -> str:
+def _arms_phrase(names: list[str]) -> str:
     return f"arm {names[0]}" if len(names) == 1 else f"arms {', '.join(names)}"
 
 
-def not_real(arms: Mapping[str, Arm]) -> list[str]:
+def real_run_warnings(arms: Mapping[str, Arm]) -> list[str]:
     """Return a warning for each part of a scenario that a real run ignores."""
     arms = {name: arm for name, arm in arms.items() if arm.workers > 1}
     messages = ["the real network is used instead of the scenario's latency and bandwidth"] * bool(arms)
     for name, arm in arms.items():
-        collective = built_in_parameter(arm.algorithm, "collective", None)
+        collective = standard_parameter(arm.algorithm, "collective", None)
         is_plain = collective is None or (collective.name in ("ring", "ring_events", "gloo") and collective.in_front)
-        if not is_plain or built_in_parameter(arm.algorithm, "buckets", None):
+        if not is_plain or standard_parameter(arm.algorithm, "buckets", None):
             messages.append(
                 f"arms.{name}: torch's all-reduce of whole vectors is used; `collective` and `buckets` are ignored"
             )

@@ -53,7 +53,7 @@ def _format_rule(annotation: Any, metadata: Iterable[Any]) -> str:
 
 
 def _rule_of_one(annotation: Any) -> str:
-    """Return the rule for a single number of a `one_or_each` type."""
+    """Return the rule for a single number of a `scalar_or_per_worker` type."""
     kind, *more = get_args(get_args(annotation)[0])
     return _format_rule(kind, more)
 

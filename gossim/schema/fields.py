@@ -159,10 +159,10 @@ def _to_integer(value: Any) -> Any:
     return int(value) if type(value) is float and value.is_integer() and abs(value) <= LARGEST_EXACT else value
 
 
-AS_WHOLE = BeforeValidator(_to_integer)
+AS_INTEGER = BeforeValidator(_to_integer)
 """Accepts integral floats for an integer. List it after the bounds, so that pydantic combines them with the type."""
-Count = Annotated[int, Bounds("an integer >= 1", ge=1), _BOUNDED, AS_WHOLE]
-Index = Annotated[int, Bounds("an integer >= 0", ge=0), _BOUNDED, AS_WHOLE]
+Count = Annotated[int, Bounds("an integer >= 1", ge=1), _BOUNDED, AS_INTEGER]
+Index = Annotated[int, Bounds("an integer >= 0", ge=0), _BOUNDED, AS_INTEGER]
 
 # In strict mode, pydantic rejects a list for a tuple, but YAML has only lists and sections must be immutable.
 AS_TUPLE = BeforeValidator(lambda value: tuple(value) if isinstance(value, list) else value)
@@ -171,10 +171,10 @@ Indices = Annotated[tuple[Index, ...], AS_TUPLE]
 
 
 FOR_ALL, FOR_EACH = "one for all", "one for each"
-"""Tags of the two alternatives of `one_or_each`. They appear in pydantic's error paths, so they must not be keys."""
+"""Tags of the cases of `scalar_or_per_worker`. They appear in pydantic's error paths, so they must not be keys."""
 
 
-def one_or_each(number: Any) -> Any:
+def scalar_or_per_worker(number: Any) -> Any:
     """Return a type that accepts either one `number` for all workers or a list with one per worker."""
 
     def tag(value: Any) -> str:

@@ -180,7 +180,7 @@ class World:
         if end_s <= (self._probe_number - 1) * settings.probe.every_s:
             self.clock.after_all(end_s, lambda: self._finish(end_s))
 
-    def _accounts(self, time_s: float) -> dict[str, float] | None:
+    def _accounting_totals(self, time_s: float) -> dict[str, float] | None:
         if not self.context.settings.accounts:
             return None
         down_s = sum(worker.activity.spent_s("down") for worker in self.workers) / len(self.workers)
@@ -208,7 +208,7 @@ class World:
 
     def _probe(self, time_s: float) -> None:
         self._probed_at = self.clock.now
-        self.steps.reckon()
+        self.steps.update_staleness()
         stats = ProbeStats(
             time_s,
             self.gradient_steps,
@@ -220,6 +220,6 @@ class World:
             by_worker(self.workers, self.network.unit, self.context.algorithm.weighted),
             bool(self.servers),
             self.context.counts_for,
-            self._accounts(time_s),
+            self._accounting_totals(time_s),
         )
         self.program.probe_copies((node.row for node in (*self.workers, *self.servers)), stats)

@@ -11,7 +11,7 @@ from typing import Annotated, Any, Literal
 from pydantic import AllowInfNan, ConfigDict
 
 from ..errors import InputError
-from ..files.schema_version import RULE, SCHEMA_VERSION, other_version
+from ..files.schema_version import RULE, SCHEMA_VERSION, unsupported_version
 from ..schema.fields import AS_TUPLE, Frozen
 from ..schema.violations import violations
 from .columns import OPTIONAL
@@ -112,7 +112,7 @@ def require_supported_version(path: Path) -> None:
         data = _read_json(path)
     except InputError:
         return
-    if isinstance(data, dict) and (version := other_version(data)) is not None:
+    if isinstance(data, dict) and (version := unsupported_version(data)) is not None:
         raise InputError(f"{path}: schema_version = {version}: {RULE}")
 
 

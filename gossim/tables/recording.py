@@ -42,7 +42,7 @@ class Recording:
         self._probed = ProbedRows((), {}, self.observed.seen)
         self._spill_rows = PIECE_ROWS
 
-    def take_up(self, pieces: tuple[TablePiece, ...], earlier: Frames) -> None:
+    def restore_rows(self, pieces: tuple[TablePiece, ...], earlier: Frames) -> None:
         """Restore the rows that were recorded before an interruption."""
         self._probed = ProbedRows(pieces, earlier, self.observed.seen)
         self.observed.rows_seen = sum(map(len, earlier.values()))

@@ -110,7 +110,7 @@ class RunDirectory:
     def report(self) -> Path:
         return self.path / "report.html"
 
-    def own(self, name: str) -> Path:
+    def checked_path(self, name: str) -> Path:
         """Return the path of the file `name`. Raises InputError if it exists but is not a regular file in the run."""
         path = self.path / name
         if not self._is_inside(path):
@@ -207,7 +207,7 @@ class RunDirectory:
             write_text(self.path / SCENARIO, scenario.to_yaml(), self.lasting)
             self.write_manifest(manifest)
 
-    def go_on(self, manifest: Mapping[str, Any], tables: Tables) -> None:
+    def prepare_resume(self, manifest: Mapping[str, Any], tables: Tables) -> None:
         """Prepare the directory to resume its run, with the `tables` recorded so far. Raises InputError."""
         with path_errors(self.path):
             reject_symlinks(self.figures)
@@ -273,7 +273,7 @@ class RunDirectory:
     def table(self, name: str) -> pd.DataFrame | StoredTable:
         """Return the table `name`. A long table stays on disk. Raises InputError."""
         try:
-            return parquet.read_table(name, self.own(f"{name}.parquet"))[0]
+            return parquet.read_table(name, self.checked_path(f"{name}.parquet"))[0]
         except InputError as error:
             raise InputError(f"{self.path}: {error}") from None
 
@@ -304,7 +304,7 @@ class RunDirectory:
             try:
                 tables = {
                     name: parquet.read_table(
-                        name, self.own(f"{name}.parquet"), manifests.may_be_missing(manifest, name)
+                        name, self.checked_path(f"{name}.parquet"), manifests.may_be_missing(manifest, name)
                     )
                     for name in TABLES
                 }
@@ -330,7 +330,7 @@ class RunDirectory:
 
     def _validated_run_data(self, manifest: dict[str, Any], tables: dict[str, Any], imports: bool) -> RunData:
         """Return the data of the run, after checking that scenario, manifest and tables match."""
-        path = self.own(SCENARIO)
+        path = self.checked_path(SCENARIO)
         with trust.trusting(trust.Trust(imports=imports, files=False)):
             scenario = load(path)
         if unknown := manifests.unknown_tasks(manifest, scenario.arms, scenario.seeds):

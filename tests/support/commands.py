@@ -21,10 +21,10 @@ from gossim.cli.main import app, main
 from gossim.errors import InputError
 from gossim.files import atomic
 from gossim.measure import measure_cluster
-from gossim.process.signals import ASKING
+from gossim.process.signals import STOP_SIGNALS
 
 ROOT = Path(__file__).parents[2]
-FLUSH = atomic.to_disk
+FLUSH = atomic.flush_to_disk
 
 
 GOSSIM = [sys.executable, "-m", "gossim"]
@@ -40,7 +40,7 @@ def gossim_command(*arguments: object, cwd: Path = ROOT) -> subprocess.Completed
     In one of its own, started with `support.processes.ran`, it takes seconds.
     """
     streams = [io.TextIOWrapper(io.BytesIO(), encoding="utf-8", write_through=True) for _ in range(2)]
-    handlers = {number: signal.getsignal(number) for number in ASKING}
+    handlers = {number: signal.getsignal(number) for number in STOP_SIGNALS}
     kept = _forget(cwd)
     status: str | int | None = 0
     with pytest.MonkeyPatch.context() as patch:
@@ -100,7 +100,7 @@ def cheap():
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("typer.main.get_command", built)
         patch.setattr("typer.testing._get_command", built)
-        patch.setattr("gossim.files.atomic.to_disk", lambda path: None)
+        patch.setattr("gossim.files.atomic.flush_to_disk", lambda path: None)
         patch.setattr("gossim.cli.ending._pipe_to_watchdog", lambda: None)
         yield
 

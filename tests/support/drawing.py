@@ -33,7 +33,7 @@ def no_layout() -> Iterator[None]:
     """Leave the panels of figures where matplotlib first puts them. Their labels may then overlap."""
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(fitting, "_arrange", lambda *_: None)
+        patch.setattr(fitting, "_arrange_panels", lambda *_: None)
         yield
 
 
@@ -41,7 +41,7 @@ def no_layout() -> Iterator[None]:
 def layout() -> Iterator[None]:
     """Arrange the panels of figures, as outside of tests."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(fitting, "_arrange", ARRANGE)
+        patch.setattr(fitting, "_arrange_panels", ARRANGE)
         yield
 
 
@@ -69,10 +69,10 @@ def only(*names: str) -> Iterator[None]:
         yield
 
 
-ARRANGE = fitting._arrange
+ARRANGE = fitting._arrange_panels
 DRAW_RUN, DRAW_SWEEP = figures._draw_all, SweepDirectory.draw
 
-SWEPT = {"sweep": "_figure", "speedup": "draw_speedup"}
+SWEPT = {"sweep": "_draw_figure", "speedup": "draw_speedup"}
 """What draws each figure of a sweep."""
 
 

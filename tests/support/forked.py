@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from gossim.cli.main import main
-from gossim.process.signals import ASKING
+from gossim.process.signals import STOP_SIGNALS
 from gossim.runner import figures
 from gossim.runner.backends import preload, processes
 from gossim.runner.sweep_directory import SweepDirectory
@@ -59,7 +59,7 @@ class Forked:
 def _work(arguments: Sequence[str], folder: Path, errors: Path, first: Callable[[], None] | None) -> None:
     """Run `gossim` in this process, without figures, with forks as its child processes."""
     os.setsid()
-    for number in ASKING:  # a shell has what it starts with `&` ignore Ctrl-C
+    for number in STOP_SIGNALS:  # a shell has what it starts with `&` ignore Ctrl-C
         signal.signal(number, signal.SIG_DFL)
     os.chdir(folder)
     into = os.open(errors, os.O_WRONLY | os.O_CREAT, 0o600)

@@ -17,7 +17,7 @@ import yaml
 
 from gossim.cli.options import INTERRUPTED
 from gossim.errors import InputError
-from gossim.process.signals import ASKING
+from gossim.process.signals import STOP_SIGNALS
 from gossim.results import Results
 from support.commands import GOSSIM, ROOT
 from support.interrupted import table_bytes
@@ -184,5 +184,7 @@ def drawn(random_: random.Random) -> Kill:
     jobs = 1 if where == "checkpoint" else random_.choice([1, 2])  # other processes are killed at a moment
     at = {"rename": random_.randrange(30), "checkpoint": random_.randrange(4)}.get(where, random_.random())
     itself = where in ("rename", "checkpoint")
-    how = random_.choice([signal.SIGKILL] if itself else [signal.SIGKILL, signal.SIGKILL, signal.SIGKILL, *ASKING])
+    how = random_.choice(
+        [signal.SIGKILL] if itself else [signal.SIGKILL, signal.SIGKILL, signal.SIGKILL, *STOP_SIGNALS]
+    )
     return Kill(command, jobs, where, at, random_.random() < 0.5, signal.Signals(how))

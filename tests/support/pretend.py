@@ -16,13 +16,13 @@ from support.commands import FLUSH
 
 LIMITS = {
     "timeline_intervals": ["runner.simulate.TIMELINE_INTERVALS"],
-    "steps_to_share": ["estimates.grouping.LEAST_STEPS"],
-    "step_s_to_share": ["estimates.grouping.LONGEST_STEP_S"],
+    "steps_to_share": ["estimates.grouping.MIN_GROUPED_STEPS"],
+    "step_s_to_share": ["estimates.grouping.MAX_GROUPED_STEP_S"],
     "bytes_of_a_large_table": ["readers.plain_table.LARGE_BYTES"],
     "characters_of_a_line": ["readers.cells.LONGEST_LINE"],
     "flows_of_a_crowd": ["sim.network.fair_links.CROWD"],
-    "drawn_probes": ["plots.thinning.MOST_PROBES"],
-    "animation_characters": ["report.animation.MOST_CHARACTERS"],
+    "drawn_probes": ["plots.thinning.MAX_DRAWN_PROBES"],
+    "animation_characters": ["report.animation.MAX_ANIMATION_CHARACTERS"],
     "dense_eigenvalues": ["cluster.topology.spectral.DENSE"],
     "random_numbers_at_once": ["problems.counter_random.AT_ONCE"],
     "looks_at_a_run": ["tables.run_directory.LOOKS"],
@@ -120,7 +120,7 @@ class Pretend:
             FLUSH(path)
             flushed.append(path.read_bytes() if path.is_file() else None)
 
-        self._set("gossim.files.atomic.to_disk", flush)
+        self._set("gossim.files.atomic.flush_to_disk", flush)
         return flushed
 
     def short_runs_share_banks(self):

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import psutil
 
-from gossim.process.signals import ASKING
+from gossim.process.signals import STOP_SIGNALS
 from support.commands import ENVIRONMENT, ROOT
 from support.speed import LONGEST_S
 
@@ -23,7 +23,7 @@ def usual_signals() -> Iterator[None]:
 
     What is ignored stays ignored in a child; what is handled becomes the default there.
     """
-    before = {number: signal.getsignal(number) for number in ASKING}
+    before = {number: signal.getsignal(number) for number in STOP_SIGNALS}
     try:
         for number in before:
             signal.signal(number, signal.default_int_handler)

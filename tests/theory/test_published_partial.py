@@ -39,8 +39,8 @@ def test_hop_follows_its_published_waiting_times(backup: int, gap: int) -> None:
         x, mixed = np.empty_like(old), np.empty(M)
         for i in range(M):
             neighbours = [(i - 1) % M, (i + 1) % M]
-            come = sorted(begins[r, j] + latency for j in neighbours)
-            mixed[i] = max([begins[r, i] + took[i, r], *come[: 2 - backup]])
+            on_complete = sorted(begins[r, j] + latency for j in neighbours)
+            mixed[i] = max([begins[r, i] + took[i, r], *on_complete[: 2 - backup]])
             heard = [j for j in neighbours if begins[r, j] + latency <= mixed[i]]
             alone += len(heard) < 2
             x[i] = np.mean([old[j] for j in (i, *heard)], axis=0) - ETA * gradients[i]
@@ -79,7 +79,7 @@ def test_prague_follows_its_published_pseudo_code(group_size: int, lead: int | N
     heapq.heapify(queue)
     x, count, averages, divisions, left_out = [*run.start], [0] * M, [0] * M, 0, 0
     group_of: dict[int, list[int]] = {}
-    come: set[int] = set()
+    on_complete: set[int] = set()
     for _ in range(steps):
         now, m = heapq.heappop(queue)
         x[m] = x[m] - ETA * taken(run.problem, m, count[m], x[m])
@@ -96,14 +96,14 @@ def test_prague_follows_its_published_pseudo_code(group_size: int, lead: int | N
                     group = drawn[start : start + group_size]
                     group_of |= dict.fromkeys(group, group)
             group = group_of[m]
-            come.add(m)
+            on_complete.add(m)
             again = []
-            if come >= set(group):
+            if on_complete >= set(group):
                 mean = np.mean([x[j] for j in group], axis=0)
                 for j in group:
                     x[j], averages[j] = mean, averages[j] + 1
                     group_of.pop(j)
-                    come.remove(j)
+                    on_complete.remove(j)
                 again = group
         for j in again:
             heapq.heappush(queue, (now + next(took[j]), j))

@@ -27,7 +27,7 @@ class TopologySettings(Frozen):
 
     example: ClassVar[dict[str, Any]] = {}
     """Example values for the required parameters, used by `gossim list` and by tests."""
-    is_drawn: ClassVar[bool] = False
+    is_random: ClassVar[bool] = False
     """Whether the graph is random, that is, depends on the seed."""
     name: str
 
@@ -68,7 +68,7 @@ class TopologySettings(Frozen):
             return f"the topology '{self.name}' is directed, but this algorithm needs links in both directions"
         return None
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         """Return the mean number of neighbours per worker, estimated without building the graph."""
         return workers - 1
 

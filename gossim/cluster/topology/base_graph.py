@@ -50,7 +50,7 @@ class BaseK(TopologySettings):
             return f"degree = {self.degree}: must be below the number of workers, {workers}"
         return None
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         return self.degree
 
     def build(self, workers: int, seed: int) -> Topology:
@@ -115,8 +115,8 @@ def base_graph(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
     smooth = _smooth_part(len(nodes), degree)
     size = len(nodes) // smooth
     groups = [nodes[start : start + size] for start in range(0, len(nodes), size)]
-    within = _together(simple_base_graph(group, degree) for group in groups)
-    across = _together(hyper_hypercube([group[place] for group in groups], degree) for place in range(size))
+    within = _merge_sequences(simple_base_graph(group, degree) for group in groups)
+    across = _merge_sequences(hyper_hypercube([group[place] for group in groups], degree) for place in range(size))
     at_once = simple_base_graph(nodes, degree)
     return at_once if len(at_once) < len(within) + len(across) else within + across
 
@@ -135,7 +135,7 @@ def hyper_hypercube(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
     rounds = []
     for factor in reversed(factors):
         first = [place for place in range(len(nodes)) if place // stride % factor == 0]
-        rounds.append(_cliques([nodes[place + stride * digit] for digit in range(factor)] for place in first))
+        rounds.append(_clique_links([nodes[place + stride * digit] for digit in range(factor)] for place in first))
         stride *= factor
     return rounds
 
@@ -150,11 +150,11 @@ def simple_base_graph(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
     """
     if _smooth_part(len(nodes), degree) == len(nodes):
         return hyper_hypercube(nodes, degree)
-    parts = _parts(nodes, degree + 1)
+    parts = _split_by_digits(nodes, degree + 1)
     sets = [[node for part in set_parts for node in part] for set_parts in parts]
     whole = [hyper_hypercube(members, degree) for members in sets]
     inner = [
-        _together(hyper_hypercube(part, degree) for part in set_parts) if len(set_parts[0]) > 1 else whole[place]
+        _merge_sequences(hyper_hypercube(part, degree) for part in set_parts) if len(set_parts[0]) > 1 else whole[place]
         for place, set_parts in enumerate(parts)
     ]
     rounds = [[link for cube in whole if cube for link in cube[m % len(cube)]] for m in range(len(whole[0]))]
@@ -174,10 +174,10 @@ def _links_to_later(parts: list[list[Sequence[int]]], sets: list[list[int]], pla
     later = [node for later_set in sets[place + 1 :] for node in later_set]
     links = [(node, part.pop(), share) for node in later for part in remaining]
     unmatched = [node for part in remaining for node in part]
-    return links + _cliques(unmatched[at : at + degree + 1] for at in range(0, len(unmatched), degree + 1))
+    return links + _clique_links(unmatched[at : at + degree + 1] for at in range(0, len(unmatched), degree + 1))
 
 
-def _parts(nodes: Sequence[int], base: int) -> list[list[Sequence[int]]]:
+def _split_by_digits(nodes: Sequence[int], base: int) -> list[list[Sequence[int]]]:
     """Split the nodes according to the digits of their count in base `base`, most significant digit first.
 
     A digit a at position p gives a set of a parts, each with base^p nodes.
@@ -204,10 +204,10 @@ def _smooth_part(number: int, degree: int) -> int:
     return smooth
 
 
-def _cliques(groups: Iterator[Sequence[int]]) -> WeightedEdges:
+def _clique_links(groups: Iterator[Sequence[int]]) -> WeightedEdges:
     return [(i, j, 1 / len(group)) for group in groups for i, j in itertools.combinations(group, 2)]
 
 
-def _together(sequences: Iterator[list[WeightedEdges]]) -> list[WeightedEdges]:
+def _merge_sequences(sequences: Iterator[list[WeightedEdges]]) -> list[WeightedEdges]:
     """Merge equally long sequences on disjoint nodes into one sequence, round by round."""
     return [[link for links in rounds for link in links] for rounds in zip(*sequences, strict=True)]

@@ -66,7 +66,7 @@ class EdgeList(GraphSettings, FromFile):
         kind = "strongly connected" if self.directed else "disconnected"
         return f"the {workers} workers form {count} {kind} components" if count > 1 else None
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         return 2 * len(self.read().content) / workers
 
     def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:

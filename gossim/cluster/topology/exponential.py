@@ -47,7 +47,7 @@ class StaticExponential(GraphSettings):
     def is_directed(self) -> bool:
         return True
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         return (workers - 1).bit_length()
 
     def multi_worker_graph(self, workers: int, seed: int) -> nx.DiGraph:
@@ -66,7 +66,7 @@ class OnePeerExponential(StaticExponential):
     def is_static(self) -> bool:
         return False
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         return 1
 
     def build(self, workers: int, seed: int) -> Topology:

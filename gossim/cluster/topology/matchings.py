@@ -95,8 +95,8 @@ class Matchings(TopologySettings):
         reason = self.base.unfit(workers)
         return f"its base, {self.base.name}: {reason}" if reason else None
 
-    def links_each(self, workers: int) -> float:
-        return self.activation_probability * self.base.links_each(workers)
+    def mean_degree(self, workers: int) -> float:
+        return self.activation_probability * self.base.mean_degree(workers)
 
     def build(self, workers: int, seed: int) -> Topology:
         return ActiveMatchings(self, workers, seed)

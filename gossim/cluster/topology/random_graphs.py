@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
 from ...errors import RunError
 from ...rng import Purpose, stream
 from ...schema.bounds import Bounds
-from ...schema.fields import AS_WHOLE, Count, Probability, SomeProbability
+from ...schema.fields import AS_INTEGER, Count, Probability, SomeProbability
 from .base import GraphSettings
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ class KRegular(GraphSettings):
     """
 
     regular: ClassVar[bool] = True
-    is_drawn: ClassVar[bool] = True
+    is_random: ClassVar[bool] = True
     example: ClassVar[dict[str, Any]] = {"degree": 4}
     name: Literal["k_regular"] = "k_regular"
     degree: Count
@@ -32,7 +32,7 @@ class KRegular(GraphSettings):
         pairs = "degree 1 gives disconnected pairs of workers" if self.degree == 1 and workers > 2 else None
         return unfit_degree(workers, self.degree) or pairs
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         return self.degree
 
     def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
@@ -67,12 +67,12 @@ class ErdosRenyi(GraphSettings):
     Source: Erdős and Rényi 1960; Gilbert 1959.
     """
 
-    is_drawn: ClassVar[bool] = True
+    is_random: ClassVar[bool] = True
     example: ClassVar[dict[str, Any]] = {"edge_probability": 0.5}
     name: Literal["erdos_renyi"] = "erdos_renyi"
     edge_probability: SomeProbability
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         return self.edge_probability * (workers - 1)
 
     def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
@@ -90,10 +90,10 @@ class SmallWorld(GraphSettings):
     """
 
     TRIES: ClassVar[int] = 100
-    is_drawn: ClassVar[bool] = True
+    is_random: ClassVar[bool] = True
     example: ClassVar[dict[str, Any]] = {"neighbours": 4, "rewiring_probability": 0.1}
     name: Literal["small_world"] = "small_world"
-    neighbours: Annotated[int, Bounds("an even number >= 2 (half on each side)", ge=2, multiple_of=2), AS_WHOLE]
+    neighbours: Annotated[int, Bounds("an even number >= 2 (half on each side)", ge=2, multiple_of=2), AS_INTEGER]
     rewiring_probability: Probability
 
     def multi_worker_incompatibility(self, workers: int) -> str | None:
@@ -101,7 +101,7 @@ class SmallWorld(GraphSettings):
             return f"{workers} workers cannot have {self.neighbours} neighbours: each has only {workers - 1} others"
         return None
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         return self.neighbours
 
     def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:

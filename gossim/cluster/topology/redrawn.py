@@ -27,7 +27,7 @@ class RedrawnRegular(TopologySettings):
     Source: De Vos et al. 2023, arXiv:2310.01972, EL-Oracle.
     """
 
-    is_drawn: ClassVar[bool] = True
+    is_random: ClassVar[bool] = True
     example: ClassVar[dict[str, Any]] = {"degree": 4}
     name: Literal["redrawn_regular"] = "redrawn_regular"
     degree: Count
@@ -39,7 +39,7 @@ class RedrawnRegular(TopologySettings):
     def multi_worker_incompatibility(self, workers: int) -> str | None:
         return unfit_degree(workers, self.degree)
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         return self.degree
 
     def build(self, workers: int, seed: int) -> Topology:

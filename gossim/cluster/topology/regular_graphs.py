@@ -50,7 +50,7 @@ class Ring(GraphSettings):
     regular: ClassVar[bool] = True
     name: Literal["ring"] = "ring"
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         return min(2, workers - 1)
 
     def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
@@ -80,7 +80,7 @@ class Grid(GraphSettings):
         rows = self.rows or max(rows for rows in range(1, math.isqrt(workers) + 1) if workers % rows == 0)
         return rows, workers // rows
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         rows = workers**0.5 if self.rows is None else self.rows
         return 4 - 2 / rows - 2 * rows / workers
 
@@ -103,7 +103,7 @@ class Torus(Grid):
     periodic: ClassVar[bool] = True
     name: Literal["torus"] = "torus"  # type: ignore[assignment]
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         return min(4, workers - 1)
 
 
@@ -112,7 +112,7 @@ class Star(GraphSettings):
 
     name: Literal["star"] = "star"
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         return 2 * (workers - 1) / workers
 
     def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
@@ -130,7 +130,7 @@ class Hypercube(GraphSettings):
     def multi_worker_incompatibility(self, workers: int) -> str | None:
         return f"needs a power of two as the number of workers, not {workers}" if workers & (workers - 1) else None
 
-    def links_each(self, workers: int) -> float:
+    def mean_degree(self, workers: int) -> float:
         return workers.bit_length() - 1
 
     def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:

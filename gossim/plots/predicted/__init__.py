@@ -91,7 +91,7 @@ def why_inapplicable(arm: Arm) -> str | None:
         ),
         (optimizer is not None and optimizer.one_rate, "the learning rates differ"),
         (optimizer is not None and isinstance(optimizer.schedule, Constant), "the learning rate is not constant"),
-        (not arm.faults and not (network and network.uneven), "workers fail, or messages are lost or late"),
+        (not arm.faults and not (network and network.has_jitter_or_loss), "workers fail, or messages are lost or late"),
         (isinstance(compute_time, float | int | ScipyDistribution), "the mean compute time is not known"),
     ]
     for holds, reason in checks:

@@ -14,7 +14,7 @@ import torch
 from torch import nn
 
 from ...errors import InputError, error_line
-from ...process.global_rng import PROCESS
+from ...process.global_rng import GLOBAL_RNG_LOCK
 from ..counter_random import normals
 from ..gradients.generators import generator_moved_by
 from ..gradients.layers import require_supported_layers
@@ -46,7 +46,7 @@ def check_gradients(problem: Problem) -> None:
 
     Batched and unbatched gradients must agree. With custom code, they must also agree with a plain PyTorch loop.
     """
-    with PROCESS:
+    with GLOBAL_RNG_LOCK:
         try:
             if isinstance(problem, SupervisedProblem) and not problem.known:
                 check_functions(problem)
@@ -77,7 +77,7 @@ def _check_custom_model(problem: SupervisedProblem) -> None:
     _check_factory(problem, loop)
     _check_repeatable(problem, TorchLoop(problem))
     cases, gradients, missing = [], [], []
-    for case in _cases(problem):
+    for case in _test_cases(problem):
         try:
             gradient = loop.gradient(case)
         except Exception:
@@ -106,7 +106,7 @@ def _check_custom_model(problem: SupervisedProblem) -> None:
 
 def _check_repeatable(problem: SupervisedProblem, loop: TorchLoop) -> None:
     """Reject a model that modifies its parameters, or whose gradient or outputs depend on earlier calls."""
-    first, *others = _cases(problem)
+    first, *others = _test_cases(problem)
     inputs = problem.samples.central(problem.samples.test_x[:8])
     if drawn := generator_moved_by(lambda: loop.gradient(first)):
         raise InputError(f"problem.model: draws random numbers from {drawn}'s global generator; {STATELESS_RULE}")
@@ -128,7 +128,7 @@ def _check_repeatable(problem: SupervisedProblem, loop: TorchLoop) -> None:
         raise InputError("problem.model: in eval mode its outputs for the same samples change from call to call")
 
 
-def _cases(problem: SupervisedProblem) -> list[Case]:
+def _test_cases(problem: SupervisedProblem) -> list[Case]:
     x, last = problem.initial(), problem.workers - 1
     drawn = normals(torch.tensor([1], device=x.device), problem.dim, x.dtype)[0]
     nearby = x + drawn * (0.1 * float(x.std(correction=0)) + 0.01)
@@ -137,7 +137,7 @@ def _cases(problem: SupervisedProblem) -> list[Case]:
 
 def _check_factory(problem: SupervisedProblem, loop: TorchLoop) -> None:
     """Reject a factory that returns the same layers twice, or different initial parameters for the same seed."""
-    first, second = _tensors(problem.network), _tensors(loop.network)
+    first, second = _named_tensors(problem.network), _named_tensors(loop.network)
     shared = {id(tensor) for tensor in first.values()} & {id(tensor) for tensor in second.values()}
     if shared or set(problem.network.modules()) & set(loop.network.modules()):
         raise InputError("problem.model: its factory returns the same layers at every call; it must create new ones")
@@ -150,7 +150,7 @@ def _check_factory(problem: SupervisedProblem, loop: TorchLoop) -> None:
             )
 
 
-def _tensors(network: nn.Module) -> dict[str, torch.Tensor]:
+def _named_tensors(network: nn.Module) -> dict[str, torch.Tensor]:
     return {
         **dict(network.named_parameters(remove_duplicate=False)),
         **dict(network.named_buffers(remove_duplicate=False)),
@@ -178,7 +178,7 @@ def _reject_layer(name: str | None, wanted: str) -> None:
         )
 
 
-def _close_outputs(problem: SupervisedProblem, expected: torch.Tensor, actual: torch.Tensor) -> bool:
+def _are_outputs_close(problem: SupervisedProblem, expected: torch.Tensor, actual: torch.Tensor) -> bool:
     """Return whether outputs are equal except for rounding. Each target of a regression has its own scale."""
     if problem.samples.task == "regression":
         return all(map(is_close, expected.unbind(-1), actual.unbind(-1)))
@@ -194,12 +194,12 @@ def _output_mismatch(loop: TorchLoop, points: list[torch.Tensor]) -> str | None:
         statistics = problem.statistics(x)
         sizes = problem.chunk, 7
         whole, pieces = (torch.cat(list(problem.outputs(x, statistics, inputs, chunk))) for chunk in sizes)
-        if not _close_outputs(problem, whole, pieces):
+        if not _are_outputs_close(problem, whole, pieces):
             return (
                 "in eval mode its outputs for a sample depend on the other samples that are evaluated with it, so that "
                 "the losses would depend on the evaluation batch size (use GroupNorm or BatchNorm)"
             )
-        if not _close_outputs(problem, loop.outputs(x, problem.samples.central(inputs)), whole):
+        if not _are_outputs_close(problem, loop.outputs(x, problem.samples.central(inputs)), whole):
             return (
                 "its outputs in eval mode differ from those in a plain PyTorch loop; a dropout or BatchNorm layer "
                 f"may be referenced in two places; {LAMBDA_HINT}"

@@ -48,7 +48,7 @@ def check_functions(problem: SupervisedProblem) -> None:
         def losses(outputs: torch.Tensor) -> torch.Tensor:
             with torch.enable_grad():
                 loss.mean(outputs.detach().requires_grad_().clone(), targets.clone())
-            return loss.of_samples(outputs[: problem.chunk], targets[: problem.chunk])
+            return loss.per_sample(outputs[: problem.chunk], targets[: problem.chunk])
 
         _require_pure(f"problem.loss = {loss.name!r}", losses, outputs)
         # Evenly spaced, because the samples may be sorted by label.

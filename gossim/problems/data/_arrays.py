@@ -39,7 +39,7 @@ def is_mapped(array: Any) -> bool:
 def require_readable(file: str) -> None:
     """Raise InputError unless the file exists and the current trust settings allow opening it."""
     if not trust.current_trust().files:
-        raise InputError(f"problem.data.file = {file!r}: must be opened; {trust.ASK}")
+        raise InputError(f"problem.data.file = {file!r}: must be opened; {trust.IMPORT_HINT}")
     if not os.path.exists(file):
         raise InputError(f"problem.data.file = {file!r}: there is no such file")
     if not os.path.isfile(file):
@@ -74,8 +74,8 @@ def from_arrays(
     Raises:
         InputError: If the shapes, dtypes or values of the arrays are invalid for the task type.
     """
-    train_x, train_y = _checked(place, "train", *train, task)
-    columns = {name: _column(place, name, values, len(train_y)) for name, values in columns.items()}
+    train_x, train_y = _validate_split(place, "train", *train, task)
+    columns = {name: _column_ranks(place, name, values, len(train_y)) for name, values in columns.items()}
     if test is None:
         from sklearn.model_selection import train_test_split
 
@@ -86,7 +86,7 @@ def from_arrays(
         train_x, train_y = train_x[kept], train_y[kept]
         columns = {name: values[kept] for name, values in columns.items()}
     else:
-        test_x, test_y = _checked(place, "test", *test, task)
+        test_x, test_y = _validate_split(place, "test", *test, task)
     if train_x.shape[1:] != test_x.shape[1:] or train_x.dtype.kind != test_x.dtype.kind:
         raise InputError(
             f"{place}: test samples are {test_x.dtype} of shape {test_x.shape[1:]}, but training samples are "
@@ -99,7 +99,7 @@ def from_arrays(
             )
         return Dataset(train_x, train_y, test_x, test_y, columns=columns)
     if task == "tokens":
-        return _tokens(place, Dataset(train_x, train_y, test_x, test_y, columns=columns))
+        return _validate_tokens(place, Dataset(train_x, train_y, test_x, test_y, columns=columns))
     train_y, test_y, names = encode_labels(place, train_y, test_y)
     renamed = names != tuple(map(str, range(len(names))))
     note = f"{place}: the targets are read as {len(names)} classes, {short(list(names))}, numbered from 0 in this order"
@@ -111,7 +111,7 @@ def from_arrays(
 
 def with_validation(place: str, data: Dataset, part: Pair) -> Dataset:
     """Add a user-provided validation split. Raises InputError if it does not match the training split."""
-    x, y = _checked(place, "validation", *part, data.task)
+    x, y = _validate_split(place, "validation", *part, data.task)
     if (x.shape[1:], y.shape[1:], x.dtype.kind == "f") != (
         data.shape,
         data.train_y.shape[1:],
@@ -133,7 +133,7 @@ def with_validation(place: str, data: Dataset, part: Pair) -> Dataset:
     return replace(data, validation=(x, y))
 
 
-def _checked(place: str, part: str, inputs: Any, targets: Any, task: Task) -> tuple[np.ndarray, np.ndarray]:
+def _validate_split(place: str, part: str, inputs: Any, targets: Any, task: Task) -> tuple[np.ndarray, np.ndarray]:
     """Validate the inputs and targets of one split, and return them as arrays.
 
     Floats keep their precision and integers become int64. The arrays are copied, except for memory-mapped inputs.
@@ -159,7 +159,7 @@ def _checked(place: str, part: str, inputs: Any, targets: Any, task: Task) -> tu
     return x, check(place, part, y)
 
 
-def _column(place: str, name: str, values: np.ndarray, samples: int) -> np.ndarray:
+def _column_ranks(place: str, name: str, values: np.ndarray, samples: int) -> np.ndarray:
     if values.shape != (samples,) or values.dtype.kind not in "iubSU":
         raise InputError(
             f"{place}: the partition column '{name}' is {values.dtype} of shape {values.shape}; it must hold an "
@@ -215,7 +215,7 @@ def _token_targets(place: str, part: str, y: np.ndarray) -> np.ndarray:
     return y.astype(np.int64)
 
 
-def _tokens(place: str, data: Dataset) -> Dataset:
+def _validate_tokens(place: str, data: Dataset) -> Dataset:
     """Validate token data, and extend the vocabulary to cover the inputs too. Raises InputError."""
     if data.train_y.shape[1] != data.test_y.shape[1]:
         lengths = data.train_y.shape[1], data.test_y.shape[1]

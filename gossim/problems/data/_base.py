@@ -14,7 +14,7 @@ from pydantic import model_validator
 
 from ...errors import InputError
 from ...process.call_cache import call_cache
-from ...process.global_rng import PROCESS
+from ...process.global_rng import GLOBAL_RNG_LOCK
 from ...schema.fields import Frozen
 from ...schema.violations import broken_at
 from ..partition import IID, AnyPartition
@@ -240,9 +240,9 @@ def load_data(spec: DataSpec) -> Dataset:
 
     Raises InputError if the data does not match its specification.
     """
-    with PROCESS:
+    with GLOBAL_RNG_LOCK:
         if spec.cacheable:
-            return _loaded(spec, spec.version())
+            return _read_cached(spec, spec.version())
         loaded = call_cache()
         if spec not in loaded:
             loaded[spec] = _read(spec)
@@ -251,7 +251,7 @@ def load_data(spec: DataSpec) -> Dataset:
 
 
 @cache
-def _loaded(spec: DataSpec, version: object) -> Dataset:
+def _read_cached(spec: DataSpec, version: object) -> Dataset:
     return _read(spec)
 
 

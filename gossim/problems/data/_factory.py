@@ -80,23 +80,23 @@ class DataFactory(ReadSpec):
         return self.validation is not None and not self._passes_validation
 
     def notes(self) -> tuple[str, ...]:
-        passed = f"{self._place}: takes the argument `validation`, so gossim holds out no validation split"
+        passed = f"{self._error_prefix}: takes the argument `validation`, so gossim holds out no validation split"
         return (*super().notes(), *([passed] if self._passes_validation else []))
 
     def load(self) -> Dataset:
         if self.validates and not is_validation(self.validation):
             raise InputError(f"problem.data.validation = {self.validation!r}: {RULE}")
-        train, validation, test, notes = call_cache().pop(("parts", self._call), None) or self._seeded_parts()
-        data = from_arrays(self._place, train, test, self.task)
+        train, validation, test, notes = call_cache().pop(("parts", self._call_string), None) or self._seeded_parts()
+        data = from_arrays(self._error_prefix, train, test, self.task)
         data = replace(data, notes=(*data.notes, *notes))
-        return with_validation(self._place, data, validation) if validation else data
+        return with_validation(self._error_prefix, data, validation) if validation else data
 
     def tasks(self) -> Tasks:
-        if ("tasks", self._call) not in call_cache():
-            train, _, test, _ = call_cache()["parts", self._call] = self._seeded_parts()
+        if ("tasks", self._call_string) not in call_cache():
+            train, _, test, _ = call_cache()["parts", self._call_string] = self._seeded_parts()
             are_tokens = train[0].dtype.kind in "iu" and train[0].shape == train[1].shape
-            call_cache()["tasks", self._call] = tasks_of([part[1] for part in (train, test) if part], are_tokens)
-        tasks: Tasks = call_cache()["tasks", self._call]
+            call_cache()["tasks", self._call_string] = tasks_of([part[1] for part in (train, test) if part], are_tokens)
+        tasks: Tasks = call_cache()["tasks", self._call_string]
         return tasks
 
     def _seeded_parts(self) -> Parts:
@@ -104,15 +104,15 @@ class DataFactory(ReadSpec):
             return self._parts()
 
     @property
-    def _call(self) -> str:
+    def _call_string(self) -> str:
         return f"{self.name}({self.__pydantic_extra__!r}, {self.validation!r})"
 
     @property
-    def _place(self) -> str:
+    def _error_prefix(self) -> str:
         return f"{self.KEY} = {self.name!r}"
 
     def _parts(self) -> Parts:
-        factory, place = self.imported(), self._place
+        factory, place = self.imported(), self._error_prefix
         try:
             returned = factory(**copy.deepcopy(self._arguments))  # the factory may mutate its arguments
         except (Exception, SystemExit) as error:  # user code may raise anything
@@ -125,9 +125,9 @@ class DataFactory(ReadSpec):
             raise InputError(f"{place}: returned a {type(returned).__name__}, not ({', '.join(parts)}){hint}")
         train, *validation, test = returned
         pairs = (
-            _pair(place, train),
-            _pair(place, validation[0]) if validation else None,
-            None if test is None else _pair(place, test),
+            _to_inputs_and_labels(place, train),
+            _to_inputs_and_labels(place, validation[0]) if validation else None,
+            None if test is None else _to_inputs_and_labels(place, test),
         )
         arrays = dict(zip(("train", "validation", "test"), pairs, strict=True))
         notes: list[str] = []
@@ -137,20 +137,20 @@ class DataFactory(ReadSpec):
         return Parts(*pairs, tuple(notes))
 
 
-def _pair(place: str, part: Any) -> Pair:
+def _to_inputs_and_labels(place: str, part: Any) -> Pair:
     """Convert one split to an array of inputs and an array of labels."""
     try:
         if _is_pair(part):
-            return _array(part[0]), _array(part[1])
+            return _to_array(part[0]), _to_array(part[1])
     except Exception as error:  # the type depends on the library, e.g. PyTorch for a sparse tensor
         raise InputError(f"{place}: inputs and labels cannot be converted to arrays: {error_line(error)}") from None
     if not (hasattr(part, "__len__") and hasattr(part, "__getitem__")):
         kind = type(part).__name__
         raise InputError(f"{place}: a split is a {kind}, neither a torch Dataset with a length nor (inputs, labels)")
     try:
-        samples = [_sample(part[number]) for number in range(len(part))]
+        samples = [_unpack_sample(part[number]) for number in range(len(part))]
         inputs, labels = zip(*samples, strict=True)
-        return np.stack([_array(x) for x in inputs]), np.stack([_array(y) for y in labels])
+        return np.stack([_to_array(x) for x in inputs]), np.stack([_to_array(y) for y in labels])
     except Exception as error:  # user code may raise anything
         raise InputError(f"{place}: its samples cannot be converted to arrays: {error_line(error)}") from None
 
@@ -158,12 +158,12 @@ def _pair(place: str, part: Any) -> Pair:
 def _check_reads(place: str, part: Any, arrays: Pair) -> list[str]:
     """Raise InputError unless reading the split again gives the same `arrays`. Return any warnings."""
     if not _is_pair(part):
-        return require_deterministic(place, part, arrays, lambda sample: map(_array, _sample(sample)))
+        return require_deterministic(place, part, arrays, lambda sample: map(_to_array, _unpack_sample(sample)))
     return [
         note
         for column, array in zip(part, arrays, strict=True)
         if array.ndim and hasattr(column, "__getitem__") and not hasattr(column, "shape")  # a lazy sequence
-        for note in require_deterministic(place, column, [array], lambda item: [_array(item)])
+        for note in require_deterministic(place, column, [array], lambda item: [_to_array(item)])
     ]
 
 
@@ -184,14 +184,14 @@ def _are_samples(first: Any, second: Any) -> bool:
     return np.ndim(first[1]) == 0 and np.ndim(first[0]) > 0
 
 
-def _sample(sample: Any) -> Pair:
+def _unpack_sample(sample: Any) -> Pair:
     """Return (input, label). Raises TypeError for any other type: unpacking a dictionary would give its keys."""
     if isinstance(sample, tuple | list) and len(sample) == 2:
         return sample[0], sample[1]
     raise TypeError(f"a sample is a {type(sample).__name__}, not (input, label)")
 
 
-def _array(values: Any) -> np.ndarray:
+def _to_array(values: Any) -> np.ndarray:
     """Convert to a NumPy array. Tensors may be on any device, and memory maps are returned unchanged.
 
     Raises TypeError for masked values, because NumPy would silently return the data under the mask.

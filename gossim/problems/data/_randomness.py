@@ -48,21 +48,23 @@ def require_deterministic(
     """
     if type(dataset) in (list, tuple, getattr(sys.modules.get("torch.utils.data"), "TensorDataset", None)):
         return []
-    generators, indices = _generators(dataset), range(len(stored[0]))
+    generators, indices = _reachable_generators(dataset), range(len(stored[0]))
 
     def compare(index: int) -> None:
         try:
-            same = all(_equal(array[index], field) for array, field in zip(stored, fields(dataset[index]), strict=True))
+            same = all(
+                _are_equal(array[index], field) for array, field in zip(stored, fields(dataset[index]), strict=True)
+            )
         except Exception as error:  # user code may raise anything
             raise InputError(f"{place}: sample {index} cannot be read a second time: {error_line(error)}") from None
         if not same:
             raise InputError(f"{place}: sample {index} changes between reads, as with a random transform; {ADVICE}")
 
     def advances(block: range) -> bool:
-        before = [_state(generator) for generator in generators]
+        before = [_generator_state(generator) for generator in generators]
         for index in block:
             compare(index)
-        return before != [_state(generator) for generator in generators]
+        return before != [_generator_state(generator) for generator in generators]
 
     blocks = (indices[first : first + BLOCK] for first in indices[::BLOCK])
     # A Dataset that seeds a generator with the index is deterministic: a repeated read ends in the same state.
@@ -76,12 +78,12 @@ def require_deterministic(
     return [warning] if suspects else []
 
 
-def _equal(stored: Any, field: np.ndarray) -> bool:
+def _are_equal(stored: Any, field: np.ndarray) -> bool:
     """Compare values. NaN equals itself here, because a later check reports it."""
     return np.array_equal(stored, field) or (field.dtype.kind == "f" and np.array_equal(stored, field, equal_nan=True))
 
 
-def _generators(dataset: object) -> list[Any]:
+def _reachable_generators(dataset: object) -> list[Any]:
     """Return the global generators, and those that a Dataset reaches by attributes, closures or global variables."""
     generators: list[Any] = [random, np.random]
     kinds: tuple[type, ...] = (random.Random, np.random.RandomState, np.random.Generator)
@@ -110,7 +112,7 @@ def _referents(value: Any) -> list[Any]:
     return referents if len(referents) <= MAX_CONTAINER_SIZE else []
 
 
-def _state(generator: Any) -> object:
+def _generator_state(generator: Any) -> object:
     """Return the state of a generator of Python, NumPy or torch as a comparable value."""
     if hasattr(generator, "getstate"):
         return generator.getstate()

@@ -73,8 +73,8 @@ def stratified_split(labels: np.ndarray, test_share: float, seed: int) -> tuple[
     held_out = math.ceil(test_share * len(labels))
     _, classes, counts = np.unique(labels, return_inverse=True, return_counts=True)
     members = np.split(np.argsort(classes, kind="stable"), np.cumsum(counts)[:-1])
-    train_counts = _shares(counts, len(labels) - held_out, random)
-    test_counts = _shares(counts - train_counts, held_out, random)
+    train_counts = _apportion(counts, len(labels) - held_out, random)
+    test_counts = _apportion(counts - train_counts, held_out, random)
     train, test = [], []
     for indices, train_count, test_count in zip(members, train_counts, test_counts, strict=True):
         shuffled = indices[random.permutation(len(indices))]
@@ -83,7 +83,7 @@ def stratified_split(labels: np.ndarray, test_share: float, seed: int) -> tuple[
     return random.permutation(np.concatenate(train)), random.permutation(np.concatenate(test))
 
 
-def _shares(counts: np.ndarray, total: int, random: np.random.RandomState) -> np.ndarray:
+def _apportion(counts: np.ndarray, total: int, random: np.random.RandomState) -> np.ndarray:
     """Apportion `total` among the classes in proportion to `counts`, by largest remainder with random ties."""
     exact = counts / counts.sum() * total
     shares = np.floor(exact)

@@ -23,7 +23,7 @@ ANY_TASK = Tasks(("classification", "regression", "tokens"), "classification")
 """The task types assumed for data that cannot be read yet."""
 
 
-def found_tasks() -> dict[str, Tasks]:
+def inferred_tasks() -> dict[str, Tasks]:
     """Return the task types inferred during the current call, keyed by data settings. A sweep stores them."""
     tasks: dict[str, Tasks] = call_cache().setdefault("tasks", {})
     return tasks

@@ -72,11 +72,15 @@ class CSV(ReadSpec):
         if self.task == "classification" and targets.dtype.kind == "f":
             row = int(np.argmax(targets != np.round(targets)))
             raise InputError(
-                f"{_where(table, self.target, row)}: {targets[row]:g} is not a class label; "
+                f"{_cell_location(table, self.target, row)}: {targets[row]:g} is not a class label; "
                 "for real-valued targets, "
                 "set task: regression"
             )
-        columns = {groups: rank_values(table.texts(groups), lambda row: _where(table, groups, row))} if groups else {}
+        columns = (
+            {groups: rank_values(table.strings(groups), lambda row: _cell_location(table, groups, row))}
+            if groups
+            else {}
+        )
         data = self._split(table, np.column_stack([*inputs.values()]), targets, columns)
         data = replace(data, notes=(*table.notes, *data.notes))
         return standardize_columns(self.file, data, list(inputs)) if self.standardize else data
@@ -84,12 +88,12 @@ class CSV(ReadSpec):
     def _split(self, table: Table, x: np.ndarray, y: np.ndarray, columns: dict[str, np.ndarray]) -> Dataset:
         if self.validation != "own":
             return self.hold_out(from_arrays(self.file, (x, y), None, self.task, columns))
-        parts = np.char.lower(table.texts("split"))
+        parts = np.char.lower(table.strings("split"))
         train, validation, test = (
             np.isin(parts, names) for names in (("train", "training"), NAMES, ("test", "testing"))
         )
         for row in np.flatnonzero(~(train | validation | test))[:1].tolist():
-            raise InputError(f"{_where(table, 'split', row)}: '{parts[row]}' must be train, validation or test")
+            raise InputError(f"{_cell_location(table, 'split', row)}: '{parts[row]}' must be train, validation or test")
         if not (train.any() and validation.any()):
             raise InputError(f"{self.file}: column 'split' must have both train and validation")
         columns = {name: values[train] for name, values in columns.items()}
@@ -108,14 +112,14 @@ def _inputs(table: Table, excluded: list[int]) -> dict[str, np.ndarray]:
     """Return the values of each input column by name. `excluded` lists the indices of the non-input columns."""
     inputs = {}
     for index, name in enumerate(table.names):
-        if index in excluded or not (name or any(table.texts(index))):
+        if index in excluded or not (name or any(table.strings(index))):
             continue
         if UNNAMED_COLUMN.fullmatch(name):
             raise InputError(
                 f"{table.file}: column {index + 1} has no name{f' other than {name!r}' if name else ''}; name it, or "
                 "remove it if it is only a row index (pandas: to_csv with index=False)"
             )
-        if name.lower() == "split" and {*map(str.lower, table.texts(index))} & {*NAMES}:
+        if name.lower() == "split" and {*map(str.lower, table.strings(index))} & {*NAMES}:
             raise InputError(f"{table.file}: column '{name}' assigns rows to splits; set problem.data.validation: own")
         if name in inputs:
             raise InputError(f"{table.file}: has two columns '{name}'")
@@ -130,7 +134,7 @@ def _inputs(table: Table, excluded: list[int]) -> dict[str, np.ndarray]:
 
 def _targets(table: Table, column: str) -> np.ndarray:
     """Return the targets as strings, integers or floats. A few strings in a mostly numeric column are errors."""
-    cells = table.texts(column)
+    cells = table.strings(column)
     numeric = {text for text in set(cells) if math.isfinite(number_or_nan(text)) or readings(text.strip("$€£¥% "))}
     are_ranges = any(map(re.compile(r"\d+(\+|-\d+)|[<>]=?\d+").fullmatch, set(cells)))  # as in 1, 2, 3+
     if 2 * sum(text in numeric for text in cells) >= len(cells) and not are_ranges:
@@ -141,9 +145,13 @@ def _targets(table: Table, column: str) -> np.ndarray:
         if not text or text.lower() == "nan" or re.fullmatch(r"#(N/A|.*[!?])", text):
             raise _not_a_number_error(table, column, cells.index(text))
         if text.lower() in MISSING:  # "NA" may be Namibia
-            table.notes.append(f"{_where(table, column, cells.index(text))}: {text!r} is read as the name of a class")
+            table.notes.append(
+                f"{_cell_location(table, column, cells.index(text))}: {text!r} is read as the name of a class"
+            )
     if single := next((text for text, count in counts.items() if count == 1), None):
-        table.notes.append(f"{_where(table, column, cells.index(single))}: the class {single!r} has only this sample")
+        table.notes.append(
+            f"{_cell_location(table, column, cells.index(single))}: the class {single!r} has only this sample"
+        )
     return np.array(cells)
 
 
@@ -155,7 +163,7 @@ def _numbers(table: Table, column: str | int) -> np.ndarray:
 
 
 def _not_a_number_error(table: Table, column: str | int, row: int) -> InputError:
-    place, text = _where(table, column, row), table.texts(column)[row]
+    place, text = _cell_location(table, column, row), table.strings(column)[row]
     if np.isinf(number_or_nan(text)):
         return InputError(f"{place}: {text!r} is not finite")
     if text.lower() in MISSING or text.startswith("#"):
@@ -165,5 +173,5 @@ def _not_a_number_error(table: Table, column: str | int, row: int) -> InputError
     )
 
 
-def _where(table: Table, column: str | int, row: int) -> str:
+def _cell_location(table: Table, column: str | int, row: int) -> str:
     return f"{table.file}, line {table.line_number(row)}, column '{table.names[table.place(column)]}'"

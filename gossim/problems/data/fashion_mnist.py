@@ -51,7 +51,9 @@ class FashionMNIST(DataSpec):
                 f"problem.data = fashion_mnist: found {len(train_x):,} and {len(test_x):,} images, but the data set "
                 "has 60,000 for training and 10,000 for testing; for other images, use `name: npz`"
             )
-        return Dataset(self._scaled(train_x), _labels(train_y), self._scaled(test_x), _labels(test_y), self.classes)
+        return Dataset(
+            self._scale_images(train_x), _labels(train_y), self._scale_images(test_x), _labels(test_y), self.classes
+        )
 
     def _file(self, name: str) -> Path:
         folder = DEBIAN if self.directory is None else Path(self.directory)
@@ -75,7 +77,7 @@ class FashionMNIST(DataSpec):
                 "problem.data.directory to the folder that holds its idx files"
             ) from None
 
-    def _scaled(self, images: np.ndarray) -> np.ndarray:
+    def _scale_images(self, images: np.ndarray) -> np.ndarray:
         """Return the images `(n, channels, 28, 28)` scaled to [0, 1]."""
         grey = images.reshape(-1, 1, 28, 28).astype(np.float32) / 255
         return np.repeat(grey, self.channels, axis=1)

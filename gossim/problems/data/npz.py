@@ -22,7 +22,7 @@ from ._targets import Tasks, tasks_of
 ARRAYS = ("train_x", "train_y", "test_x", "test_y")
 
 
-def _names(files: Collection[str]) -> dict[str, str]:
+def _stored_names(files: Collection[str]) -> dict[str, str]:
     """Map each name in ARRAYS to its name in the file, which may use Keras's convention, such as `x_train`."""
     lower = {name.lower(): name for name in files} if "train_x" not in files else {}
     return {name: lower.get(name) or lower.get("_".join(reversed(name.split("_"))), name) for name in ARRAYS}
@@ -53,18 +53,18 @@ class NPZ(ReadSpec):
         return file_version(self.file)
 
     def load(self) -> Dataset:
-        with self._opened() as arrays:
+        with self._open_archive() as arrays:
             return self._dataset_from(arrays)
 
     def tasks(self) -> Tasks:
-        with self._opened() as arrays:
+        with self._open_archive() as arrays:
             wanted = self._required_names(arrays.files)
             targets = [arrays[name] for name in wanted[1::2]]
             are_sequences = targets[0].shape == shape_of(self.file, wanted[0]) and targets[0].dtype.kind in "iu"
             return tasks_of(targets, are_sequences and arrays[wanted[0]].dtype.kind in "iu")
 
     @contextmanager
-    def _opened(self) -> Iterator[np.lib.npyio.NpzFile]:
+    def _open_archive(self) -> Iterator[np.lib.npyio.NpzFile]:
         require_readable(self.file)
         if not zipfile.is_zipfile(self.file):
             raise InputError(f"{self.file}: is not an .npz file, or is damaged; for a table, use `name: csv`")
@@ -81,7 +81,9 @@ class NPZ(ReadSpec):
             return {}
         with zipfile.ZipFile(self.file) as archive:
             names = {name.removesuffix(".npy") for name in archive.namelist()}
-        return {self.file: names - {*_names(names).values(), *self._validation_names(names), self.partition.groups}}
+        return {
+            self.file: names - {*_stored_names(names).values(), *self._validation_names(names), self.partition.groups}
+        }
 
     def _validation_names(self, files: Collection[str]) -> list[str]:
         """Return the names of the two validation arrays, or an empty list without `validation: own`."""
@@ -94,7 +96,7 @@ class NPZ(ReadSpec):
 
     def _reject_unused_test_split(self, shape: tuple[int, ...], names: list[str]) -> None:
         """Raise InputError if a file without `test_x` has an unused array that looks like a test split."""
-        used = [*_names(names).values(), *self._validation_names(names)]
+        used = [*_stored_names(names).values(), *self._validation_names(names)]
         for name in names:
             samples, *sample_shape = shape_of(self.file, name) or (0,)
             if name not in used and samples > 1 and sample_shape and tuple(sample_shape) == shape[1:]:
@@ -105,7 +107,7 @@ class NPZ(ReadSpec):
 
     def _required_names(self, files: list[str]) -> list[str]:
         """Return the names of the two or four arrays to read. Raises InputError if one is missing."""
-        wanted, groups = list(_names(files).values()), self.partition.groups
+        wanted, groups = list(_stored_names(files).values()), self.partition.groups
         wanted = wanted if {*files} & {*wanted[2:]} else wanted[:2]
         for name in [*wanted, *self._validation_names(files), *([groups] if groups else [])]:
             if name not in files:

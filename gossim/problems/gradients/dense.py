@@ -17,7 +17,7 @@ import torch
 from torch import nn
 
 from ..problem import Factor, move
-from .layers import is_changed
+from .layers import has_hooks_or_custom_forward
 
 
 class Dense:
@@ -45,7 +45,7 @@ class Dense:
         # and hooks change what a layer computes.
         expected = [f"{place}.{name}" for place in range(1, len(network), 2) for name in ("weight", "bias")]
         if [name for name, parameter in network.named_parameters() if parameter.requires_grad] != expected or any(
-            map(is_changed, network.modules())
+            map(has_hooks_or_custom_forward, network.modules())
         ):
             return None
         return cls([linear[0].in_features, *(layer.out_features for layer in linear)])
@@ -91,7 +91,7 @@ class Dense:
             outputs.append(z if len(outputs) == len(weights) else z.relu_())
         grad = torch.softmax(outputs.pop(), dim=1)
         labels = labels.unsqueeze(1)
-        grad.scatter_add_(1, labels, self._minus(grad).expand_as(labels))
+        grad.scatter_add_(1, labels, self._cached_minus_one(grad).expand_as(labels))
         grad.div_(labels.shape[2])
         outs = iter(() if out is None else out.split_with_sizes(self.sizes, dim=1)[::-1])
         for weight, flat, bias, output in zip(weights[::-1], parts[-2::-2], parts[::-2], outputs[::-1], strict=True):
@@ -104,7 +104,7 @@ class Dense:
                 torch.bmm(delta, output.transpose(1, 2), out=None if out is None else next(outs).view_as(weight)),
             )
 
-    def _minus(self, like: torch.Tensor) -> torch.Tensor:
+    def _cached_minus_one(self, like: torch.Tensor) -> torch.Tensor:
         """Return a cached scalar −1. Creating it each time would take about 2% of a step of a few workers."""
         if self._minus_one is None or self._minus_one.dtype != like.dtype or self._minus_one.device != like.device:
             self._minus_one = like.new_tensor(-1.0)

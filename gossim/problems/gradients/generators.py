@@ -11,7 +11,7 @@ import numpy as np
 import torch
 
 from ...errors import InputError
-from ...process.global_rng import PROCESS, seeded
+from ...process.global_rng import GLOBAL_RNG_LOCK, seeded
 from ...rng import Purpose
 from ...rng import key as key_of
 
@@ -36,7 +36,7 @@ class CachedDrawsError(InputError):
 def torch_seeded(key: int, device: torch.device) -> Iterator[None]:
     """Seed PyTorch's global generators for the CPU and `device` within a `with` block, then restore them."""
     on_gpu = device.type == "cuda"
-    with PROCESS, torch.random.fork_rng(devices=[device] if on_gpu else []):
+    with GLOBAL_RNG_LOCK, torch.random.fork_rng(devices=[device] if on_gpu else []):
         torch.default_generator.manual_seed(key)
         if on_gpu:
             with torch.cuda.device(device):
@@ -68,7 +68,7 @@ def reject_cached_draws(what: str, call: Callable[[], Returned]) -> Returned:
     """Return the result of `call`. Raises CachedDrawsError if a second call consumes different random numbers."""
     final_states, gpus = [], range(torch.cuda.device_count() if torch.cuda.is_initialized() else 0)
     for _ in range(2):
-        with PROCESS, torch.random.fork_rng(gpus), seeded(0):
+        with GLOBAL_RNG_LOCK, torch.random.fork_rng(gpus), seeded(0):
             before, result = generator_states(), call()
             final_states.append(generator_states())
         if final_states[-1] == before:

@@ -16,7 +16,7 @@ from .norms import KINDS
 HOOKS = ("_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_pre_hooks")
 
 
-def is_changed(module: nn.Module) -> bool:
+def has_hooks_or_custom_forward(module: nn.Module) -> bool:
     """Return whether a layer has hooks or an instance-level `forward`, and so may not behave like its class."""
     return "forward" in vars(module) or any(getattr(module, kind) for kind in HOOKS)
 
@@ -72,7 +72,7 @@ def _unsupported_reason(module: nn.Module) -> str | None:
             "track_running_stats=False"
         )
     replaced = isinstance(module, nn.Dropout) or type(module) in KINDS
-    if replaced and is_changed(module):
+    if replaced and has_hooks_or_custom_forward(module):
         return "has hooks or a custom forward, which would be lost when gossim replaces the layer; remove them"
     if isinstance(module, nn.Dropout) and type(module).forward is not nn.Dropout.forward:
         return "has a custom forward, but gossim generates the dropout masks itself; use nn.Dropout"
@@ -103,7 +103,7 @@ def learned_parameters(network: nn.Module) -> list[nn.Parameter]:
     return [parameter for parameter in network.parameters() if parameter.requires_grad]
 
 
-def real_as(network: nn.Module, dtype: torch.dtype) -> nn.Module:
+def cast_floats(network: nn.Module, dtype: torch.dtype) -> nn.Module:
     """Cast the model's real floating-point tensors to `dtype`.
 
     This avoids `Module.to`, which would drop the imaginary part of complex buffers.

@@ -13,7 +13,7 @@ from ...errors import InputError, error_line
 from .layers import layer_name
 
 
-def give_shapes(network: nn.Module, shape: tuple[int, ...], tokens: Callable[[], bool]) -> None:
+def materialize_lazy_layers(network: nn.Module, shape: tuple[int, ...], tokens: Callable[[], bool]) -> None:
     """Materialize the parameters of lazy layers by calling the model on two all-zero samples.
 
     A model without lazy layers is not called.
@@ -26,7 +26,7 @@ def give_shapes(network: nn.Module, shape: tuple[int, ...], tokens: Callable[[],
     Raises:
         InputError: If the call fails or does not reach every lazy layer.
     """
-    if not _lazy(network):
+    if not _lazy_modules(network):
         return
     network.eval()
     integer_inputs = tokens()
@@ -34,23 +34,23 @@ def give_shapes(network: nn.Module, shape: tuple[int, ...], tokens: Callable[[],
         with torch.no_grad():
             network(torch.zeros(2, *shape, dtype=torch.int64 if integer_inputs else torch.float32))
     except Exception as error:  # user code may raise anything
-        raise not_taken(shape, integer_inputs, error) from None
+        raise forward_call_error(shape, integer_inputs, error) from None
     network.train()
-    for name, module in _lazy(network):
+    for name, module in _lazy_modules(network):
         raise InputError(
             f"problem.model: {layer_name(name, module)} has no shape before its first call, but the forward pass never "
             "calls it"
         )
 
 
-def not_taken(shape: tuple[int, ...], integer_inputs: bool, error: Exception) -> InputError:
+def forward_call_error(shape: tuple[int, ...], integer_inputs: bool, error: Exception) -> InputError:
     """Return the InputError for a model that raised `error` on inputs of this shape."""
     message = f"problem.model: does not accept samples of shape {shape}: {error_line(error)}"
     hint = "; integer inputs are passed unchanged, for embeddings: store pixels and measurements as float32"
     return InputError(message + hint if integer_inputs else message)
 
 
-def _lazy(network: nn.Module) -> list[tuple[str, nn.Module]]:
+def _lazy_modules(network: nn.Module) -> list[tuple[str, nn.Module]]:
     return [(name, module) for name, module in network.named_modules() if _has_no_shape(module)]
 
 

@@ -24,8 +24,8 @@ from ..samples import Samples, as_int64
 from ..threads import one_thread
 from .dropout import Draws, FromTorch, keyed_draws, make_reproducible
 from .generators import CachedDrawsError, reject_cached_draws
-from .layers import in_train_mode, real_as, require_supported_layers
-from .lazy import give_shapes, not_taken
+from .layers import cast_floats, in_train_mode, require_supported_layers
+from .lazy import forward_call_error, materialize_lazy_layers
 from .norms import Statistics, replace_norms, statistics_batches
 from .unbatched import Copies, Copy
 
@@ -77,7 +77,7 @@ class NetworkProblem(Problem):
         draws: Draws = FromTorch(self.device) if self.from_torch else make_reproducible(network)
         if self.from_torch:
             require_supported_layers(network)
-        return real_as(network.to(self.device), self.dtype), draws
+        return cast_floats(network.to(self.device), self.dtype), draws
 
     @property
     def layers(self) -> dict[str, int]:
@@ -152,7 +152,7 @@ class NetworkProblem(Problem):
         loss = torch.zeros((), dtype=torch.float64, device=self.device)
         label_chunks = map(as_int64, labels.split(self.chunk))
         for outputs, targets in zip(self.outputs(x, statistics, inputs, self.chunk), label_chunks, strict=True):
-            loss = loss + self.loss.of_samples(outputs, targets).double().sum()
+            loss = loss + self.loss.per_sample(outputs, targets).double().sum()
             for meter in meters:
                 meter.add(outputs, targets)
         return float(loss) / len(labels)
@@ -192,7 +192,7 @@ class NetworkProblem(Problem):
         except CachedDrawsError:
             raise
         except Exception as error:  # a custom model may raise anything
-            raise not_taken(self.samples.shape, not sample.is_floating_point(), error) from None
+            raise forward_call_error(self.samples.shape, not sample.is_floating_point(), error) from None
         if not isinstance(output, torch.Tensor):
             raise InputError(f"problem.model: returns a {type(output).__name__}, not a tensor of logits")
         wanted = (len(sample), *self.samples.output_shape)
@@ -218,7 +218,7 @@ def initial_network(
 
     def make() -> nn.Module:
         network = spec.network(shape, classes)
-        give_shapes(network, shape, tokens)
+        materialize_lazy_layers(network, shape, tokens)
         return network
 
     if not spec.known and ("made", spec) not in call_cache():

@@ -46,13 +46,13 @@ class _Float64(TorchFunctionMode):
 
     def __torch_function__(self, func: Any, types: Any, args: Any = (), kwargs: dict[str, Any] | None = None) -> Any:
         func = torch.Tensor.double if func is torch.Tensor.float else func
-        named = {name: _promoted(value) for name, value in (kwargs or {}).items()}
-        return _promoted(func(*map(_promoted, args), **named))
+        named = {name: _promote_float32(value) for name, value in (kwargs or {}).items()}
+        return _promote_float32(func(*map(_promote_float32, args), **named))
 
 
-def _promoted(value: Any) -> Any:
+def _promote_float32(value: Any) -> Any:
     if type(value) in (list, tuple):
-        return type(value)(map(_promoted, value))
+        return type(value)(map(_promote_float32, value))
     if isinstance(value, torch.Tensor) and value.dtype == torch.float32:
         return value.double()
     return torch.float64 if value is torch.float32 else value
@@ -89,7 +89,7 @@ def mismatched_layer(
     """
     for case, gradient in zip(cases, gradients, strict=True):
         expected = problem.gradient(case.x, case.worker, case.step)
-        if name := different_layer(problem.layers, expected, gradient, _perturbed(problem, case), strict):
+        if name := different_layer(problem.layers, expected, gradient, _perturbed_gradients(problem, case), strict):
             return name
     return None
 
@@ -101,7 +101,7 @@ def batching_mismatch(problem: Problem, cases: Sequence[Case], strict: bool) -> 
     return mismatched_layer(problem, cases, problem.gradients(torch.stack(rows), workers, steps), strict)
 
 
-def _perturbed(problem: Problem, case: Case) -> Iterator[torch.Tensor]:
+def _perturbed_gradients(problem: Problem, case: Case) -> Iterator[torch.Tensor]:
     """Yield the gradients for parameters that differ from those of `case` in their last digits.
 
     Each direction is taken with both signs, so that a unit within rounding distance of a kink crosses it.

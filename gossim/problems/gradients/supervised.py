@@ -34,7 +34,7 @@ from ..device import deterministic_algorithms, is_gpu, wave_bytes
 from ..losses import CrossEntropy, Loss
 from ..memory_mapped import Mapped
 from ..metrics import Metric
-from ..minibatches import SAMPLINGS, OfEachSize, Sampling
+from ..minibatches import SAMPLINGS, MinibatchesBySize, Sampling
 from ..models import ModelSpec
 from ..models._base import LARGE_ROW_BYTES
 from ..problem import Factor, Losses, Numbers, Tensors, move
@@ -99,7 +99,7 @@ class SupervisedProblem(NetworkProblem):
         sizes, sampling = batching
         self.batch_sizes = np.array(sizes)
         samplers = {size: SAMPLINGS[sampling](assigned, samples.views, size, seed) for size in dict.fromkeys(sizes)}
-        self.minibatches = samplers[sizes[0]] if len(samplers) == 1 else OfEachSize(samplers, self.batch_sizes)
+        self.minibatches = samplers[sizes[0]] if len(samplers) == 1 else MinibatchesBySize(samplers, self.batch_sizes)
         self.workers, self.assigned = len(assigned), assigned
         self.keys = StepKeys(seed, Purpose.DROPOUT, len(assigned), self.device)
         self.convolutions = any(isinstance(module, tuple(CONVOLUTIONS)) for module in self.network.modules())
@@ -113,10 +113,10 @@ class SupervisedProblem(NetworkProblem):
             self.piece_bytes, self.needs_autograd = DENSE_PIECE_BYTES, False
             self._fit_waves(max(sizes) * sum(self.dense.widths) * self.dtype.itemsize)
         else:
-            self._choose(max(sizes), method)
+            self._choose_gradient_method(max(sizes), method)
         self.large_operations = self.convolutions or self.unbatched is not None
 
-    def _choose(self, batch_size: int, known: Method | None) -> None:
+    def _choose_gradient_method(self, batch_size: int, known: Method | None) -> None:
         """Choose between `vmap` and one model at a time."""
         trial = known.trial if known else self.trial()
         self.from_torch = trial.from_torch
@@ -181,7 +181,7 @@ class SupervisedProblem(NetworkProblem):
         joined.batch_sizes = np.concatenate([problem.batch_sizes for problem in problems])
         return joined
 
-    def own_losses(self, x: torch.Tensor, worker: int) -> Losses:
+    def local_losses(self, x: torch.Tensor, worker: int) -> Losses:
         return self._losses(x, self.samples.measured | {"share": self.samples.share(self.assigned[worker])})
 
     def outputs(
@@ -242,7 +242,7 @@ class SupervisedProblem(NetworkProblem):
             self._run_unbatched(self.unbatched, Copy.gradient, jobs)
 
     def descend(self, x: torch.Tensor, workers: Numbers, steps: Numbers, keep: Factor, rate: Factor) -> None:
-        if self.dense and not (isinstance(self.minibatches, OfEachSize) or self._needs_padding(workers)):
+        if self.dense and not (isinstance(self.minibatches, MinibatchesBySize) or self._needs_padding(workers)):
             return self.dense.descend(x, *self.samples.batch(*self.minibatches.indices(workers, steps)), keep, rate)
         is_plain = self.dense or self.unbatched or self._is_only_worker(workers)
         if is_plain or isinstance(keep, torch.Tensor) or isinstance(rate, torch.Tensor):
@@ -278,7 +278,7 @@ class SupervisedProblem(NetworkProblem):
 
     def _by_batch_size(self, workers: Numbers) -> list[np.ndarray]:
         """Return the positions in `workers`, grouped by batch size, or an empty list if all have the same size."""
-        if not isinstance(self.minibatches, OfEachSize):
+        if not isinstance(self.minibatches, MinibatchesBySize):
             return []
         sizes = self.batch_sizes[np.asarray(workers)]
         groups = [np.flatnonzero(sizes == size) for size in np.unique(sizes)]

@@ -55,10 +55,10 @@ class _AutogradDetector(TorchFunctionMode):
 def try_gradient(network: nn.Module, draws: Draws, loss: Loss, inputs: torch.Tensor, labels: torch.Tensor) -> Trial:
     """Compute one gradient in train mode and report the findings. On an exception, only `failed` is set."""
     kept: dict[int, torch.Tensor] = {}
-    parameters = {_storage(parameter) for parameter in network.parameters()}
+    parameters = {_storage_id(parameter) for parameter in network.parameters()}
 
     def keep(tensor: torch.Tensor) -> torch.Tensor:
-        kept.setdefault(_storage(tensor), tensor.detach())
+        kept.setdefault(_storage_id(tensor), tensor.detach())
         return tensor
 
     detector = _AutogradDetector()
@@ -80,5 +80,5 @@ def try_gradient(network: nn.Module, draws: Draws, loss: Loss, inputs: torch.Ten
     return Trial(redrawn or generator_used, detector.used, sum(sizes))
 
 
-def _storage(tensor: torch.Tensor) -> int:
+def _storage_id(tensor: torch.Tensor) -> int:
     return tensor.untyped_storage()._cdata

@@ -18,7 +18,7 @@ import numpy as np
 import torch
 from torch import nn
 
-from ...process.global_rng import PROCESS
+from ...process.global_rng import GLOBAL_RNG_LOCK
 from ..threads import one_thread
 
 PROJECTIONS = 4
@@ -34,7 +34,11 @@ def fingerprint(build: Callable[[], nn.Module]) -> str:
     """Build a model and return the fingerprint of its tensors."""
     digest, projections, random = hashlib.sha256(), np.zeros(PROJECTIONS), np.random.default_rng(0)
     directions = random.standard_normal((PROJECTIONS, BLOCK))
-    with PROCESS, _filled_memory(), one_thread():  # `orthogonal_`, for example, depends on the number of threads
+    with (
+        GLOBAL_RNG_LOCK,
+        _filled_memory(),
+        one_thread(),
+    ):  # `orthogonal_`, for example, depends on the number of threads
         for tensor in _tensors(build()):
             digest.update(f"{tuple(tensor.shape)} {tensor.dtype} {tensor.requires_grad}".encode())
             projected, squares = np.zeros(PROJECTIONS), 0.0

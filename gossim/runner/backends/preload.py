@@ -4,9 +4,9 @@
 
 from __future__ import annotations
 
-from ...process.gc_control import collect_seldom
+from ...process.gc_control import reduce_gc_frequency
 
-collect_seldom()  # first, because it speeds up the imports; forked processes inherit the setting
+reduce_gc_frequency()  # first, because it speeds up the imports; forked processes inherit the setting
 
 from ...execute import batched, recorder, reference, runtime
 from ...problems import build

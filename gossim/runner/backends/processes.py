@@ -22,8 +22,8 @@ import numpy as np
 from ...errors import InputError, RunError, error_line
 from ...estimates.grouping import MAX_RUNS
 from ...estimates.machine import cores, visible_gpus
-from ...process.call_cache import call_cache, one_call_until_the_end
-from ...process.signals import ENDING, kept_from_children, signals_deferred
+from ...process.call_cache import call_cache, use_process_wide_cache
+from ...process.signals import TERMINATION_SIGNALS, signal_blocked_in_children, signals_deferred
 from ...scenario.typed_code import define_code, packed_code
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate, simulate_group
@@ -199,12 +199,14 @@ def preload_packages(with_gradients: bool) -> None:
 
 def begin_process(path: list[str], shared: Any, counter: Any = None) -> None:
     """Initialize a child process. In a pool, it takes the next number from the shared `counter`."""
-    for number in ENDING:  # a forked process has the handlers of `signals_deferred`, which would wait forever
+    for (
+        number
+    ) in TERMINATION_SIGNALS:  # a forked process has the handlers of `signals_deferred`, which would wait forever
         if signal.getsignal(number) is not signal.SIG_IGN:
             signal.signal(number, signal.SIG_DFL)
     threading.Thread(target=_end_with_parent, daemon=True).start()
     sys.path[:] = path
-    one_call_until_the_end()
+    use_process_wide_cache()
     call_cache()["shared"] = shared
     if counter is not None:
         with counter.get_lock():
@@ -242,9 +244,9 @@ def starting_processes() -> Iterator[None]:
         if os.name == "posix":
             from multiprocessing import resource_tracker
 
-            with kept_from_children("SIGHUP"):  # it ignores the other signals, and cleans up at the end
+            with signal_blocked_in_children("SIGHUP"):  # it ignores the other signals, and cleans up at the end
                 resource_tracker.ensure_running()  # started here, because it unblocks Ctrl-C
-        with kept_from_children("SIGINT"), _one_thread_each():
+        with signal_blocked_in_children("SIGINT"), _one_thread_each():
             yield
 
 

@@ -20,7 +20,7 @@ from ray._private import ray_constants, services
 
 from ...errors import InputError, ProcessLost, error_line
 from ...estimates.machine import cores
-from ...process.signals import ASKING
+from ...process.signals import STOP_SIGNALS
 from ...scenario.warnings import log_warnings
 from .base import Backend
 
@@ -49,7 +49,7 @@ class RayCluster(Backend):
     """
 
     def __init__(self, address: str, on_gpu: bool):
-        handlers = {number: signal.getsignal(number) for number in ASKING}
+        handlers = {number: signal.getsignal(number) for number in STOP_SIGNALS}
         try:
             with ExitStack() as cleanup:
                 _connect(address, cleanup)

@@ -23,13 +23,13 @@ from ...execute.recorder import Recorder
 from ...execute.runtime import repeatable
 from ...problems.problem import Problem
 from ...problems.threads import one_thread
-from ...process.global_rng import PROCESS
+from ...process.global_rng import GLOBAL_RNG_LOCK
 from ...real.contacts import Contacts
 from ...real.controller import Controller
 from ...real.journal import Journal
-from ...real.launch import Launched, on_this_machine, say_ready
+from ...real.launch import Launched, local_members, report_ready
 from ...real.member import Member
-from ...real.wire import SWITCH_S, RendezvousInfo, require_tcp_transport
+from ...real.wire import SWITCH_INTERVAL_S, RendezvousInfo, require_tcp_transport
 from ...scenario.scenario import Scenario
 from ...scenario.typed_code import define_code, packed_code, reject_redefined_classes
 from ...tables.columns import TIMES
@@ -105,7 +105,7 @@ class RealProcesses(ThisProcess):
         members = (
             self.launched.members
             if self.launched
-            else partial(on_this_machine, partial(start_member, code=packed_code(task.identity.scenario)))
+            else partial(local_members, partial(start_member, code=packed_code(task.identity.scenario)))
         )
         with ExitStack() as ends:
             rendezvous, gradient_s = ends.enter_context(members(Order.of(task), task.arm.processes, self.patience_s))
@@ -116,7 +116,7 @@ class RealProcesses(ThisProcess):
                 raise ProcessLost(f"the processes cannot connect: {error_line(error)}; {hint}") from None
             ends.callback(sys.setswitchinterval, sys.getswitchinterval())
             ends.callback(gc.unfreeze)
-            sys.setswitchinterval(SWITCH_S)
+            sys.setswitchinterval(SWITCH_INTERVAL_S)
             gc.freeze()  # garbage-collecting all imported objects would stall the controller for many steps
             yield Controller(task.arm, contacts, journal, self.verifies and task.with_gradients, gradient_s)
 
@@ -138,7 +138,7 @@ def _problem(task: Task) -> Problem | None:
 
 @contextmanager
 def _computing(task: Task, device: torch.device) -> Iterator[None]:
-    with PROCESS, one_thread(), repeatable(device, task.arm.dtype):
+    with GLOBAL_RNG_LOCK, one_thread(), repeatable(device, task.arm.dtype):
         yield
 
 
@@ -197,12 +197,12 @@ def _run_member(plain: Any, rendezvous: RendezvousInfo, node: int, code: bytes |
         task = order.same_task() if code is None else same_task_here(order)
         problem = _problem(task)
     except Exception as error:  # a user's module may raise anything
-        return say_ready(store, node, str(error) if isinstance(error, InputError) else error_line(error))
+        return report_ready(store, node, str(error) if isinstance(error, InputError) else error_line(error))
     with repeatable(problem.device if problem else torch.device("cpu"), task.arm.dtype):
         begun_s = time.monotonic()
         if problem and node < task.arm.workers:
             problem.gradient(problem.initial(), node, 0)  # warm-up: the first gradient triggers lazy imports
-        say_ready(store, node, time.monotonic() - begun_s)
+        report_ready(store, node, time.monotonic() - begun_s)
         try:
             member = Member(node, task.arm.workers, problem, rendezvous, store)
         except RuntimeError:  # the controller reports the failed connection

@@ -223,7 +223,7 @@ class AllReduceMean(Membership):
         if not meanwhile:
             worker.activity.enter("sending")
 
-    def _surplus(self, round_: AllReduceRound) -> int:
+    def _surplus_arrivals(self, round_: AllReduceRound) -> int:
         """Return the number of arrivals beyond those needed to close the round; negative if some are missing."""
         return len(round_.arrived) + len(self.joining) - (len(self.awaited) - self.backup)
 
@@ -231,7 +231,7 @@ class AllReduceMean(Membership):
         round_ = self.round
         if round_.closed.triggered:
             return
-        if round_.arrived and self._surplus(round_) >= 0:
+        if round_.arrived and self._surplus_arrivals(round_) >= 0:
             if not self.backup:
                 self._close(round_)
             elif not round_.closing:  # defer, so that all arrivals at this tick have the same chance to be in time
@@ -249,9 +249,9 @@ class AllReduceMean(Membership):
     def _close_with_tie_break(self, round_: AllReduceRound) -> None:
         """Close a round that became complete at this tick, dropping any surplus arrivals at random."""
         round_.closing = False
-        if round_.closed.triggered or not round_.arrived or self._surplus(round_) < 0:
+        if round_.closed.triggered or not round_.arrived or self._surplus_arrivals(round_) < 0:
             return  # the round timed out, or a worker that had arrived has failed
-        self._drop_random_arrivals(round_, self._surplus(round_))
+        self._drop_random_arrivals(round_, self._surplus_arrivals(round_))
         self._close(round_)
 
     def _drop_random_arrivals(self, round_: AllReduceRound, surplus: int) -> None:
@@ -272,7 +272,7 @@ class AllReduceMean(Membership):
         if not round_.arrived:  # every worker that had arrived has failed; the next arrival restarts the timeout
             round_.timer_started = False
             return
-        self._drop_random_arrivals(round_, self._surplus(round_))
+        self._drop_random_arrivals(round_, self._surplus_arrivals(round_))
         for worker in [worker for worker in self.awaited if not worker.up]:
             del self.awaited[worker]
         self._close(round_)

@@ -76,7 +76,7 @@ class BarrierFreeMean(Averaging):
     def computes(self, worker: Member) -> None:
         """Record that `worker` has started the last gradient before it arrives."""
         round_ = self._rounds[self._entered[worker] - 1]
-        self.context.clock.process(self._take_part(round_, worker, worker.spell))
+        self.context.clock.process(self._take_part(round_, worker, worker.compute_span))
 
     def bring(self, round_: BarrierFreeRound, worker: Member, contribution: Contribution) -> simpy.Event:
         """Record the contribution of `worker`.

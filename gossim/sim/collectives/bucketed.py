@@ -34,7 +34,7 @@ class OverlappedMean(AllReduceMean):
 
     def computes(self, worker: Member) -> None:
         """Record that `worker` has started the last gradient before it arrives."""
-        self._spans[worker] = worker.spell
+        self._spans[worker] = worker.compute_span
         if len(self._spans) == len(self.awaited):
             spans, self._spans = self._spans, {}
             self.context.clock.process(self._run_buckets(self.round, list(spans.values())))
@@ -61,13 +61,13 @@ class OverlappedMean(AllReduceMean):
             self._running[number] = clock.now
             for worker in round_.arrived:
                 worker.activity.enter("sending")
-            over = partial(self._end, round_, number)
+            over = partial(self._finish_bucket, round_, number)
             self.collective.begin(members, over, part.size_bytes, len(self._running))
         while self._running:
             yield self._done
         self._finish(self._mean_row)
 
-    def _end(self, round_: AllReduceRound, number: int) -> None:
+    def _finish_bucket(self, round_: AllReduceRound, number: int) -> None:
         """Finish a bucket."""
         if not round_.closed.triggered:
             for worker in self.awaited:

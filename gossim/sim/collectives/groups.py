@@ -41,7 +41,7 @@ class Groups:
         if worker.index in self.of:
             return asked.succeed(self.of[worker.index])
         if not self._asking:
-            self.context.clock.at_deadline(0, lambda: self._divide(size, lead, collective, timeout_s))
+            self.context.clock.at_deadline(0, lambda: self._form_groups(size, lead, collective, timeout_s))
         self._asking[worker.index] = asked
         return asked
 
@@ -56,7 +56,7 @@ class Groups:
         if group is not None:
             group.crashed(worker)
 
-    def _divide(self, size: int, lead: int | None, collective: Collective, timeout_s: float | None) -> None:
+    def _form_groups(self, size: int, lead: int | None, collective: Collective, timeout_s: float | None) -> None:
         asking, self._asking = self._asking, {}
         if not asking:
             return  # the worker that asked has failed at this same tick

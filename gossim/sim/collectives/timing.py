@@ -12,7 +12,7 @@ import simpy
 from ...cluster.collective import NOTHING
 from ...cluster.collectives import Collective, CollectiveCost, Direct, Link, RingEvents, RingGather
 from ...cluster.latency import latency_groups
-from ...cluster.message_rounds import Links, Round, Sending, all_to_all_s, bytes_by_place, duration_s, ring
+from ...cluster.message_rounds import Links, Round, Sending, all_to_all_s, bytes_by_pair, duration_s, ring
 from ...units import PER_SECOND, ticks
 from ..network.link_sharing import NEVER, Transfer
 from ..network.transport import Average
@@ -88,7 +88,7 @@ class CollectiveRun:
         elif len(members) > 1 and isinstance(self.collective, RingEvents):
             clock.process(self._ring_of_messages(members, then_s, ended, size))
         elif len(members) > 1 and self.collective.sends:
-            clock.process(self._messages(members, then_s, ended, size))
+            clock.process(self._run_message_exchange(members, then_s, ended, size))
         else:
 
             def over() -> None:
@@ -168,13 +168,15 @@ class CollectiveRun:
             sizes = Counter(regions[member] for member in members).values()
             pairs = len(members) ** 2 - sum(size**2 for size in sizes)
             return sum(repeat(2 * (size_bytes / len(members)), pairs))  # a product would be rounded differently
-        return sum(size for one, other, size in self._links(members, size_bytes) if regions[one] != regions[other])
+        return sum(
+            size for one, other, size in self._pair_traffic(members, size_bytes) if regions[one] != regions[other]
+        )
 
-    def _links(self, members: Sequence[int], size_bytes: int) -> Iterator[tuple[int, int, float]]:
+    def _pair_traffic(self, members: Sequence[int], size_bytes: int) -> Iterator[tuple[int, int, float]]:
         """Yield (sender, receiver, bytes) for each pair. If the message pattern is unknown, a ring is assumed."""
         if (count := len(members)) > 1:
             nodes, rounds = self._nodes(members), self.collective.rounds(count, size_bytes)
-            for (sender, receiver), sent in bytes_by_place(rounds or ring(range(count), size_bytes)).items():
+            for (sender, receiver), sent in bytes_by_pair(rounds or ring(range(count), size_bytes)).items():
                 yield nodes[sender], nodes[receiver], sent
 
     def _after_idle_s(self, count: int) -> float:
@@ -187,12 +189,12 @@ class CollectiveRun:
         count = len(members)
         if count == 1:
             return NOTHING
-        cost = self.collective.cost(count, size_bytes, self._link(members, at_once))
-        differs = self.context.network.settings.differs and count <= MAX_TIMED_MEMBERS
-        seconds = self._over_links_s(members, size_bytes) if differs else None
+        cost = self.collective.cost(count, size_bytes, self._effective_link(members, at_once))
+        has_heterogeneous_links = self.context.network.settings.has_heterogeneous_links and count <= MAX_TIMED_MEMBERS
+        seconds = self._over_links_s(members, size_bytes) if has_heterogeneous_links else None
         return cost if seconds is None else cost._replace(seconds=seconds)
 
-    def _link(self, members: Sequence[int], at_once: int) -> Link:
+    def _effective_link(self, members: Sequence[int], at_once: int) -> Link:
         """Return a single latency and bandwidth for the formula, derived from the ring of these members."""
         network = self.context.network
         ring = list(zip(members, (*members[1:], members[0]), strict=True))
@@ -228,7 +230,7 @@ class CollectiveRun:
             self.context.clock.process(exchange.part(rank))
         return exchange
 
-    def _messages(
+    def _run_message_exchange(
         self, members: Sequence[int], then_s: Callable[[], float], finish: Callable[[], None], size_bytes: int
     ) -> Generator[simpy.Event, Any, None]:
         clock, exchange = self.context.clock, self._exchange(members, size_bytes)

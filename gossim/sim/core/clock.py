@@ -57,7 +57,7 @@ class Clock(simpy.Environment):
     def end(self, completion: Completion) -> None:
         """Mark a node's work as completed. This is the first callback of its `Completion`."""
         self.ended_tick, self.ended_node = self.now, completion.node
-        completion.come()
+        completion.on_complete()
 
     def wait(self, seconds: float) -> simpy.Timeout:
         """Return an event that occurs after `seconds`."""
@@ -130,7 +130,7 @@ class Completion(simpy.Event):
         self.callbacks = clock.completion_callbacks.copy()
         clock.schedule(self, self.PRIORITY + node, tick - clock.now)  # type: ignore[arg-type]
 
-    def come(self) -> None:
+    def on_complete(self) -> None:
         """Called when the work completes, before the waiting process resumes."""
 
 

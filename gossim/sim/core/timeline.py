@@ -134,12 +134,12 @@ class Activity:
     @property
     def waiting_s(self) -> float:
         """Seconds spent on anything other than computing until now."""
-        return (self.timeline.clock.now - self._ticks("computing")) / PER_SECOND
+        return (self.timeline.clock.now - self._ticks_spent("computing")) / PER_SECOND
 
     def spent_s(self, kind: ActivityKind) -> float:
         """Return the seconds spent on `kind` until now, including the current interval."""
-        return self._ticks(kind) / PER_SECOND
+        return self._ticks_spent(kind) / PER_SECOND
 
-    def _ticks(self, kind: ActivityKind) -> int:
+    def _ticks_spent(self, kind: ActivityKind) -> int:
         spent: int = getattr(self, kind)
         return spent + self.timeline.clock.now - self.since if self.kind == kind else spent

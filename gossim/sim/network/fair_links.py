@@ -16,7 +16,7 @@ from ...units import PER_SECOND, ticks
 from ..core.clock import Clock
 from .flows import Checked, Flow, Star, batched, split_due
 from .link_sharing import NEVER, Transfer, Unshared
-from .max_min import OtherShares, Share, new_rates, passages, settle
+from .max_min import RestOfRoute, Share, new_rates, passages, settle
 from .traffic import PAIRS
 
 FOREVER = float(NEVER)
@@ -36,7 +36,7 @@ class _Route(NamedTuple):
 
     ends: tuple[End, ...]
     shares: tuple[Share[Flow], ...]
-    passages: list[tuple[Share[Flow], Share[Flow] | OtherShares[Flow]]]
+    passages: list[tuple[Share[Flow], Share[Flow] | RestOfRoute[Flow]]]
 
 
 class Fair(Unshared):
@@ -72,7 +72,7 @@ class Fair(Unshared):
             self._connections[link].append((transfer, begin))
         else:
             self._connections[link] = deque([(transfer, begin)])
-            self._share(self._begin_first(link))
+            self._recompute_rates(self._begin_first(link))
 
     def carry(self, transfer: Transfer, latency_s: float, arrive: Callable[[], Any]) -> None:
         if not transfer.size_bytes or (route := self._route(transfer.sender, transfer.receiver, transfer.gone)) is None:
@@ -95,7 +95,7 @@ class Fair(Unshared):
             first, *waiting = self._connections[link]
             self._connections[link] = deque([first, *(entry for entry in waiting if not entry[0].over)])
             if head.transfer.over:
-                self._next(head)
+                self._start_next_transfer(head)
 
     def _find_route(self, sender: int, receiver: int, gone: bool) -> _Route | None:
         """Return the route of a transfer, or None if nothing limits it."""
@@ -153,12 +153,12 @@ class Fair(Unshared):
             if share.flows:
                 share.capacity = self.links.capacity(end)
                 self._schedule_capacity_change(end, share)
-                self._share((share,))
+                self._recompute_rates((share,))
 
         self._changing.add(end)
         self.clock.at(tick, change)
 
-    def _next(self, flow: Flow) -> None:
+    def _start_next_transfer(self, flow: Flow) -> None:
         """Remove `flow`, the first transfer of its connection, and start the next one."""
         flow.over, link = True, (flow.transfer.sender, flow.transfer.receiver)
         for share in flow.shares:
@@ -168,7 +168,7 @@ class Fair(Unshared):
             if len(star.hub.flows) <= CROWD:
                 self._stars.pop(star.hub).dissolve()
         self._connections[link].popleft()
-        self._share((*flow.shares, *self._begin_first(link)))
+        self._recompute_rates((*flow.shares, *self._begin_first(link)))
 
     def _finish(self, flow: Flow) -> None:
         transfer, clock = flow.transfer, self.clock
@@ -181,9 +181,9 @@ class Fair(Unshared):
             link = transfer.sender, transfer.receiver
             arrives = self._arrived[link] = max(arrives, self._arrived.get(link, 0))
         clock.at(arrives, flow.arrive)
-        self._next(flow)
+        self._start_next_transfer(flow)
 
-    def _share(self, shares: Sequence[Share[Flow]]) -> None:
+    def _recompute_rates(self, shares: Sequence[Share[Flow]]) -> None:
         """Recompute rates after a change at these ends, and schedule the checks of the affected flows."""
         for share in shares:
             if len(share.flows) > CROWD or self._crowded:

@@ -58,7 +58,7 @@ class Fifo(Unshared):
 
     def carry(self, transfer: Transfer, latency_s: float, arrive: Callable[[], Any]) -> None:
         clock, latency, size = self.clock, ticks(latency_s), transfer.size_bytes
-        leaving = self._leave(transfer, latency)
+        leaving = self._set_departure_tick(transfer, latency)
         if not size or transfer.gone:
             clock.at(transfer.leaves + latency, arrive)
         else:
@@ -74,7 +74,7 @@ class Fifo(Unshared):
                 queue.popleft()
             queue.append((transfer.leaves, transfer))
 
-    def _leave(self, transfer: Transfer, latency: int) -> list[Piece]:
+    def _set_departure_tick(self, transfer: Transfer, latency: int) -> list[Piece]:
         """Set `transfer.leaves`, the tick at which the last byte leaves the sender.
 
         Returns the constant-rate pieces in which the bytes leave, or an empty list if this takes no time.
@@ -88,7 +88,7 @@ class Fifo(Unshared):
         fastest = min(self.rates(sender).up, links.pair(sender, receiver))
         uplinks = links.uplinks(sender, receiver) if size else ()
         if uplinks:
-            shared = [(self._reserved(end), latency * (end[0] == "in")) for end in uplinks]
+            shared = [(self._reservations_of(end), latency * (end[0] == "in")) for end in uplinks]
             if transfer.gone:
                 shared = shared[:1]
             pieces = reserve(begins, size, fastest / PER_SECOND, shared)
@@ -99,7 +99,7 @@ class Fifo(Unshared):
             return [Piece(begins, transfer.leaves, size / (transfer.leaves - begins))]
         return []
 
-    def _reserved(self, end: End) -> Reservations:
+    def _reservations_of(self, end: End) -> Reservations:
         reservations = self._uplinks.get(end)
         if reservations is None:
             reservations = self._uplinks[end] = Reservations(self.links.capacity(end) / PER_SECOND)
@@ -164,12 +164,12 @@ class Reservations:
     def __init__(self, capacity: float):
         self.capacity = capacity
         self._from: list[int] = [0]
-        self._reserved: list[float] = [0.0]  # the reserved rate from each tick to the next
+        self._reservations_of: list[float] = [0.0]  # the reserved rate from each tick to the next
 
     def free(self, tick: int) -> tuple[float, int | None]:
         """Return the free rate at `tick`, and the tick at which it next changes, or None if it never does."""
         index = bisect.bisect_right(self._from, tick) - 1
-        left = self.capacity - self._reserved[index]
+        left = self.capacity - self._reservations_of[index]
         until = self._from[index + 1] if index + 1 < len(self._from) else None
         return (left if left > self.capacity * MIN_FREE_FRACTION else 0.0), until
 
@@ -177,12 +177,12 @@ class Reservations:
         """Reserve the rate of `piece` for its interval, shifted by `delay` ticks."""
         begin, end = (self._split(tick + delay) for tick in (piece.begins, piece.ends))
         for index in range(begin, end):
-            self._reserved[index] += piece.rate
+            self._reservations_of[index] += piece.rate
 
     def forget(self, tick: int) -> None:
         """Drop the reservations before this tick."""
         index = bisect.bisect_right(self._from, tick) - 1
-        del self._from[:index], self._reserved[:index]
+        del self._from[:index], self._reservations_of[:index]
 
     def _split(self, tick: int) -> int:
         """Return the index of the step that begins at this tick, and create it if necessary."""
@@ -190,7 +190,7 @@ class Reservations:
         if self._from[index] == tick:
             return index
         self._from.insert(index + 1, tick)
-        self._reserved.insert(index + 1, self._reserved[index])
+        self._reservations_of.insert(index + 1, self._reservations_of[index])
         return index + 1
 
 

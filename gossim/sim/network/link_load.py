@@ -9,7 +9,7 @@ from typing import Any
 
 from ...cluster.collectives import Direct
 from ...cluster.link_rates import End
-from ...cluster.message_rounds import bytes_by_place, group_pairs, grouped, ring, uplink_pairs
+from ...cluster.message_rounds import bytes_by_pair, group_pairs, grouped, ring, uplink_pairs
 from ..core.summary import LinkLoad, NodeLinks, PairTraffic
 from .network import Network
 from .traffic import by_pair
@@ -116,6 +116,6 @@ def _bytes_by_pair(network: Network, workers: int, with_direct: bool = True) -> 
         if collective.depends_on_links and (with_direct or type(collective) is not Direct):
             nodes = [*members, *range(workers, workers + collective.servers)]
             rounds = collective.rounds(len(members), size) or ring(range(len(members)), size)
-            for (sender, receiver), size_bytes in bytes_by_place(rounds).items():
+            for (sender, receiver), size_bytes in bytes_by_pair(rounds).items():
                 totals[nodes[sender], nodes[receiver]] += count * size_bytes
     return totals

@@ -31,7 +31,7 @@ class Share(Generic[Flow]):
 
     def __init__(self, capacity: float):
         self.capacity = self.level = capacity
-        self.flows: dict[Flow, Share[Flow] | OtherShares[Flow]] = {}
+        self.flows: dict[Flow, Share[Flow] | RestOfRoute[Flow]] = {}
         self.limits: list[float] | None = None
 
     def fair_level(self) -> float:
@@ -53,7 +53,7 @@ class Share(Generic[Flow]):
         return left + limits[-1]
 
 
-class OtherShares(Generic[Flow]):
+class RestOfRoute(Generic[Flow]):
     """The other ends of a flow, for flows that do not pass through exactly two ends."""
 
     __slots__ = ("shares",)
@@ -67,11 +67,11 @@ class OtherShares(Generic[Flow]):
         return min([share.level for share in self.shares], default=math.inf)
 
 
-def passages(shares: Sequence[Share[Flow]]) -> list[tuple[Share[Flow], Share[Flow] | OtherShares[Flow]]]:
+def passages(shares: Sequence[Share[Flow]]) -> list[tuple[Share[Flow], Share[Flow] | RestOfRoute[Flow]]]:
     """Pair each end on the route of a flow with the other ends on that route."""
     if len(shares) == 2:
         return [(shares[0], shares[1]), (shares[1], shares[0])]
-    return [(share, OtherShares([other for other in shares if other is not share])) for share in shares]
+    return [(share, RestOfRoute([other for other in shares if other is not share])) for share in shares]
 
 
 def settle(shares: Iterable[Share[Flow]]) -> Iterable[Share[Flow]]:
@@ -105,7 +105,7 @@ def settle(shares: Iterable[Share[Flow]]) -> Iterable[Share[Flow]]:
         lower = level if level < before else before
         for other in share.flows.values():
             if other.level > lower:
-                if isinstance(other, OtherShares):
+                if isinstance(other, RestOfRoute):
                     pending.update(dict.fromkeys(other.shares))
                 elif len(other.flows) > 1 or other.level != other.capacity:
                     pending[other] = None

@@ -185,7 +185,7 @@ class Network:
             if transfer.leaves > self.clock.now:
                 if self.idle is not None:
                     self.idle.ends(transfer)
-                self._end(transfer, transfer.lose)
+                self._finish_transfer(transfer, transfer.lose)
             else:
                 transfer.reliable = False  # it may still arrive, but cannot be retransmitted
         self.sharing.drop(sender)
@@ -208,10 +208,10 @@ class Network:
             self.release(row)
         then()
 
-    def parted(self, sender: int, receiver: int, tick: int) -> bool:
+    def is_partitioned(self, sender: int, receiver: int, tick: int) -> bool:
         """Return whether a network partition separates the two workers at `tick`."""
         partitions = self.settings.partitions
-        return bool(partitions) and any(part.parts(sender, receiver, tick / PER_SECOND) for part in partitions)
+        return bool(partitions) and any(part.separates(sender, receiver, tick / PER_SECOND) for part in partitions)
 
     def _carry(self, transfer: Transfer) -> None:
         if transfer.exchange is not None:
@@ -224,7 +224,7 @@ class Network:
             return  # its sender has crashed at this instant
         link, latency_s = (transfer.sender, transfer.receiver), self._same_latency_s
         if self._may_lose:
-            transfer.gone = self._is_lost(*link) or self.parted(*link, self.sharing.begins(transfer))
+            transfer.gone = self._is_lost(*link) or self.is_partitioned(*link, self.sharing.begins(transfer))
         if latency_s is None:
             latency_s = self.latency_s(*link, self.sharing.begins(transfer))
         if self.settings.jitter_s is not None:
@@ -255,17 +255,20 @@ class Network:
             self.idle.ends(transfer)
         if transfer.over:
             return
-        if not (self._may_lose and (transfer.gone or self.parted(transfer.sender, transfer.receiver, self.clock.now))):
+        if not (
+            self._may_lose
+            and (transfer.gone or self.is_partitioned(transfer.sender, transfer.receiver, self.clock.now))
+        ):
             if transfer.exchange is not None:
                 transfer.exchange.carried += transfer.size_bytes
                 self.bytes_carried += transfer.size_bytes
-            self._end(transfer, transfer.deliver)
+            self._finish_transfer(transfer, transfer.deliver)
         elif transfer.reliable:
             transfer.leaves = NEVER
             waits_s = self.sharing.expected_in_s(transfer) + self.settings.resend_timeout_s
             self.clock.after(waits_s, lambda: self._retransmit(transfer))
         else:
-            self._end(transfer, transfer.lose)
+            self._finish_transfer(transfer, transfer.lose)
 
     def _retransmit(self, transfer: Transfer) -> None:
         if not transfer.over:
@@ -275,7 +278,7 @@ class Network:
                 )
             self._carry(transfer)
 
-    def _end(self, transfer: Transfer, callback: Callable[[], Any]) -> None:
+    def _finish_transfer(self, transfer: Transfer, callback: Callable[[], Any]) -> None:
         transfer.over = True
         del self._transfers[transfer]
         callback()

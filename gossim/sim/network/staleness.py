@@ -72,16 +72,16 @@ class StalenessTracker:
         self._merged_now.setdefault(message.receiver, []).append(message.exchange)
         self._merged.append((message.exchange, message.sent_steps, message.after, by_then))
 
-    def reckon(self, in_flight: Iterable[Message]) -> None:
+    def update_staleness(self, in_flight: Iterable[Message]) -> None:
         """Add the staleness of the buffered merges to their counters, and clear the buffers.
 
         All steps so far must have been recorded, and no further step may finish at the current tick. Each message that
         is still `in_flight` stores the number of steps that were taken before it was sent.
         """
-        ends = np.sort(np.concatenate([self._planned[: self._count], _ticks(self._single)]))
+        ends = np.sort(np.concatenate([self._planned[: self._count], _to_tick_array(self._single)]))
 
         def steps_by(instants: list[StepPosition]) -> list[int]:
-            late = self._before + ends.searchsorted(_ticks([tick for tick, _ in instants]), side="right")
+            late = self._before + ends.searchsorted(_to_tick_array([tick for tick, _ in instants]), side="right")
             return [count + early for count, (_, early) in zip(late.tolist(), instants, strict=True)]
 
         since = steps_by([sent for _, _, sent, _ in self._merged])
@@ -98,6 +98,6 @@ class StalenessTracker:
         self._merged.clear()
 
 
-def _ticks(ticks: list[int]) -> np.ndarray:
+def _to_tick_array(ticks: list[int]) -> np.ndarray:
     """Return `ticks` as an int64 array, or as an array of Python integers if they are too large."""
     return np.array(ticks, dtype=np.int64 if max(ticks, default=0) < 2**62 else object)

@@ -38,7 +38,7 @@ class Machines(Protocol):
     def average(self, request: Average, finish: Callable[[], Any]) -> None: ...
 
 
-class LinksOfMachines(Unshared):
+class MachineLinks(Unshared):
     """A link-sharing model that delegates every transfer to a `Machines` transport."""
 
     def __init__(self, machines: Machines, links: LinkRates):
@@ -59,15 +59,18 @@ class MeasuredMachines:
 
     def carry(self, transfer: Transfer, arrive: Callable[[], Any]) -> None:
         link = transfer.sender, transfer.receiver
-        self._arrived[link] = max(self._arrived[link], self._end(Kind("message", *link, 2, int(transfer.size_bytes))))
+        self._arrived[link] = max(
+            self._arrived[link], self._next_end_tick(Kind("message", *link, 2, int(transfer.size_bytes)))
+        )
         self.clock.at(self._arrived[link], arrive)  # messages on one connection arrive in order
 
     def average(self, request: Average, finish: Callable[[], Any]) -> None:
         self.clock.at(
-            self._end(Kind("allreduce", request.members[0], -1, len(request.members), request.size_bytes)), finish
+            self._next_end_tick(Kind("allreduce", request.members[0], -1, len(request.members), request.size_bytes)),
+            finish,
         )
 
-    def _end(self, kind: Kind) -> int:
+    def _next_end_tick(self, kind: Kind) -> int:
         if kind not in self._seconds:
             self._seconds[kind] = cycle(self.times.seconds(self.seed, kind).tolist())
         return self.clock.now + ticks(next(self._seconds[kind]))

@@ -7,7 +7,7 @@ from typing import Any
 
 import simpy
 
-from ...cluster.compute_time import RecordOver
+from ...cluster.compute_time import RecordingExhausted
 from ...errors import RunError
 from ...optimizers import Optimizer, optimizer_for
 from ...units import ticks
@@ -24,8 +24,8 @@ class Computing(Recovering):
     """The part of a worker that computes gradients, waits for their compute time, and applies them."""
 
     optimizer: Optimizer | None = None
-    stretch: PlannedSteps | None = None
-    spell = (0, 0)
+    step_plan: PlannedSteps | None = None
+    compute_span = (0, 0)
     """The ticks at which the last `compute` began and will end."""
     # Each worker reuses one gradient row. Rows from the shared pool would create dependencies between workers.
     _spare_row: int | None = None
@@ -56,8 +56,8 @@ class Computing(Recovering):
     @property
     def steps(self) -> int:
         """The number of steps that this worker has taken."""
-        if self.stretch is not None:
-            self.stretch.settle()
+        if self.step_plan is not None:
+            self.step_plan.settle()
         return self.taken
 
     @property
@@ -90,7 +90,7 @@ class Computing(Recovering):
         """
         self._require_idle()
         ends = self._end_of_gradient()
-        self.spell = self.context.clock.now, ends
+        self.compute_span = self.context.clock.now, ends
         return Completion(self.context.clock, ends, self.index)
 
     def wait(self, seconds: float) -> simpy.Event:
@@ -126,7 +126,7 @@ class Computing(Recovering):
         clock = self.context.clock
         try:
             seconds = self.pace(clock.now_s)
-        except RecordOver:
+        except RecordingExhausted:
             self.context.steps.end()
             return NEVER
         if not (lasts := ticks(seconds)):
@@ -135,7 +135,7 @@ class Computing(Recovering):
         return clock.now + lasts
 
     def _require_idle(self) -> None:
-        if self.stretch is not None:
+        if self.step_plan is not None:
             raise RunError(
                 f"worker {self.index} computes a gradient during its local steps: only one process may compute on it"
             )

@@ -64,12 +64,12 @@ class WithLocalSteps(WithCompanion):
     def _begin_steps(self, limit: int | None) -> PlannedSteps | OneStep:
         """Start as many steps as can be planned together, from one to `limit`, and return their event."""
         self._require_idle()
-        plannable = self.context.steps.plannable(self)
-        known = min(self.pace.ahead(), limit or plannable, plannable) if plannable else 0
+        max_plannable_steps = self.context.steps.max_plannable_steps(self)
+        known = min(self.pace.ahead(), limit or max_plannable_steps, max_plannable_steps) if max_plannable_steps else 0
         if known:
             self.activity.enter("computing")
-            self.stretch = PlannedSteps(self, known)
-            return self.stretch
+            self.step_plan = PlannedSteps(self, known)
+            return self.step_plan
         gradient = self.gradient()
         return OneStep(self, self._end_of_gradient(), gradient, limit == 1)
 
@@ -82,12 +82,12 @@ class WithLocalSteps(WithCompanion):
         return 1
 
     def heard(self) -> None:
-        if self.stretch is not None and self.listens:
-            self.stretch.cut()
+        if self.step_plan is not None and self.listens:
+            self.step_plan.cut()
 
     def stop_stepping(self) -> None:
-        if self.stretch is not None:
-            taken = self.stretch.abandon()
+        if self.step_plan is not None:
+            taken = self.step_plan.abandon()
             self.pace.skip(taken + 1)
             if self.listens:
                 self.rng.skip(taken)

@@ -85,7 +85,9 @@ class Messaging(Node):
             size_bytes: The transmitted size of each row. Defaults to that of a full parameter vector.
         """
         self.context.network.send(
-            message, self._size(len(message.rows), size_bytes), self.peers.workers[message.receiver].take_in
+            message,
+            self._message_size_bytes(len(message.rows), size_bytes),
+            self.peers.workers[message.receiver].take_in,
         )
 
     def receive(self) -> list[Message]:
@@ -194,7 +196,7 @@ class Messaging(Node):
     def heard(self) -> None:
         """Called when a message has arrived in the mailbox."""
 
-    def _size(self, vectors: int, size_bytes: int | None = None) -> int:
+    def _message_size_bytes(self, vectors: int, size_bytes: int | None = None) -> int:
         return vectors * (self.context.message_bytes if size_bytes is None else size_bytes)
 
 

@@ -36,7 +36,7 @@ class StepTaker(Protocol):
     pace: Pace
     activity: Activity
     optimizer: Optimizer | None
-    stretch: PlannedSteps | None
+    step_plan: PlannedSteps | None
 
 
 class OneStep(Completion):
@@ -65,7 +65,7 @@ class PlannedSteps(Completion):
         context, pace = worker.context, worker.pace
         self.worker, self.planned, self.done, self.first = worker, count, 0, worker.gradients
         self.origin = context.clock.now - (int(pace.sums[pace.place - 1]) if pace.place else 0)
-        super().__init__(context.clock, self._end(count - 1), worker.index)
+        super().__init__(context.clock, self._end_tick(count - 1), worker.index)
         worker.gradients += 1  # the first gradient starts now
         context.steps.ahead += count
         if context.with_gradients:  # a run without gradients has no rows
@@ -76,7 +76,7 @@ class PlannedSteps(Completion):
         clock, pace = self.worker.context.clock, self.worker.pace
         begin, end = pace.place + self.done, pace.place + self.planned
         over = bisect_right(pace.sums, clock.now - self.origin, begin, end) - pace.place
-        if over > self.done and not clock.over(self._end(over - 1), self.worker.index):
+        if over > self.done and not clock.over(self._end_tick(over - 1), self.worker.index):
             over -= 1
         if over > self.done:
             self._commit(over)
@@ -87,7 +87,7 @@ class PlannedSteps(Completion):
         if self.done + 1 < self.planned:
             self.worker.context.steps.ahead -= self.planned - self.done - 1
             self.planned = self.done + 1
-            Cut(self, self._end(self.done))
+            Cut(self, self._end_tick(self.done))
 
     def abandon(self) -> int:
         """Cancel the current step and all later ones. Returns the number of completed steps."""
@@ -97,13 +97,13 @@ class PlannedSteps(Completion):
         self._detach()
         return self.done
 
-    def _end(self, step: int) -> int:
+    def _end_tick(self, step: int) -> int:
         """Return the tick at which a step ends."""
         pace = self.worker.pace
         return self.origin + int(pace.sums[pace.place + step])
 
-    def come(self) -> None:
-        if self.worker.stretch is not self:
+    def on_complete(self) -> None:
+        if self.worker.step_plan is not self:
             return  # it was cut or abandoned
         if self.done < self.planned:
             self._commit(self.planned)
@@ -127,7 +127,7 @@ class PlannedSteps(Completion):
         worker.context.steps.stepped_at(ends, self.origin)
 
     def _detach(self) -> None:
-        self.worker.stretch = None
+        self.worker.step_plan = None
         self.worker.context.program.behind.pop(self.worker.row, None)
 
 
@@ -136,16 +136,16 @@ class Cut(Completion):
 
     __slots__ = ("stretch",)
 
-    def __init__(self, stretch: PlannedSteps, tick: int):
-        super().__init__(stretch.worker.context.clock, tick, stretch.worker.index)
-        self.stretch = stretch
+    def __init__(self, step_plan: PlannedSteps, tick: int):
+        super().__init__(step_plan.worker.context.clock, tick, step_plan.worker.index)
+        self.step_plan = step_plan
 
-    def come(self) -> None:
-        stretch = self.stretch
-        if stretch.worker.stretch is not stretch:
+    def on_complete(self) -> None:
+        step_plan = self.step_plan
+        if step_plan.worker.step_plan is not step_plan:
             return
-        stretch.come()
+        step_plan.on_complete()
         # Take over the callbacks, so that the originally scheduled event resumes no process.
-        waiting, stretch.callbacks = stretch.callbacks, []
+        waiting, step_plan.callbacks = step_plan.callbacks, []
         for callback in (waiting or ())[1:]:
-            callback(stretch)
+            callback(step_plan)

@@ -107,7 +107,7 @@ class Recovering(Asking):
                 return answer
 
     def _is_cut_off_from(self, other: int) -> bool:
-        return self.context.network.parted(self.index, other, self.context.clock.now)
+        return self.context.network.is_partitioned(self.index, other, self.context.clock.now)
 
     def stop_stepping(self) -> None:
         """Abandon the gradient that is being computed."""

@@ -115,7 +115,7 @@ class Asking(Rounds):
         network = self.context.network
         if rows:
             message = self.pack(peer, *rows, version=version, note=note)
-            size = self._size(len(rows)) if size_bytes is None else size_bytes
+            size = self._message_size_bytes(len(rows)) if size_bytes is None else size_bytes
             network.send(message, size, asked.reach, reliable)
         else:
             network.transfer(self.index, peer, 0, lambda: asked.reach(None), reliable=reliable)
@@ -190,7 +190,7 @@ class _Request:
         """Send copies of `rows` to the requester. `size_bytes` is the size per row, or the total without rows."""
         asker = self.asker
         message = self.node.pack(asker.index, *rows, alpha=alpha, version=version, note=note)
-        size = asker._size(len(rows), size_bytes) if rows else size_bytes or 0
+        size = asker._message_size_bytes(len(rows), size_bytes) if rows else size_bytes or 0
         asker.context.network.send(message, size, self.arrive, self.reliable, self.fail)
 
     def arrive(self, answer: Message) -> None:

@@ -170,15 +170,15 @@ class Server(Node):
         buffer = self.kept("buffer")
         self.combine(buffer, (1 / self.collected, buffer))
         self._step(buffer, scale, self.collected)
-        self._empty(buffer)
+        self._clear_gradient_buffer(buffer)
 
     def move_along_collected(self, rate: float) -> None:
         """Update x ← x − rate · (the buffer's mean) without the optimizer, and empty the buffer."""
         buffer = self.kept("buffer")
         self.combine(self.row, (1.0, self.row), (-rate / self.collected, buffer))
-        self._empty(buffer)
+        self._clear_gradient_buffer(buffer)
 
-    def _empty(self, buffer: int) -> None:
+    def _clear_gradient_buffer(self, buffer: int) -> None:
         self.combine(buffer)
         self.collected = 0
         self.version += 1

@@ -12,7 +12,7 @@ from ..core.failure_detector import Watches
 from ..core.tie_breaking import Lottery, Ties, Turns
 from ..core.timeline import Timeline
 from ..network.network import Network
-from ..network.transport import LinksOfMachines, Machines, MeasuredMachines
+from ..network.transport import MachineLinks, Machines, MeasuredMachines
 from .accounting import Stalls
 from .capabilities import Capability, capabilities_of
 from .protocols import DistributedAlgorithm
@@ -69,7 +69,7 @@ class Context:
         local_links = links.model_copy(update={"bandwidth_bytes_per_s": None}) if self.machines else links
         self.network = Network(self.clock, local_links, seed, self.timeline, self.program.rows.release, devices)
         if self.machines:
-            self.network.sharing = LinksOfMachines(self.machines, self.network.links)
+            self.network.sharing = MachineLinks(self.machines, self.network.links)
         if settings.prices and settings.prices.between_regions_per_gb is not None:
             self.network.regions = links.regions()
         self.capabilities = capabilities_of(algorithm)

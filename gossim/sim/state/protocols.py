@@ -54,7 +54,7 @@ class Stepping(Protocol):
     def optimizer(self) -> Optimizer | None: ...
 
     @property
-    def stretch(self) -> Planned | None: ...
+    def step_plan(self) -> Planned | None: ...
 
 
 class Answering(Protocol):
@@ -94,7 +94,7 @@ class Member(Peer, Protocol):
     """The interface of a worker for its all-reduce."""
 
     activity: Activity
-    spell: tuple[int, int]
+    compute_span: tuple[int, int]
 
     @property
     def row(self) -> int: ...

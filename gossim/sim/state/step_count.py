@@ -43,7 +43,7 @@ class Steps:
         self.workers: Sequence[Stepping] = ()
         self._update_scheduled = self._near_end = False
 
-    def plannable(self, worker: Stepping) -> int:
+    def max_plannable_steps(self, worker: Stepping) -> int:
         """Return how many steps `worker` may plan at once; 0 if none.
 
         The last step of the run must not be among several planned ones, so towards the end steps are taken one at a
@@ -82,14 +82,14 @@ class Steps:
     def settle(self) -> None:
         """Count every worker's steps up to now."""
         for worker in self.workers:
-            if worker.stretch is not None:
-                worker.stretch.settle()
+            if worker.step_plan is not None:
+                worker.step_plan.settle()
 
-    def reckon(self) -> None:
+    def update_staleness(self) -> None:
         """Count every worker's steps up to now, and compute the staleness of merged messages."""
         self._update_scheduled = False
         self.settle()
-        self.ages.reckon(self.network.in_flight)
+        self.ages.update_staleness(self.network.in_flight)
 
     def _unplanned_steps(self) -> float:
         """Return the number of steps before the run ends that are neither taken nor planned."""
@@ -100,8 +100,8 @@ class Steps:
         if self.limit < math.inf and not self._near_end and self._unplanned_steps() <= 3 * len(self.workers):
             self._near_end = True
             for worker in self.workers:
-                if worker.stretch is not None:
-                    worker.stretch.cut()
+                if worker.step_plan is not None:
+                    worker.step_plan.cut()
         if before < self.limit <= self.taken:
             self.end()
         if (
@@ -110,4 +110,4 @@ class Steps:
             and not self._update_scheduled
         ):
             self._update_scheduled = True
-            self.clock.after_all(self.clock.now_s, self.reckon)
+            self.clock.after_all(self.clock.now_s, self.update_staleness)

@@ -198,7 +198,7 @@ def test_a_file_with_one_row_is_equivalent_to_a_constant(tmp_path: Path) -> None
     ("content", "more", "message"),
     [
         ("time_s,bytes_per_s\n1,5\n", {}, "line 2: time_s = 1: the first row must be at 0"),
-        ("time_s,bytes_per_s\n0,5\n0,6\n", {}, "line 3: time_s = 0: must be above that of the previous row; if each"),
+        ("time_s,bytes_per_s\n0,5\n0,6\n", {}, "line 3: time_s = 0: must exceed the previous time; if each"),
         ("time_s,bytes_per_s\n0,0\n", {}, "line 2: bytes_per_s = '0': must be a number > 0"),
         ("time_s,ms\n0,5\n", {"column": "ms"}, "states a unit other than bytes per second: ms"),
         ("time_s,ms\n0,5\n", {"column": "ms", "unit": "ms"}, "is not a known unit"),

@@ -15,7 +15,7 @@ from pydantic import ValidationError, create_model
 import gossim
 from gossim.algorithms import ALGORITHMS as REGISTRY
 from gossim.algorithms import Algorithm, Capability, Worker, capabilities_of, declare
-from gossim.algorithms._base import built_in_parameter
+from gossim.algorithms._base import standard_parameter
 from gossim.real.controller import Controller
 from support.algorithms import ALGORITHMS
 from support.scenarios import only_arm, scenario, world_of
@@ -129,7 +129,7 @@ def test_a_field_has_its_standard_meaning_until_it_is_redefined():
     declared = declare(Capability.STANDARD_GROUP_SIZE)(create_model("Declared", __base__=plain))
     inheriting = create_model("Inheriting", __base__=declared)
     redefining = create_model("Redefining", __base__=declared, group_size=(int, 9))
-    sizes = [built_in_parameter(cls(), "group_size", 0) for cls in (plain, declared, inheriting, redefining)]
+    sizes = [standard_parameter(cls(), "group_size", 0) for cls in (plain, declared, inheriting, redefining)]
     assert sizes == [0, 9, 9, 0]
 
 

@@ -9,32 +9,32 @@ import pytest
 
 from gossim import InputError
 from gossim.cli.changes import default_name
-from gossim.cli.options import set_values, varied_values
+from gossim.cli.options import parse_set_option, parse_vary_option
 from support.files import sha256
 
 
 def test_set_rejects_overwriting_an_earlier_key() -> None:
-    assert set_values(["optimizer={learning_rate: 1}", "optimizer.momentum=0.5"]) == {
+    assert parse_set_option(["optimizer={learning_rate: 1}", "optimizer.momentum=0.5"]) == {
         "optimizer": {"learning_rate": 1},
         "optimizer.momentum": 0.5,
     }
     for changes in (["workers=4", "workers=8"], ["optimizer.momentum=0.5", "optimizer={learning_rate: 1}"]):
         with pytest.raises(InputError, match="--set .*: overwrites the earlier --set .*=…"):
-            set_values(changes)
+            parse_set_option(changes)
 
 
 @pytest.mark.parametrize("text", ["run #3", "# 3", "0.5 # half", "{a: 1} #"])
 def test_a_value_with_a_yaml_comment_is_rejected(text: str) -> None:
     with pytest.raises(InputError, match=f"--set title={re.escape(text)}: YAML reads # as the start of a comment"):
-        set_values([f"title={text}"])
-    assert set_values([f"title='{text}'", "name=a#b"]) == {"title": text, "name": "a#b"}
+        parse_set_option([f"title={text}"])
+    assert parse_set_option([f"title='{text}'", "name=a#b"]) == {"title": text, "name": "a#b"}
 
 
 def test_an_empty_value_in_vary_is_rejected() -> None:
-    assert varied_values(["workers=2,3"]) == {"workers": [2, 3]}
+    assert parse_vary_option(["workers=2,3"]) == {"workers": [2, 3]}
     for values in ("2,", "2, ", "2,,3", ",2"):
         with pytest.raises(InputError, match="--vary workers="):
-            varied_values([f"workers={values}"])
+            parse_vary_option([f"workers={values}"])
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ import pytest
 
 import gossim
 from gossim import Scenario, ScenarioError
-from gossim.cluster.compute_time import RecordOver
+from gossim.cluster.compute_time import RecordingExhausted
 from support.runs import estimate_of, untrusted
 from support.scenarios import BASE, only_arm, scenario, world_of
 
@@ -48,7 +48,7 @@ def test_a_long_recording_wraps_at_its_end_not_at_a_block_boundary(tmp_path: Pat
     stopping = only_arm(workers=1, compute={"time_s": replay(tmp_path, content, at_end="stop")}).gradient_s(0, 0)
     assert [stopping(0.0) for _ in range(700)] == pytest.approx(times, abs=1e-12)
     assert stopping.ahead() == 0
-    with pytest.raises(RecordOver):
+    with pytest.raises(RecordingExhausted):
         stopping(0.0)
 
 

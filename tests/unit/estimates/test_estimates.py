@@ -112,7 +112,7 @@ def test_links_are_counted_without_drawing_them(name: str) -> None:
     built = settings.build(16, seed=1)
     rounds = 200 if name in ("matchings",) else 1
     links = sum(len(built.neighbours(worker, round)) for worker in range(16) for round in range(rounds)) / rounds / 16
-    assert settings.links_each(16) == pytest.approx(links, rel=0.25)
+    assert settings.mean_degree(16) == pytest.approx(links, rel=0.25)
 
 
 LARGE: dict[str, dict[str, Any]] = {

@@ -14,7 +14,7 @@ import pytest
 import torch
 
 import gossim
-from gossim.process.global_rng import UNSEEDED, module_named, seeded
+from gossim.process.global_rng import UNSEEDED, import_seeded, seeded
 from support.problems import samples_of
 from support.scenarios import scenario
 
@@ -83,7 +83,7 @@ def test_random_numbers_at_import_are_the_same_in_every_process(module: str, by:
         stir(seed)
         before = states()
         if by == "module":
-            module_named(module)
+            import_seeded(module)
         else:
             scenario(algorithm={"name": f"{module}:Own"})
         assert states() == before

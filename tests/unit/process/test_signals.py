@@ -7,15 +7,15 @@ import signal
 
 import pytest
 
-from gossim.process.signals import ASKING, signals_deferred
+from gossim.process.signals import STOP_SIGNALS, signals_deferred
 
 pytestmark = pytest.mark.skipif(os.name != "posix", reason="sends signals")
 
 
-@pytest.mark.parametrize("number", ASKING)
+@pytest.mark.parametrize("number", STOP_SIGNALS)
 def test_a_signal_waits_for_the_end_of_the_block(number: int) -> None:
     heard: list[int] = []
-    before = {each: signal.signal(each, lambda each, _: heard.append(each)) for each in ASKING}
+    before = {each: signal.signal(each, lambda each, _: heard.append(each)) for each in STOP_SIGNALS}
     try:
         with signals_deferred():
             with signals_deferred():

@@ -120,7 +120,7 @@ def test_a_long_animation_ends_earlier_and_the_page_is_small(results, pretend):
     cut = animations.animation(results)
     assert cut
     assert cut["end_s"] < whole["end_s"]
-    assert len(animations.script_json(cut)) <= animations.MOST_CHARACTERS
+    assert len(animations.script_json(cut)) <= animations.MAX_ANIMATION_CHARACTERS
     assert max(cut["arms"][0]["probe_s"]) <= cut["end_s"]
     assert len(page(results)) < MAX_PAGE_BYTES
 

@@ -9,7 +9,7 @@ import pytest
 from pydantic import Field, Tag
 
 from gossim.schema.bounds import Bounds
-from gossim.schema.fields import AS_TUPLE, AS_WHOLE, Count, Counts, Frozen, Probability, Quantity, Timeout, tagged
+from gossim.schema.fields import AS_INTEGER, AS_TUPLE, Count, Counts, Frozen, Probability, Quantity, Timeout, tagged
 from gossim.schema.violations import short, violations
 from support.speed import UNIT_S
 
@@ -21,7 +21,7 @@ class Inner(Frozen):
 class Section(Frozen):
     plain: Annotated[float, Field(gt=0.5)] = 1.0
     count: Count = 1
-    even: Annotated[int, Bounds("an even number >= 2", ge=2, multiple_of=2), AS_WHOLE] = 2
+    even: Annotated[int, Bounds("an even number >= 2", ge=2, multiple_of=2), AS_INTEGER] = 2
     timeout_s: Timeout | None = None
     each: Counts = ()
     nested: Annotated[tuple[Counts, ...], AS_TUPLE] = ()
