@@ -2,7 +2,7 @@ from __future__ import annotations
 
 from typing import ClassVar, Literal
 
-from ..schema.fields import Count
+from ..schema.fields import Count, Quantity
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
@@ -26,6 +26,8 @@ class LocalSGD(WithErrorFeedback, Overlapping):
     With `compression`, each worker sends Q(x_m − x) to all others, where x is the previous mean, and x ← x + (1/M)
     Σ_j Q(x_j − x). With `error_feedback: 1`, this is Qsparse-local-SGD (arXiv:1906.02367).
 
+    `reduction_s_per_byte` is the time that the summation takes per byte, as in `allreduce`.
+
     Invariant: without compression, averaging preserves the mean of all x_m. With τ = 1, this is synchronous SGD.
     Cost: one collective every τ steps.
     Evidence: independent implementation run. The iterates match PyTorch's `PeriodicModelAverager` with
@@ -39,12 +41,13 @@ class LocalSGD(WithErrorFeedback, Overlapping):
     waits_for: ClassVar[str] = "all workers, every few steps"
     name: Literal["local_sgd"] = "local_sgd"
     period: Count
+    reduction_s_per_byte: Quantity = 0.0
 
     def unfit(self, settings: Settings) -> str | None:
         return self.unfit_since_last(settings) or super().unfit(settings)
 
     def worker(self, w: Worker) -> Process:
-        group = w.allreduce(self.averaging, timeout_s=self.timeout_s, overlap=self.overlap)
+        group = w.allreduce(self.averaging, 0, self.reduction_s_per_byte, self.timeout_s, overlap=self.overlap)
         compress, last = Compressor(w, self), w.draft(w.row) if self.compresses and not w.alone else None
         while True:
             yield from w.checkpoint()

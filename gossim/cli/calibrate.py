@@ -71,5 +71,5 @@ def calibrate_command(
     if parameters.overhead_s is None:
         notes.print("the file has no request rows, so latency_s includes message_overhead_s")
     if parameters.reduction_s_per_byte:
-        notes.print(f"for the algorithm allreduce, set reduction_s_per_byte: {parameters.reduction_s_per_byte:.4g}")
+        notes.print(f"for allreduce and local_sgd, set reduction_s_per_byte: {parameters.reduction_s_per_byte:.4g}")
     print(yaml.safe_dump({"network": section}, sort_keys=False), end="")

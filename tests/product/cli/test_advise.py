@@ -157,4 +157,7 @@ def test_a_measured_allreduce_includes_its_reduction_time(advise):
     rows = (f"point_to_point,2,{n},{1e-4 + n / 1e9}\nallreduce,4,{n},{6e-4 + 3 * n / 1e9}\n" for n in (1000, 10**8))
     Path("times.csv").write_text("operation,workers,size_bytes,seconds\n" + "".join(rows))
     options = ["--step-time", "100ms", "--workers", "4", "--model-size", "100MB", "--jobs", "1", "--seeds", "3"]
-    assert times_by_arm(advise("--network", "times.csv", *options))["allreduce"] == 0.401
+    times = times_by_arm(advise("--network", "times.csv", *options))
+    assert times["allreduce"] == 0.401
+    local = {int(arm.removeprefix("local_")): time_s for arm, time_s in times.items() if arm.startswith("local_")}
+    assert local == {period: pytest.approx(0.1 + 0.301 / period, abs=0.001) for period in local} != {}
