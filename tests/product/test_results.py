@@ -262,7 +262,8 @@ def test_if_all_arms_diverge_nothing_is_drawn_and_no_warning_appears(tmp_path: P
     assert all(pixels_of(figure, tmp_path) for figure in figures.values())
 
 
-def test_an_interrupted_run_is_readable(tmp_path: Path) -> None:
+def test_an_interrupted_run_is_readable(tmp_path, pretend):
+    pretend.limits(steps_to_share=10**9)  # so that the arms run one after the other
     small = Scenario.parse({**SMALL, "until": {"time_s": 10}, "repeats": 1})
     with pytest.raises(KeyboardInterrupt):
         gossim.run(small, tmp_path, progress=Stopped(1, 0.7))

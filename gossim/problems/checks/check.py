@@ -16,6 +16,7 @@ from torch import nn
 from ...errors import InputError, error_line
 from ...process.global_rng import GLOBAL_RNG_LOCK
 from ..counter_random import normals
+from ..device import repeatable
 from ..gradients.generators import generator_moved_by
 from ..gradients.layers import require_supported_layers
 from ..gradients.rounding import Case, batching_mismatch, confirmed, mismatched_layer
@@ -46,7 +47,7 @@ def check_gradients(problem: Problem) -> None:
 
     Batched and unbatched gradients must agree. With custom code, they must also agree with a plain PyTorch loop.
     """
-    with GLOBAL_RNG_LOCK:
+    with GLOBAL_RNG_LOCK, repeatable(problem.device, "float32"):  # TF32 would exceed the tolerances
         try:
             if isinstance(problem, SupervisedProblem) and not problem.known:
                 check_functions(problem)
