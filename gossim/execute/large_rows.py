@@ -22,6 +22,7 @@ from ..problems.problem import Problem
 from ..problems.threads import one_thread
 from ..profiling import NullStopwatch, Stopwatch
 from ..program import INITIAL_ROW, Apply, Combine, Grad, Op, Probe, expanded
+from .division import rows_of
 from .functions import apply
 from .recorder import OnProbe
 from .tiled import KERNELS, Kernel, combine
@@ -115,7 +116,7 @@ class LargeRows:
             if type(op) is Combine and len(op.terms) == 1 and op.terms[0][0] == 1:
                 rows[op.out] = rows[op.terms[0][1]]
                 continue
-            reads = [op.at] if type(op) is Grad else [row for _, row in op.terms] if type(op) is Combine else op.rows  # type: ignore[union-attr]
+            reads, out = rows_of(op)
             operands = [rows[row] for row in reads]
             identity: object = next(self._serials)
             if tiled := self._kernel_of(op):
@@ -125,8 +126,8 @@ class LargeRows:
             if identity not in known:
                 known[identity] = _Value(identity, op, operands)
                 pending.append(known[identity])
-            if not isinstance(op, Probe):
-                rows[op.out] = known[identity]
+            if out is not None:
+                rows[out] = known[identity]
         return pending
 
     def _kernel_of(self, op: Op | None) -> tuple[Kernel, Any] | None:
