@@ -19,6 +19,7 @@ from ..problems.data import outputs_of, task_of
 from ..problems.models._base import LARGE_ROW_BYTES
 from ..scenario.arm import Arm
 from ..scenario.derived import steps_limit, window_size
+from ..sim.core.timeline import TIMELINE_INTERVALS
 from .machine import concurrent_gradients, torch_threads
 
 PYTHON_BYTES, TORCH_BYTES, WORKER_BYTES, LINK_BYTES, TABLE_ROW_BYTES, TASK_BYTES = 15e7, 35e7, 3000, 400, 250, 5000
@@ -34,6 +35,9 @@ STORED_ROWS, MINIBATCHES = 2**17, 64
 
 TASK_S, EVENT_S, PROBE_S, FLOPS_PER_S, REUSES = 5e-3, 3e-5, 1e-3, 2e10, 15
 """The speed of one core, and a guess of how often per sample a convolutional or custom model uses each parameter."""
+
+INTERVAL_ROWS = 3
+"""An interval of the timeline is an object until the run ends, and takes the memory of this many table rows."""
 
 QUANTILES = 64
 
@@ -80,6 +84,7 @@ def cost(
         "failures and slow intervals (until, workers, faults, compute.stragglers)": _state_changes(arm, end_s),
     }
     rows = min(probes * arm.workers, STORED_ROWS + 2 * arm.workers) if stored else seeds * probes * arm.workers
+    rows += min(steps, TIMELINE_INTERVALS) * INTERVAL_ROWS
     memory = {
         "for Python (the scenario)": PYTHON_BYTES,
         "for workers and links (workers, topology)": arm.workers * (WORKER_BYTES + peers * LINK_BYTES),
