@@ -143,7 +143,7 @@ class Search:
                 if len(numbers) == len(self.values[arm][key]) > 1 and value in (min(numbers), max(numbers)):
                     yield arm, key, value, "lowest" if value == min(numbers) else "highest"
 
-    def beyond(self, best: Mapping[str, Variant]) -> list[Variant]:
+    def widened_grid(self, best: Mapping[str, Variant]) -> list[Variant]:
         """Extend the grid by one value past each boundary in `edges`, and return the new variants.
 
         Each new value is combined with all values of the other keys.

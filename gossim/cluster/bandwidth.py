@@ -54,7 +54,7 @@ class UpDown(Frozen):
     up: Rate
     down: Rate
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         return surplus_rates(self, workers)
 
@@ -77,7 +77,7 @@ def surplus_rates(section: HasUpDown, workers: int) -> str | None:
     for name, rate in (("up", section.up), ("down", section.down)):
         if isinstance(rate, tuple) and len(rate) > workers:
             return f"{name} has {len(rate)} numbers"
-        if isinstance(rate, RateOverTime) and (row := rate.beyond(workers)):
+        if isinstance(rate, RateOverTime) and (row := rate.describe_out_of_range(workers)):
             return row
     return None
 

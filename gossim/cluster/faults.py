@@ -150,11 +150,11 @@ class Availability(Fault, FromFile):
     def read(self) -> Reading[tuple[_Row, ...]]:
         return _read_rows(self.file, self.unit)
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         rows = self.read().content
         row = next((row for row in rows if row.worker >= workers), None)
         if row is None:
-            return super().beyond(workers)
+            return super().describe_out_of_range(workers)
         hint = one_based_hint({row.worker for row in rows}, workers)
         return f"{self.file}, line {row.line}: worker = {row.worker}{hint}"
 

@@ -36,7 +36,7 @@ class LatencyMatrix(FromFile):
     def between(self, sender: int, receiver: int, seed: int) -> float:
         return self.read().content.values[sender][receiver]
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         rows = self.read().content.lines
         return f"{self.matrix}, line {rows[workers]}: is a row of worker {workers}" if len(rows) > workers else None
@@ -65,7 +65,7 @@ class Regions(Frozen):
         together = any(sender in region and receiver in region for region in self.regions)
         return self.within_s if together else self.between_s
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         return beyond_regions(self.regions, workers)
 

@@ -107,7 +107,7 @@ class NetworkPartition(Frozen):
             raise rule_error(f"worker {twice[0]} is in two groups")
         return self
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         first = next((worker for group in self.groups for worker in group if worker >= workers), None)
         return None if first is None else f"groups has {first}"

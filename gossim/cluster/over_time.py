@@ -74,7 +74,7 @@ class OverTime(FromFile):
         hint = self._one_based_hint(workers)
         return f"{self.replay} has no rows of worker {missing}, and there are {workers} workers{hint}"
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         """Describe a row that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         rows = self._rows()
         rank = min((rank for rank in rows if rank is not None and rank >= workers), default=None)

@@ -82,7 +82,7 @@ class BandwidthMatrix(FromFile):
         outgoing = rows[worker]
         return max((outgoing[o] for o in others), default=0.0), max((rows[o][worker] for o in others), default=0.0)
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         rows = self.read().content.lines
         if len(rows) > workers:
@@ -132,7 +132,7 @@ class RegionBandwidth(Frozen):
         """Return the uplink rate of a region in bytes per second, or None if it is unlimited."""
         return self.uplink[region] if isinstance(self.uplink, tuple) else self.uplink
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         return beyond_regions(self.regions, workers) or surplus_rates(self, workers)
 
@@ -155,8 +155,8 @@ class PlaceBandwidth(ByPlace):
     def fastest(self, worker: int) -> tuple[float, float]:
         return self.between(worker, worker), self.between(worker, worker)
 
-    def beyond(self, workers: int) -> str | None:
-        return super().beyond(workers) or surplus_rates(self, workers)
+    def describe_out_of_range(self, workers: int) -> str | None:
+        return super().describe_out_of_range(workers) or surplus_rates(self, workers)
 
     def unfit(self, workers: int) -> str | None:
         return super().unfit(workers) or missing_rates(self, workers)

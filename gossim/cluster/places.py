@@ -50,7 +50,7 @@ class ByPlace(Frozen):
 
     places: Places
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         return f"places has {self.places.workers} workers" if self.places.workers > workers else None
 
     def unfit(self, workers: int) -> str | None:

@@ -69,7 +69,7 @@ class Replay(FromFile):
         hint = one_based_hint(ranks, workers)
         return f"{self.file} has no times of worker {missing}, and there are {workers} workers{hint}"
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         """Describe a row that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         ranks = self.read().content
         rank = min((rank for rank in ranks if rank >= workers), default=None)

@@ -51,7 +51,7 @@ class Chosen(Frozen):
         """Return whether the selection is empty, unless `fraction: 0` explicitly requests that."""
         return self.fraction != 0 and not self.count(workers)
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         first = next((worker for worker in self.workers or () if worker >= workers), None)
         return None if first is None else f"workers has {first}"

@@ -47,7 +47,7 @@ def alpha(results: RunData) -> Figure | None:
             axes.set_xlim(0, probes["time_s"].max())
     figure.suptitle(title(results))
     for axes in bottom_panels(grid):
-        axes.set_xlabel(f"{results.time_label} [s]")
+        axes.set_xlabel(f"{results.time_words} [s]")
     # The arm with the most bands comes first, so that it determines the order of the legend.
     entries = entries_of(sorted(grid, key=lambda axes: -len(axes.collections)))
     return finish_figure(figure, entries)

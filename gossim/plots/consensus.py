@@ -83,7 +83,7 @@ def _plot_disagreement(
     positive = log_scale_rows(curves, measure)
     figure, axes = single_panel()
     lines(results, curves if positive is None else positive, axes, "time_s", measure)
-    axes.set(xlabel="; ".join(filter(None, [f"{results.time_label} [s]", band(curves)])), title=title(results))
+    axes.set(xlabel="; ".join(filter(None, [f"{results.time_words} [s]", band(curves)])), title=title(results))
     axes.set(ylabel=label)
     if all_curves["time_s"].max() > 0:
         axes.set_xlim(0, all_curves["time_s"].max())

@@ -32,7 +32,7 @@ def metrics(results: RunData) -> Figure | None:
         axes.set_xlabel("")
     figure.suptitle(title(results))
     bands = dict.fromkeys(filter(None, map(band, shown.values())))
-    figure.supxlabel("; ".join([f"{results.time_label} [s]", *bands]), fontsize="medium")
+    figure.supxlabel("; ".join([f"{results.time_words} [s]", *bands]), fontsize="medium")
     return finish_figure(figure, entries_of(grid))
 
 

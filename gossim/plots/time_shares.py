@@ -39,7 +39,7 @@ def time_shares(results: RunData) -> Figure | None:
     counts = results.activities.groupby("arm")["seed"].nunique()
     seeds = f", all {format_counts(counts)} seeds together" if counts.max() > 1 else ""
     for axes in bottom_panels(grid):
-        axes.set_xlabel(f"share of the {results.time_label}{seeds}; bold numbers: share spent computing")
+        axes.set_xlabel(f"share of the {results.time_words}{seeds}; bold numbers: share spent computing")
     figure.suptitle(title(results))
     seen = {kind for fractions in shares.values() for kind in fractions.columns[fractions.any()]}
     patches = {kind: mpl.patches.Patch(color=colour) for kind, colour in ACTIVITIES.items() if kind in seen}

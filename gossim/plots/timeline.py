@@ -39,7 +39,7 @@ def timeline(results: RunData) -> Figure | None:
         axes.set_ylim(len(shown) - 0.4, -0.6)
         axes.grid(axis="y", visible=False)
     for axes in bottom_panels(grid):
-        axes.set_xlabel(f"{results.time_label} [s]")
+        axes.set_xlabel(f"{results.time_words} [s]")
     figure.suptitle(title(results))
     seen = set(results.timeline.loc[results.timeline["start_s"] < end_s, "activity"])
     entries: dict[str, Any] = {

@@ -88,8 +88,8 @@ def over_time(results: RunData) -> list[Chart]:
     """Return the charts of loss, consensus distance and Σα against time, omitting those without data."""
     measure = shown_loss(results)
     candidates = [
-        _by_time(results, measure, f"Loss vs {results.time_label}"),
-        _by_time(results, "consensus_distance", f"Consensus distance vs {results.time_label}"),
+        _by_time(results, measure, f"Loss vs {results.time_words}"),
+        _by_time(results, "consensus_distance", f"Consensus distance vs {results.time_words}"),
         _by_time(results, "alpha_sum", "Total weight Σα, including messages in flight"),
     ]
     return [chart for chart in candidates if chart is not None]
@@ -107,7 +107,7 @@ def _line_style(results: RunData, arm: str, index: int) -> dict[str, str]:
 
 def _candidate_charts(results: RunData) -> Iterator[Chart | None]:
     measure = shown_loss(results)
-    yield _by_time(results, measure, f"Loss vs {results.time_label}")
+    yield _by_time(results, measure, f"Loss vs {results.time_words}")
     yield _by_count(results, measure, "gradient_steps", "Loss vs gradient steps")
     yield _by_count(results, measure, "bytes_sent", "Loss vs bytes sent")
     for metric in [
@@ -115,8 +115,8 @@ def _candidate_charts(results: RunData) -> Iterator[Chart | None]:
         for name in results.probes
         if name.startswith(("test_", "validation_", "own_test_", "worst_test_")) and name != measure
     ]:
-        yield _by_time(results, metric, f"{metric.replace('_', ' ').capitalize()} vs {results.time_label}")
-    yield _by_time(results, "consensus_distance", f"Consensus distance vs {results.time_label}")
+        yield _by_time(results, metric, f"{metric.replace('_', ' ').capitalize()} vs {results.time_words}")
+    yield _by_time(results, "consensus_distance", f"Consensus distance vs {results.time_words}")
     yield _by_time(results, "alpha_sum", "Total weight Σα, including messages in flight")
     yield _by_time(results, "alpha_in_flight", "Weight α in flight")
 
@@ -129,7 +129,7 @@ def _by_time(results: RunData, measure: str | None, heading: str) -> Chart | Non
     if drawn is None:
         return None
     figure, note = drawn
-    figure.update_xaxes(title=f"{results.time_label} [s]", rangemode="tozero")
+    figure.update_xaxes(title=f"{results.time_words} [s]", rangemode="tozero")
     return Chart(f"{measure}_by_time", heading, figure, note)
 
 

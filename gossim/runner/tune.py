@@ -179,7 +179,7 @@ class _Stages:
                 results = self.run(search.trial(todo), str(number + 1))
                 trials = pd.concat([trials, search.rows([results])], ignore_index=True)
             best = search.best(trials)
-            todo = search.beyond(best) if widen else []
+            todo = search.widened_grid(best) if widen else []
             if not todo:
                 break
         return trials, best

@@ -25,7 +25,7 @@ Path = tuple[str, ...]
 class RefersToWorkers(Protocol):
     """A section that refers to individual workers."""
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None."""
 
 
@@ -112,7 +112,7 @@ def _as_written(shared: Any, rule: Chosen) -> Chosen:
 def _violation(use: Use) -> Violation | None:
     if isinstance(use.section, Chosen) and not use.workers:
         return _empty_selection(use.path, use.section, "any arm")
-    description = use.section.beyond(use.workers)
+    description = use.section.describe_out_of_range(use.workers)
     if description is None:
         return None
     rule = f"{description}, and no arm has that worker: they are numbered 0 to {use.workers - 1}"

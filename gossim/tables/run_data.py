@@ -94,7 +94,7 @@ class RunData:
         return self.manifest.get("executor") == "real"
 
     @property
-    def time_label(self) -> str:
+    def time_words(self) -> str:
         """The label for a time axis: "simulated time", "real time" or "real or simulated time"."""
         return " or ".join(sorted({"real" if run.is_real else "simulated" for run in self.runs})) + " time"
 

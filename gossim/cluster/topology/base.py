@@ -48,7 +48,7 @@ class TopologySettings(Frozen):
         """
         return self.multi_worker_incompatibility(workers) if workers > 1 else None
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         return None
 

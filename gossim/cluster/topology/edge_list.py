@@ -48,7 +48,7 @@ class EdgeList(GraphSettings, FromFile):
     def is_directed(self) -> bool:
         return self.directed
 
-    def beyond(self, workers: int) -> str | None:
+    def describe_out_of_range(self, workers: int) -> str | None:
         links = self.read().content
         link = next((link for link in links if max(link.i, link.j) >= workers), None)
         if link is None:

@@ -77,8 +77,8 @@ class Matchings(TopologySettings):
     def is_static(self) -> bool:
         return False
 
-    def beyond(self, workers: int) -> str | None:
-        return self.base.beyond(workers)
+    def describe_out_of_range(self, workers: int) -> str | None:
+        return self.base.describe_out_of_range(workers)
 
     @model_validator(mode="after")
     def _base_is_symmetric(self) -> Matchings:
