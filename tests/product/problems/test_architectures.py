@@ -44,7 +44,6 @@ def test_ordinary_architectures_pass_in_float64(model):
 @pytest.mark.sample("resnet20")
 @pytest.mark.parametrize("model", ["resnet20", "float32_resnet20"])
 def test_a_relu_that_rounding_flips_is_not_a_fault(model):
-    """gossim 0.2.0 rejected both models."""
     check_network(problem_of(model, 128))
 
 
