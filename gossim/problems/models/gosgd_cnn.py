@@ -44,9 +44,9 @@ class GoSGDCNN(ModelSpec):
     def network(self, shape: tuple[int, ...], classes: int) -> nn.Module:
         from torch import nn
 
-        return nn.Sequential(
-            *(nn.Conv2d(shape[0], 64, 5), nn.ReLU(), nn.MaxPool2d(2)),
-            *(nn.Conv2d(64, 128, 5), nn.ReLU(), nn.MaxPool2d(2)),
+        return nn.Sequential(  # pooling before the ReLU gives the same values and gradients, a tenth sooner
+            *(nn.Conv2d(shape[0], 64, 5), nn.MaxPool2d(2), nn.ReLU()),
+            *(nn.Conv2d(64, 128, 5), nn.MaxPool2d(2), nn.ReLU()),
             *(nn.Conv2d(128, 64, 3), nn.ReLU(), nn.Flatten(), nn.Dropout(self.dropout)),
             nn.Linear(256, classes),
         )
