@@ -9,6 +9,7 @@ import numpy as np
 import pandas as pd
 
 from ..errors import InputError, nearest
+from ..scenario.scenario import Scenario
 from ..tables.run_data import RunData
 from .arrival import is_higher_better, missed_until_s
 from .comparison import finished_tasks
@@ -18,21 +19,17 @@ from .verdicts import Verdict, median, verdict
 STANDINGS = ["arm", "measure", "median", "seeds", "reached", *Verdict._fields]
 
 
-class Contest:
-    """The finished tasks of a run, compared by the time to the model if there is a target, and else by a final loss.
+class PairedTasks:
+    """Finished tasks of a scenario, compared by their time if there is a target, and else by a final loss.
 
     Attributes:
-        runs: The rows of `finished_tasks`.
-        unknown: For each arm whose final average is unknown, the reason.
-        time: The column by which times are compared. It is the time to the target only if some average is unknown.
+        runs: One row per task, as in `finished_tasks`.
+        time: The column by which times are compared.
     """
 
-    def __init__(self, results: RunData):
-        self.scenario = results.scenario
-        by_seed, self.unknown = per_seed_with_notes(results)
-        self.runs = finished_tasks(results, by_seed)
-        self.time = TIME_TO_TARGET if self.unknown else TIME_TO_MODEL
-        self._by_arm = {arm: self.runs[self.runs["arm"] == arm].set_index("seed") for arm in self.scenario.arms}
+    def __init__(self, scenario: Scenario, runs: pd.DataFrame, time: str):
+        self.scenario, self.runs, self.time = scenario, runs, time
+        self._by_arm = {arm: runs[runs["arm"] == arm].set_index("seed") for arm in scenario.arms}
 
     def paired(self, first: str, second: str) -> tuple[pd.DataFrame, pd.DataFrame]:
         """Return the rows of two arms for the seeds that have finished in both."""
@@ -96,6 +93,11 @@ class Contest:
         is_ahead = median(times[sooner]) < median(times[later])
         return later if is_ahead and (times[sooner] > self._first_miss_s(later, sooner)).any() else None
 
+    def least_median_s(self, arm: str, other: str) -> float:
+        """Return a lower bound on an arm's median time, in the seeds of both: a miss counts as the end of its run."""
+        rows = self.paired(arm, other)[0]
+        return median(rows[self.time].fillna(missed_until_s(self.scenario, arm, rows["time_s"])))
+
     def _first_miss_s(self, arm: str, other: str) -> float:
         """Return until when all misses of an arm are certain, in the seeds of both. A divergence is a miss forever."""
         rows = self.paired(arm, other)[0]
@@ -133,3 +135,16 @@ class Contest:
                 row["seeds_needed"] = found.seeds_needed or math.nan
             rows.append(row)
         return pd.DataFrame(rows, columns=STANDINGS).astype({"seeds_needed": "Int64"}).set_index("arm")
+
+
+class Contest(PairedTasks):
+    """The finished tasks of a run. Their time is that to the model, or to the target if some average is unknown.
+
+    Attributes:
+        unknown: For each arm whose final average is unknown, the reason.
+    """
+
+    def __init__(self, results: RunData):
+        by_seed, self.unknown = per_seed_with_notes(results)
+        time = TIME_TO_TARGET if self.unknown else TIME_TO_MODEL
+        super().__init__(results.scenario, finished_tasks(results, by_seed), time)

@@ -8,7 +8,6 @@ from collections.abc import Callable
 import pandas as pd
 
 from ..tables.run_data import RunData
-from .arrival import missed_until_s
 from .contest import Contest
 from .controls import CONTROLS, NO_COMMUNICATION, ONE_WORKER, unequal_sections
 from .shown_table import VISIBLE_CHARGE
@@ -152,9 +151,7 @@ class _Pair:
         """Format the ratio of the medians, or a lower bound if `later` has none. Returns None if neither is known."""
         if self.medians[later] < math.inf:
             return _format_ratio(self.medians[later] / self.medians[sooner])
-        runs = self.runs[later]
-        times = runs[self.measure].fillna(missed_until_s(self.contest.scenario, later, runs["time_s"]))
-        bound = median(times) / self.medians[sooner]
+        bound = self.contest.least_median_s(later, sooner) / self.medians[sooner]
         if not bound > 1 + ROUNDING:
             return None
         if bound == math.inf:

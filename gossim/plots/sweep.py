@@ -2,23 +2,25 @@
 
 from __future__ import annotations
 
-import numpy as np
+import math
+
 import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..analysis.summary import TIME_TO_TARGET
+from ..analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET
+from ..analysis.sweep_speedups import ENDED, time_column
+from ..analysis.verdicts import median
 from ..tables.sweep_data import SweepData
 from .arm_looks import arm_colours, arm_look
 from .axes import log_scale
-from .bands import band_caption, band_function
 from .fitting import entries_of, finish_figure
 from .names import as_label
 from .style import Look, points, style, title
 from .sweep_panels import (
     axis_key,
     crosses,
-    mean_line,
+    line_with_bars,
     number_axis,
     panel_rows,
     rows_at,
@@ -28,9 +30,11 @@ from .sweep_panels import (
 )
 from .sweep_speedup import draw_speedup
 
+TIMES = (TIME_TO_MODEL, TIME_TO_TARGET)
+
 
 def draw_sweep(results: SweepData, width_inches: float | None = None, look: Look | None = None) -> dict[str, Figure]:
-    """Draw the `sweep` figure and, if at least two arms reached the target, the `speedup` figure.
+    """Draw the `sweep` figure and, if the times of two arms can be compared, the `speedup` figure.
 
     The result is empty if the sweep has more than two keys, has no numeric key, or has no completed task.
     """
@@ -49,9 +53,10 @@ def draw_sweep(results: SweepData, width_inches: float | None = None, look: Look
 
 
 def _choose_measure(completed: pd.DataFrame) -> str | None:
-    """Choose the measure to plot: the time to the target, else a final loss, error or distance, else throughput."""
+    """Choose the measure to plot: the time to the model, else a final loss, error or distance, else throughput."""
     candidates = (TIME_TO_TARGET, "test_loss", "train_loss", "mean_error", "consensus_distance", "steps_per_s")
-    return next((name for name in candidates if name in completed and completed[name].notna().any()), None)
+    measure = next((name for name in candidates if name in completed and completed[name].notna().any()), None)
+    return time_column(completed) if measure == TIME_TO_TARGET else measure
 
 
 def _draw_figure(results: SweepData, completed: pd.DataFrame, measure: str, key: str, other: str | None) -> Figure:
@@ -63,44 +68,56 @@ def _draw_figure(results: SweepData, completed: pd.DataFrame, measure: str, key:
         axes.set(xlabel="", ylabel="")
     _configure_axes(grid[0], results.table[key], completed, measure)
     figure.supxlabel(key + _error_bar_caption(results), fontsize="medium")
-    figure.supylabel(_measure_label(results, measure), fontsize="medium")
+    figure.supylabel(_measure_label(results, measure), fontsize="medium", multialignment="center")
     if other:
         figure.suptitle(title(results) + values_left_out(results, other))
     return finish_figure(figure, entries_of(grid))
 
 
 def _draw_panel(results: SweepData, rows: pd.DataFrame, axes: Axes, measure: str, key: str) -> None:
-    """Draw one line per arm through the means over seeds, with error bars.
+    """Draw one line per arm through the medians over seeds, in which a miss or a divergence counts as infinity.
 
-    If a seed diverged or failed, a cross replaces the mean. If a seed missed the target, a triangle at the final time
-    of the runs marks a lower bound instead. The mean at which the key is null is a dotted horizontal line.
+    A triangle marks the end of the runs that missed the target, and a cross marks seeds that diverged or failed. The
+    median at which the key is null is a dotted horizontal line.
     """
-    colours = arm_colours(results)
-    all_complete = (rows["status"] == "complete").groupby([rows[key], rows["arm"]], dropna=False).transform("all")
-    completed, incomplete = rows[all_complete], rows[~all_complete]
-    counts = completed.groupby([key, "arm"], dropna=False)[measure].transform("count")
-    means, missed = completed[counts == results.scenario.repeats], completed[counts != results.scenario.repeats]
+    colours, is_complete = arm_colours(results), rows["status"] == "complete"
+    medians = _medians(rows, measure, key)
     for arm in results.scenario.arms:
         look = arm_look(results, arm)
-        values = means[means["arm"] == arm].set_index(key)[measure]
-        mean_line(axes, values, rows[key].dropna(), np.mean, band_function(), **look)
+        line_with_bars(axes, medians[medians["arm"] == arm].set_index(key), "median", rows[key].dropna(), **look)
         axes.plot([], [], **look, label=as_label(arm))
-    _at_null(rows_at(means, key, None).groupby("arm")[measure].mean(), axes, colours)
-    cause = " or ".join(sorted({*incomplete["status"]} - {"complete"}))
+    _at_null(rows_at(medians, key, None).set_index("arm")["median"].dropna(), axes, colours)
+    incomplete, missed = rows[~is_complete], rows[is_complete & rows[measure].isna() & (measure in TIMES)]
+    cause = " or ".join(sorted({*incomplete["status"]}))
     cause = cause if results.scenario.repeats == 1 else f"a seed {cause}"
     for omitted, reason in ((missed, "not all seeds reached the target"), (incomplete, cause)):
         for arm in rows_at(omitted, key, None)["arm"].unique():
             axes.plot([], [], linestyle="none", label=as_label(f"{arm}, at null:\n{reason}"))
     missing = incomplete[[key, "arm"]].dropna().drop_duplicates()
     crosses(axes, list(zip(missing[key], missing["arm"].map(colours), strict=True)), cause)
-    if measure == TIME_TO_TARGET:
+    if measure in TIMES:
         _mark_missed_targets(missed, axes, key, colours)
 
 
-def _at_null(means: pd.Series, axes: Axes, colours: dict[str, tuple[float, ...]]) -> None:
-    for arm, mean in means.items():
-        axes.axhline(mean, color=colours[arm], linestyle=":", linewidth=points(3))
-    if len(means):
+def _medians(rows: pd.DataFrame, measure: str, key: str) -> pd.DataFrame:
+    """Return the finite medians by `key` and arm, with the `lowest` and `highest` value of the completed seeds.
+
+    A seed that missed the target extends `highest` to the end of its run. A failed seed leaves the median unknown.
+    """
+    medians = []
+    for (position, arm), runs in rows.groupby([key, "arm"], dropna=False):
+        is_complete = runs["status"] == "complete"
+        values = runs[measure].where(is_complete & (runs[measure] < math.inf))
+        if runs["status"].isin(ENDED).all() and (middle := median(values)) < math.inf:
+            extended = values.fillna(runs["time_s"].where(is_complete)) if measure in TIMES else values
+            medians.append((position, arm, middle, values.min(), extended.max()))
+    return pd.DataFrame(medians, columns=[key, "arm", "median", "lowest", "highest"])
+
+
+def _at_null(medians: pd.Series, axes: Axes, colours: dict[str, tuple[float, ...]]) -> None:
+    for arm, middle in medians.items():
+        axes.axhline(middle, color=colours[arm], linestyle=":", linewidth=points(3))
+    if len(medians):
         axes.plot([], [], color="0.3", linestyle=":", linewidth=points(3), label="at null")
 
 
@@ -127,24 +144,23 @@ def _mark_missed_targets(missed: pd.DataFrame, axes: Axes, key: str, colours: di
 def _configure_axes(axes: Axes, positions: pd.Series, completed: pd.DataFrame, measure: str) -> None:
     """Put the x ticks at the key's values, and make each axis logarithmic if its values span a decade."""
     number_axis(axes, positions)
-    shown = completed[[measure, "time_s"]] if measure == TIME_TO_TARGET else completed[[measure]]
+    shown = completed[[measure, "time_s"]] if measure in TIMES else completed[[measure]]
     if spans_decade(shown.to_numpy(dtype=float)):
         log_scale(axes)
-    elif measure == TIME_TO_TARGET:
+    elif measure in TIMES:
         axes.set_ylim(0, 1.08 * axes.get_ylim()[1])
 
 
 def _error_bar_caption(results: SweepData) -> str:
     repeats = results.scenario.repeats
-    return f"   (bars: {band_caption(str(repeats))})" if repeats > 1 else ""
+    return f"   (median; bars: lowest to highest of {repeats} seeds)" if repeats > 1 else ""
 
 
 def _measure_label(results: SweepData, measure: str) -> str:
     target = results.scenario.target
     if any(point.scenario.target != target for point in results.sweep.points):
         target = None
-    if measure == TIME_TO_TARGET and target is None:
-        return "simulated seconds to the target"
-    if measure == TIME_TO_TARGET and target is not None:
-        return f"simulated seconds to {target.words}"
+    if measure in TIMES:
+        average = "with" if measure == TIME_TO_MODEL else "without"
+        return f"simulated seconds to {target.words if target else 'the target'},\n{average} the final average"
     return {"steps_per_s": "gradient steps per second"}.get(measure, f"{measure.replace('_', ' ')} at the end")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 import numpy as np
@@ -15,7 +15,6 @@ from matplotlib.ticker import FixedLocator, FuncFormatter, NullFormatter
 
 from ..schema.violations import short
 from ..tables.sweep_data import SweepData
-from .bands import Ends
 from .names import as_text
 from .panels import first_panels
 from .style import fixed_width, inches, points
@@ -97,35 +96,21 @@ def _value_label(value: Any) -> str:
     return as_text(text)
 
 
-def mean_line(
-    axes: Axes,
-    values: pd.Series,
-    positions: Iterable[float],
-    mean: Callable[[pd.Series], float],
-    ends: Callable[[pd.Series], Ends],
-    **look: Any,
-) -> None:
-    """Draw a line through the means over seeds, with error bars.
+def line_with_bars(axes: Axes, values: pd.DataFrame, column: str, positions: Iterable[float], **look: Any) -> None:
+    """Draw a line with error bars.
 
     Args:
         axes: The panel to draw in.
-        values: The value of each seed, indexed by its x position.
+        values: A table with `column`, and the ends of the bars in `lowest` and `highest`, indexed by the x position.
+        column: The column through which the line passes.
         positions: All x positions of the sweep. The line has a gap at positions without a value.
-        mean: Computes the mean of the values at one position.
-        ends: Computes the bounds of the error bar at one position.
         **look: Keyword arguments for `Axes.plot`.
     """
-    by_position = dict(iter(values.groupby(level=0)))
-    shown = sorted({*positions})
-    axes.plot(
-        shown,
-        [mean(by_position[x]) if x in by_position else float("nan") for x in shown],
-        markeredgecolor="white",
-        **{"linewidth": points(3), "markersize": points(9), **look},
-    )
-    if by_position:
-        low, high = zip(*map(ends, by_position.values()), strict=True)
-        axes.vlines(list(by_position), low, high, colors=[look["color"]])
+    shown = values[values.index.notna()].reindex(sorted({*positions}))
+    sizes = {"linewidth": points(3), "markersize": points(9)}
+    axes.plot(shown.index.to_numpy(), shown[column].to_numpy(), markeredgecolor="white", **sizes | look)
+    if len(bars := shown.dropna(subset=["lowest", "highest"])):
+        axes.vlines(bars.index, bars["lowest"], bars["highest"], colors=[look["color"]])
 
 
 def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str) -> None:

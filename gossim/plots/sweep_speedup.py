@@ -1,28 +1,26 @@
-"""Plot the speedup in time to target of a sweep's first arm over each other arm."""
+"""Plot the speedup of a sweep's first arm over each other arm."""
 
 from __future__ import annotations
 
 import itertools
-import math
 from collections.abc import Mapping
 from typing import Any
 
-import numpy as np
 import pandas as pd
 import seaborn as sns
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET
+from ..analysis.sweep_speedups import median_speedups, time_column
 from ..tables.sweep_data import SweepData
 from .axes import log_scale
-from .bands import lowest_to_highest
 from .fitting import entries_of, finish_figure
 from .names import as_label, as_text
 from .style import points, title
 from .sweep_panels import (
     crosses,
-    mean_line,
+    line_with_bars,
     number_axis,
     panel_rows,
     rows_at,
@@ -31,12 +29,18 @@ from .sweep_panels import (
     values_left_out,
 )
 
+BOUNDS = {
+    "at_least": ("^", "at least: the other arm\nmissed the target"),
+    "at_most": ("v", "at most: the first arm\nmissed the target"),
+}
+"""The marker and the legend entry of each column of `median_speedups` that holds a bound."""
+
 
 def speedups(results: SweepData) -> pd.DataFrame:
     """Compute the speedup in time to target of a sweep's first arm over each other arm.
 
     The speedup is the other arm's time divided by the first arm's time in the same seed, so values above 1 mean that
-    the first arm is faster. The times include the final average of the workers' models, if the table has that for all.
+    the first arm is faster. The times omit the final average; the figure uses `median_speedups`, which includes it.
 
     A pair of arms is omitted at a sweep point if either arm missed the target in any seed, because the missing times
     would be the longest. It is also omitted if a seed diverged or failed (even after reaching the target), or if the
@@ -53,31 +57,24 @@ def speedups(results: SweepData) -> pd.DataFrame:
     columns = [*keys, "arm", "seed", "speedup"]
     if TIME_TO_TARGET not in results.table:
         return pd.DataFrame(columns=columns)
-    measure = _timed(results)
     met = (results.table["status"] == "complete") & (results.table[TIME_TO_TARGET] > 0)
-    times = results.table.loc[met, [*keys, "arm", "seed", measure]]
+    times = results.table.loc[met, [*keys, "arm", "seed", TIME_TO_TARGET]]
     firsts = times[times["arm"] == first].drop(columns="arm")
     both = times[times["arm"] != first].merge(firsts, on=[*keys, "seed"], suffixes=("", "_first"))
-    both["speedup"] = both[measure] / both[f"{measure}_first"]
+    both["speedup"] = both[TIME_TO_TARGET] / both[f"{TIME_TO_TARGET}_first"]
     counts = both.groupby([*keys, "arm"], dropna=False)["speedup"].transform("count")
     # Sorted by arm, then in the order of the grid.
     order = both["arm"].map({arm: index for index, arm in enumerate(others)}).sort_values(kind="stable").index
     return both.loc[order][counts.loc[order] == results.scenario.repeats][columns].reset_index(drop=True)
 
 
-def _timed(results: SweepData) -> str:
-    """Return the column of the time to the model, or that of the time to the target if some runs have only that."""
-    reached = results.table[results.table[TIME_TO_TARGET].notna() & (results.table["status"] == "complete")]
-    return TIME_TO_MODEL if TIME_TO_MODEL in reached and reached[TIME_TO_MODEL].notna().all() else TIME_TO_TARGET
-
-
 def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | None:
-    """Plot `speedups` against `key`, with one line per value of `other` and one panel per arm except the first.
+    """Plot `median_speedups` against `key`, with one line per value of `other` and one panel per arm except the first.
 
-    Lines show geometric means over seeds, and error bars show the range. Crosses mark points without a speedup. Returns
-    None if no point has a speedup.
+    Error bars show the range over seeds, hollow markers are unresolved, and triangles are bounds. Crosses mark points
+    without a speedup or a bound. Returns None if that is true of all points.
     """
-    ratios, (first, *others) = speedups(results), results.scenario.arms
+    ratios, (first, *others) = median_speedups(results), results.scenario.arms
     if ratios.empty:
         return None
     arms = [arm for index, arm in enumerate(others) if index in spread(len(others))]
@@ -88,10 +85,11 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
         axes.set(title=as_text(f"{first} against {arm}"), xlabel="", ylabel="")
     log_scale(grid[0])  # for all panels
     number_axis(grid[0], results.table[key])
-    seeds = f"   (bars: lowest to highest of {results.scenario.repeats} seeds)" if results.scenario.repeats > 1 else ""
+    seeds = f"   (bars: lowest to highest of {results.scenario.repeats} seeds)" * (results.scenario.repeats > 1)
     figure.supxlabel(key + seeds, fontsize="medium")
-    until = "the model" if _timed(results) == TIME_TO_MODEL else "target"
-    figure.supylabel(f"speedup in time to {until} (below 1: slower)", fontsize="medium")
+    average = "with" if time_column(results.table) == TIME_TO_MODEL else "without"
+    measure = f"speedup in median time (below 1: slower),\n{average} the final average"
+    figure.supylabel(measure, fontsize="medium", multialignment="center")
     subset_note = f"\n{len(arms)} of {len(others)} arms" if len(arms) < len(others) else ""
     figure.suptitle(title(results) + values_left_out(results, other) + subset_note)
     return finish_figure(figure, entries_of(grid), heading=other.rpartition(".")[2] if other else None)
@@ -100,27 +98,48 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
 def _draw_panel(
     table: pd.DataFrame, ratios: pd.DataFrame, axes: Axes, key: str, other: str | None, lines: Mapping[Any, str]
 ) -> None:
-    """Draw one line per entry of `lines`. The mean at which `key` is null is a dashed horizontal line."""
+    """Draw one line per entry of `lines`. The speedup at which `key` is null is a dashed horizontal line."""
     missing, short_key = [], key.rpartition(".")[2]
     for (cell, name), colour, marker in zip(
-        lines.items(), sns.color_palette("viridis_r", len(lines)), itertools.cycle("osD^vPX"), strict=False
+        lines.items(), sns.color_palette("viridis_r", len(lines)), itertools.cycle("osDPXph"), strict=False
     ):
         line_ratios, line_rows = (rows_at(rows, other, cell) if other else rows for rows in (ratios, table))
         look = {"color": colour if other else sns.color_palette()[0], "marker": marker, "markersize": points(10)}
-        speedup, positions = line_ratios.set_index(key)["speedup"], line_rows[key].dropna().unique()
-        mean_line(axes, speedup, positions, _geometric_mean, lowest_to_highest, **look)
+        by_position, positions = line_ratios.set_index(key), line_rows[key].dropna().unique()
+        line_with_bars(axes, by_position, "speedup", positions, **look)
+        _mark_verdicts(axes, by_position[by_position.index.notna()], look["color"], marker)
         if other:
             axes.plot([], [], linewidth=points(3), label=as_label(name), **look)
-        missing += [(x, look["color"]) for x in positions if x not in speedup.index]
-        at_null = rows_at(line_ratios, key, None)["speedup"]
+        missing += [(x, look["color"]) for x in positions if x not in by_position.index]
+        at_null = rows_at(line_ratios, key, None).dropna(subset="speedup")
         if len(at_null):
-            axes.axhline(_geometric_mean(at_null), color=look["color"], linestyle="--", linewidth=points(3))
-            axes.plot([], [], color="0.3", linestyle="--", linewidth=points(3), label=f"at {short_key} = null")
+            axes.axhline(at_null["speedup"].item(), color=look["color"], linestyle="--", linewidth=points(3))
+            label = f"at {short_key} = null{'' if at_null['resolved'].item() else ', unresolved'}"
+            dashes = {"color": look["color"], "linestyle": "--", "linewidth": points(3)}
+            axes.plot([], [], label=as_label(f"{name} {label}".strip()), **dashes)
         elif line_rows[key].isna().any():
-            axes.plot([], [], linestyle="none", label=as_label(f"{name} no speedup at {short_key} = null".strip()))
-    crosses(axes, missing, "no speedup")
+            axes.plot([], [], linestyle="none", label=as_label(f"{name} no ratio at {short_key} = null".strip()))
+    _explain_marks(axes, ratios[ratios[key].notna()])
+    crosses(axes, missing, "not comparable")
     axes.axhline(1, color="0.3", linestyle=":", linewidth=points(2.5))
 
 
-def _geometric_mean(values: Any) -> float:
-    return math.exp(np.log(values).mean())
+def _mark_verdicts(axes: Axes, ratios: pd.DataFrame, colour: Any, marker: str) -> None:
+    """Draw the bounds of one line, and hollow markers over its unresolved speedups. `ratios` is indexed by position."""
+    look: dict[str, Any] = {"edgecolors": [colour], "linewidths": points(2), "zorder": 3}
+    if len(unresolved := ratios.loc[~ratios["resolved"], "speedup"].dropna()):
+        axes.scatter(unresolved.index, unresolved, marker=marker, s=points(9) ** 2, facecolors="white", **look)
+    for column, (triangle, _) in BOUNDS.items():
+        if len(bounds := ratios.dropna(subset=column)):
+            faces = [colour if is_resolved else "white" for is_resolved in bounds["resolved"]]
+            axes.scatter(bounds.index, bounds[column], marker=triangle, s=points(13) ** 2, facecolors=faces, **look)
+
+
+def _explain_marks(axes: Axes, ratios: pd.DataFrame) -> None:
+    """Add legend entries for the marks of `_mark_verdicts` that a panel has."""
+    look: dict[str, Any] = {"color": "0.3", "linestyle": "none", "markersize": points(10), "markeredgewidth": points(2)}
+    if not ratios["resolved"].all():
+        axes.plot([], [], marker="o", markerfacecolor="white", label="hollow: unresolved", **look)
+    for column, (triangle, label) in BOUNDS.items():
+        if ratios[column].notna().any():
+            axes.plot([], [], marker=triangle, label=label, **look)

@@ -55,7 +55,7 @@ def merge(directories: Sequence[str | Path], out: str | Path, imports: bool = Fa
     with target.begin(definition):
         for point, (store, _) in zip(definition.points, located, strict=True):
             _copy(store.run_directory(point).path, target.run_directory(point).path)
-            target.add(point, target.run_directory(point).read())
+            target.add(point, target.run_directory(point).read(imports))
         results = target.write(definition)
         target.draw(results)
     return results

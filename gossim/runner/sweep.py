@@ -20,6 +20,7 @@ from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point, Sweep
 from ..scenario.warnings import log_warnings
 from ..scenario.yaml_file import read_scenario
+from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages
 from .manifest import stored_state
@@ -143,7 +144,9 @@ class _Table:
             if force or not self.directory.is_done(point):
                 todo.append(point)
             else:
-                self.directory.add(point, self.directory.run_directory(point).read())
+                # Unlike the stored scenario, the point's may use its code and files to compute a missing final average.
+                stored = vars(self.directory.run_directory(point).read())
+                self.directory.add(point, RunData(**stored | {"scenario": point.scenario}))
         self.progress.begin(len(points), len(points) - len(todo))
         self.directory.write(self.sweep)
         return todo

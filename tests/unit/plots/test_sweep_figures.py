@@ -14,6 +14,7 @@ from matplotlib.collections import PathCollection
 from matplotlib.figure import Figure
 
 import gossim
+from gossim.analysis.sweep_speedups import median_speedups
 from gossim.plots.sweep import draw_sweep
 from gossim.plots.sweep_panels import MAX_SHOWN
 from gossim.plots.sweep_speedup import speedups
@@ -71,7 +72,7 @@ def test_null_has_its_own_panel_in_the_figure_of_a_sweep(keys: tuple[str, str]) 
     found = speedups(results)
     assert len(found) == 8
     assert found[BANDWIDTH].isna().sum() == 4
-    assert legend_labels(figure_of(results, "speedup")) == ["null", "1000"]
+    assert legend_labels(figure_of(results, "speedup")) == ["null", "1000", "hollow: unresolved"]
 
 
 @pytest.mark.system
@@ -83,9 +84,9 @@ def test_null_on_the_axis_is_drawn_as_a_horizontal_line() -> None:
     assert sorted(line.get_ydata()[0] for line in across) == pytest.approx([1.05, 2.05])
     assert legend_labels(figure) == ["push", "together", "at null"]
     speedup: Any = figure_of(results, "speedup")
-    assert legend_labels(speedup) == ["at bandwidth_bytes_per_s = null"]
+    assert legend_labels(speedup) == ["at bandwidth_bytes_per_s = null, unresolved", "hollow: unresolved"]
     (line,) = [line for line in speedup.axes[0].lines if line.get_linestyle() == "--" and len(line.get_xdata())]
-    assert line.get_ydata()[0] == pytest.approx(math.sqrt(2.0 * 2.1 / 1.1))
+    assert line.get_ydata()[0] == pytest.approx(2.05 / 1.05)
 
 
 def test_the_figure_says_if_not_every_seed_with_null_reached_the_target() -> None:
@@ -130,7 +131,7 @@ def test_a_sweep_figure_shows_only_some_of_very_many_values() -> None:
     note = f"\n{MAX_SHOWN} of 30 values of push_probability; sweep.parquet has all"
     assert note in figures["sweep"]._suptitle.get_text()
     assert note in figures["speedup"]._suptitle.get_text()
-    assert len(legend_labels(figures["speedup"])) == MAX_SHOWN
+    assert len(legend_labels(figures["speedup"])) == MAX_SHOWN + 1  # and the entry for hollow markers
     assert max(figures["sweep"].get_size_inches()) < 25
 
 
@@ -144,7 +145,7 @@ def test_a_speedup_figure_shows_only_some_of_very_many_arms() -> None:
     assert max(figure.get_size_inches()) < 25
 
 
-def test_every_panel_of_the_speedup_has_geometric_means() -> None:
+def test_every_panel_of_the_speedup_has_ratios_of_medians() -> None:
     arms = {name: {"algorithm": {"name": "allreduce"}} for name in ("push", "second", "third")}
     place = {"push": 1.0, "second": 2.0, "third": 8.0}
     results = results_of(
@@ -153,7 +154,7 @@ def test_every_panel_of_the_speedup_has_geometric_means() -> None:
         arms=arms,
     )
     figure: Any = figure_of(results, "speedup")
-    for axes, expected in zip(figure.axes, (2 * math.sqrt(2), 8 * math.sqrt(2)), strict=True):
+    for axes, expected in zip(figure.axes, (3, 12), strict=True):
         (line,) = [line for line in axes.lines if line.get_marker() in ("o", "s") and len(line.get_xdata())]
         assert list(line.get_ydata()) == pytest.approx([expected, expected])
         assert (axes.get_yscale(), axes.get_xscale()) == ("log", "log")
@@ -167,14 +168,14 @@ def test_values_of_mixed_types_get_separate_panels() -> None:
 
 
 @pytest.mark.system
-def test_a_sweep_draws_its_means_and_speedups(swept):
+def test_a_sweep_draws_its_medians_and_speedups(swept):
     results, out = swept
     files = {f"{name}.{kind}" for name in ("sweep", "speedup") for kind in ("png", "svg")}
     assert {path.name for path in (out / "figures").iterdir()} == files
     figure: Any = figure_of(results, "sweep")
     assert [axes.get_title() for axes in figure.axes] == ["push_probability = 0.1", "push_probability = 1"]
     assert figure._supxlabel.get_text().startswith("workers")
-    assert figure._supylabel.get_text() == "simulated seconds to test loss 0.5"
+    assert figure._supylabel.get_text() == "simulated seconds to test loss 0.5,\nwith the final average"
     assert figure.axes[0].get_xscale() == "linear"
     wide: Any = figure_of(gossim.sweep(scenario(), {PUSH.replace("push.", "arm.", 1): [0.01, 0.1]}, jobs=1), "sweep")
     (axes,) = wide.axes
@@ -188,11 +189,12 @@ def test_a_sweep_draws_its_means_and_speedups(swept):
     assert list(line.get_xdata()) == [0.01, 0.1]
 
 
-def test_no_mean_is_drawn_if_a_seed_misses_the_target(swept):
+def test_no_median_is_drawn_if_half_of_the_seeds_miss_the_target(swept):
     results, _ = swept
     table = results.table.assign(time_to_target_s=1.0, time_s=5.0)
     late = (table["workers"] == 4) & (table["arm"] == "together") & (table["seed"] == 1)
     table.loc[late, "time_to_target_s"] = np.nan
+    table["time_to_model_s"] = table["time_to_target_s"]
     first: Any = figure_of(replace(results, table=table), "sweep").axes[0]
     scattered: list[Any] = [marks.get_offsets() for marks in first.collections if isinstance(marks, PathCollection)]
     (marks,) = [offsets for offsets in scattered if len(offsets)]
@@ -213,6 +215,7 @@ def test_the_speedup_is_of_the_first_arm_seed_by_seed(swept):
         table["arm"].map(place) * table["workers"] ** (table["arm"] == "together") + table["seed"]
     )
     table.loc[(table["workers"] == 4) & (table[PUSH] == 1.0) & (table["seed"] == 0), "time_to_target_s"] = np.nan
+    table["time_to_model_s"] = table["time_to_target_s"] + 1
     changed_results = replace(results, table=table)
     found = speedups(changed_results)
     assert set(found["arm"]) == {"together"}
@@ -223,11 +226,64 @@ def test_the_speedup_is_of_the_first_arm_seed_by_seed(swept):
     speedup: Any = figure_of(changed_results, "speedup")
     (axes,) = speedup.axes
     both, one = [line.get_ydata() for line in axes.lines if tuple(line.get_xdata()) == (2, 4)]
-    assert both == pytest.approx([math.sqrt(5 * 11 / 3), math.sqrt(10 * 7)])
-    assert one == pytest.approx([math.sqrt(5 * 11 / 3), math.nan], nan_ok=True)
-    table["time_to_target_s"] = np.nan
+    assert both == pytest.approx([11.5 / 3.5, 21.5 / 3.5])
+    assert one == pytest.approx([11.5 / 3.5, math.nan], nan_ok=True)
+    table[["time_to_target_s", "time_to_model_s"]] = np.nan
     with only("speedup"):
         assert replace(results, table=table).plot() == {}
+
+
+def five_seeds(times: dict[float, dict[str, list[Any]]], charge_s: float = 1.0) -> Any:
+    """A sweep with these times to the target by latency and arm. Only `push` pays for a final average."""
+
+    def row(values: Any, arm: str, seed: int) -> dict[str, Any]:
+        time_s = times[values[LATENCY]][arm][seed]
+        if isinstance(time_s, str):
+            return {"status": time_s, "time_s": 0.5, "time_to_target_s": 0.25, "time_to_model_s": 0.25}
+        return {"time_s": 40.0, "time_to_target_s": time_s, "time_to_model_s": time_s + charge_s * (arm == "push")}
+
+    return results_of({LATENCY: list(times)}, row, repeats=5)
+
+
+MISS = math.nan
+CASES: dict[float, dict[str, list[Any]]] = {
+    0.1: {"push": [3, 3, 3, 3, 3], "together": [8, 8.4, 8, 7.6, 8]},
+    0.2: {"push": [1, 2, 3, 4, 30], "together": [9, 1, 5, 6, MISS]},
+    0.3: {"push": [3, 3, 3, 3, 3], "together": [MISS] * 5},
+    0.4: {"push": [MISS] * 5, "together": [5, 5, 5, 5, 5]},
+    0.5: {"push": ["diverged", 1, 2, 3, 4], "together": [2, 2, 2, 2, 2]},
+    0.6: {"push": ["failed", 1, 2, 3, 4], "together": [2, 2, 2, 2, 2]},
+    0.7: {"push": [MISS] * 5, "together": [MISS] * 5},
+}
+
+
+def test_speedups_are_ratios_of_median_times_to_the_model_with_misses_as_infinity() -> None:
+    found = median_speedups(five_seeds(CASES)).set_index(LATENCY)
+    assert found["speedup"].dropna().to_dict() == pytest.approx({0.1: 8 / 4, 0.2: 6 / 4, 0.5: 2 / 4})
+    assert found["at_least"].dropna().to_dict() == {0.3: 40 / 4}
+    assert found["at_most"].dropna().to_dict() == {0.4: 5 / 40}
+    assert found[["lowest", "highest"]].dropna().to_numpy().tolist() == [pytest.approx([7.6 / 4, 8.4 / 4])]
+    assert found["resolved"][[0.1, 0.2, 0.3, 0.4]].tolist() == [True, False, True, True]
+    assert list(found.index) == [0.1, 0.2, 0.3, 0.4, 0.5]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("charge_s", "word"), [(1.0, "with"), (math.nan, "without")])
+def test_the_figures_have_median_times_and_say_whether_the_final_average_is_known(charge_s: float, word: str) -> None:
+    known = {latency: {**arms, "together": [2.0] * 5} for latency, arms in CASES.items()}
+    figures: dict[str, Any] = five_seeds(known, charge_s).plot()
+    assert all(figure._supylabel.get_text().endswith(f"\n{word} the final average") for figure in figures.values())
+    push = next(line for line in figures["sweep"].axes[0].lines if len(line.get_xdata()))
+    expected = np.array([3, 3, 3, MISS, 3, MISS, MISS]) + (word == "with")
+    assert list(push.get_ydata()) == pytest.approx(expected, nan_ok=True)
+
+
+@pytest.mark.slow
+def test_a_point_of_a_sweep_has_the_verdict_of_its_run() -> None:
+    data = {key: value for key, value in SWEPT.items() if key != "sweep"} | {"repeats": 4, "target": {"test_loss": 1.5}}
+    (found,) = median_speedups(gossim.sweep(data, {LATENCY: [0.05]}, jobs=1)).itertuples()
+    standing = gossim.run(gossim.load(data).override({LATENCY: 0.05})).standings().loc["together"]
+    assert (found.speedup, found.resolved) == (standing["estimate"], standing["outcome"] != "unresolved")
 
 
 def test_a_run_that_diverged_after_it_met_the_target_has_no_speedup() -> None:
@@ -247,7 +303,7 @@ def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value() -> None:
     results, nan = results_of({LATENCY: [0.0, 0.1, 0.2, 0.3, 0.4]}, told_at), math.nan
     for name, expected, label in (
         ("sweep", [[2, 2, 2, nan, 2], [2, nan, 2, 2, 2]], "a seed diverged"),
-        ("speedup", [[1, nan, 1, nan, 1]], "no speedup"),
+        ("speedup", [[1, nan, 1, nan, 1]], "not comparable"),
     ):
         figure: Any = figure_of(results, name)
         (axes,) = figure.axes
@@ -257,9 +313,7 @@ def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value() -> None:
         assert label in legend_labels(figure)
         blended = axes.get_xaxis_transform()
         crosses = [marks for marks in axes.collections if marks.get_offset_transform() == blended]
-        assert [marks.get_offsets().tolist() for marks in crosses if len(marks.get_offsets())] == [
-            [[place, 0.0]] for place in ((0.3,) if name == "sweep" else (0.1, 0.3))
-        ]
+        assert [marks.get_offsets().tolist() for marks in crosses if len(marks.get_offsets())] == [[[0.3, 0.0]]]
 
 
 @pytest.mark.system
