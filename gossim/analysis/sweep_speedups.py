@@ -76,7 +76,7 @@ def _compared(tasks: PairedTasks, first: str, arm: str) -> dict[str, Any] | None
     if not (_measures_target(tasks.scenario, first) and _measures_target(tasks.scenario, arm)):
         return None
     found = tasks.verdict(arm, first, tasks.time, len(tasks.scenario.arms) - 1)
-    row = {"resolved": found.outcome != "unresolved"}
+    row: dict[str, Any] = {"resolved": found.outcome != "unresolved"}
     if 0 < found.estimate < math.inf:
         ratios = others[tasks.time] / firsts[tasks.time]
         is_whole = ((ratios > 0) & (ratios < math.inf)).all()

@@ -34,7 +34,7 @@ def default_name(path: Path, changes: list[str]) -> str:
 
 
 def load_with_changes(
-    path: Path, changes: list[str], option_values: dict[str, Any], grid: dict[str, list[Any]]
+    path: Path, changes: list[str], option_values: dict[str, Any], grid: dict[str, list[Any]], form: Any = None
 ) -> Scenario:
     """Load the scenario in `path`, apply overrides, and vary its arms.
 
@@ -43,6 +43,7 @@ def load_with_changes(
         changes: The arguments of `--set`.
         option_values: Values from dedicated options such as `--device`, by scenario key.
         grid: The values of `--vary`, by scenario key.
+        form: What to load instead of `path`, such as the content of an earlier form of that scenario.
     """
     from ..scenario.overrides import overlapping_keys
     from ..scenario.scenario import load
@@ -54,7 +55,7 @@ def load_with_changes(
     for key in grid:
         if conflicts := overlapping_keys(key, overrides):
             raise InputError(f"--vary {key}: {conflicts[0]} is also set to a single value")
-    scenario = load(path)
+    scenario = load(form or path)
     if overrides:
         scenario = scenario.override(overrides, source=f"{path} with {', '.join(overrides)}")
     if grid:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -97,15 +98,16 @@ def run_command(
     stopwatch, notes = Stopwatch() if profile else None, new_console(stderr=True, quiet=quiet)
     with (stopwatch or NullStopwatch()).share("preparing"), _errors_prefixed_with_path(scenario):
         on_device = {} if device is None else {"device": device}
-        loaded = load_with_changes(scenario, changes, on_device, parse_vary_option(vary))
+        flags = {"real": real, "times_of": times_of, "controls": controls}
+        out = out or Path("runs") / default_name(scenario, [*changes, *vary, *filter(flags.get, flags)])
+        load = partial(load_with_changes, scenario, changes, on_device, parse_vary_option(vary))
+        loaded = load() if force or controls else _in_stored_form(scenario, load, out, times_of)
         if split is None:
             split = not (no_gradients or real) and len(loaded.arms) * loaded.repeats < world_size()
         backend = (cluster or processes) if real else join_cluster(cluster, context, split)
         show_warnings(loaded.warnings, quiet)
         if not no_limits:
             require_memory_for_ranks(loaded, not no_gradients, split or real)
-        flags = {"real": real, "times_of": times_of, "controls": controls}
-        out = out or Path("runs") / default_name(scenario, [*changes, *vary, *filter(flags.get, flags)])
         from ..runner.run import plan_run
 
         if controls:
@@ -142,6 +144,16 @@ def run_command(
     with _errors_prefixed_with_path(scenario):
         results, failure = _run_with_bars(plan, store, notes)
     _show_and_exit(results, failure, partial(write_files, results, store, jobs, report, log), store, stopwatch, quiet)
+
+
+def _in_stored_form(path: Path, load: Callable[..., Scenario], out: Path, times_of: Path | None) -> Scenario:
+    """Load the scenario, or the earlier form of it with which the run in `out` began."""
+    if not os.path.isdir(out):  # bad input is then reported before the slow imports
+        return load()
+    from ..runner.run import with_times_of
+    from ..runner.stored_form import form_of_run
+
+    return load(form_of_run(path, out, lambda form: with_times_of(load(form), times_of)))
 
 
 def _with_tuned_controls(

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import re
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
@@ -58,12 +59,22 @@ def sweep_command(
 
     overrides, place = parse_set_option(changes), None if part is None else _parse_part(part)
     source = f"{scenario} with {', '.join(overrides)}" if overrides else str(scenario)
-    definition = Sweep.parse(override_sweep(read_scenario(scenario), overrides, source), source)
+    part_name = f",part={place[0]}of{place[1]}" if place else ""
+    store = out or Path("runs") / f"{default_name(scenario, changes)}{part_name}"
+
+    def load(form: Any) -> Sweep:
+        data = read_scenario(form) if isinstance(form, Path) else form
+        return Sweep.parse(override_sweep(data, overrides, source), source)
+
+    if os.path.isdir(store) and not force:
+        from ..runner.stored_form import form_of_sweep
+
+        definition = load(form_of_sweep(scenario, store, load))
+    else:
+        definition = load(scenario)
     from ..estimates.limits import require_feasible_points
 
     show_warnings(definition.warnings, quiet)
-    part_name = f",part={place[0]}of{place[1]}" if place else ""
-    store = out or Path("runs") / f"{default_name(scenario, changes)}{part_name}"
     notes = new_console(stderr=True, quiet=quiet)
     points = definition.part(*place) if place else definition.points
     estimate = None if no_limits or not points else require_feasible_points(points)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -74,11 +75,18 @@ def tune_command(
     grid = parse_vary_option(over, "--over")
     if twice := [key for key in grid if key in parse_set_option(changes)]:
         raise InputError(f"--over {twice[0]}: is also set to a single value by --set")
-    loaded = load_with_changes(scenario, changes, {}, {})
+    store = out or Path("runs") / f"{default_name(scenario, [*changes, *['controls'] * controls])},tuned"
+    load = partial(load_with_changes, scenario, changes, {}, {})
+    form: Any = None
+    if os.path.isdir(store) and not (force or controls):
+        from ..analysis.search import Search
+        from ..runner.stored_form import form_of_search
+
+        form = form_of_search(scenario, store, lambda form: Search(load(form), grid, seeds, metric))
+    loaded = load(form)
     from_file = {key: values for key, values in grid.items() if not (controls and key.startswith("arms."))}
     variants(loaded, from_file, str(scenario))  # raises the errors that name the file
     show_warnings(loaded.warnings, quiet)
-    store = out or Path("runs") / f"{default_name(scenario, [*changes, *['controls'] * controls])},tuned"
     if not no_limits:
         require_memory_for_ranks(loaded, True)
     from ..runner.tune import tune as tuning

@@ -107,7 +107,7 @@ def line_with_bars(axes: Axes, values: pd.DataFrame, column: str, positions: Ite
         **look: Keyword arguments for `Axes.plot`.
     """
     shown = values[values.index.notna()].reindex(sorted({*positions}))
-    sizes = {"linewidth": points(3), "markersize": points(9)}
+    sizes: dict[str, Any] = {"linewidth": points(3), "markersize": points(9)}
     axes.plot(shown.index.to_numpy(), shown[column].to_numpy(), markeredgecolor="white", **sizes | look)
     if len(bars := shown.dropna(subset=["lowest", "highest"])):
         axes.vlines(bars.index, bars["lowest"], bars["highest"], colors=[look["color"]])

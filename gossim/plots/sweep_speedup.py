@@ -115,7 +115,7 @@ def _draw_panel(
         if len(at_null):
             axes.axhline(at_null["speedup"].item(), color=look["color"], linestyle="--", linewidth=points(3))
             label = f"at {short_key} = null{'' if at_null['resolved'].item() else ', unresolved'}"
-            dashes = {"color": look["color"], "linestyle": "--", "linewidth": points(3)}
+            dashes: dict[str, Any] = {"color": look["color"], "linestyle": "--", "linewidth": points(3)}
             axes.plot([], [], label=as_label(f"{name} {label}".strip()), **dashes)
         elif line_rows[key].isna().any():
             axes.plot([], [], linestyle="none", label=as_label(f"{name} no ratio at {short_key} = null".strip()))

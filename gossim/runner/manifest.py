@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import platform
+import shlex
 import sys
 from collections.abc import Mapping
 from datetime import UTC, datetime
@@ -16,7 +17,7 @@ from ..process.call_cache import call_cache
 from ..scenario.input_hashes import changed_weights, initial_weights
 from ..scenario.scenario import Scenario
 from ..scenario.warnings import log_warnings
-from ..tables.run_directory import RunDirectory
+from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory
 from .task import Identity, list_changes, versions, warn_of_another_gossim
 
 
@@ -68,14 +69,25 @@ def stored_state(
         return "none"
     finished = is_finished(manifest, scenario)
     requested = identity._replace(device=None) if finished else identity
-    changes = requested.changes(Identity.stored(directory, manifest)) or stale_weights(
-        directory.path, manifest, scenario
-    )
-    if changes:
-        reject_overwrite(directory, f"; the requested run differs: {list_changes(changes)}")
+    stored = Identity.stored(directory, manifest)
+    if changes := requested.changes(stored) or stale_weights(directory.path, manifest, scenario):
+        is_complete = manifest["status"] == "complete"
+        way = _way_to_continue(directory, stored, is_complete) if stored.scenario != requested.scenario else ""
+        reject_overwrite(directory, f"; the requested run differs: {list_changes(changes)}{way}")
         return "none"
     warn_of_another_gossim(directory.path, manifest)
     return "finished" if finished else "unfinished"
+
+
+def _way_to_continue(directory: RunDirectory, stored: Identity, is_complete: bool) -> str:
+    """Return a line with the command that runs the stored scenario. The trials of `tune` have no such command."""
+    if directory.path.parent.name == TRIALS:
+        return ""
+    sections = stored.scenario, *stored.scenario["arms"].values()
+    is_timing_only = not stored.with_gradients and any(isinstance(each.get("problem"), Mapping) for each in sections)
+    words = ["gossim", "run", str(directory.path / SCENARIO), "--out", str(directory.path)]
+    words += ["--real"] * stored.real + ["--no-gradients"] * is_timing_only
+    return f"\nTo {'show' if is_complete else 'continue'} the stored run instead: {shlex.join(words)}"
 
 
 def stale_weights(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:

@@ -25,6 +25,7 @@ from .figures import draw_run
 from .manifest import stored_state, task_errors
 from .progress import NoProgress, Progress
 from .scheduler import AnyCluster, check_backend, collect, open_backend
+from .stored_form import form_of_run
 from .task import CHECKPOINT_EVERY_S, REAL, Identity, Resources, parse_executor
 from .task_store import TaskStore, check_arms
 
@@ -56,7 +57,8 @@ def run(
     """Run a scenario.
 
     Every arm runs with every seed. If `out` already holds the same run, a complete run is returned without computing
-    anything, and an unfinished one is resumed.
+    anything, and an unfinished one is resumed. A run that began with an earlier form of a built-in scenario keeps that
+    form, with a warning.
 
     Args:
         scenario: A `Scenario`, the path of a scenario file, the name of a built-in scenario, or a dictionary. In a
@@ -96,6 +98,8 @@ def run(
     """
     watch = stopwatch or NullStopwatch()
     with watch.share("preparing"):
+        if not (force or controls):
+            scenario = form_of_run(scenario, out, lambda form: with_times_of(_load(form, vary, device, True), times_of))
         loaded = _load(scenario, vary, device, quiet)
         if controls:
             from .tune import tune_controls  # which imports this module
@@ -158,7 +162,7 @@ def plan_run(
     for start in (arm.problem.start_from for arm in scenario.arms.values() if arm.problem):
         if directory and start and directory.model_files.holds(Path(start)):
             raise InputError(f"problem.start_from = {start!r}: a run in {out} would delete it; choose another --out")
-    scenario = _with_times_of(scenario, times_of, directory)
+    scenario = with_times_of(scenario, times_of, directory)
     identity = Identity.of(scenario, gradients, executor, real)
     if real:
         cluster = _real_processes(scenario, identity, cluster, jobs, verify)
@@ -248,7 +252,7 @@ class RunPlan:
         return wanted, affordable_jobs(scenario, gradients, wanted) if self.limits and wanted > 1 else wanted
 
 
-def _with_times_of(scenario: Scenario, times_of: str | Path | None, out: RunDirectory | None) -> Scenario:
+def with_times_of(scenario: Scenario, times_of: str | Path | None, out: RunDirectory | None = None) -> Scenario:
     """Return the scenario with the times measured in a real run, if one is given. Raises InputError."""
     if times_of is None:
         return scenario

@@ -26,6 +26,7 @@ from .backends.processes import preload_packages
 from .manifest import stored_state
 from .progress import NoProgress, NoSweepProgress, SweepProgress
 from .scheduler import AnyCluster, check_backend, collect, open_backend
+from .stored_form import form_of_sweep
 from .sweep_directory import SweepDirectory
 from .task import Identity, Resources
 from .task_store import WRITE_PAUSE_FACTOR, TaskStore, check_arms
@@ -71,7 +72,12 @@ def sweep(
         InputError: If `out` or an option cannot be used. Nothing runs in that case.
         RunError: If the figures cannot be written. The table is complete.
     """
-    definition = scenario if isinstance(scenario, Sweep) else _sweep_of(scenario, over)
+    if isinstance(scenario, Sweep):
+        definition = scenario
+    else:
+        source = scenario if force else form_of_sweep(scenario, out, lambda form: _sweep_of(form, over))
+        definition = _sweep_of(source, over)
+        log_warnings(definition.warnings)
     check_backend(cluster, jobs)
     points = _points(definition, part, limits)
     count = 1 if cluster else _start_jobs(points, jobs)
@@ -96,9 +102,7 @@ def _sweep_of(scenario: Scenario | Mapping[str, Any] | str | Path, over: Mapping
         data, source = read_scenario(scenario), str(scenario)
     else:
         data, source = scenario.written() if isinstance(scenario, Scenario) else dict(scenario), "scenario"
-    definition = Sweep.parse(data if over is None else {**data, "sweep": dict(over)}, source)
-    log_warnings(definition.warnings)
-    return definition
+    return Sweep.parse(data if over is None else {**data, "sweep": dict(over)}, source)
 
 
 def _points(definition: Sweep, part: tuple[int, int] | None, limits: bool) -> Sequence[Point]:

@@ -37,6 +37,7 @@ class Scenario(Compared):
 
     _written: dict[str, Any] = PrivateAttr(default_factory=dict)
     _trust: Trust = PrivateAttr(default=OWN)
+    _derivation: tuple[dict[str, Any], tuple[Mapping[str, Any], ...]] | None = PrivateAttr(default=None)
 
     def __eq__(self, other: object) -> bool:
         """Return whether both describe the same runs, however they are written."""
@@ -100,6 +101,11 @@ class Scenario(Compared):
         """Return the mapping from which this scenario was parsed, without defaults."""
         return plain_copy(self._written)
 
+    def derivation(self) -> tuple[dict[str, Any], tuple[Mapping[str, Any], ...]]:
+        """Return the mapping that was loaded, and the changes of each `override` that led from it to this scenario."""
+        loaded, overrides = self._derivation or (self._written, ())
+        return plain_copy(loaded), tuple(map(plain_copy, overrides))
+
     def to_yaml(self) -> str:
         """Return `to_data` as YAML. Running that file gives the same results."""
         return yaml12.write(self.to_data())
@@ -117,8 +123,8 @@ class Scenario(Compared):
         Raises:
             ScenarioError: If the result is invalid, or if a change has no effect because every arm overrides that key.
         """
-        data = self.written()
-        for path, value in with_names(changes).items():
+        data, named = self.written(), with_names(changes)
+        for path, value in named.items():
             set_path(data, path, value, source)
         reject_misspelled_arms(data, changes, source)
         with trusting(self._trust):
@@ -127,6 +133,8 @@ class Scenario(Compared):
         if ineffective:
             rule = "has no effect: every arm overrides it"
             raise ScenarioError(source, [Violation((path,), changes[path], rule) for path in ineffective])
+        loaded, overrides = self._derivation or (self._written, ())
+        changed._derivation = loaded, (*overrides, plain_copy(named))
         return changed
 
     def _ineffective_paths(self, before: Scenario, paths: Iterable[str]) -> list[str]:

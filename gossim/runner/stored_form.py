@@ -1,0 +1,73 @@
+"""Recognize a directory that the same command began when its shipped scenario had an earlier form.
+
+The command's own changes are applied to each earlier form. Only if the result equals what the directory stores does
+that form replace the current one. No code that the directory names is imported.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+from ..analysis.search import Search
+from ..errors import InputError
+from ..files.trust import Trust, trusting
+from ..scenario.forms import Source, earlier_forms
+from ..scenario.scenario import Scenario, load
+from ..scenario.sweep import Sweep
+from ..scenario.warnings import log_warnings
+from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory
+from .sweep_directory import SweepDirectory
+
+UNTRUSTED = Trust(imports=False, files=False)
+
+
+def form_of_run(source: Source, out: str | Path | None, build: Callable[[Source], Scenario]) -> Source:
+    """Return the earlier form of `source` from which `build` makes the run in `out`, or else `source` itself."""
+    return _stored_form(source, out, lambda form, path: _stored_scenario(path) == build(form))
+
+
+def form_of_search(source: Source, out: str | Path | None, build: Callable[[Source], Search]) -> Source:
+    """Like `form_of_run`, for the first trials of `tune`."""
+
+    def is_stored(form: Source, path: Path) -> bool:
+        stored, search = _stored_scenario(path / TRIALS / "1"), build(form)
+        return stored == search.trial(search.first)
+
+    return _stored_form(source, out, is_stored)
+
+
+def form_of_sweep(source: Source, out: str | Path | None, build: Callable[[Source], Sweep]) -> Source:
+    """Like `form_of_run`, for a sweep."""
+
+    def is_stored(form: Source, path: Path) -> bool:
+        with trusting(UNTRUSTED):
+            stored = SweepDirectory(path).sweep()
+        return [point.scenario for point in stored.points] == [point.scenario for point in build(form).points]
+
+    return _stored_form(source, out, is_stored)
+
+
+def _stored_scenario(path: Path) -> Scenario:
+    with trusting(UNTRUSTED):
+        return load(RunDirectory(path).checked_path(SCENARIO))
+
+
+def _stored_form(source: Source, out: str | Path | None, is_stored: Callable[[Source, Path], bool]) -> Source:
+    """Return the earlier form that `out` stores, with a warning, unless the current form gives the same."""
+    if out is None:
+        return source
+
+    def matches(form: Source) -> bool:
+        try:
+            return is_stored(form, Path(out))
+        except InputError:  # the command reports what concerns the current form or the directory
+            return False
+
+    form = next((form for form in earlier_forms(source) if matches(form.source)), None)
+    if form is None or matches(source):
+        return source
+    began = f"{out}: was begun with the scenario {form.name} of gossim {form.version}, which has changed since"
+    advice = "for the current form, choose another directory with --out or replace this one with --force"
+    log_warnings([f"{began}; continuing with the stored scenario, so these results are of the earlier form; {advice}"])
+    return form.source
