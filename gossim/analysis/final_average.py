@@ -61,7 +61,7 @@ class UnknownCharge(InputError):
     """A stored run has no record of a charge, and it cannot be computed from what the run directory holds."""
 
 
-def average_over_links(arm: Arm, seed: int = 0, time_s: float = 0.0, members: Sequence[int] | None = None) -> Charge:
+def average_over_links(arm: Arm, seed: int = 0, time_s: float = 0.0, members: Iterable[int] | None = None) -> Charge:
     """Simulate one average of the workers' parameters.
 
     Args:
@@ -96,15 +96,18 @@ def charge_at(scenario: Scenario, name: str, seed: int, probe: Mapping[str, Any]
     """Return the charge for the model that the scenario's target scores at a `probe` of the arm `name`."""
     assert scenario.target is not None
     arm = scenario.arms[name]
-    if _is_held(arm, scenario.target.measure, probe):
-        return Charge()
     members = None
     if arm.faults or arm.byzantine:  # only the workers that count in x̄ have a distance
         at_probe = (
             piece[(piece["time_s"] == probe["time_s"]) & piece["distance"].notna()] for piece in pieces("workers")
         )
-        members = [worker for rows in at_probe for worker in rows["worker"].tolist()]
-    return average_over_links(arm, seed, probe["time_s"], members)
+        members = (worker for rows in at_probe for worker in rows["worker"].tolist())
+    return charge_among(arm, scenario.target.measure, seed, probe, members)
+
+
+def charge_among(arm: Arm, measure: str, seed: int, probe: Mapping[str, Any], members: Iterable[int] | None) -> Charge:
+    """Return the charge for the model that `measure` scores at a `probe`, at which `members` count in x̄."""
+    return Charge() if _is_held(arm, measure, probe) else average_over_links(arm, seed, probe["time_s"], members)
 
 
 def stored_charge(

@@ -32,6 +32,21 @@ def sort_key(measured: pd.Series, final_losses: pd.Series, sign: float = 1.0) ->
     return float(measured.isna().sum()), mean, math.inf if math.isnan(loss) else loss
 
 
+def trial_criteria(scenario: Scenario) -> tuple[str, dict[str, Any]]:
+    """Return the column of the final loss that compares trials, and their section `target`, which may be empty.
+
+    Both refer to validation data instead of test data, if there is any.
+    """
+    has_validation = all(item.measures("validation_loss") for item in (scenario, *scenario.arms.values()))
+    loss, target = "validation_loss" if has_validation else "train_loss", scenario.target
+    if all(arm.measures("mean_error") for arm in scenario.arms.values()):  # plain averaging has no loss
+        loss = "mean_error"
+    if target is None:
+        return loss, {}
+    is_replaced = has_validation and part_of(target.measure) == "test"
+    return loss, target.on(on_part("validation", target.measure) if is_replaced else target.measure)
+
+
 class NoValueWorks(InputError):
     """An arm diverged or failed for every value that was tried."""
 
@@ -51,14 +66,8 @@ class Search:
         if not over:
             raise InputError("over: must name at least one key, such as {'optimizer.learning_rate': [0.1, 0.3]}")
         self.scenario, self.seeds, self.keys = scenario, seeds, list(over)
-        has_validation = all(item.measures("validation_loss") for item in (scenario, *scenario.arms.values()))
-        self.loss, target = "validation_loss" if has_validation else "train_loss", scenario.target
-        if all(arm.measures("mean_error") for arm in scenario.arms.values()):  # plain averaging has no loss
-            self.loss = "mean_error"
-        self.metric, self.sign = _metric(scenario, metric or (TIME_TO_TARGET if target else self.loss))
-        self.target = target.on(target.measure) if target else {}  # the target used in trials
-        if has_validation and target and part_of(target.measure) == "test":
-            self.target = target.on(on_part("validation", target.measure))
+        self.loss, self.target = trial_criteria(scenario)
+        self.metric, self.sign = _metric(scenario, metric or (TIME_TO_TARGET if self.target else self.loss))
         self.first = [item for item in variants(scenario, over) if item.values]
         self.known = {item.name: item for item in self.first}
         self.values: dict[str, dict[str, list[Any]]] = {}

@@ -12,6 +12,7 @@ import logging
 import math
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pandas as pd
@@ -27,13 +28,16 @@ from ..process.global_rng import GLOBAL_RNG_LOCK
 from ..process.memory import is_out_of_memory, release_memory
 from ..program import Op
 from ..scenario.derived import parameter_bytes, window_size
+from ..scenario.scenario import Scenario
 from ..settings import Target
 from ..sim.state.probe_stats import ProbeStats
 from ..sim.world import World
 from ..tables.probe_rows import Observations
 from .checkpoint import rows_in_use
+from .progress import NoProgress
+from .run import plan_run
 from .simulate import Job, new_world, task_threads, with_rates
-from .task import OutOfMemory, Task
+from .task import OutOfMemory, Resources, Task
 
 if TYPE_CHECKING:  # torch
     import torch
@@ -60,11 +64,36 @@ class Heat(NamedTuple):
         names: Their names in the scenario of the trials.
         loss: The column of the loss that breaks ties.
         bound: The sort key of the best variant of this arm outside the heat.
+        stops_losers: Whether to stop a variant that cannot win, for example because one of its trials has diverged.
     """
 
     names: Sequence[str]
     loss: str
     bound: SortKey = UNBOUNDED
+    stops_losers: bool = True
+
+
+@dataclass
+class Course:
+    """How far one trial has run.
+
+    Attributes:
+        time_s: The time to the target, or a lower bound on it.
+        steps: The gradient steps at that time.
+        curve: The time and the target's measure at each probe.
+        arrival: If it has reached the target, the totals and `consensus_max` at that probe, by column of `probes`.
+        members: The workers that count in x̄ at `time_s`.
+        error: Why it ended early, if it did.
+        has_failed: Whether that was not a divergence.
+    """
+
+    time_s: float = 0.0
+    steps: int = 0
+    curve: list[tuple[float, float]] = field(default_factory=list)
+    arrival: dict[str, float] | None = None
+    members: Sequence[int] = ()
+    error: str = ""
+    has_failed: bool = False
 
 
 class HeatResult(NamedTuple):
@@ -73,12 +102,12 @@ class HeatResult(NamedTuple):
     Attributes:
         keys: For each variant, None if it cannot win. Otherwise its sort key, provided that its full trials complete.
             The final loss in a key is −∞ unless all trials missed the target, and so ran to their end.
-        last_probes: The simulated time and the gradient steps at which each trial stopped, by name and seed.
+        courses: The course of each trial, by name and seed.
         raised: The exception that stopped the heat, if any.
     """
 
     keys: dict[str, SortKey | None]
-    last_probes: dict[tuple[str, int], tuple[float, int]]
+    courses: dict[tuple[str, int], Course]
     raised: BaseException | None = None
 
 
@@ -98,6 +127,15 @@ def run_heat(heat: Heat, job: Job) -> HeatResult:
         return HeatResult({}, {}, OutOfMemory.caused_by(error, job.task) if is_out_of_memory(error) else error)
 
 
+def race_here(scenario: Scenario, heat: Heat) -> HeatResult:
+    """Race arms of a scenario in this process. Raises InputError like a run, and whatever stops the heat."""
+    store, _ = plan_run(scenario, None, force=False, limits=True, jobs=1).prepare(progress := NoProgress())
+    result = run_heat(heat, Job(Task(scenario, store.identity, heat.names[0], scenario.seed), Resources(), progress))
+    if result.raised:
+        raise result.raised
+    return result
+
+
 class _OnePart:
     """Stands in for a problem at probes. It evaluates one part of the data, and keeps the last model evaluated."""
 
@@ -115,7 +153,6 @@ class _Trial:
 
     Attributes:
         state: `running`, `reached` or `missed` (the target), or `out` if its variant cannot win.
-        time_s: The time to the target, or a lower bound on it while it is running.
         streak: The number of its latest probes that have all met the target.
         final_loss: The loss at its end, if it has missed the target.
     """
@@ -123,7 +160,8 @@ class _Trial:
     def __init__(self, task: Task, target: Target, higher: bool, loss: str):
         self.task, self.loss, self.column, self.goal = task, loss, target.measure, target.goal
         self.higher, self.hold_probes, self.streak = higher, target.hold_probes, 0
-        self.state, self.time_s, self.steps, self.final_loss = "running", 0.0, 0, math.nan
+        self.state, self.course, self.final_loss = "running", Course(), math.nan
+        self.first: dict[str, float] = {}  # the first probe of the streak
         self.evaluated: Any = None
         self.recorder: Any = None
 
@@ -136,7 +174,7 @@ class _Trial:
         if not self.column.startswith("averaged_"):
             probe = probe.model_copy(update={"running_average": None})
         scored = () if of_mean == self.column else probe.scored_workers(arm.workers, seed)
-        self.streak = 0
+        self.streak, self.course = 0, Course()
         self.evaluated = _OnePart(problem, part_of(of_mean) or "train")
         self.recorder = Recorder(self.evaluated, Observations(self.task.name, seed), probe, scored, arm.own_measures)
         return self.measure
@@ -145,18 +183,33 @@ class _Trial:
         if self.state != "running":
             return
         if not self.streak:
-            self.time_s, self.steps = stats.time_s, stats.gradient_steps
+            self.course.time_s, self.course.steps = stats.time_s, stats.gradient_steps
         try:
             measured = self.recorder.measured_alone(rows, stats)
             scored = self.evaluated.last  # the final loss is not that of the running average
             value = self.recorder.with_average(measured, stats).losses.get(self.column)
             self.evaluated.last = scored
-        except Diverged:  # the full trial checks the same numbers and more, so it diverges too
-            return self.stop("out")
+        except Diverged as error:  # the full trial checks the same numbers and more, so it diverges too
+            return self.fail(error)
         is_met = value is not None and (value >= self.goal if self.higher else value <= self.goal)
         self.streak = self.streak + 1 if is_met else 0
+        self.course.curve.append((stats.time_s, math.nan if value is None else value))
+        if self.streak == 1:
+            self.course.members = stats.participants
+            self.first = {
+                "time_s": stats.time_s,
+                "gradient_steps": stats.gradient_steps,
+                "bytes_sent": stats.bytes_sent,
+            }
+            self.first["consensus_max"] = max(measured.distances[worker] for worker in stats.participants)
         if self.streak == self.hold_probes:
+            self.course.arrival = self.first
             self.stop("reached")
+
+    def fail(self, error: RunError) -> None:
+        if self.state == "running":
+            self.course.error, self.course.has_failed = str(error), not isinstance(error, Diverged)
+        self.stop("out")
 
     def miss(self) -> None:
         """Record that the simulation has come to its end, if the trial is still running."""
@@ -177,7 +230,7 @@ class _Race:
     """The trials of a heat, and the `keys` of the variants that are decided."""
 
     def __init__(self, heat: Heat, job: Job):
-        self.job, self.bound, scenario = job, heat.bound, job.task.scenario
+        self.job, self.bound, self.stops_losers, scenario = job, heat.bound, heat.stops_losers, job.task.scenario
         assert scenario.target is not None
         rules = scenario.target, is_higher_better(scenario, scenario.target.measure), heat.loss
         self.trials = {
@@ -203,8 +256,7 @@ class _Race:
             if trial.state == "running":
                 self._take_turns([self._alone(trial)], 1)
         self._decide()
-        last_probes = {(trial.task.name, trial.task.seed): (trial.time_s, trial.steps) for trial in trials}
-        return HeatResult(self.keys, last_probes)
+        return HeatResult(self.keys, {(trial.task.name, trial.task.seed): trial.course for trial in trials})
 
     def _take_turns(self, simulations: Iterable[Iterator[World]], at_once: int) -> None:
         """Advance up to `at_once` simulations in turn, by one window each, until all have stopped."""
@@ -228,7 +280,7 @@ class _Race:
                 self.keys[name] = key = _key(trials)
                 self.bound = min(self.bound, key)
         for name, trials in undecided.items():
-            if name not in self.keys and _is_beaten(trials, self.bound):
+            if self.stops_losers and name not in self.keys and _is_beaten(trials, self.bound):
                 self.keys[name] = None
                 for trial in trials:
                     trial.stop("out")
@@ -248,7 +300,7 @@ class _Race:
         except RunError as error:  # the full trial fails with the same error, unless memory was short
             if is_out_of_memory(error):
                 raise
-            trial.stop("out")
+            trial.fail(error)
         trial.miss()
 
     def _together(self, clocks: list[list[_Trial]]) -> Iterator[World]:
@@ -280,7 +332,7 @@ def _windows(world: World, task: Task) -> Iterator[list[Op]]:
 
 def _key(trials: Sequence[_Trial]) -> SortKey:
     """Return the sort key of a variant whose trials have all reached or missed the target."""
-    times = pd.Series([trial.time_s if trial.state == "reached" else math.nan for trial in trials], dtype=float)
+    times = pd.Series([trial.course.time_s if trial.state == "reached" else math.nan for trial in trials], dtype=float)
     missed, mean, loss = sort_key(times, pd.Series([trial.final_loss for trial in trials], dtype=float))
     return missed, mean, loss if missed == len(trials) else -math.inf
 
@@ -293,5 +345,5 @@ def _is_beaten(trials: Sequence[_Trial], bound: SortKey) -> bool:
     """
     if any(trial.state == "out" for trial in trials):
         return True
-    times = [trial.time_s for trial in trials if trial.state != "missed"]
+    times = [trial.course.time_s for trial in trials if trial.state != "missed"]
     return (len(trials) - len(times), math.fsum(times) / max(1, len(times))) > (bound[0], bound[1] * MARGIN)

@@ -98,9 +98,9 @@ class Screening:
                 for result in self._results(heats, task, backend, progress):
                     self.keys |= result.keys
                     self._save()
-                    for (name, seed), last_probe in result.last_probes.items():
+                    for (name, seed), course in result.courses.items():
                         announce(progress, name, seed, scenario.arms[name])
-                        progress.advance(*last_probe)
+                        progress.advance(course.time_s, course.steps)
                         progress.done(None)
             except BaseException as error:
                 backend.cancel()
