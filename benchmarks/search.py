@@ -1,6 +1,6 @@
 """Compare searches with pruned and with full trials: `python -m benchmarks.search`.
 
-The searches are those of `gossim rank --small`. Both kinds run in this process on one thread, so that other work on the
+Each search tries nine learning rates on digits. Both kinds run in this process on one thread, so that other work on the
 machine affects them alike. The final run is the same for both, and is timed separately.
 """
 
@@ -17,8 +17,8 @@ import torch
 
 import gossim
 from gossim.decide.candidates import LEARNING_RATE
-from gossim.decide.entrants import read_entrants
-from gossim.decide.ranking import FACTORS, PROBES, Rules
+from gossim.decide.ranking.entrants import read_entrants
+from gossim.decide.ranking.rules_0_2 import FACTORS, PROBES, ReleasedRules
 from gossim.runner.progress import NoProgress
 
 CASES = [("even", "gosgd_push"), ("slow_worker", "allreduce"), ("two_regions", "diloco"), ("failures", "dpsgd")]
@@ -43,7 +43,7 @@ def search(scenario: dict[str, Any], seeds: int, prune: bool) -> tuple[Any, floa
 
 def main() -> None:
     torch.set_num_threads(1)
-    rules = Rules.of("small", {})
+    rules = ReleasedRules.of("small", {})
     print("| benchmark, algorithm | full trials | pruned trials | ratio | final run | ratio with the final run |")
     for benchmark, name in CASES:
         scenario = rules.scenario(benchmark, name, read_entrants([name])[name])

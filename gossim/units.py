@@ -1,4 +1,4 @@
-"""Conversion of seconds to clock ticks (picoseconds), and formatting of byte counts."""
+"""Conversion of seconds to clock ticks (picoseconds), and formatting of numbers and byte counts."""
 
 from __future__ import annotations
 
@@ -19,6 +19,11 @@ def ticks(seconds: float) -> int:
     if not 0 <= seconds * PER_SECOND < math.inf:
         raise RunError(f"{seconds} s is not a duration")
     return round(seconds * PER_SECOND)
+
+
+def format_3_digits(number: float) -> str:
+    """Format a number with three significant digits."""
+    return f"{float(f'{number:.3g}'):,.12g}"
 
 
 BYTE_UNITS = {"PB": 1e15, "TB": 1e12, "GB": 1e9, "MB": 1e6, "kB": 1e3}

@@ -23,7 +23,7 @@ from numpy.typing import ArrayLike
 
 from ..tables.run_data import RunData
 from .arrival import missed_until_s
-from .summary import TIME_TO_TARGET, per_seed
+from .summary import TIME_TO_TARGET, is_higher_better, per_seed, time_to_target
 
 CONFIDENCE = 0.95
 
@@ -142,3 +142,16 @@ def _time_ratio(both: pd.DataFrame, measure: str) -> dict[str, Any]:
     elif all_measured and second_s.notna().all() and first_s.isna().all():
         result["at_most"] = (second_s / both["time_s_1"]).max()
     return result
+
+
+def spent_to_target(results: RunData, column: str) -> dict[str, list[float]]:
+    """Return the value of `column` at the first probe that meets the target, by arm and seed.
+
+    The value is NaN if the run missed the target or did not complete.
+    """
+    scenario, target = results.scenario, results.scenario.target
+    assert target is not None
+    finished = {(entry["arm"], entry["seed"]) for entry in results.manifest["runs"] if entry["status"] == "complete"}
+    higher = is_higher_better(scenario, target.measure)
+    values = {key: time_to_target(results.of_run("probes", *key), target, higher, column) for key in finished}
+    return {arm: [values.get((arm, seed), np.nan) for seed in scenario.seeds] for arm in scenario.arms}

@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from ..process.console import new_console
+from ..process.console import new_console, show_warnings
 from .options import Changes, Jobs, Quiet, parse_set_option, permit_imports
 
 Entrants = Annotated[
@@ -37,35 +37,43 @@ def rank_command(
     ] = False,
     quiet: Quiet = False,
 ) -> None:
-    """Rank algorithms on five fixed benchmarks.
+    """Rank algorithms and their controls on fixed benchmarks.
 
-    Every entrant gets the same budget for tuning its learning rate. Entrants can be added to a stored ranking.
+    Every entrant gets the same number of trials over its learning rate, momentum and main parameter. Entrants can be
+    added to a stored ranking.
     """
-    from ..decide.entrants import read_entrants
-    from ..decide.ranking import Ranking, Rules, Score
-    from ..decide.ranking_page import format_score, ranking_page, winners
+    from ..decide.ranking.directory import RETUNED, Ranking, rules_in
+    from ..decide.ranking.entrants import read_entrants
+    from ..decide.ranking.findings import format_time, summary
+    from ..decide.ranking.page import ranking_page
+    from ..decide.ranking.score import Score
     from ..files.atomic import write_text
 
     permit_imports()
     out = out or Path("runs/ranking" + "_small" * small)
-    rules = Rules.of("small" if small else "full", parse_set_option(changes))
-    ranking, numbers = Ranking(out, rules, read_entrants(entrants or []), force), count(1)
+    named = read_entrants(entrants or [])
+    rules = rules_in(out, "small" if small else "full", parse_set_option(changes))
+    ranking, numbers = Ranking(out, rules, named, force), count(1)
+    show_warnings(rules.warnings(), quiet)
     show = new_console(quiet=quiet, highlight=False, markup=False, soft_wrap=True).print
     if total := len(ranking.missing):
         show(
             f"{total} tuned runs: about {ranking.work_s / 3600:.2g} CPU hours. After Ctrl-C, the same command resumes."
         )
 
-    def report_score(benchmark: str, name: str, score: Score) -> None:
-        reason = "" if score.spent else f": {score.notes[0]}"
-        show(f"{next(numbers)}/{total} {name}, {benchmark}: {format_score(score)}{reason}")
+    def report_score(benchmark: str, name: str, score: Score, is_retuned: bool) -> None:
+        number, reason = (
+            "tuned again:" if is_retuned else f"{next(numbers)}/{total}",
+            score.notes[:1] * (not score.spent),
+        )
+        show(": ".join([f"{number} {name}, {benchmark}", format_time(score), *reason]))
 
     try:
         ranking.complete(jobs, report_score)
     finally:
         if any((scores := ranking.scores()).values()):
-            write_text(out / "ranking.html", ranking_page(rules, scores))
-    show("\nFastest to reach the target (several names indicate a tie):")
+            write_text(out / "ranking.html", ranking_page(rules, scores, ranking.scores(RETUNED)))
+    show("")
     for benchmark, by_entrant in scores.items():
-        show(f"  {benchmark}: {', '.join(winners(by_entrant, 'time_s')) or 'none'}")
+        show(f"{benchmark}: {' '.join(summary(by_entrant))}")
     show(f"page: {out / 'ranking.html'}")

@@ -5,6 +5,5 @@
 and `training` tunes and trains them, all in one `workspace`. An `outcome` says what follows from one such comparison.
 The `answer` presents the outcomes, with `wording`, `answer_tables` and `answer_page`.
 
-`gossim rank` tunes and runs its `entrants` on the benchmarks in tasks.yaml (`ranking`), computes ranks (`standings`),
-and writes an HTML page (`ranking_page`).
+`gossim rank` is in the package `ranking`, and `gossim map` in `soonest_map` and `map_figure`.
 """

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 from ..analysis.shown_table import ShownTable
 from ..report.curves import arm_lines, target_chart
 from ..report.page import chart_containers, write_report
+from ..units import format_3_digits
 from .candidates import Change
 from .outcome import Outcome
-from .standings import format_3_digits
 
 if TYPE_CHECKING:
     from .answer import Answer

@@ -9,9 +9,9 @@ import numpy as np
 
 from ..analysis.shown_table import ShownTable
 from ..analysis.verdicts import fewest_seeds, median
+from ..units import format_3_digits
 from .candidates import ALLREDUCE, Change
 from .outcome import Outcome
-from .standings import format_3_digits
 
 Columns = dict[str, Callable[[str], str]]
 """For each heading, the function that gives the cell of an arm."""

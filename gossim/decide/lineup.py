@@ -19,6 +19,7 @@ from ..runner.run import run
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes
 from ..scenario.overrides import get_path
+from ..units import format_3_digits
 from .candidates import (
     ALLREDUCE,
     ALONE,
@@ -37,7 +38,6 @@ from .candidates import (
 )
 from .remedies import balanced_batches, name_workers, without_slowest
 from .short_runs import accumulation_of
-from .standings import format_3_digits
 
 MIN_PERIOD, MAX_PERIOD = 4, 200
 """The bounds on the shorter period of local SGD."""

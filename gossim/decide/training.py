@@ -9,6 +9,7 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
+from ..analysis.comparison import spent_to_target
 from ..analysis.summary import per_seed
 from ..cluster.replay import Replay
 from ..errors import InputError, RunError
@@ -21,6 +22,7 @@ from ..scenario.derived import parameter_bytes
 from ..scenario.overrides import get_path
 from ..scenario.scenario import Scenario
 from ..schema.violations import short
+from ..units import format_3_digits
 from .candidates import (
     ALLREDUCE,
     BASELINE,
@@ -37,7 +39,6 @@ from .candidates import (
 from .outcome import BySeed, Outcome, cost_columns
 from .run_length import StepLog
 from .short_runs import RunLength, accumulation_of, period_of, with_lengths
-from .standings import format_3_digits, spent_to_target
 from .timing import STEPWISE_ROUNDS, cover_log, min_rounds
 from .workspace import HALF, PILOT, Workspace
 

@@ -6,11 +6,10 @@ import math
 
 from ..analysis.final_average import average_over_links
 from ..analysis.verdicts import fewest_seeds, median, verdict
-from ..units import readable_bytes
+from ..units import format_3_digits, readable_bytes
 from .answer_tables import percent
 from .candidates import ALLREDUCE, ALONE, MIN_GAIN, Change
 from .outcome import Outcome
-from .standings import format_3_digits
 
 MARGIN = f"{MIN_GAIN - 1:.0%}"
 

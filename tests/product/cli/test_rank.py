@@ -6,10 +6,10 @@ import html
 import json
 import re
 
-import pandas as pd
 import pytest
 
 import gossim
+from gossim.analysis import per_seed
 from support.commands import gossim_command
 from support.files import read_yaml
 
@@ -17,7 +17,7 @@ TINY = [
     "--small",
     "--jobs=1",
     "--out=r",
-    "--set=until.gradient_steps=48",
+    "--set=until.gradient_steps=64",
     "--set=repeats=2",
     "--set=target.test_loss=2.27",
 ]
@@ -37,40 +37,50 @@ class Idle(gossim.Algorithm):
 """
 
 
+@pytest.fixture(autouse=True)
+def fewer_runs(monkeypatch):
+    """Keep two benchmarks, five trials and two leaders, and shorten the choice of the controls."""
+
+    def read(file):
+        config = read_yaml(file.read_text())
+        return config | {"tasks": {name: config["tasks"][name] for name in ("slow_worker", "failures", "transformer")}}
+
+    monkeypatch.setattr("gossim.decide.ranking.rules.read_scenario", read)
+    monkeypatch.setattr("gossim.analysis.synchronous.BACKUP_STEPS", 32)
+    monkeypatch.setattr("gossim.analysis.synchronous.BUCKET_COUNTS", (4,))
+    monkeypatch.setattr("gossim.decide.ranking.search.TRIALS", 5)
+    monkeypatch.setattr("gossim.decide.ranking.search.MAX_ROUNDS", 0)
+    monkeypatch.setattr("gossim.decide.ranking.directory.LEADERS", 2)
+
+
 @pytest.mark.system
 def test_a_custom_algorithm_extends_a_stored_ranking(tmp_path, monkeypatch):
-    monkeypatch.setattr("gossim.decide.ranking.PROBES", 6)
-    first = gossim_command("rank", "allreduce", *TINY, cwd=tmp_path)
-    assert re.match(r"5 tuned runs: about \S+ CPU hours", first.stdout), first.stderr
-    stored = tmp_path / "r/slow_worker/allreduce.json"
-    written = stored.stat().st_mtime_ns
+    first = gossim_command("rank", "dpsgd", *TINY, cwd=tmp_path)
+    assert re.match(r"10 tuned runs: about \S+ CPU hours", first.stdout), first.stderr
+    assert "the benchmark transformer is left out" in first.stderr
+    assert first.stdout.count("tuned again") == 4
+    assert first.stdout.count("cannot tell the algorithms apart") == 2  # two seeds resolve nothing
+    stored = tmp_path / "r/slow_worker/dpsgd.json"
+    written = stored.read_text()
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine/idle.py").write_text(CUSTOM_MODULE)
-    output = gossim_command("rank", "allreduce", "mine", *TINY, cwd=tmp_path).stdout
-    assert stored.stat().st_mtime_ns == written
-    for line in (
-        "1/5 Idle, even: missed in 2 of 2",
-        "failures: cannot run: has <no> answer",
-        "idle.py, line 9: AssertionError",
-        "  even: allreduce\n",
-    ):
+    with monkeypatch.context() as later_version:
+        later_version.delattr("gossim.decide.ranking.rules.read_scenario")  # the stored rules suffice
+        output = gossim_command("rank", "dpsgd", "mine", *TINY, cwd=tmp_path).stdout
+    assert stored.read_text() == written
+    for line in ("2/2 Idle, failures: cannot run: has <no> answer", "idle.py, line 9: AssertionError"):
         assert line in output
-    for name in ("allreduce", "Idle"):
-        trials = pd.read_parquet(tmp_path / "r/even" / name / "trials.parquet")
-        assert trials.groupby("seed").size().to_dict() == {2: 9, 3: 9}
     page = (tmp_path / "r/ranking.html").read_text()
-    assert "do not have equal optimizers" in page
     assert "<no>" not in page
     assert {*re.findall('href="#(.*?)"', page)} <= {*re.findall('id="(.*?)"', page)}
-    again = gossim.run(
-        read_yaml(html.unescape(re.search('id="slow_worker-allreduce".*?<pre>(.*?)</pre>', page, re.S)[1]))
-    )
-    reached = again.probes.query("test_loss <= 2.27").groupby("seed").first()
-    assert json.loads(stored.read_text())["score"]["spent"] == reached[
-        ["time_s", "gradient_steps", "bytes_sent"]
-    ].to_dict("list")
-    assert "with different rules" in gossim_command("rank", "--out=r", cwd=tmp_path).stderr
+    shown = re.search('id="failures-dpsgd".*?<pre>(.*?)</pre>', page, re.S)[1]
+    again = per_seed(gossim.run(read_yaml(html.unescape(shown))))
+    spent = json.loads((tmp_path / "r/failures/dpsgd.json").read_text())["score"]["spent"]
+    assert spent["time_to_model_s"] == pytest.approx(again["time_to_model_s"].tolist(), rel=0, abs=0, nan_ok=True)
+    assert again["time_to_model_s"].notna().any()
+    assert "with different rules" in gossim_command("rank", "--small", "--out=r", cwd=tmp_path).stderr
     (tmp_path / "mine/idle.py").write_text(CUSTOM_MODULE + "\nCHANGED = 1\n")
+    (tmp_path / "mine/dpsgd.yaml").write_text("algorithm: {name: dpsgd, local_steps: 3}")
     assert "with different settings or code" in gossim_command("rank", "mine", *TINY, cwd=tmp_path).stderr
 
 
@@ -80,6 +90,9 @@ def test_a_custom_algorithm_extends_a_stored_ranking(tmp_path, monkeypatch):
         ("alreduce", None, "did you mean 'allreduce'"),
         ("fast.yaml", "{algorithm: allreduce, compute.time_s: 0.001}", "and nothing else"),
         ("local.yaml", "algorithm: local_sgd", "period"),
+        ("two.yaml", "{algorithm: dpsgd, tune: {algorithm.local_steps: [1, 2]}}", "three different values"),
+        ("zero.yaml", "{algorithm: dpsgd, tune: {algorithm.local_steps: [0, 1, 2]}}", "local_steps = 0"),
+        ("one_worker.yaml", "algorithm: dpsgd", "is the name of a control"),
         ("empty.py", "", "has no subclass"),
         ("json.py", "", "another module is called json"),
     ],

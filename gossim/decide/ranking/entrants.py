@@ -8,23 +8,27 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 from pathlib import Path
 
-from ..algorithms import ALGORITHMS, Algorithm
-from ..errors import InputError, error_line, nearest
-from ..process.global_rng import import_seeded
-from ..scenario.overrides import set_path
-from ..scenario.yaml_file import read_scenario
-from .candidates import Sections
+from ...algorithms import ALGORITHMS, Algorithm
+from ...analysis.controls import CONTROLS
+from ...errors import InputError, error_line, nearest
+from ...process.global_rng import import_seeded
+from ...scenario.overrides import set_path
+from ...scenario.yaml_file import read_scenario
+from ..candidates import Sections
 
 ENTRANT_KEYS = ("algorithm", "topology", "optimizer")
 """The sections that an entrant may set. All others are fixed by the benchmark."""
+
+TUNE = "tune"
+"""The key under which a YAML entrant lists the values of its main parameter."""
 
 SUFFIXES = (".py", ".yaml", ".yml")
 
 
 def read_entrants(arguments: Sequence[str]) -> dict[str, Sections]:
-    """Return the arm of each entrant by name, or all built-in ones if `arguments` is empty. Raises InputError."""
+    """Return the arm of each entrant by name. The name of a control adds nothing. Raises InputError."""
     entrants: dict[str, Sections] = {}
-    for argument in arguments or _built_in():
+    for argument in (argument for argument in arguments if argument not in CONTROLS):
         if not (arms := list(_entrants(argument))):
             raise InputError(f"{argument}: has no subclass of gossim.Algorithm and no YAML file")
         for name, arm in arms:
@@ -36,15 +40,17 @@ def read_entrants(arguments: Sequence[str]) -> dict[str, Sections]:
 
 
 @cache
-def _built_in() -> dict[str, Sections]:
-    return {name: Sections() for name in ALGORITHMS} | dict(read_scenario(Path(__file__).with_suffix(".yaml")))
+def built_in() -> dict[str, Sections]:
+    """Return the arm of each built-in entrant."""
+    arms = {name: Sections() for name in ALGORITHMS} | dict(read_scenario(Path(__file__).with_suffix(".yaml")))
+    return {name: arm | {"algorithm": {"name": name, **arm.get("algorithm", {})}} for name, arm in arms.items()}
 
 
 def _entrants(argument: str) -> Iterator[tuple[str, Sections]]:
     """Yield the name and arm of each entrant that one command-line argument specifies."""
     path = Path(argument)
-    if (arm := _built_in().get(argument)) is not None:
-        yield argument, arm | {"algorithm": {"name": argument, **arm.get("algorithm", {})}}
+    if (arm := built_in().get(argument)) is not None:
+        yield argument, arm
     elif path.is_dir():
         files = sorted(file for file in path.iterdir() if file.suffix in SUFFIXES and file.name[0] not in "._")
         configured = [entrant for file in files if file.suffix != ".py" for entrant in _entrants(str(file))]
@@ -84,8 +90,24 @@ def _arm(file: Path) -> Sections:
     """Read the arm of a YAML entrant."""
     data = read_scenario(file)
     arm: Sections = {}
+    tuned = data.pop(TUNE, None) if isinstance(data, dict) else None
     for key, value in data.items() if isinstance(data, dict) else ():
         set_path(arm, str(key), value, str(file))
     if "algorithm" not in arm or set(arm) - set(ENTRANT_KEYS):
-        raise InputError(f"{file}: must have `algorithm`, may have `topology` and `optimizer`, and nothing else")
-    return {key: value if isinstance(value, dict) else {"name": value} for key, value in arm.items()}
+        raise InputError(
+            f"{file}: must have `algorithm`, may have `topology`, `optimizer` and `{TUNE}`, and nothing else"
+        )
+    arm = {key: value if isinstance(value, dict) else {"name": value} for key, value in arm.items()}
+    return arm if tuned is None else arm | {TUNE: _main_parameter(file, tuned)}
+
+
+def _main_parameter(file: Path, tuned: object) -> Sections:
+    """Return the section `tune` of an entrant. Raises InputError unless it has three values of one parameter."""
+    key, values = next(iter(tuned.items())) if isinstance(tuned, dict) and len(tuned) == 1 else ("", None)
+    has_three = isinstance(values, list) and len(values) == len({*map(repr, values)}) == 3
+    if not (has_three and str(key).startswith(("algorithm.", "topology")) and key != "algorithm.name"):
+        raise InputError(
+            f"{file}: `{TUNE}` must give three different values of one parameter of the algorithm or topology, "
+            "such as {algorithm.period: [2, 8, 32]}"
+        )
+    return {key: values}

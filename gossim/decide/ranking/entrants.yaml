@@ -1,5 +1,5 @@
-# The hyperparameters of the built-in entrants of `gossim rank`. Periods are 5 steps, and static topologies are rings.
-# A learning rate given here is the centre of the tuning grid.
+# The built-in entrants of `gossim rank`, before `grids` in benchmarks.yaml are applied. A learning rate given here is
+# the centre of the tuning grid. A stored ranking continues only if its entrants are unchanged here.
 acid: {topology: ring}
 adpsgd: {topology: ring}
 async_local_sgd: {algorithm: {local_steps: 5}}
@@ -37,7 +37,7 @@ slowmo: {algorithm: {period: 5}, topology: ring}
 ssp: {algorithm: {staleness: 4}}
 swift: {topology: ring}
 
-# Some algorithms have built-in momentum. These baselines show how much of their lead is due to it.
+# Entrants with a fixed momentum. They run only if they are named, or in a ranking that gossim 0.2 started.
 allreduce_momentum: {algorithm: {name: allreduce}, optimizer: {momentum: 0.9, learning_rate: 0.05}}
 dpsgd_momentum: {algorithm: {name: dpsgd}, topology: ring, optimizer: {momentum: 0.9, learning_rate: 0.05}}
 gosgd_push_momentum: {algorithm: {name: gosgd_push, push_probability: 0.2}, optimizer: {momentum: 0.9, learning_rate: 0.05}}

@@ -1,5 +1,4 @@
-# The benchmarks of `gossim rank`. Each scenario combines `shared`, one of `sizes`, one of `tasks`, and an entrant.
-# All values, including names and titles, are stored with a ranking: changing one invalidates existing rankings.
+# The benchmarks of a ranking that gossim 0.2 started. Such a ranking stores these values, so they must not change.
 shared:
   workers: 8
   device: cpu

@@ -1,0 +1,112 @@
+"""State in words what the scores on one benchmark show."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import takewhile
+
+import numpy as np
+
+from ...analysis.controls import NO_COMMUNICATION, ONE_WORKER, SYNCHRONOUS
+from ...analysis.verdicts import Standing, median, seeds_needed, spread, verdict
+from ...units import format_3_digits
+from .score import LEADERS, Score, Scores, order
+
+TRIVIAL = (NO_COMMUNICATION, ONE_WORKER)
+
+
+def format_time(score: Score) -> str:
+    """Format an entrant's median time, or the reason why it has none."""
+    if not score.spent:
+        return "cannot run"
+    middle, missed = median(score.times_s), int(np.isnan(score.times_s).sum())
+    misses = f"missed in {missed} of {len(score.times_s)}"
+    if middle == math.inf:
+        return misses
+    return f"{format_3_digits(middle)} s{f' ({misses})' * bool(missed)}"
+
+
+def places(standings: Sequence[Standing]) -> dict[str, int]:
+    """Return 1 plus the number of lower medians, for each entrant with a finite median."""
+    medians = {each.arm: float(f"{each.median:.9g}") for each in standings if each.median < math.inf}
+    return {name: 1 + sum(other < own for other in medians.values()) for name, own in medians.items()}
+
+
+def headline(scores: Scores) -> str:
+    """Name the entrant with the lowest median, and count those that are not shown to be later."""
+    standings = order(scores)
+    if not places(standings):
+        return "No entrant reaches the target in most seeds."
+    first, *others = standings
+    level = [each.arm for each in others if each.verdict and each.verdict.outcome == "unresolved"]
+    text = f"{first.arm} has the lowest median, {format_time(scores[first.arm])}."
+    if level:
+        return f"{text} Its lead is unresolved against {len(level)} of the {len(others)} others."
+    return f"{text}{' All others are shown to be later.' * bool(others)}"
+
+
+def control_times(scores: Scores) -> str:
+    """Give the times of the soonest synchronous control and of the trivial ones, or nothing if there are none."""
+    ranked = [each.arm for each in order(scores)]
+    names = [name for name in ranked if name in SYNCHRONOUS][:1] + [name for name in TRIVIAL if name in ranked]
+    return f"Controls: {', '.join(f'{name} {format_time(scores[name])}' for name in names)}." if names else ""
+
+
+def warning(scores: Scores) -> str:
+    """Say if the soonest entrant that communicates is not shown to beat both trivial controls."""
+    ranked = [each.arm for each in order(scores)]
+    others, controls = [name for name in ranked if name not in TRIVIAL], [name for name in TRIVIAL if name in ranked]
+    if not others:
+        return ""
+    best = scores[others[0]]  # any of the others could have been the best, hence the correction
+    verdicts = {name: verdict(best.times_s, scores[name].times_s, len(others), best.resolution_s) for name in controls}
+    unbeaten = " or ".join(name for name, found in verdicts.items() if found.outcome != "lower")
+    return unbeaten and f"No entrant is shown to beat {unbeaten}, so this benchmark cannot tell the algorithms apart."
+
+
+def summary(scores: Scores) -> list[str]:
+    """Return the main sentences about a benchmark."""
+    return [text for text in (headline(scores), control_times(scores), warning(scores)) if text]
+
+
+def further(scores: Scores, retuned: Scores) -> Iterator[str]:
+    """Yield sentences on the bytes sent, the power of the comparisons, and the effect of repeated tuning."""
+    standings = order(scores)
+    times = {each.arm: each.median for each in standings}
+    limit_s = min((times[name] for name in TRIVIAL if name in times), default=math.inf)
+    sizes = {name: median(scores[name].sizes_bytes) for name, time_s in times.items() if time_s < limit_s}
+    if sizes := {name: size for name, size in sizes.items() if size}:
+        name, among = min(sizes, key=sizes.__getitem__), " with a lower median time than the first two controls"
+        yield (
+            f"Of the entrants that communicate{among * (limit_s < math.inf)}, {name} sends the fewest bytes: "
+            f"{format_3_digits(sizes[name] / 1e6)} MB. Every entrant is tuned for time, not for bytes."
+        )
+    if needed := seeds_for_factor(scores, standings):
+        yield (
+            f"At the median variation of these times, {needed} seeds detect a true factor of 1.5 four times in five. "
+            f"This benchmark has {len(scores[standings[0].arm].times_s)}."
+        )
+    if moved := moves(scores, retuned):
+        before, after = ({name: median(each[name].times_s) for name in moved} for each in (scores, retuned))
+        change = max(abs(after[name] / before[name] - 1) for name in moved)
+        most = f"by up to {change:.0%}" if change < math.inf else "and one misses the target"
+        yield (
+            f"When the first {len(moved)} are tuned again on other seeds, {min(after, key=after.__getitem__)} has the "
+            f"lowest median. Their medians change {most}, and their places among each other change by "
+            f"{np.mean([*moved.values()]):.1f} on average and by at most {max(moved.values())}."
+        )
+
+
+def seeds_for_factor(scores: Scores, standings: Sequence[Standing]) -> int | None:
+    """Return the seeds that detect a factor of 1.5 to the first entrant, at the median spread of the paired ratios."""
+    ranked = [scores[name].times_s for name in places(standings)]
+    spreads = [each for times_s in ranked[1:] if not math.isnan(each := spread(times_s, ranked[0]))]
+    return seeds_needed(float(np.median(spreads)), 1.5, math.comb(len(standings), 2)) if spreads else None
+
+
+def moves(scores: Scores, retuned: Scores) -> Mapping[str, int]:
+    """Return by how many places each of the leaders moves among them when all are tuned again."""
+    leaders = list(takewhile(lambda name: name in retuned and retuned[name].spent, places(order(scores))))[:LEADERS]
+    before, after = (places(order({name: each[name] for name in leaders})) for each in (scores, retuned))
+    return {name: abs(after.get(name, len(leaders)) - before[name]) for name in leaders} if len(leaders) > 1 else {}

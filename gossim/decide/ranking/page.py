@@ -1,0 +1,133 @@
+"""Render a ranking as one HTML page without scripts: a summary, a table per benchmark, and details per entry."""
+
+from __future__ import annotations
+
+import html
+import math
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+from string import Template
+
+from ...analysis.controls import CONTROLS
+from ...analysis.verdicts import Standing, median
+from ...files import yaml12
+from ...report.page import asset
+from ...scenario.overrides import get_path
+from ...scenario.vary import format_values
+from ...settings import Target
+from ...units import format_3_digits
+from ..candidates import LEARNING_RATE, Sections
+from .findings import format_time, further, places, summary
+from .rules import Rules
+from .score import Score, Scores, order
+
+DRAWN_SEEDS, DRAWN_POINTS = 5, 60
+"""The details of an entry show the curves of this many seeds, with about this many points at most."""
+
+
+def ranking_page(rules: Rules, scores: Mapping[str, Scores], retuned: Mapping[str, Scores]) -> str:
+    """Return the page for the scores by benchmark, and for those after repeated tuning."""
+    ran = {benchmark: rules.tasks[benchmark] for benchmark, by_entrant in scores.items() if by_entrant}
+    return Template(Path(__file__).with_suffix(".html").read_text(encoding="utf-8")).substitute(
+        style=asset("page.css"),
+        entrants=len({name for by_entrant in scores.values() for name in by_entrant}),
+        summary="".join(
+            f'<li><a href="#{benchmark}">{html.escape(data["title"])}</a>{_paragraph(summary(scores[benchmark]))}'
+            for benchmark, data in ran.items()
+        ),
+        rules="".join(f"<li>{html.escape(sentence)}" for sentence in rules.description()),
+        benchmarks="\n".join(_section(name, data, scores[name], retuned[name]) for name, data in ran.items()),
+        details="\n".join(
+            _details(benchmark, name, score, retuned[benchmark].get(name))
+            for benchmark in ran
+            for name, score in scores[benchmark].items()
+        ),
+    )
+
+
+def _paragraph(sentences: Iterable[str]) -> str:
+    return f"<p>{html.escape(' '.join(sentences))}</p>"
+
+
+def _section(benchmark: str, data: Sections, scores: Scores, retuned: Scores) -> str:
+    standings = order(scores)
+    place_of = places(standings)
+    rows = [
+        _row(benchmark, each.arm, place_of.get(each.arm), [*_cells(each, scores[each.arm], retuned.get(each.arm))])
+        for each in standings
+    ]
+    rows += [_row(benchmark, name, None, ["cannot run", *[""] * 4]) for name in scores if not scores[name].spent]
+    heads = ["", "entrant", "time", "against the first", "tuned again", "steps", "MB"]
+    return (
+        f'<section id="{benchmark}"><h2>{html.escape(data["title"])}</h2>{_paragraph([_setting(data)])}'
+        f"{_paragraph(summary(scores))}{_paragraph(further(scores, retuned))}"
+        f"<table><thead><tr><th>{'<th>'.join(heads)}<tbody>{''.join(rows)}</table></section>"
+    )
+
+
+def _setting(data: Sections) -> str:
+    model, name = (get_path(data, f"problem.{part}.name") or data["problem"].get(part) for part in ("model", "data"))
+    until = data["until"]
+    limit = f"{until['time_s']:g} s" if "time_s" in until else f"{until['gradient_steps']:,} steps"
+    return f"The model {model} is trained on {name} to {Target(**data['target']).words}, for at most {limit}."
+
+
+def _row(benchmark: str, name: str, place: int | None, cells: list[str]) -> str:
+    link = f'<a href="#{benchmark}-{html.escape(name)}">{html.escape(name)}</a>'
+    kind = ' class="control"' * (name in CONTROLS)
+    return f'\n<tr{kind}><td>{place or ""}<th scope="row">{link}<td>{"<td>".join(map(html.escape, cells))}'
+
+
+def _cells(standing: Standing, score: Score, retuned: Score | None) -> Iterator[str]:
+    yield format_time(score)
+    if found := standing.verdict:
+        outcome = "later" if found.outcome == "higher" else "unresolved"
+        yield f"{found.estimate:.2f}× {outcome}" if found.estimate < math.inf else outcome
+    else:
+        yield ""
+    yield format_time(retuned) if retuned else ""
+    for middle in (median(score.spent["gradient_steps"]), median(score.sizes_bytes) / 1e6):
+        yield format_3_digits(middle) if middle < math.inf else ""
+
+
+def _details(benchmark: str, name: str, score: Score, retuned: Score | None) -> str:
+    lines = []
+    if score.spent:
+        steps, size_bytes = median(score.spent["gradient_steps"]), median(score.sizes_bytes)
+        spent = f", with {format_3_digits(steps)} steps and {format_3_digits(size_bytes / 1e6)} MB"
+        by_seed = ", ".join(format_3_digits(time_s) if time_s < math.inf else "missed" for time_s in score.times_s)
+        lines += [f"Median: {format_time(score)}{spent * (steps < math.inf)}.", f"Seconds by seed: {by_seed}."]
+        lines.append(f"Chosen{f' from {len(score.trials)} trials' * bool(score.trials)}: {_chosen(score)}.")
+    if retuned and retuned.spent:
+        lines.append(f"Tuned again: {format_time(retuned)}, with {_chosen(retuned)}.")
+    return (
+        f'<aside id="{benchmark}-{html.escape(name)}" tabindex="-1"><a href="#closed">Close</a>'
+        f"<h2>{html.escape(name)}: {benchmark.replace('_', ' ')}</h2>"
+        f"<ul>{''.join(f'<li>{html.escape(line)}' for line in lines + score.notes)}</ul>{_curves(score)}"
+        f"<p>The scenario, for <code>gossim run</code>:<pre>{html.escape(yaml12.write(score.scenario))}</pre></aside>"
+    )
+
+
+def _chosen(score: Score) -> str:
+    return format_values(score.chosen or {LEARNING_RATE: get_path(score.scenario, LEARNING_RATE)})
+
+
+def _curves(score: Score) -> str:
+    """Return an SVG plot of the target's metric over time, with one line per seed. Large values are clipped."""
+    if not (curves := [list(zip(*curve, strict=True)) for curve in score.curves[:DRAWN_SEEDS] if curve]):
+        return ""
+    target = Target(**score.scenario["target"])
+    end_s, top = max(curve[-1][0] for curve in curves) or 1.0, 1.25 * max(target.goal, curves[0][0][1])
+    thinned = ([*curve[: -1 : math.ceil(len(curve) / DRAWN_POINTS)], curve[-1]] for curve in curves)
+    lines = "".join(
+        "M" + " ".join(f"{400 * t / end_s:.0f} {200 - 200 * min(2, y / top):.0f}" for t, y in curve)
+        for curve in thinned
+    )
+    level, label = round(200 - 200 * target.goal / top), html.escape(target.measure.replace("_", " "))
+    return (
+        f'<svg viewBox="-45 -25 455 255" role="img" aria-label="{label} over time"><path d="M0 0V200H400"/>'
+        f'<svg width="400" height="200"><path class="seeds" d="{lines}"/></svg><path d="M0 {level}H400" class="goal"/>'
+        f'<text y="-10">{label} of {len(curves)} seeds; dashed: the target</text><g text-anchor="end">'
+        f'<text x="-5" y="8">{format_3_digits(top)}</text><text x="-5" y="{level + 4}">{target.goal:g}</text>'
+        f'<text x="-5" y="214">0</text><text x="400" y="218">{format_3_digits(end_s)} s</text></g></svg>'
+    )

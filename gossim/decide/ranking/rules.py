@@ -1,0 +1,198 @@
+"""The rules of a ranking: its benchmarks, their controls, and what is tuned for each entrant."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, ClassVar
+
+from ...algorithms import ALGORITHMS
+from ...analysis.controls import SYNC_BEST, control_arms
+from ...errors import InputError
+from ...estimates.cost import cost, mean_gradient_s
+from ...scenario.arm import Arm
+from ...scenario.overrides import get_path, merged_arm, plain_copy, set_path
+from ...scenario.scenario import Scenario
+from ...scenario.yaml_file import read_scenario
+from ...schema.violations import violations
+from ...settings import Settings
+from ..candidates import LEARNING_RATE, Sections, error_summary, round_2_digits, with_timeout
+from .entrants import TUNE, built_in
+from .score import Score
+from .search import TRIALS, Grid, rejection, tuned_score, with_values
+
+PROBES = 160
+"""The number of probes of a run that misses the target."""
+
+MOMENTA = [0.0, 0.6, 0.9]
+
+MOMENTUM_KEYS = {"sgd": "optimizer.momentum", "adam": "optimizer.beta1", "adamw": "optimizer.beta1"}
+
+TIMEOUT_S = 1.0
+"""The timeout of entrants where workers fail, if the synchronous control has none."""
+
+WORK_SHARE = 0.1
+"""The processor time of a tuned run, relative to the estimate for running all its trials in full, one by one."""
+
+ALONE = {"alone": {"algorithm": {"name": "sgd"}}}
+
+
+@dataclass(frozen=True)
+class Rules:
+    """The rules of a ranking, as its directory stores them.
+
+    Attributes:
+        tasks: The scenario of each benchmark, without arms.
+        trial_seeds: The number of seeds on which each trial runs.
+        request: The `size` and the `changes` from which the rules were made.
+        controls: The arms of the controls, by benchmark and name.
+        grids: By algorithm, the values of its main parameter and of its own momentum, by dotted key.
+        rates: By algorithm, a factor on the centre of its learning rates.
+        finalists: The default entrants of each benchmark that does not have all algorithms.
+        left_out: The benchmarks to which the `changes` do not apply.
+    """
+
+    RETUNES: ClassVar[bool] = True
+    """Whether the tuning of the leaders is repeated."""
+
+    tasks: dict[str, Sections]
+    trial_seeds: int
+    request: Sections = field(default_factory=dict)
+    controls: dict[str, dict[str, Sections]] = field(default_factory=dict)
+    grids: dict[str, Sections] = field(default_factory=dict)
+    rates: dict[str, float] = field(default_factory=dict)
+    finalists: dict[str, list[str]] = field(default_factory=dict)
+    left_out: list[str] = field(default_factory=list)
+
+    @classmethod
+    def of(cls, size: str, changes: Mapping[str, Any]) -> Rules:
+        """Return the rules for a `size`, "small" or "full", with the overrides of `--set`. Raises InputError."""
+        config = read_scenario(Path(__file__).with_name("benchmarks.yaml"))
+        own = [benchmark for benchmark, overrides in config["tasks"].items() if "problem" in overrides]
+        left_out = own if any(key.split(".")[0] in ("problem", "target", "optimizer") for key in changes) else []
+        config["sizes"][size]["set"] |= {} if "problem.data.name" in changes else config["images"]
+        tasks = benchmarks(config, size, changes, left_out)
+        _limit_by_time(tasks, changes)
+        controls = {name: control_arms(Scenario.parse(data | {"arms": ALONE})).arms for name, data in tasks.items()}
+        request, finalists = {"size": size, "changes": plain_copy(changes)}, dict.fromkeys(own, config["finalists"])
+        trial_seeds = config["sizes"][size]["trial_seeds"]
+        return cls(tasks, trial_seeds, request, controls, config["grids"], config["rates"], finalists, left_out)
+
+    def entries(self, benchmark: str, entrants: Mapping[str, Sections]) -> dict[str, Sections]:
+        """Return the arms that run on a benchmark: its controls and the `entrants`, or by default the algorithms."""
+        names = self.finalists.get(benchmark, [name for name in ALGORITHMS if name != "sgd"])  # `sgd` is two controls
+        return self.controls[benchmark] | (dict(entrants) or {name: built_in()[name] for name in names})
+
+    def scenario(self, benchmark: str, name: str, arm: Sections) -> Sections:
+        """Return the scenario that runs one entrant on one benchmark, before its values are chosen."""
+        data, arm = plain_copy(self.tasks[benchmark]), plain_copy(arm)
+        arm.pop(TUNE, None)
+        if self._is_for_sgd(benchmark, arm):
+            del arm["optimizer"]
+        if name not in (controls := self.controls[benchmark]):
+            best = get_path(controls, f"{SYNC_BEST}.algorithm") or {}
+            if data.get("faults"):
+                arm["algorithm"] = with_timeout(arm["algorithm"], best.get("timeout_s", TIMEOUT_S))
+            if "collective" in best and "collective" not in arm["algorithm"]:
+                fastest = {"algorithm.collective": best["collective"]}
+                arm = arm if rejection(data | {"arms": {name: arm}}, fastest) else with_values(arm, fastest)
+        return {**data, "arms": {name: arm}}
+
+    def _is_for_sgd(self, benchmark: str, arm: Sections) -> bool:
+        """Return whether the arm has settings for SGD, on a benchmark with another optimizer."""
+        is_unnamed = "optimizer" in arm and "name" not in arm["optimizer"]
+        return is_unnamed and self.tasks[benchmark]["optimizer"].get("name", "sgd") != "sgd"
+
+    def grid(self, benchmark: str, name: str, arm: Sections) -> Grid:
+        """Return what is tuned. A value that an entrant states is kept, unless it is a built-in algorithm's."""
+        settings = Scenario.parse(self.scenario(benchmark, name, arm)).arms[name]
+        assert settings.optimizer is not None
+        assert not isinstance(settings.optimizer.learning_rate, tuple)
+        algorithm, is_control = arm["algorithm"]["name"], name in self.controls[benchmark]
+        listed = [{key: values} for key, values in ({} if is_control else self.grids.get(algorithm, {})).items()]
+        key = MOMENTUM_KEYS.get(settings.optimizer.name)
+        stated = {} if self._is_for_sgd(benchmark, arm) else {"optimizer": arm.get("optimizer")}
+        stated |= {} if built_in().get(name) == arm else {part: arm.get(part) for part in ("algorithm", "topology")}
+        main, momentum = (
+            {key: values for key, values in axis.items() if get_path(stated, key) is None}
+            for axis in (listed[0] if listed else {}, listed[1] if listed[1:] else {key: MOMENTA} if key else {})
+        )
+        main = arm.get(TUNE, main)
+        momentum = {} if momentum.keys() == main.keys() else momentum
+        is_heavy_ball = [*momentum.values()] == [MOMENTA] and "optimizer.beta1" not in momentum
+        is_scaled = settings.optimizer.name == "sgd" and get_path(stated, LEARNING_RATE) is None
+        rate = settings.optimizer.learning_rate * (self.rates.get(algorithm, 1) if is_scaled else 1)
+        return Grid(rate, main, momentum, is_heavy_ball)
+
+    def score(self, benchmark: str, name: str, arm: Sections, folder: Path, first: Score | None = None) -> Score:
+        """Tune and evaluate an entrant. If it has a `first` score, the tuning is repeated with other seeds."""
+        data = self.scenario(benchmark, name, arm)
+        if error := rejection(data, {}):
+            return Score(data, {}, [], [incompatibility(data) or error_summary(error)])
+        start = data.get("seed", 0) + data["repeats"] + (self.trial_seeds if first else 0)
+        score = tuned_score(data, self.grid(benchmark, name, arm), range(start, start + self.trial_seeds), first)
+        notes = ["Its optimizer settings are for SGD, and do not apply here."] * self._is_for_sgd(benchmark, arm)
+        if arm.get("workers", data["workers"]) < data["workers"] and get_path(data, "problem.data.partition"):
+            notes.append("It has fewer workers, but still the data of all.")
+        return score._replace(notes=list(dict.fromkeys([*score.notes, *notes])))
+
+    def warnings(self) -> list[str]:
+        reason = "it has its own problem, target and optimizer, and --set changes one of these"
+        return [f"the benchmark {benchmark} is left out: {reason}" for benchmark in self.left_out]
+
+    def description(self) -> list[str]:
+        """Describe the tuning and the evaluation, in paragraphs."""
+        return [
+            f"On each benchmark, every entrant gets {TRIALS} trials on {self.trial_seeds} seeds: the values of its "
+            "main parameter at one momentum, and then two other momenta, each with a grid of learning rates. A grid is "
+            "widened while its best rate or main parameter lies at an edge. The time to the target on validation data "
+            "decides. Entrants with a collective use the fastest one.",
+            "The chosen values run on held-out seeds. An entrant's time ends when its model reaches the target, and "
+            "includes one final average unless a node already holds that model. So do its bytes.",
+            "The shaded rows are controls: workers that never communicate, one worker with all the data, and "
+            "all-reduce with overlap. With a slow worker, all-reduce also runs without it, and with backup workers.",
+        ]
+
+    def work_s(self, arm: Arm, seeds: int) -> float:
+        """Estimate the processor time of `score`."""
+        return WORK_SHARE * cost(arm).work_s * (TRIALS * self.trial_seeds + seeds)
+
+
+def benchmarks(config: Sections, size: str, changes: Mapping[str, Any], left_out: list[str]) -> dict[str, Sections]:
+    """Return the scenario of each benchmark in a file of benchmarks. Raises InputError if `changes` break one."""
+    tasks = {}
+    for benchmark in (name for name in config["tasks"] if name not in left_out):
+        tasks[benchmark] = data = plain_copy(config["shared"])
+        for overrides in (config["sizes"][size]["set"], config["tasks"][benchmark], changes):
+            for key, value in overrides.items():
+                set_path(data, key, value, "--set")
+        checked = Scenario.parse({"probe": {"every_s": 1}} | data | {"arms": ALONE}, f"benchmark {benchmark}")
+        if not (checked.target and checked.until.gradient_steps and checked.repeats > 1):
+            raise InputError("--set: a ranking needs a target, until.gradient_steps and at least 2 repeats")
+    return tasks
+
+
+def _limit_by_time(tasks: dict[str, Sections], changes: Mapping[str, Any]) -> None:
+    """Replace the limit on steps by the time in which workers that never wait take them, and set the probes.
+
+    With a limit on steps, an entrant that waits a lot would get more time than one that does not.
+    """
+    for data in tasks.values():
+        arm = Scenario.parse({"probe": {"every_s": 1}} | data | {"arms": ALONE}).arms["alone"]
+        assert arm.until.gradient_steps is not None
+        equal = arm.compute.model_copy(update={"stragglers": ()})
+        step_s = mean_gradient_s(arm.model_copy(update={"compute": equal}), math.inf)
+        time_s = arm.until.time_s or round_2_digits(arm.until.gradient_steps / arm.workers * step_s)
+        data["until"] |= {"time_s": time_s}
+        if not (arm.until.time_s and "until.gradient_steps" in changes):
+            del data["until"]["gradient_steps"]
+        data.setdefault("probe", {}).setdefault("every_s", round_2_digits(max(time_s / PROBES, step_s)))
+
+
+def incompatibility(data: Sections) -> str | None:
+    """Return the reason why the algorithm of a scenario's only arm rejects the scenario, or None if it does not."""
+    shared = {key: value for key, value in data.items() if key in Settings.model_fields}
+    broken = violations(Arm, merged_arm(shared, next(iter(data["arms"].values()))))
+    return next((violation.rule for violation in broken if violation.path == ("algorithm",)), None)

@@ -1,0 +1,97 @@
+"""The rules under which gossim 0.2 started a ranking, and under which such a ranking continues.
+
+They have no controls and no final average, and tune only the learning rate. Each entrant has a tuned run in the folder
+`BENCHMARK/ENTRANT`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, ClassVar
+
+from ...analysis.comparison import spent_to_target
+from ...analysis.search import NoValueWorks
+from ...errors import InputError, RunError
+from ...estimates.cost import cost
+from ...runner.run import run
+from ...runner.tune import tune
+from ...scenario.arm import Arm
+from ...scenario.overrides import get_path, plain_copy
+from ...scenario.yaml_file import read_scenario
+from ..candidates import LEARNING_RATE, Sections, error_summary, round_2_digits, with_timeout
+from .entrants import TUNE, built_in
+from .rules import Rules, benchmarks, incompatibility
+from .score import AT_TARGET, Score
+
+FACTORS = [2.0**power for power in range(-4, 5)]
+"""The tuning grid, as multiples of the entrant's learning rate."""
+
+PROBES, TIMEOUT_S, MAX_S_PER_STEP = 64, 1.0, 1.0
+"""Probes per run, the timeout for failed workers, and the mean time per step above which a run is cut off as stuck."""
+
+FLAWS = "there are no controls, the final average is free, and the entrants do not have equal optimizers"
+
+
+class ReleasedRules(Rules):
+    """These rules consist of `tasks` and `trial_seeds` alone."""
+
+    RETUNES: ClassVar[bool] = False
+
+    @classmethod
+    def of(cls, size: str, changes: Mapping[str, Any]) -> ReleasedRules:
+        config = read_scenario(Path(__file__).with_name("benchmarks_0_2.yaml"))
+        return cls(benchmarks(config, size, changes, []), config["sizes"][size]["trial_seeds"])
+
+    def entries(self, benchmark: str, entrants: Mapping[str, Sections]) -> dict[str, Sections]:
+        if tuned := [name for name, arm in entrants.items() if TUNE in arm]:
+            raise InputError(f"{tuned[0]}: a ranking of gossim 0.2 cannot have `{TUNE}`; start a new one with --out")
+        return dict(entrants or built_in())
+
+    def scenario(self, benchmark: str, name: str, arm: Sections) -> Sections:
+        data, arm = plain_copy(self.tasks[benchmark]), plain_copy(arm)
+        data["optimizer"] |= arm.pop("optimizer", {})
+        if data.get("faults"):
+            arm["algorithm"] = with_timeout(arm["algorithm"], TIMEOUT_S)
+        data["until"].setdefault("time_s", data["until"]["gradient_steps"] * MAX_S_PER_STEP)
+        return {**data, "probe": {"every_s": data["until"]["time_s"] / PROBES}, "arms": {name: arm}}
+
+    def score(self, benchmark: str, name: str, arm: Sections, folder: Path, first: Score | None = None) -> Score:
+        data = self.scenario(benchmark, name, arm)
+        if arm.get("workers") == 1 and get_path(data, "problem.data.partition"):
+            return Score(data, {}, [], ["A single worker would have access to all workers' data."])
+        try:
+            seed = data.get("seed", 0) + data["repeats"]
+            timing = run(data | {"repeats": 1, "seed": seed}, gradients=False, quiet=True)
+        except (InputError, RunError) as error:
+            return Score(data, {}, [], [incompatibility(data) or error_summary(error)])
+        data["probe"] = {"every_s": round_2_digits(timing.probes["time_s"].max() / PROBES)}
+        grid = {LEARNING_RATE: [get_path(data, LEARNING_RATE) * factor for factor in FACTORS]}
+        try:
+            tuned = tune(
+                data, grid, folder, seeds=self.trial_seeds, prune=True, quiet=True, figures=False, strict=False
+            )
+        except NoValueWorks as error:
+            return Score(data, {}, [], [str(error)])
+        results, data["optimizer"]["learning_rate"] = tuned.results, tuned.chosen[name][LEARNING_RATE]
+        assert results.scenario.target is not None
+        columns, runs = ["time_s", results.scenario.target.measure], results.manifest["runs"]
+        return Score(
+            data,
+            {column: spent_to_target(results, column)[name] for column in AT_TARGET},
+            [probes[columns].to_numpy().T.tolist() for _, probes in results.probes.groupby("seed")],
+            [*tuned.warnings, *runs[0].get("warnings", []), *(entry["error"] for entry in runs if "error" in entry)],
+        )
+
+    def warnings(self) -> list[str]:
+        return [f"this ranking continues under the rules of gossim 0.2: {FLAWS}; a new --out gets the current rules"]
+
+    def description(self) -> list[str]:
+        return [
+            f"This ranking has the rules of gossim 0.2, which can mislead: {FLAWS}.",
+            f"Only the learning rate is tuned, over {len(FACTORS)} values on {self.trial_seeds} seeds, by the time to "
+            "the target on validation data. The best rate runs on held-out seeds.",
+        ]
+
+    def work_s(self, arm: Arm, seeds: int) -> float:
+        return cost(arm).work_s * (len(FACTORS) * self.trial_seeds + seeds)

@@ -1,0 +1,64 @@
+"""The result of one entrant on one benchmark, and the order of such results."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from ...analysis.summary import TIME_TO_MODEL
+from ...analysis.verdicts import Standing, standings
+from ..candidates import Sections
+
+AT_TARGET = ("time_s", "gradient_steps", "bytes_sent")
+"""The columns of `probes` whose values at the target a score holds."""
+
+BYTES_TO_MODEL = "bytes_to_model"
+
+LEADERS = 10
+"""The number of leading entrants of a benchmark whose tuning is repeated with other seeds."""
+
+
+class Score(NamedTuple):
+    """The result of one entrant on one benchmark.
+
+    Attributes:
+        scenario: The scenario that ran on the held-out seeds.
+        spent: For each of `AT_TARGET`, its value by seed, or NaN where the target was missed. Likewise for the time and
+            the bytes with the final average, except under the rules of gossim 0.2. Empty if the entrant cannot run.
+        curves: For each seed, the probe times and the values of the target's metric.
+        notes: The reason why the entrant cannot run, or the warnings and errors of its runs.
+        trials: The values that were tried, by dotted key, in the order of the search.
+        chosen: The best of these.
+    """
+
+    scenario: Sections
+    spent: dict[str, list[float]]
+    curves: list[list[list[float]]]
+    notes: list[str]
+    trials: Sequence[Sections] = ()
+    chosen: Sections | None = None
+
+    @property
+    def times_s(self) -> list[float]:
+        """The times by which the entrant is ranked."""
+        return self.spent.get(TIME_TO_MODEL) or self.spent["time_s"]
+
+    @property
+    def sizes_bytes(self) -> list[float]:
+        """The bytes sent in `times_s`."""
+        return self.spent.get(BYTES_TO_MODEL) or self.spent["bytes_sent"]
+
+    @property
+    def resolution_s(self) -> float:
+        return float(self.scenario["probe"]["every_s"])
+
+
+Scores = Mapping[str, Score]
+"""The scores on one benchmark, by entrant."""
+
+
+def order(scores: Scores) -> list[Standing]:
+    """Return the entrants that can run, by their median time. Each is compared with the first."""
+    ran = {name: score for name, score in scores.items() if score.spent}
+    resolution_s = max((score.resolution_s for score in ran.values()), default=0.0)
+    return standings({name: score.times_s for name, score in ran.items()}, resolution=resolution_s)

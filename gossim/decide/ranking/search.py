@@ -1,0 +1,189 @@
+"""Tune one entrant on trial seeds, and evaluate its best values on the held-out seeds. Every run stops at the target.
+
+The search tries the values of the main parameter at the middle momentum, and then the other momenta at the best of
+these. Each point has a grid of learning rates, because runs that differ only in their rate share a clock.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ...analysis.final_average import charge_among
+from ...analysis.grid import MAX_ROUNDS, beyond, edge
+from ...analysis.search import SortKey, trial_criteria
+from ...analysis.summary import TIME_TO_MODEL
+from ...errors import InputError
+from ...runner.race import UNBOUNDED, Heat, race_here
+from ...scenario.overrides import plain_copy, set_path
+from ...scenario.scenario import Scenario
+from ..candidates import LEARNING_RATE, Sections
+from .score import AT_TARGET, BYTES_TO_MODEL, Score
+
+TRIALS = 30
+"""Every entrant's trials before any widening. One with fewer parameters has more learning rates at each point."""
+
+RATE_STEP, RATE_STEPS = 1.5, 2.5
+"""The learning rates at a point extend this many factors of `RATE_STEP` to either side of their centre."""
+
+
+class Grid(NamedTuple):
+    """What is tuned for one entrant.
+
+    Attributes:
+        rate: The centre of the first learning rates.
+        main: The values of the main parameter by its dotted key, or nothing. Numbers are widened like the rates.
+        momentum: The values of the momentum by its dotted key, or nothing.
+        is_heavy_ball: Whether a momentum β lengthens the steps. The rates are then multiplied by 1 − β.
+    """
+
+    rate: float
+    main: dict[str, list[Any]]
+    momentum: dict[str, list[float]]
+    is_heavy_ball: bool
+
+
+def with_values(arm: Sections, values: Mapping[str, Any]) -> Sections:
+    """Return a copy of an arm with these values, by dotted key."""
+    changed: Sections = plain_copy(arm)
+    for key, value in values.items():
+        set_path(changed, key, value, "tune")
+    return changed
+
+
+def rejection(data: Sections, values: Mapping[str, Any]) -> InputError | None:
+    """Return why the only arm of a scenario is invalid with these values, or None if it is valid."""
+    try:
+        Scenario.parse(data | {"arms": {name: with_values(arm, values) for name, arm in data["arms"].items()}})
+    except InputError as error:
+        return error
+    return None
+
+
+def tuned_score(data: Sections, grid: Grid, trial_seeds: range, known: Score | None = None) -> Score:
+    """Tune the only arm of a valid scenario, and evaluate it.
+
+    Args:
+        data: The scenario, with the held-out seeds.
+        grid: What to tune.
+        trial_seeds: The seeds of the trials.
+        known: An earlier score of this scenario. Its runs are reused if the same values are chosen.
+    """
+    ((name, arm),), tuning = data["arms"].items(), _Tuning(data, grid, trial_seeds)
+    if (chosen := tuning.run()) is None:
+        return Score(data, {}, [], [tuning.error or "It diverged with every value that was tried."], tuning.trials)
+    data = data | {"arms": {name: with_values(arm, chosen)}}
+    if known and known.scenario == data:
+        return known._replace(trials=tuning.trials)
+    score = evaluate(data)
+    return score._replace(notes=[*tuning.notes, *score.notes], trials=tuning.trials, chosen=chosen)
+
+
+def evaluate(data: Sections) -> Score:
+    """Run the only arm of a scenario on its seeds, each until the target."""
+    scenario = Scenario.parse(data)
+    ((name, arm),) = scenario.arms.items()
+    assert scenario.target is not None
+    raced = race_here(scenario, Heat([name], "train_loss", stops_losers=False))
+    courses, rows = [raced.courses[name, seed] for seed in scenario.seeds], []
+    for seed, course in zip(scenario.seeds, courses, strict=True):
+        row = dict.fromkeys([*AT_TARGET, TIME_TO_MODEL, BYTES_TO_MODEL], math.nan)
+        if probe := course.arrival:
+            charge = charge_among(arm, scenario.target.measure, seed, probe, course.members)
+            row = {column: probe[column] for column in AT_TARGET}
+            row |= {TIME_TO_MODEL: row["time_s"] + charge.time_s, BYTES_TO_MODEL: row["bytes_sent"] + charge.bytes_sent}
+        rows.append(row)
+    spent = {column: [row[column] for row in rows] for column in rows[0]}
+    errors = [f"Seed {seed}: {each.error}" for seed, each in zip(scenario.seeds, courses, strict=True) if each.error]
+    return Score(data, spent, [np.transpose(course.curve).tolist() for course in courses], errors)
+
+
+def _factors(centre: float, count: int) -> list[float]:
+    return [centre * RATE_STEP**power for power in np.linspace(-RATE_STEPS, RATE_STEPS, count).tolist()]
+
+
+class _Best(NamedTuple):
+    """The best trial so far: its sort key, its point, and its learning rate relative to the centre of the grid."""
+
+    key: SortKey
+    point: Sections
+    factor: float
+
+
+class _Tuning:
+    """The search of one grid.
+
+    Attributes:
+        trials: The values tried so far.
+        notes: Doubts about the choice.
+        error: The first error of a trial, other than divergence.
+    """
+
+    def __init__(self, data: Sections, grid: Grid, seeds: range):
+        self.data, self.grid, self.trials, self.notes, self.error = data, grid, list[Sections](), list[str](), ""
+        self.loss, target = trial_criteria(Scenario.parse(data))
+        self.shared = data | {"seed": seeds[0], "repeats": len(seeds), "target": target}
+        self.best: _Best | None = None
+
+    def run(self) -> Sections | None:
+        """Return the best values, or None if every trial has diverged or failed."""
+        mains, momenta = self._points(self.grid.main), self._points(self.grid.momentum)
+        middle = momenta.pop(len(momenta) // 2)
+        count = TRIALS // (len(mains) + len(momenta))
+        self._search([main | middle for main in mains], _factors(1, count), next(iter(self.grid.main), None))
+        if self.best and momenta:
+            factors = _factors(self.best.factor, (TRIALS - count * len(mains)) // len(momenta))
+            self._search([self.best.point | momentum for momentum in momenta], factors, None)
+        if self.best and self.best.key[0] == self.shared["repeats"]:
+            self.notes.append(f"No trial reached the target, so the final {self.loss.replace('_', ' ')} decided.")
+        return self.best and self._values(self.best.point, self.best.factor)
+
+    def _points(self, axis: Mapping[str, Sequence[Any]]) -> list[Sections]:
+        """Return the values of a parameter that the benchmark allows, or one empty point if there are none."""
+        points = [{key: value} for key, values in axis.items() for value in values]
+        return [point for point in points if not rejection(self.data, point)] or [{}]
+
+    def _values(self, point: Sections, factor: float) -> Sections:
+        shrink = 1 - sum(point.get(key, 0) for key in self.grid.momentum if self.grid.is_heavy_ball)
+        return point | {LEARNING_RATE: float(f"{self.grid.rate * factor * shrink:.3g}")}
+
+    def _search(self, points: list[Sections], factors: list[float], key: str | None) -> None:
+        """Try each point with each factor. Widen the factors, and the values of `key`, while the best is at an edge."""
+        for _ in range(1 + MAX_ROUNDS):
+            centre = math.sqrt(min(factors) * max(factors))  # first, because it stops the others soonest, and wins ties
+            by_distance = sorted(factors, key=lambda factor: round(abs(math.log(factor / centre)), 9))
+            self._race([(point, factor) for factor in by_distance for point in points])
+            if self.best is None and not self.error:  # all have diverged
+                factors.append(min(factors) / RATE_STEP**RATE_STEPS)
+            elif self.best is None or self.best.point not in points:
+                return
+            elif side := edge(factors, self.best.factor):
+                factors.append(self.best.factor * (RATE_STEP if side == "highest" else 1 / RATE_STEP))
+            elif further := self._beyond(points, key):
+                points.append(further)
+            else:
+                return
+        self.notes.append(f"The best value was still at an edge of the grid after it was widened {MAX_ROUNDS} times.")
+
+    def _beyond(self, points: Sequence[Sections], key: str | None) -> Sections | None:
+        """Return the next point if the best value of `key` lies at an edge, and the benchmark allows a further one."""
+        if self.best is None or key is None or key not in self.best.point:
+            return None
+        value = beyond([point[key] for point in points], self.best.point[key])
+        return None if value is None or rejection(self.data, {key: value}) else self.best.point | {key: value}
+
+    def _race(self, places: Sequence[tuple[Sections, float]]) -> None:
+        """Run those of these points and factors that have not been tried, and update the best."""
+        todo = {str(number): place for number, place in enumerate(places) if self._values(*place) not in self.trials}
+        (arm,) = self.data["arms"].values()
+        arms = {name: with_values(arm, self._values(*place)) for name, place in todo.items()}
+        heat = Heat(list(arms), self.loss, self.best.key if self.best else UNBOUNDED)
+        raced = race_here(Scenario.parse(self.shared | {"arms": arms}, "the trials"), heat)
+        for name, place in todo.items():
+            self.trials.append(self._values(*place))
+            if (key := raced.keys[name]) and (self.best is None or key < self.best.key):
+                self.best = _Best(key, *place)
+        self.error = self.error or next((each.error for each in raced.courses.values() if each.has_failed), "")
