@@ -32,6 +32,7 @@ from .progress_bars import LiveProgress
 from .run import plan_run, run, usable_directory
 from .scheduler import AnyCluster, check_backend, open_backend
 from .screening import Screening
+from .stored_form import form_of_search
 from .task import Identity
 
 Bars = Callable[[Scenario], AbstractContextManager[Progress]]
@@ -125,7 +126,9 @@ def tune(
         InputError: If the scenario, `over`, `out` or an option is invalid.
         RunError: If a run cannot finish or, with `strict`, a task of the final run diverges or fails.
     """
-    base = scenario if isinstance(scenario, Scenario) else load(scenario)
+    if not (force or controls):
+        scenario = form_of_search(scenario, out, lambda form: Search(_loaded(form), over or {}, seeds, metric))
+    base = _loaded(scenario)
     log_warnings([] if quiet else base.warnings)
     check_backend(cluster, jobs)
     if prune and cluster is not None:
@@ -205,6 +208,10 @@ def tune_rates(
     trials, best = stages.trials(search.keys, search.can_prune)
     chosen = trials[trials["name"].isin({variant.name for variant in best.values()})]
     return search.final(best), chosen, search.warnings(best, trials, untuned=False)
+
+
+def _loaded(source: Scenario | Mapping[str, Any] | str | Path) -> Scenario:
+    return source if isinstance(source, Scenario) else load(source)
 
 
 def _default_bars() -> Bars:
