@@ -16,10 +16,10 @@ from typing import Any
 
 import torch
 import torch.distributed as dist
-from gossim.decide.entrants import read_entrants
 
 import gossim
 from gossim.analysis.fidelity import totals
+from gossim.decide.ranking.entrants import read_entrants
 from gossim.runner.backends.processes import process_context
 
 from .validation import cases

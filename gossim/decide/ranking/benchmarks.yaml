@@ -12,12 +12,8 @@ shared:
   compute: {time_s: {distribution: lognorm, s: 0.25, scale: 0.1}}
   network: {latency_s: 0.001, sharing: fair}
 
-# With shifted images, the mean of workers that train alone is poor. This applies unless `--set` names other data.
-images:
-  problem.data.standardize: true
-  problem.data.augment: {shift: 1, evaluation: true}
-
-# At these bandwidths, sending the model takes a fifth of a step.
+# At these bandwidths, sending the model takes a fifth of a step. With shifted `images`, the mean of workers that train
+# alone is poor; that section applies unless `--set` names other data. `until.gradient_steps` becomes a limit on time.
 sizes:
   small:
     trial_seeds: 2
@@ -27,6 +23,7 @@ sizes:
       network.bandwidth_bytes_per_s: 500000
       until.gradient_steps: 3200
       target.test_loss: 1.1
+    images: {problem.data.standardize: true, problem.data.augment: {shift: 1, evaluation: true}}
   full:
     trial_seeds: 5
     set:
@@ -34,7 +31,9 @@ sizes:
       problem.data.name: mnist5k
       network.bandwidth_bytes_per_s: 5000000
       until.gradient_steps: 16000
-      target.test_loss: 0.32
+      target.test_loss: 0.8
+      optimizer.learning_rate: 0.2
+    images: {problem.data.standardize: true, problem.data.augment: {shift: 3, evaluation: true}}
 
 tasks:
   even:
@@ -59,12 +58,12 @@ tasks:
       data: {name: python_source, context: 16, validation: 0.1}
       batch_size: 2
       evaluate: {train_samples: 16, validation_samples: 128, test_samples: 128}
-    optimizer: {name: adamw, learning_rate: 0.01}
+    optimizer: {name: adamw, learning_rate: 0.02}
     network.bandwidth_bytes_per_s: 1500000
     repeats: 8
     probe.every_s: 0.4
-    until.gradient_steps: 1600
-    target: {test_loss: 3.0}
+    until.gradient_steps: 1200
+    target: {test_loss: 2.95}
 
 # A benchmark with a problem of its own is slow, so it has only these built-in entrants unless others are named. They are
 # the best of each family on the other benchmarks.

@@ -72,7 +72,7 @@ class Rules:
         config = read_scenario(Path(__file__).with_name("benchmarks.yaml"))
         own = [benchmark for benchmark, overrides in config["tasks"].items() if "problem" in overrides]
         left_out = own if any(key.split(".")[0] in ("problem", "target", "optimizer") for key in changes) else []
-        config["sizes"][size]["set"] |= {} if "problem.data.name" in changes else config["images"]
+        config["sizes"][size]["set"] |= {} if "problem.data.name" in changes else config["sizes"][size]["images"]
         tasks = benchmarks(config, size, changes, left_out)
         _limit_by_time(tasks, changes)
         controls = {name: control_arms(Scenario.parse(data | {"arms": ALONE})).arms for name, data in tasks.items()}
