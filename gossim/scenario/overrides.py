@@ -90,12 +90,22 @@ def difference(arm: Mapping[str, Any], base: Mapping[str, Any]) -> dict[str, Any
     return changed
 
 
+def split_path(path: str, arms: Any) -> list[str]:
+    """Split a dotted `path` into its parts. The name of one of the `arms`, such as `p_0.1`, is a single part."""
+    parts = path.split(".")
+    if parts[0] == "arms" and isinstance(arms, Mapping):
+        for end in range(len(parts), 2, -1):
+            if (name := ".".join(parts[1:end])) in arms:
+                return ["arms", name, *parts[end:]]
+    return parts
+
+
 def set_path(data: Any, path: str, value: Any, source: str) -> None:
     """Set the value at a dotted `path`, in which numbers are list indices.
 
     `data` must come from `plain_copy`, because a dictionary that is shared between two locations would change in both.
     """
-    *parents, last = path.split(".")
+    *parents, last = split_path(path, get_path(data, "arms"))
     node = data
     for part in parents:
         if isinstance(node, list) and part.isdecimal() and int(part) < len(node):
@@ -122,7 +132,7 @@ def reject_misspelled_arms(data: Any, paths: Collection[str], source: str) -> No
     known = [str(name) for name, arm in arms.items() if _has_algorithm(arm)]
     known += [name for name in arms if {f"arms.{name}", f"arms.{name}.algorithm"} & set(paths)]  # rejected later
     for path in paths:
-        section, *rest = path.split(".")
+        section, *rest = split_path(path, arms)
         if section == "arms" and rest and rest[0] not in known:
             raise ScenarioError(source, [f"{path}: unknown arm '{rest[0]}'{nearest(rest[0], known)}"])
 

@@ -19,7 +19,7 @@ from ..process.call_cache import one_call
 from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation, short
 from .compared import unlike
-from .overrides import overlapping_keys, plain_copy, reject_misspelled_arms, set_path
+from .overrides import overlapping_keys, plain_copy, reject_misspelled_arms, set_path, split_path
 from .scenario import Scenario
 from .unused import unused_settings
 from .user_objects import with_names
@@ -190,7 +190,7 @@ def _grid_violations(grid: Any, base: Mapping[str, Any]) -> list[Violation]:
         if not isinstance(key, str) or not all(key.split(".")):
             errors.append(Violation(path, None, "must be a dotted key, such as problem.batch_size"))
             continue
-        section, *rest = key.split(".")
+        section, *rest = split_path(key, arms)
         if key in FIXED:
             errors.append(Violation(path, None, f"cannot be swept: {FIXED[key]}"))
         for other in overlapping_keys(key, list(grid)[:index]):

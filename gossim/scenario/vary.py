@@ -16,7 +16,7 @@ from ..files.trust import trusting
 from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation
 from ..settings import Settings
-from .overrides import difference, get_path, overlapping_keys, plain_copy
+from .overrides import difference, get_path, overlapping_keys, plain_copy, split_path
 from .scenario import Scenario
 from .user_objects import with_names
 
@@ -62,7 +62,7 @@ def variants(scenario: Scenario, grid: Values, source: str = "scenario") -> list
     if errors := list(_grid_violations(scenario, grid)):
         raise ScenarioError(source, errors)
     affected = {key: _affected_arms(scenario, key, values, source) for key, values in grid.items()}
-    if ineffective := set(grid).difference(*(_keys_for(arm, grid) for arm in scenario.arms)):
+    if ineffective := set(grid).difference(*(_keys_for(scenario, arm, grid) for arm in scenario.arms)):
         problems = [
             Violation((key,), None, "has no effect: every arm varies this key separately")
             for key in sorted(ineffective)
@@ -70,7 +70,7 @@ def variants(scenario: Scenario, grid: Values, source: str = "scenario") -> list
         raise ScenarioError(source, problems)
     by_name: dict[str, Variant] = {}
     for arm in scenario.arms:
-        keys = [key for key in _keys_for(arm, grid) if arm in affected[key]]
+        keys = [key for key in _keys_for(scenario, arm, grid) if arm in affected[key]]
         for values in itertools.product(*(grid[key] for key in keys)):
             variant = variant_of(arm, dict(zip(keys, values, strict=True)), list(grid))
             if variant.name in by_name or (variant.values and variant.name in scenario.arms):
@@ -104,9 +104,9 @@ def with_arms(scenario: Scenario, arms: Iterable[Variant], source: str = "scenar
         return Scenario.parse({**base, **shared, "arms": expanded}, source)
 
 
-def _keys_for(arm: str, grid: Values) -> list[str]:
+def _keys_for(scenario: Scenario, arm: str, grid: Values) -> list[str]:
     """Return the keys that may affect this arm: its arm-specific keys, and the shared keys that they do not replace."""
-    specific = [f"{key}." for key in grid if key.startswith(f"arms.{arm}.")]
+    specific = [f"{key}." for key in grid if split_path(key, scenario.arms)[:2] == ["arms", arm]]
     return [
         key
         for key in grid
@@ -117,18 +117,17 @@ def _keys_for(arm: str, grid: Values) -> list[str]:
 def _grid_violations(scenario: Scenario, grid: Values) -> Iterator[Violation]:
     """Yield violations for invalid keys, keys without values, and too many arms."""
     counts = {key: len(values) for key, values in grid.items() if isinstance(values, list)}
-    size = sum(math.prod(counts.get(key, 1) for key in _keys_for(arm, grid)) for arm in scenario.arms)
+    size = sum(math.prod(counts.get(key, 1) for key in _keys_for(scenario, arm, grid)) for arm in scenario.arms)
     for index, (key, values) in enumerate(grid.items()):
-        section, _, rest = key.partition(".")
+        section, *rest = split_path(key, scenario.arms)
         if not all(key.split(".")):
             yield Violation((key,), None, "must be a dotted key, such as compute.stragglers.0.factor")
         elif section not in {*Settings.model_fields, "arms"} and section in Scenario.model_fields:
             yield Violation((key,), None, "cannot be varied: all arms of a run share it")
-        elif section == "arms" and "." not in rest:
+        elif section == "arms" and len(rest) < 2:
             yield Violation((key,), None, "cannot be varied as a whole; name a key in an arm")
-        elif section == "arms" and rest.partition(".")[0] not in scenario.arms:
-            arm = rest.partition(".")[0]
-            yield Violation((key,), None, f"unknown arm '{arm}'{nearest(arm, scenario.arms)}")
+        elif section == "arms" and rest[0] not in scenario.arms:
+            yield Violation((key,), None, f"unknown arm '{rest[0]}'{nearest(rest[0], scenario.arms)}")
         for other in overlapping_keys(key, list(grid)[:index]):
             yield Violation((key,), None, f"cannot be varied together with {other}: one contains the other")
         if not isinstance(values, list) or not values:
@@ -139,11 +138,11 @@ def _grid_violations(scenario: Scenario, grid: Values) -> Iterator[Violation]:
 
 def _affected_arms(scenario: Scenario, key: str, values: Sequence[Any], source: str) -> set[str]:
     """Return the arms that `key` affects. Raises ScenarioError if two of the values produce the same runs."""
-    section, _, rest = key.partition(".")
+    section, *rest = split_path(key, scenario.arms)
     changed = [scenario.override({key: value}, f"{source} with {key}") for value in values]
     dumps = [variant.model_dump(mode="json") for variant in changed]
     if section == "arms":
-        arms = {rest.partition(".")[0]}
+        arms = {rest[0]}
     else:
         arms = {
             name
