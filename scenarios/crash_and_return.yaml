@@ -1,16 +1,18 @@
-# Worker 2 crashes at 5 s and recovers at 20 s; worker 6 crashes at 10 s and stays down. Look at the timeline and the
-# mixing weights. Gossip continues, but loses the weight of worker 6, and more with every push to a worker that is down.
-# `allreduce` waits once for each crashed worker, for one second, and readmits worker 2 at the end of a round.
+# Worker 2 crashes at 5 s and recovers at 20 s; worker 6 crashes at 10 s and stays down. Look at the loss and the mixing
+# weights. Every push to a worker that is down loses weight, so in `back_with_its_own` worker 2 returns with nearly all
+# that is left, and pulls the others back to its old parameters. Fetching a peer's parameters avoids this. `allreduce`
+# waits once for each crashed worker, for one second, and readmits worker 2 at the end of a round. The `_no_crash` arms
+# have no faults. Each arm has a tuned learning rate.
 title: One worker crashes and comes back, another does not
-repeats: 3
-until: {time_s: 30}
-target: {test_loss: 0.25}
+repeats: 10
+until: {time_s: 60}
+target: {test_loss: 0.3}
 workers: 8
 problem:
   model: {name: mlp, hidden: [128]}
-  data: {name: digits, partition: iid}
-  batch_size: 20
-optimizer: {learning_rate: 0.6}
+  data: {name: digits, partition: {name: dirichlet, alpha: 0.5}}
+  batch_size: 2
+optimizer: {learning_rate: 0.4}
 compute:
   time_s: {distribution: lognorm, s: 0.25, scale: 0.1}
 network:
@@ -20,12 +22,15 @@ network:
 faults:
   - {name: crash, workers: [2], at_s: 5, back_after_s: 15, parameters: kept}
   - {name: crash, workers: [6], at_s: 10}
-probe: {every_s: 0.5}
+probe: {every_s: 1.0}
 arms:
-  back_with_its_own: {algorithm: {name: gosgd_push, push_probability: 0.05}}
+  back_with_its_own: {algorithm: {name: gosgd_push, push_probability: 1}}
   back_with_a_peers:
-    algorithm: {name: gosgd_push, push_probability: 0.05}
+    algorithm: {name: gosgd_push, push_probability: 1}
     faults:
       - {name: crash, workers: [2], at_s: 5, back_after_s: 15, parameters: fetched}
       - {name: crash, workers: [6], at_s: 10}
-  allreduce: {algorithm: {name: allreduce, collective: ring, timeout_s: 1.0}}
+  allreduce: {algorithm: {name: allreduce, collective: direct, timeout_s: 1.0}, optimizer: {learning_rate: 0.8}}
+  push_no_crash: {algorithm: {name: gosgd_push, push_probability: 1}, faults: [], optimizer: {learning_rate: 0.56}}
+  allreduce_no_crash: {algorithm: {name: allreduce, collective: direct}, faults: [], optimizer: {learning_rate: 0.8}}
+  no_messages: {algorithm: {name: sgd}, optimizer: {learning_rate: 0.2}}

@@ -1,7 +1,8 @@
 # Under gossip, a worker computes its gradient at its local parameters, not at the mean over workers. Look at the
-# gradient gap, which measures this difference, and at the loss. In the first seconds, more communication gives a
-# smaller gap; later, the ranges over the three seeds overlap. With IID data and a common initialization, even the mean
-# of eight workers that never communicate (p = 0) does well.
+# gradient gap, which measures this difference, and at the loss. The first five arms have IID data and the same learning
+# rate. In the first seconds, more communication gives a smaller gap; later, the ranges over the seeds overlap, and even
+# the mean of workers that never communicate (p = 0) does well. In the `non_iid` arms, which have tuned learning rates,
+# communication decides both the gap and the loss.
 title: The gradient gap against p
 repeats: 3
 until: {time_s: 30}
@@ -25,3 +26,11 @@ arms:
   p_0.01: {algorithm: {name: gosgd_push, push_probability: 0.01}}
   p_0.001: {algorithm: {name: gosgd_push, push_probability: 0.001}}
   p_0: {algorithm: {name: gosgd_push, push_probability: 0.0}}
+  non_iid_p_1:
+    algorithm: {name: gosgd_push, push_probability: 1.0}
+    problem: {data: {partition: {name: dirichlet, alpha: 0.1}}}
+    optimizer: {learning_rate: 0.8}
+  non_iid_p_0:
+    algorithm: {name: gosgd_push, push_probability: 0.0}
+    problem: {data: {partition: {name: dirichlet, alpha: 0.1}}}
+    optimizer: {learning_rate: 0.56}

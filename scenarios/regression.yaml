@@ -1,9 +1,10 @@
-# Eight workers train a small model to predict the fuel efficiency of cars, with a mean squared error loss. Look at the
-# figure `metrics`: the error of the mean model in miles per gallon, against simulated time. `allreduce` waits for the
-# straggler at every step, `local_sgd` at every tenth, and `gosgd_push` never. The target is a root mean square error of
-# 3 miles per gallon. Always predicting the training mean gives 7.9 on the test set.
+# Eight workers train a small model to predict the fuel efficiency of cars, with Adam, batches of two and a mean squared
+# error loss. Look at the figure `metrics`: the error of the mean model in miles per gallon, against simulated time.
+# `allreduce` waits for the straggler at every step, `local_sgd` at every tenth, and `gosgd_push` never. The target is a
+# root mean square error of 3 miles per gallon. Always predicting the training mean gives 7.9 on the test set. Each arm
+# has a tuned learning rate.
 title: Miles per gallon, learned by eight workers of which one is slow
-repeats: 3
+repeats: 10
 until: {time_s: 60}
 target: {test_rmse: 3}
 workers: 8
@@ -12,9 +13,9 @@ problem:
   data: {name: autompg, standardize: true}
   loss: mse
   metrics: [rmse, r2]
-  batch_size: 16
+  batch_size: 2
   sampling: shuffled
-optimizer: {learning_rate: 0.01}
+optimizer: {name: adam, learning_rate: 0.2}
 compute:
   time_s: {distribution: lognorm, s: 0.25, scale: 0.1}
   stragglers: [{workers: [7], factor: 5}]
@@ -24,6 +25,12 @@ network:
   sharing: fair
 probe: {every_s: 1.0}
 arms:
-  allreduce: {algorithm: {name: allreduce}}
+  allreduce: {algorithm: {name: allreduce, collective: direct}}
   local_sgd: {algorithm: {name: local_sgd, period: 10}}
-  gosgd_push: {algorithm: {name: gosgd_push, push_probability: 0.1}}
+  gosgd_push: {algorithm: {name: gosgd_push, push_probability: 1}}
+  allreduce_no_straggler:
+    algorithm: {name: allreduce, collective: direct}
+    compute: {stragglers: []}
+    optimizer: {learning_rate: 0.14}
+  single: {algorithm: {name: sgd}, workers: 1, optimizer: {learning_rate: 0.08}}
+  no_messages: {algorithm: {name: sgd}, optimizer: {learning_rate: 0.039}}

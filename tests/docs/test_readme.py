@@ -101,7 +101,7 @@ def test_the_straggler_scenario_says_what_the_gallery_says(straggler: tuple[goss
     summary = results.summary()
     to_target = summary["time_to_target_s"]
     assert [*map(float, stated_times(page("gallery")))] == pytest.approx(
-        to_target[["gosgd_push", "sgd", "allreduce"]].tolist(), rel=0.1
+        results.standings().loc[["gosgd_push", "sgd", "allreduce"], "median"].tolist(), rel=0.1
     )
     assert (summary["time_to_target_s_se"] < 0.1 * to_target).all()
     assert summary.loc["gosgd_pull", "test_loss"] < summary.loc["sgd", "test_loss"]

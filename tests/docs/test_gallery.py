@@ -1,0 +1,25 @@
+"""The scenarios of the gallery give the verdicts on which their descriptions rely."""
+
+from __future__ import annotations
+
+import tomllib
+from pathlib import Path
+
+import pytest
+
+import gossim
+from support.commands import ROOT, gossim_command
+
+ENTRIES = tomllib.loads((ROOT / "analysis" / "gallery.toml").read_text(encoding="utf-8"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", [name for name, entry in ENTRIES.items() if "better" in entry])
+def test_a_scenario_shows_what_the_gallery_says(name: str, tmp_path: Path) -> None:
+    entry = ENTRIES[name]
+    done = gossim_command("run", name, *entry.get("options", ()), "--out", tmp_path / name)
+    assert done.returncode == 0, done.stderr
+    results = gossim.Results.open(tmp_path / name)
+    for outcome in ("better", "unresolved"):
+        for arm, reference in entry.get(outcome, ()):
+            assert results.standings(reference).loc[arm, "outcome"] == outcome, (arm, reference)
