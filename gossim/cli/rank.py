@@ -43,7 +43,6 @@ def rank_command(
     added to a stored ranking.
     """
     from ..decide.ranking.directory import RETUNED, Ranking, rules_in
-    from ..decide.ranking.entrants import read_entrants
     from ..decide.ranking.findings import format_time, summary
     from ..decide.ranking.page import ranking_page
     from ..decide.ranking.score import Score
@@ -51,9 +50,8 @@ def rank_command(
 
     permit_imports()
     out = out or Path("runs/ranking" + "_small" * small)
-    named = read_entrants(entrants or [])
     rules = rules_in(out, "small" if small else "full", parse_set_option(changes))
-    ranking, numbers = Ranking(out, rules, named, force), count(1)
+    ranking, numbers = Ranking(out, rules, entrants or [], force), count(1)
     show_warnings(rules.warnings(), quiet)
     show = new_console(quiet=quiet, highlight=False, markup=False, soft_wrap=True).print
     if total := len(ranking.missing):
@@ -72,7 +70,7 @@ def rank_command(
         ranking.complete(jobs, report_score)
     finally:
         if any((scores := ranking.scores()).values()):
-            write_text(out / "ranking.html", ranking_page(rules, scores, ranking.scores(RETUNED)))
+            write_text(out / "ranking.html", ranking_page(rules, scores, ranking.scores(RETUNED), ranking.unscored()))
     show("")
     for benchmark, by_entrant in scores.items():
         show(f"{benchmark}: {' '.join(summary(by_entrant))}")

@@ -61,13 +61,12 @@ tasks:
     optimizer: {name: adamw, learning_rate: 0.02}
     network.bandwidth_bytes_per_s: 1500000
     repeats: 8
-    probe.every_s: 0.4
     until.gradient_steps: 1200
     target: {test_loss: 2.95}
 
 # A benchmark with a problem of its own is slow, so it has only these built-in entrants unless others are named. They are
-# the best of each family on the other benchmarks.
-finalists: [allreduce]
+# the best of each family, by the geometric mean of their times on the other benchmarks.
+finalists: [adpsgd, allreduce, diloco, fedasync, prague]
 
 # Values of each algorithm's main parameter. A second key is its own momentum, which is tuned instead of the
 # optimizer's.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import shutil
-from collections.abc import Callable, Generator, Mapping
+from collections.abc import Callable, Generator, Mapping, Sequence
 from concurrent.futures import BrokenExecutor
 from contextlib import closing
 from dataclasses import asdict
@@ -27,7 +27,7 @@ from ...scenario.input_hashes import inputs
 from ...scenario.overrides import get_path, plain_copy
 from ...scenario.scenario import Scenario
 from ..candidates import LEARNING_RATE, Sections
-from .entrants import TUNE
+from .entrants import TUNE, read_entrants
 from .rules import Rules
 from .rules_0_2 import ReleasedRules
 from .score import LEADERS, Score, order
@@ -62,7 +62,13 @@ def rules_in(out: Path, size: str, changes: Mapping[str, Any]) -> Rules:
 
 
 class Ranking:
-    """The directory of a ranking, and the runs that it still lacks for the given entrants, or for the default ones.
+    """The directory of a ranking, and the runs that it still lacks.
+
+    Args:
+        out: The directory.
+        rules: Its rules.
+        arguments: The entrants as the command line names them, or nothing for the default ones.
+        force: Whether to discard the stored results of these entrants.
 
     Attributes:
         missing: The configuration and input hashes of each entry without a score.
@@ -73,19 +79,21 @@ class Ranking:
         InputError: If an entrant is invalid, or the directory conflicts with it.
     """
 
-    def __init__(self, out: Path, rules: Rules, entrants: Mapping[str, Sections], force: bool = False):
+    def __init__(self, out: Path, rules: Rules, arguments: Sequence[str], force: bool = False):
         self.out, self.rules, self.work_s = out, rules, 0.0
         self.outdated: set[Entry] = set()
         self.missing: dict[Entry, dict[str, Any]] = {}
         self.asked: dict[Entry, dict[str, Any]] = {}
-        if taken := [name for name in entrants for arms in rules.controls.values() if name in arms]:
+        controls = {name for arms in rules.controls.values() for name in arms}
+        entrants = read_entrants([argument for argument in arguments if argument not in controls])
+        if taken := [name for name in entrants if name in controls]:
             raise InputError(f"{taken[0]}: is the name of a control; rename the entrant")
         checked: dict[str, Scenario] = {}
         for benchmark in rules.tasks:
-            for name, arm in rules.entries(benchmark, entrants).items():
+            for name, arm in rules.entries(benchmark, entrants if arguments else None).items():
                 scenario = checked[name] = checked.get(name) or self._checked(benchmark, name, arm)
                 request = self.asked[benchmark, name] = {"arm": plain_copy(arm), "inputs": inputs(scenario)}
-                is_forced = force and (name in entrants or not entrants)
+                is_forced = force and (name in entrants or name in arguments or not arguments)
                 stored = {} if is_forced else _read(self._file((benchmark, name)))
                 if (differs := stored.get("asked", request) != request) and get_path(stored, "score.spent"):
                     raise InputError(
@@ -172,12 +180,16 @@ class Ranking:
         """Return the stored scores, or with `RETUNED` those after repeated tuning, by benchmark and entrant."""
         return {
             benchmark: {
-                file.stem: Score(**stored[key])
+                file.stem: _stored_score(file, stored[key])
                 for file in sorted((self.out / benchmark).glob("*.json"))
                 if key in (stored := _read(file))
             }
             for benchmark in self.rules.tasks
         }
+
+    def unscored(self) -> int:
+        """Return the number of entries in the directory that have been started, but have no score."""
+        return sum(SCORE not in _read(file) for name in self.rules.tasks for file in (self.out / name).glob("*.json"))
 
     def _file(self, entry: Entry) -> Path:
         return self.out / entry[0] / f"{entry[1]}.json"
@@ -191,6 +203,13 @@ def _score(rules: Rules, benchmark: str, name: str, arm: Sections, folder: Path,
         raise
     except Exception as error:  # an entrant's code may raise anything
         return Score(rules.scenario(benchmark, name, arm), {}, [], [located_error(error)])
+
+
+def _stored_score(file: Path, fields: Any) -> Score:
+    try:
+        return Score(**fields)
+    except TypeError:
+        raise InputError(f"{file}: is corrupt; delete it") from None
 
 
 def _read(file: Path) -> dict[str, Any]:

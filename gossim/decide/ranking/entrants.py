@@ -9,10 +9,9 @@ from functools import cache
 from pathlib import Path
 
 from ...algorithms import ALGORITHMS, Algorithm
-from ...analysis.controls import CONTROLS
 from ...errors import InputError, error_line, nearest
 from ...process.global_rng import import_seeded
-from ...scenario.overrides import set_path
+from ...scenario.overrides import get_path, set_path
 from ...scenario.yaml_file import read_scenario
 from ..candidates import Sections
 
@@ -26,9 +25,9 @@ SUFFIXES = (".py", ".yaml", ".yml")
 
 
 def read_entrants(arguments: Sequence[str]) -> dict[str, Sections]:
-    """Return the arm of each entrant by name. The name of a control adds nothing. Raises InputError."""
+    """Return the arm of each entrant by name. Raises InputError."""
     entrants: dict[str, Sections] = {}
-    for argument in (argument for argument in arguments if argument not in CONTROLS):
+    for argument in arguments:
         if not (arms := list(_entrants(argument))):
             raise InputError(f"{argument}: has no subclass of gossim.Algorithm and no YAML file")
         for name, arm in arms:
@@ -98,7 +97,12 @@ def _arm(file: Path) -> Sections:
             f"{file}: must have `algorithm`, may have `topology`, `optimizer` and `{TUNE}`, and nothing else"
         )
     arm = {key: value if isinstance(value, dict) else {"name": value} for key, value in arm.items()}
-    return arm if tuned is None else arm | {TUNE: _main_parameter(file, tuned)}
+    if tuned is not None:
+        arm[TUNE] = _main_parameter(file, tuned)
+        for key, values in arm[TUNE].items():
+            if get_path(arm, key) is None:  # the parameter may be required
+                set_path(arm, key, values[1], str(file))
+    return arm
 
 
 def _main_parameter(file: Path, tuned: object) -> Sections:

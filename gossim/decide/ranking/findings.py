@@ -77,7 +77,7 @@ def further(scores: Scores, retuned: Scores) -> Iterator[str]:
     limit_s = min((times[name] for name in TRIVIAL if name in times), default=math.inf)
     sizes = {name: median(scores[name].sizes_bytes) for name, time_s in times.items() if time_s < limit_s}
     if sizes := {name: size for name, size in sizes.items() if size}:
-        name, among = min(sizes, key=sizes.__getitem__), " with a lower median time than the first two controls"
+        name, among = min(sizes, key=sizes.__getitem__), f" and have a lower median time than {' and '.join(TRIVIAL)}"
         yield (
             f"Of the entrants that communicate{among * (limit_s < math.inf)}, {name} sends the fewest bytes: "
             f"{format_3_digits(sizes[name] / 1e6)} MB. Every entrant is tuned for time, not for bytes."
@@ -89,7 +89,7 @@ def further(scores: Scores, retuned: Scores) -> Iterator[str]:
         )
     if moved := moves(scores, retuned):
         before, after = ({name: median(each[name].times_s) for name in moved} for each in (scores, retuned))
-        change = max(abs(after[name] / before[name] - 1) for name in moved)
+        change = max((abs(after[name] / before[name] - 1) for name in moved if before[name]), default=0)
         most = f"by up to {change:.0%}" if change < math.inf else "and one misses the target"
         yield (
             f"When the first {len(moved)} are tuned again on other seeds, {min(after, key=after.__getitem__)} has the "

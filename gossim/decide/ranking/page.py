@@ -25,17 +25,19 @@ DRAWN_SEEDS, DRAWN_POINTS = 5, 60
 """The details of an entry show the curves of this many seeds, with about this many points at most."""
 
 
-def ranking_page(rules: Rules, scores: Mapping[str, Scores], retuned: Mapping[str, Scores]) -> str:
-    """Return the page for the scores by benchmark, and for those after repeated tuning."""
+def ranking_page(rules: Rules, scores: Mapping[str, Scores], retuned: Mapping[str, Scores], unscored: int) -> str:
+    """Return the page for the scores by benchmark, and those after repeated tuning. Some entries may be `unscored`."""
+    unfinished = f"<p><strong>This ranking is unfinished: {unscored} entries are missing from the tables.</strong>"
     ran = {benchmark: rules.tasks[benchmark] for benchmark, by_entrant in scores.items() if by_entrant}
     return Template(Path(__file__).with_suffix(".html").read_text(encoding="utf-8")).substitute(
         style=asset("page.css"),
+        unfinished=unfinished * bool(unscored),
         entrants=len({name for by_entrant in scores.values() for name in by_entrant}),
         summary="".join(
             f'<li><a href="#{benchmark}">{html.escape(data["title"])}</a>{_paragraph(summary(scores[benchmark]))}'
             for benchmark, data in ran.items()
         ),
-        rules="".join(f"<li>{html.escape(sentence)}" for sentence in rules.description()),
+        rules=_items(rules.description()),
         benchmarks="\n".join(_section(name, data, scores[name], retuned[name]) for name, data in ran.items()),
         details="\n".join(
             _details(benchmark, name, score, retuned[benchmark].get(name))
@@ -49,6 +51,10 @@ def _paragraph(sentences: Iterable[str]) -> str:
     return f"<p>{html.escape(' '.join(sentences))}</p>"
 
 
+def _items(texts: Iterable[str]) -> str:
+    return "".join(f"<li>{html.escape(text)}" for text in texts)
+
+
 def _section(benchmark: str, data: Sections, scores: Scores, retuned: Scores) -> str:
     standings = order(scores)
     place_of = places(standings)
@@ -60,7 +66,7 @@ def _section(benchmark: str, data: Sections, scores: Scores, retuned: Scores) ->
     heads = ["", "entrant", "time", "against the first", "tuned again", "steps", "MB"]
     return (
         f'<section id="{benchmark}"><h2>{html.escape(data["title"])}</h2>{_paragraph([_setting(data)])}'
-        f"{_paragraph(summary(scores))}{_paragraph(further(scores, retuned))}"
+        f"{_paragraph(summary(scores))}<ul>{_items(further(scores, retuned))}</ul>"
         f"<table><thead><tr><th>{'<th>'.join(heads)}<tbody>{''.join(rows)}</table></section>"
     )
 
@@ -103,7 +109,7 @@ def _details(benchmark: str, name: str, score: Score, retuned: Score | None) -> 
     return (
         f'<aside id="{benchmark}-{html.escape(name)}" tabindex="-1"><a href="#closed">Close</a>'
         f"<h2>{html.escape(name)}: {benchmark.replace('_', ' ')}</h2>"
-        f"<ul>{''.join(f'<li>{html.escape(line)}' for line in lines + score.notes)}</ul>{_curves(score)}"
+        f"<ul>{_items(lines + score.notes)}</ul>{_curves(score)}"
         f"<p>The scenario, for <code>gossim run</code>:<pre>{html.escape(yaml12.write(score.scenario))}</pre></aside>"
     )
 

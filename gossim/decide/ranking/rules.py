@@ -23,8 +23,8 @@ from .entrants import TUNE, built_in
 from .score import Score
 from .search import TRIALS, Grid, rejection, tuned_score, with_values
 
-PROBES = 160
-"""The number of probes of a run that misses the target."""
+PROBES, COSTLY_PROBES = 160, 40
+"""The number of probes of a run that misses the target, and that on a benchmark with a problem of its own."""
 
 MOMENTA = [0.0, 0.6, 0.9]
 
@@ -33,7 +33,7 @@ MOMENTUM_KEYS = {"sgd": "optimizer.momentum", "adam": "optimizer.beta1", "adamw"
 TIMEOUT_S = 1.0
 """The timeout of entrants where workers fail, if the synchronous control has none."""
 
-WORK_SHARE = 0.1
+WORK_SHARE = 0.3
 """The processor time of a tuned run, relative to the estimate for running all its trials in full, one by one."""
 
 ALONE = {"alone": {"algorithm": {"name": "sgd"}}}
@@ -74,16 +74,19 @@ class Rules:
         left_out = own if any(key.split(".")[0] in ("problem", "target", "optimizer") for key in changes) else []
         config["sizes"][size]["set"] |= {} if "problem.data.name" in changes else config["sizes"][size]["images"]
         tasks = benchmarks(config, size, changes, left_out)
-        _limit_by_time(tasks, changes)
+        for benchmark, data in tasks.items():
+            _limit_by_time(data, changes, COSTLY_PROBES if benchmark in own else PROBES)
         controls = {name: control_arms(Scenario.parse(data | {"arms": ALONE})).arms for name, data in tasks.items()}
         request, finalists = {"size": size, "changes": plain_copy(changes)}, dict.fromkeys(own, config["finalists"])
         trial_seeds = config["sizes"][size]["trial_seeds"]
         return cls(tasks, trial_seeds, request, controls, config["grids"], config["rates"], finalists, left_out)
 
-    def entries(self, benchmark: str, entrants: Mapping[str, Sections]) -> dict[str, Sections]:
+    def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
         """Return the arms that run on a benchmark: its controls and the `entrants`, or by default the algorithms."""
         names = self.finalists.get(benchmark, [name for name in ALGORITHMS if name != "sgd"])  # `sgd` is two controls
-        return self.controls[benchmark] | (dict(entrants) or {name: built_in()[name] for name in names})
+        return self.controls[benchmark] | (
+            {name: built_in()[name] for name in names} if entrants is None else {**entrants}
+        )
 
     def scenario(self, benchmark: str, name: str, arm: Sections) -> Sections:
         """Return the scenario that runs one entrant on one benchmark, before its values are chosen."""
@@ -91,6 +94,8 @@ class Rules:
         arm.pop(TUNE, None)
         if self._is_for_sgd(benchmark, arm):
             del arm["optimizer"]
+        elif get_path(arm, "optimizer.name"):  # such a section would replace the shared one, with its rate
+            arm["optimizer"] = data["optimizer"] | arm["optimizer"]
         if name not in (controls := self.controls[benchmark]):
             best = get_path(controls, f"{SYNC_BEST}.algorithm") or {}
             if data.get("faults"):
@@ -101,13 +106,12 @@ class Rules:
         return {**data, "arms": {name: arm}}
 
     def _is_for_sgd(self, benchmark: str, arm: Sections) -> bool:
-        """Return whether the arm has settings for SGD, on a benchmark with another optimizer."""
-        is_unnamed = "optimizer" in arm and "name" not in arm["optimizer"]
-        return is_unnamed and self.tasks[benchmark]["optimizer"].get("name", "sgd") != "sgd"
+        """Return whether the arm has settings for SGD, on a benchmark with a problem and an optimizer of its own."""
+        return benchmark in self.finalists and "optimizer" in arm and "name" not in arm["optimizer"]
 
     def grid(self, benchmark: str, name: str, arm: Sections) -> Grid:
-        """Return what is tuned. A value that an entrant states is kept, unless it is a built-in algorithm's."""
-        settings = Scenario.parse(self.scenario(benchmark, name, arm)).arms[name]
+        """Return what is tuned. A value that `--set` or an entrant states is kept, except a built-in algorithm's."""
+        settings = Scenario.parse(data := self.scenario(benchmark, name, arm)).arms[name]
         assert settings.optimizer is not None
         assert not isinstance(settings.optimizer.learning_rate, tuple)
         algorithm, is_control = arm["algorithm"]["name"], name in self.controls[benchmark]
@@ -116,7 +120,11 @@ class Rules:
         stated = {} if self._is_for_sgd(benchmark, arm) else {"optimizer": arm.get("optimizer")}
         stated |= {} if built_in().get(name) == arm else {part: arm.get(part) for part in ("algorithm", "topology")}
         main, momentum = (
-            {key: values for key, values in axis.items() if get_path(stated, key) is None}
+            {
+                key: values
+                for key, values in axis.items()
+                if (get_path(stated, key), get_path(data, key)) == (None, None)
+            }
             for axis in (listed[0] if listed else {}, listed[1] if listed[1:] else {key: MOMENTA} if key else {})
         )
         main = arm.get(TUNE, main)
@@ -148,7 +156,9 @@ class Rules:
             f"On each benchmark, every entrant gets {TRIALS} trials on {self.trial_seeds} seeds: the values of its "
             "main parameter at one momentum, and then two other momenta, each with a grid of learning rates. A grid is "
             "widened while its best rate or main parameter lies at an edge. The time to the target on validation data "
-            "decides. Entrants with a collective use the fastest one.",
+            "decides.",
+            "Other parameters are not tuned. Entrants get the collective that is fastest for all-reduce and, where "
+            "workers fail, its timeout. A shorter timeout would help those that wait for a neighbour in every step.",
             "The chosen values run on held-out seeds. An entrant's time ends when its model reaches the target, and "
             "includes one final average unless a node already holds that model. So do its bytes.",
             "The shaded rows are controls: workers that never communicate, one worker with all the data, and "
@@ -174,21 +184,20 @@ def benchmarks(config: Sections, size: str, changes: Mapping[str, Any], left_out
     return tasks
 
 
-def _limit_by_time(tasks: dict[str, Sections], changes: Mapping[str, Any]) -> None:
+def _limit_by_time(data: Sections, changes: Mapping[str, Any], probes: int) -> None:
     """Replace the limit on steps by the time in which workers that never wait take them, and set the probes.
 
     With a limit on steps, an entrant that waits a lot would get more time than one that does not.
     """
-    for data in tasks.values():
-        arm = Scenario.parse({"probe": {"every_s": 1}} | data | {"arms": ALONE}).arms["alone"]
-        assert arm.until.gradient_steps is not None
-        equal = arm.compute.model_copy(update={"stragglers": ()})
-        step_s = mean_gradient_s(arm.model_copy(update={"compute": equal}), math.inf)
-        time_s = arm.until.time_s or round_2_digits(arm.until.gradient_steps / arm.workers * step_s)
-        data["until"] |= {"time_s": time_s}
-        if not (arm.until.time_s and "until.gradient_steps" in changes):
-            del data["until"]["gradient_steps"]
-        data.setdefault("probe", {}).setdefault("every_s", round_2_digits(max(time_s / PROBES, step_s)))
+    arm = Scenario.parse({"probe": {"every_s": 1}} | data | {"arms": ALONE}).arms["alone"]
+    assert arm.until.gradient_steps is not None
+    equal = arm.compute.model_copy(update={"stragglers": ()})
+    step_s = mean_gradient_s(arm.model_copy(update={"compute": equal}), math.inf)
+    time_s = arm.until.time_s or round_2_digits(arm.until.gradient_steps / arm.workers * step_s)
+    data["until"] |= {"time_s": time_s}
+    if not (arm.until.time_s and "until.gradient_steps" in changes):
+        del data["until"]["gradient_steps"]
+    data.setdefault("probe", {}).setdefault("every_s", round_2_digits(max(time_s / probes, step_s)))
 
 
 def incompatibility(data: Sections) -> str | None:

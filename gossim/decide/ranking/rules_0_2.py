@@ -43,10 +43,10 @@ class ReleasedRules(Rules):
         config = read_scenario(Path(__file__).with_name("benchmarks_0_2.yaml"))
         return cls(benchmarks(config, size, changes, []), config["sizes"][size]["trial_seeds"])
 
-    def entries(self, benchmark: str, entrants: Mapping[str, Sections]) -> dict[str, Sections]:
-        if tuned := [name for name, arm in entrants.items() if TUNE in arm]:
+    def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
+        if tuned := [name for name, arm in (entrants or {}).items() if TUNE in arm]:
             raise InputError(f"{tuned[0]}: a ranking of gossim 0.2 cannot have `{TUNE}`; start a new one with --out")
-        return dict(entrants or built_in())
+        return dict(built_in() if entrants is None else entrants)
 
     def scenario(self, benchmark: str, name: str, arm: Sections) -> Sections:
         data, arm = plain_copy(self.tasks[benchmark]), plain_copy(arm)

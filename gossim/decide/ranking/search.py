@@ -29,6 +29,9 @@ TRIALS = 30
 RATE_STEP, RATE_STEPS = 1.5, 2.5
 """The learning rates at a point extend this many factors of `RATE_STEP` to either side of their centre."""
 
+CLUSTER_SECTIONS = ("compute", "network", "faults")
+"""A benchmark describes its cluster for all entrants, so warnings that one does not use a part of it are omitted."""
+
 
 class Grid(NamedTuple):
     """What is tuned for one entrant.
@@ -98,7 +101,8 @@ def evaluate(data: Sections) -> Score:
         rows.append(row)
     spent = {column: [row[column] for row in rows] for column in rows[0]}
     errors = [f"Seed {seed}: {each.error}" for seed, each in zip(scenario.seeds, courses, strict=True) if each.error]
-    return Score(data, spent, [np.transpose(course.curve).tolist() for course in courses], errors)
+    warnings = [text for text in scenario.warnings if not text.startswith(CLUSTER_SECTIONS)]
+    return Score(data, spent, [np.transpose(course.curve).tolist() for course in courses], warnings + errors)
 
 
 def _factors(centre: float, count: int) -> list[float]:

@@ -78,6 +78,8 @@ def test_a_custom_algorithm_extends_a_stored_ranking(tmp_path, monkeypatch):
     spent = json.loads((tmp_path / "r/failures/dpsgd.json").read_text())["score"]["spent"]
     assert spent["time_to_model_s"] == pytest.approx(again["time_to_model_s"].tolist(), rel=0, abs=0, nan_ok=True)
     assert again["time_to_model_s"].notna().any()
+    only_control = gossim_command("rank", "sync_backup", "--force", *TINY, cwd=tmp_path).stdout
+    assert only_control.startswith("1 tuned runs")
     assert "with different rules" in gossim_command("rank", "--small", "--out=r", cwd=tmp_path).stderr
     (tmp_path / "mine/idle.py").write_text(CUSTOM_MODULE + "\nCHANGED = 1\n")
     (tmp_path / "mine/dpsgd.yaml").write_text("algorithm: {name: dpsgd, local_steps: 3}")
@@ -91,7 +93,7 @@ def test_a_custom_algorithm_extends_a_stored_ranking(tmp_path, monkeypatch):
         ("fast.yaml", "{algorithm: allreduce, compute.time_s: 0.001}", "and nothing else"),
         ("local.yaml", "algorithm: local_sgd", "period"),
         ("two.yaml", "{algorithm: dpsgd, tune: {algorithm.local_steps: [1, 2]}}", "three different values"),
-        ("zero.yaml", "{algorithm: dpsgd, tune: {algorithm.local_steps: [0, 1, 2]}}", "local_steps = 0"),
+        ("zero.yaml", "{algorithm: local_sgd, tune: {algorithm.period: [0, 1, 2]}}", "period = 0"),
         ("one_worker.yaml", "algorithm: dpsgd", "is the name of a control"),
         ("empty.py", "", "has no subclass"),
         ("json.py", "", "another module is called json"),

@@ -13,7 +13,7 @@ from gossim.analysis import per_seed
 from gossim.decide.ranking import findings, search
 from gossim.decide.ranking.entrants import built_in
 from gossim.decide.ranking.rules import Rules
-from gossim.decide.ranking.score import Score, order
+from gossim.decide.ranking.score import AT_TARGET, Score, order
 from gossim.decide.ranking.search import TRIALS, Grid, evaluate, rejection, tuned_score, with_values
 from gossim.runner.race import HeatResult
 
@@ -56,6 +56,12 @@ def test_a_seed_that_diverges_is_a_miss_and_the_others_still_run():
     score = evaluate(QUADRATIC | {"optimizer": {"learning_rate": 1e30}})
     assert np.isnan(score.times_s).all()
     assert [note.split(": ")[:2] for note in score.notes] == [["Seed 0", "diverged"], ["Seed 1", "diverged"]]
+
+
+def test_warnings_about_the_entrant_become_notes():
+    arm = {"algorithm": {"name": "allreduce"}, "topology": "ring"}
+    (note,) = evaluate(QUADRATIC | {"unused": "warn", "arms": {"a": arm}, "until": {"time_s": 0.2}}).notes
+    assert "has no effect" in note
 
 
 def searched(monkeypatch, grid, time_of):
@@ -114,7 +120,7 @@ def test_the_search_chooses_the_best_of_its_trials_run_in_full():
 @pytest.mark.slow
 def test_each_algorithm_has_one_entry_whose_values_are_all_valid():
     rules = Rules.of("small", {})
-    entries = rules.entries("even", {})
+    entries = rules.entries("even", None)
     assert {arm["algorithm"]["name"] for arm in entries.values()} == set(ALGORITHMS)
     assert set(entries) - set(ALGORITHMS) == {"no_communication", "one_worker", "sync_best"}
     for name, arm in (entries | built_in()).items():
@@ -125,6 +131,8 @@ def test_each_algorithm_has_one_entry_whose_values_are_all_valid():
     stated = {"algorithm": {"name": "diloco", "period": 20, "outer": {"learning_rate": 0.7}}}
     assert rules.grid("even", "mine", stated).main == {}
     assert rules.grid("even", "mine", stated | {"tune": {PERIOD: [5, 20, 80]}}).main == {PERIOD: [5, 20, 80]}
+    for benchmark, optimizer in (("even", "adam"), ("transformer", "sgd")):
+        assert rules.grid(benchmark, "mine", {"algorithm": {"name": "dpsgd"}, "optimizer": {"name": optimizer}}).rate
     adamw = rules.grid("transformer", "dpsgd_momentum", built_in()["dpsgd_momentum"])
     assert (list(adamw.momentum), adamw.is_heavy_ball) == (["optimizer.beta1"], False)
 
@@ -132,14 +140,17 @@ def test_each_algorithm_has_one_entry_whose_values_are_all_valid():
 @pytest.mark.slow
 def test_other_data_and_step_times_can_be_set():
     changes = {"problem.data.name": "mnist5k", "compute.time_s": 2, "until.gradient_steps": 8000}
+    changes["optimizer.momentum"] = 0.95
     rules = Rules.of("small", changes)
+    assert rules.grid("even", "dpsgd", built_in()["dpsgd"]).momentum == {}
     assert rules.left_out == ["transformer"]
     assert rules.tasks["even"]["problem"]["data"] == {"name": "mnist5k", "validation": 0.2}
     assert {data["until"]["time_s"] for data in rules.tasks.values()} == {2000}
 
 
 def scores(**times):
-    return {name: Score({"probe": {"every_s": 0.01}}, {"time_s": list(each)}, [], []) for name, each in times.items()}
+    scenario = {"probe": {"every_s": 0.01}}
+    return {name: Score(scenario, dict.fromkeys(AT_TARGET, list(each)), [], []) for name, each in times.items()}
 
 
 BASE = np.linspace(9, 11, 12)
@@ -164,3 +175,6 @@ def test_moves_are_counted_among_the_retuned_leaders():
     first = scores(a=BASE, b=2 * BASE, c=3 * BASE, d=4 * BASE, e=5 * BASE)
     again = scores(a=4 * BASE, b=2 * BASE, c=3 * BASE, e=BASE)
     assert findings.moves(first, again) == {"a": 2, "b": 1, "c": 1}
+    assert "change by up to 300%" in list(findings.further(first, again))[-1]
+    at_once = scores(a=0 * BASE, b=0 * BASE)
+    assert "change by up to 0%" in list(findings.further(at_once, at_once))[-1]
