@@ -150,7 +150,7 @@ def test_other_data_and_step_times_can_be_set():
 
 def scores(**times):
     scenario = {"probe": {"every_s": 0.01}}
-    return {name: Score(scenario, dict.fromkeys(AT_TARGET, list(each)), [], []) for name, each in times.items()}
+    return {name: Score(scenario, {key: list(each) for key in AT_TARGET}, [], []) for name, each in times.items()}
 
 
 BASE = np.linspace(9, 11, 12)
