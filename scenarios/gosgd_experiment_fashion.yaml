@@ -1,7 +1,7 @@
 # The experiment of GoSGD's authors on Fashion-MNIST: 60,000 images of clothes, in three channels. This is the closest
 # data set to CIFAR-10 that is available as a Debian package (dataset-fashion-mnist). Without the package, the data are
 # downloaded once, or read from a folder with --set problem.data.directory=DIR. The arm no_messages is the control in
-# which eight workers train alone. Compare the accuracies and the consensus distances. This takes about two hours on
+# which eight workers train alone. Look at the accuracies and the consensus distances. This takes over two hours on
 # one core; the same command resumes an interrupted run.
 title: GoSGD's experiment on Fashion-MNIST
 repeats: 1

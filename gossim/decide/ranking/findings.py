@@ -34,7 +34,7 @@ def places(standings: Sequence[Standing]) -> dict[str, int]:
 
 
 def headline(scores: Scores) -> str:
-    """Name the entrant with the lowest median, and count those that are not shown to be later."""
+    """Name the entrant with the lowest median, and count those against which its lead is unresolved."""
     standings = order(scores)
     if not places(standings):
         return "No entrant reaches the target in most seeds."
@@ -54,7 +54,7 @@ def control_times(scores: Scores) -> str:
 
 
 def warning(scores: Scores) -> str:
-    """Say if the soonest entrant that communicates is not shown to beat both trivial controls."""
+    """Warn unless the soonest entrant that communicates is shown to beat both trivial controls."""
     ranked = [each.arm for each in order(scores)]
     others, controls = [name for name in ranked if name not in TRIVIAL], [name for name in TRIVIAL if name in ranked]
     if not others:
