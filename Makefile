@@ -78,6 +78,8 @@ gallery: $(READY)
 	$(BIN)/python analysis/gallery.py
 	$(BIN)/gossim rank --small
 	cp runs/ranking_small/ranking.html docs/gallery/
+	$(BIN)/gossim map straggler --factors 1,2,5 --out runs/map
+	cp runs/map/figures/map.png docs/gallery/
 
 benchmark: $(READY)
 	$(BIN)/python -m benchmarks $(if $(BEFORE),--before $(BEFORE))
