@@ -60,7 +60,7 @@ tasks:
       evaluate: {train_samples: 16, validation_samples: 128, test_samples: 128}
     optimizer: {name: adamw, learning_rate: 0.02}
     network.bandwidth_bytes_per_s: 1500000
-    repeats: 8
+    repeats: 14
     until.gradient_steps: 1200
     target: {test_loss: 2.95}
 
