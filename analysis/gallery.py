@@ -61,6 +61,7 @@ NUMBERS = {
     "loss": ("test_loss", "{:.2f}"),
     "train": ("train_loss", "{:.2f}"),
     "accuracy": ("test_accuracy", "{:.0%}"),
+    "percent": ("test_accuracy", "{:.1%}"),
     "time": ("time_s", "{:.1f}"),
     "goodput": ("goodput", "{:.1%}"),
     "own": ("own_test_loss", "{:.2f}"),
