@@ -114,6 +114,10 @@ class Algorithm(Frozen):
         """Return whether the scenario's `restart` applies. If not, the algorithm handles failures itself."""
         return False
 
+    def sends_along_topology(self) -> bool:
+        """Return whether the topology has an effect with these hyperparameters. By default, this is `uses_topology`."""
+        return self.uses_topology
+
     def without_effect(self) -> dict[str, str]:
         """Return the fields that are set but have no effect, each with a reason that starts with `because`."""
         return {}

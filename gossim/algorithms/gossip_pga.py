@@ -31,6 +31,9 @@ class GossipPGA(BetweenExchanges, InRounds, WithCollective):
     def unfit(self, settings: Settings) -> str | None:
         return WithCollective.unfit(self, settings) or InRounds.unfit(self, settings)
 
+    def sends_along_topology(self) -> bool:
+        return self.period != 1
+
     def worker(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)
         group = w.allreduce(self.averaging, timeout_s=self.timeout_s)

@@ -55,6 +55,12 @@ class LocalSGD(WithErrorFeedback, Overlapping):
     def unfit(self, settings: Settings) -> str | None:
         return self.unfit_since_last(settings) or super().unfit(settings)
 
+    def without_effect(self) -> dict[str, str]:
+        reasons = super().without_effect()
+        if self.proximal_mu and self.period == 1:
+            reasons["proximal_mu"] = "because the only step of a period starts at the average"
+        return reasons
+
     def worker(self, w: Worker) -> Process:
         group = w.allreduce(self.averaging, 0, self.reduction_s_per_byte, self.timeout_s, overlap=self.overlap)
         compress, last = Compressor(w, self), w.draft(w.row) if self.compresses and not w.alone else None

@@ -50,6 +50,9 @@ class SlowMo(BetweenExchanges, InRounds, WithCollective):
             InRounds.unfit(self, settings) if self.base == "dpsgd" else None
         )
 
+    def sends_along_topology(self) -> bool:
+        return self.base == "dpsgd" and self.period != 1
+
     def worker(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)
         group = w.allreduce(self.averaging, timeout_s=self.timeout_s)

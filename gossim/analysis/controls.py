@@ -15,6 +15,7 @@ from ..cluster.stragglers import Persistent
 from ..errors import InputError, RunError, ScenarioError
 from ..files.trust import trusting
 from ..scenario.arm import Arm
+from ..scenario.compared import unlike
 from ..scenario.overrides import plain_copy
 from ..scenario.scenario import Scenario
 from ..settings import Settings
@@ -81,13 +82,23 @@ def control_arms(scenario: Scenario) -> Controls:
     }
     for name, build in builders.items():
         try:
-            if sections := build():
-                _parsed(scenario, sections := sections | _one_rate(cluster))
+            sections = build()
+            if sections:
+                sections = sections | _one_rate(cluster)
+                with trusting(scenario.trust):
+                    require_same_objective(cluster, _parsed(scenario, sections))
                 controls.arms[name] = sections
         except (InputError, RunError) as error:
             reason = "; ".join(error.problems) if isinstance(error, ScenarioError) else error
             controls.notes.append(f"the control {name} is left out: {reason}")
     return controls
+
+
+def require_same_objective(cluster: Settings, control: Settings) -> None:
+    """Raise InputError if a control would be scored on another objective than the whole cluster."""
+    mismatch = unlike("train_loss", [("the cluster", cluster), ("this arm", control)])
+    if mismatch:
+        raise InputError(f"it would minimize another loss ({mismatch})")
 
 
 def with_controls(scenario: Scenario) -> tuple[Scenario, list[str]]:

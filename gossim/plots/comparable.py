@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from ..analysis.side_by_side import SideBySide
+from ..files.trust import Trust, trusting
 from ..problems.models import ModelSpec
+from ..scenario.compared import unlike_workers
 from ..scenario.scenario import Scenario
 from ..schema.violations import short
 from .losses import shown_loss
@@ -45,19 +47,22 @@ def left_out(pair: SideBySide) -> dict[str, str]:
 
 
 def _describe_mismatch(what: str, first: Scenario, second: Scenario, measure: str) -> str | None:
-    """Return a message if the runs compute `measure` with different loss functions or datasets; otherwise None."""
-    one, other = (
-        {
-            str(definition): short(definition)
-            for definition in (arm.problem.measure_definition(measure) for arm in run.arms.values() if arm.problem)
-        }
-        for run in (first, second)
-    )
-    return (
-        None
-        if one == other
-        else f"{what} of different problems ({_join_descriptions(one)}; {_join_descriptions(other)}) are not comparable"
-    )
+    """Return a message if the runs compute `measure` on different objectives; otherwise None."""
+    one = _definitions(first, measure)
+    other = _definitions(second, measure)
+    if one != other:
+        mismatch = f"{_join_descriptions(one)}; {_join_descriptions(other)}"
+    else:
+        labelled = [(f"arm {name}", arm) for run in (first, second) for name, arm in run.arms.items()]
+        with trusting(Trust(first.imports and second.imports, first.trust.files and second.trust.files)):
+            mismatch = unlike_workers(measure, labelled)
+    return f"{what} of different problems ({mismatch}) are not comparable" if mismatch else None
+
+
+def _definitions(scenario: Scenario, measure: str) -> dict[str, str]:
+    """Return the arms' definitions of a measure: the full one, which serves as a key, and a one-line description."""
+    definitions = [arm.problem.measure_definition(measure) for arm in scenario.arms.values() if arm.problem]
+    return {str(definition): short(definition) for definition in definitions}
 
 
 def _describe_models(scenario: Scenario) -> dict[str, str]:

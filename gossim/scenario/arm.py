@@ -61,7 +61,7 @@ class Arm(Settings):
 
     def _unfit_weights(self) -> str | None:
         algorithm = self.algorithm
-        if not algorithm.uses_topology:
+        if not algorithm.sends_along_topology():
             return None
         return self.topology.unfit_weights(self.workers, algorithm.uses_weights, algorithm.undirected)
 

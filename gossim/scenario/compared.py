@@ -4,21 +4,30 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterable
+from typing import Any
 
+from pydantic import PrivateAttr
+
+from ..files.trust import OWN, Trust, trusting
 from ..problems.metrics import of_mean_model
-from ..problems.settings import ProblemSettings
+from ..problems.models._formula import Formula
 from ..schema.violations import short
+from ..settings import Settings
 from .arm import Arm
 from .shared import Shared
+
+Labelled = Iterable[tuple[object, Settings]]
+"""Settings to compare, each with its label for messages."""
 
 
 class Compared(Shared):
     """The arms of a scenario together with its shared sections."""
 
     arms: dict[str, Arm]
+    _trust: Trust = PrivateAttr(default=OWN)
 
     def unlike(self, measure: str, among: Iterable[str] | None = None) -> str:
-        """Describe why `measure` is not comparable between arms: they use different loss functions or data sets.
+        """Describe why `measure` is not comparable between arms, because they are scored on different objectives.
 
         Args:
             measure: A column of `probes`.
@@ -28,18 +37,56 @@ class Compared(Shared):
             A description of the first two consecutive arms that differ, or an empty string if the measure is
                 comparable.
         """
-        return unlike(measure, ((f"arm {name}", self.arms[name].problem) for name in among or self.arms))
+        with trusting(self._trust):
+            return unlike(measure, [(f"arm {name}", self.arms[name]) for name in among or self.arms])
 
 
-def unlike(measure: str, problems: Iterable[tuple[object, ProblemSettings | None]]) -> str:
-    """Like `Compared.unlike`, for pairs of a label and a problem. Problems without the measure are skipped."""
+def unlike(measure: str, labelled: Labelled) -> str:
+    """Like `Compared.unlike`, for any settings. Those without the measure are skipped."""
+    labelled = list(labelled)
+    return unlike_definitions(measure, labelled) or unlike_workers(measure, labelled)
+
+
+def unlike_definitions(measure: str, labelled: Labelled) -> str:
+    """Describe two settings that compute `measure` with different loss functions or data sets, or return ""."""
     measure = of_mean_model(measure)
-    definitions = (
-        (label, problem.measure_definition(measure))
-        for label, problem in problems
-        if problem and measure in problem.measures
-    )
+    definitions = [
+        (label, settings.problem.measure_definition(measure))
+        for label, settings in labelled
+        if settings.problem and measure in settings.problem.measures
+    ]
     for (first, one), (second, other) in itertools.pairwise(definitions):
         if one != other:
             return f"{first}: {short(one)}; {second}: {short(other)}"
     return ""
+
+
+def unlike_workers(measure: str, labelled: Labelled) -> str:
+    """Describe two settings in which `measure` averages the local objectives of different workers, or return ""."""
+    measure = of_mean_model(measure)
+    measured = [(label, each) for label, each in labelled if each.problem and measure in each.problem.measures]
+    for (first, one), (second, other) in itertools.pairwise(measured):
+        if _scored_workers(one) != _scored_workers(other) and _has_local_objectives(one):
+            return (
+                f"each worker has its own objective, and the loss is their mean; {first}: {_describe_workers(one)}; "
+                f"{second}: {_describe_workers(other)}"
+            )
+    return ""
+
+
+def _has_local_objectives(settings: Settings) -> bool:
+    model = settings.problem and settings.problem.model
+    return isinstance(model, Formula) and model.has_local_objectives()
+
+
+def _scored_workers(settings: Settings) -> tuple[int, list[Any]]:
+    """Return the number of workers, and the selections of the Byzantine ones, which probes leave out."""
+    selections = [(rule.workers, rule.fraction) for rule in settings.byzantine if rule.count(settings.workers)]
+    return settings.workers, selections
+
+
+def _describe_workers(settings: Settings) -> str:
+    workers, selections = _scored_workers(settings)
+    if selections:
+        return f"workers = {workers}, without those that its `byzantine` section selects"
+    return f"workers = {workers}"

@@ -20,7 +20,7 @@ from ..process.call_cache import one_call
 from ..schema.violations import Violation, shown_name, violations
 from ..settings import AGREEMENT, Settings, Target
 from .arm import Arm
-from .compared import Compared
+from .compared import Compared, unlike_definitions
 from .overrides import difference, get_path, merged_arm, plain_copy, reject_misspelled_arms, set_path
 from .shared import ARM_RULE, Shared, is_valid_arm_name
 from .unused import unused_settings
@@ -36,7 +36,6 @@ class Scenario(Compared):
     """
 
     _written: dict[str, Any] = PrivateAttr(default_factory=dict)
-    _trust: Trust = PrivateAttr(default=OWN)
     _derivation: tuple[dict[str, Any], tuple[Mapping[str, Any], ...]] | None = PrivateAttr(default=None)
 
     def __eq__(self, other: object) -> bool:
@@ -188,7 +187,10 @@ class Scenario(Compared):
 
     def _incomparable_target(self) -> Violation | None:
         """Return a violation if the target refers to different losses or data sets in different arms, or None."""
-        if self.target is None or not (mismatch := self.unlike(self.target.measure)):
+        if self.target is None:
+            return None
+        mismatch = unlike_definitions(self.target.measure, [(f"arm {name}", arm) for name, arm in self.arms.items()])
+        if not mismatch:
             return None
         rule = f"does not mean the same in all arms ({mismatch}); choose a measure that does"
         return Violation(("target", self.target.measure), self.target.goal, rule)

@@ -133,7 +133,9 @@ class Sweep:
                 occurrences += [(warning, point.values) for warning in scenario_warnings(point.scenario)]
         messages = _group_messages(occurrences, len(self.points))
         for arm in self.scenario.arms:
-            if differs := unlike("train_loss", ((point, point.scenario.arms[arm].problem) for point in self.points)):
+            with trusting(self.scenario.trust):
+                differs = unlike("train_loss", [(point, point.scenario.arms[arm]) for point in self.points])
+            if differs:
                 return [
                     *messages,
                     f"problem: the loss does not mean the same at all points ({differs}); do not compare it",

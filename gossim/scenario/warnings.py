@@ -111,7 +111,7 @@ def _file_warnings(section: Any, path: tuple[str, ...] = ()) -> Iterator[Violati
 
 def _weight_warnings(arm: Arm) -> Iterator[Violation]:
     """Warn about given weights with which the workers do not agree, and about a rule that is ignored."""
-    if arm.algorithm.uses_topology:
+    if arm.algorithm.sends_along_topology():
         yield from (Violation(("topology",), None, rule) for rule in arm.topology.weight_warnings(arm.workers))
         if arm.workers > 1 and (mixing := arm.topology.ignored_mixing(arm.algorithm.uses_weights)):
             yield Violation(("topology", "mixing"), mixing, "has no effect, because the algorithm uses only the links")
@@ -195,11 +195,14 @@ def _topology_warnings(scenario: Compared) -> Iterator[Violation]:
     """Warn about topologies that no algorithm uses. The shared topology is fine if at least one arm uses it."""
     arms = scenario.arms
     places = {name: ("arms", name) if arm.topology != scenario.topology else () for name, arm in arms.items()}
-    used = {place for name, place in places.items() if arms[name].algorithm.uses_topology}
+    used = {place for name, place in places.items() if arms[name].algorithm.sends_along_topology()}
     for name, place in places.items():
         topology = arms[name].topology
         if place not in used and topology != Complete():
-            rule = "has no effect, because " + ("the algorithm does" if place else "the algorithms do") + " not use it"
+            subject = "the algorithm does" if place else "the algorithms do"
+            rule = f"has no effect, because {subject} not use it"
+            if arms[name].algorithm.uses_topology:
+                rule += " with these hyperparameters"
             yield Violation((*place, "topology"), topology.name, rule)
 
 

@@ -33,6 +33,10 @@ class Formula(ModelSpec):
         """Return the points that each of the model's keys gives to the workers, or None for a key that is not set."""
         return {}
 
+    def has_local_objectives(self) -> bool:
+        """Return whether each worker has its own loss, so that the recorded loss depends on which workers there are."""
+        return False
+
     def unfit_workers(self, workers: int) -> tuple[str, str] | None:
         """Return a key that is incompatible with this number of workers, and why, or None if all keys fit."""
         reasons = ((key, points and points.unfit(workers)) for key, points in self.points().items())

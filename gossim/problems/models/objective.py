@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
 
 from pydantic import ConfigDict, model_validator
 
+from ...errors import InputError
 from ...rng import Purpose
 from ...schema.fields import must
 from ...schema.violations import broken_at
@@ -61,6 +63,13 @@ class Objective(Formula):
     def imported(self) -> Any:
         """Import the function. Raises InputError if the import fails or is not allowed."""
         return import_named("problem.model.loss", self.loss)
+
+    def has_local_objectives(self) -> bool:
+        try:
+            parameters = inspect.signature(self.imported()).parameters
+        except (InputError, TypeError, ValueError):  # it may not be imported, or the run reports what is wrong with it
+            return False
+        return "worker" in parameters or "workers" in parameters
 
     def points(self) -> dict[str, Points | None]:
         return {"start": None if self.start is None else Points(self.start, self.dim, Purpose.START)}

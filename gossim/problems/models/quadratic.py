@@ -92,6 +92,11 @@ class Quadratic(Formula):
             for key, purpose in purposes.items()
         }
 
+    def has_local_objectives(self) -> bool:
+        points = self.points()
+        differ = any(each is not None and each.differ for each in (points["spectrum"], points["optimum"]))
+        return differ or len(shape_of(self.hessian)) == 3
+
     def unfit_workers(self, workers: int) -> tuple[str, str] | None:
         shape = shape_of(self.hessian)
         if shape and shape[-1] != self.dim:

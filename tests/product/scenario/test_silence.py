@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from gossim import Scenario, ScenarioError
+from gossim import Scenario, ScenarioError, run
 from support.files import read_yaml
 from support.present import present
 from support.scenarios import BASE, scenario, set_at
@@ -164,3 +164,53 @@ def test_a_sweep_over_losses_causes_a_warning() -> None:
     assert not sweep_of({**data, "sweep": {"problem.batch_size": [4, 8]}}).warnings
     (told,) = sweep_of({**data, "sweep": {"problem.loss": ["cross_entropy", "own:smoothed"]}}).warnings
     assert told.startswith("problem: the loss does not mean the same at all points (problem.loss = cross_entropy: {")
+
+
+@pytest.mark.parametrize(
+    ("algorithm", "is_ignored"),
+    [
+        ({"name": "slowmo", "period": 3, "base": "local_sgd"}, True),
+        ({"name": "slowmo", "period": 1}, True),
+        ({"name": "gossip_pga", "period": 1}, True),
+        ({"name": "slowmo", "period": 3}, False),
+        ({"name": "gossip_pga", "period": 3}, False),
+    ],
+)
+def test_a_topology_causes_a_warning_if_and_only_if_it_changes_nothing(algorithm, is_ignored):
+    problem = {"model": {"name": "quadratic", "dim": 2, "gradient_noise": 1}}
+    complete = scenario(problem=problem, arms={"arm": {"algorithm": algorithm}})
+    chain = complete.override({"topology": "chain"})
+    assert run(chain).probes.equals(run(complete).probes) == is_ignored
+    assert any(warning.startswith("topology") for warning in chain.warnings) == is_ignored
+
+
+def local_loss(x, worker):
+    return ((x - worker) ** 2).sum()
+
+
+def shared_loss(x):
+    return ((x - 1) ** 2).sum()
+
+
+@pytest.mark.parametrize(
+    "other", [{"workers": 1}, {"byzantine": {"name": "sign_flipped", "workers": [3]}}], ids=["fewer", "byzantine"]
+)
+@pytest.mark.parametrize(
+    "model",
+    [
+        {"name": "quadratic", "dim": 2, "optimum": {"linspace": [0, 9]}},
+        {"name": "quadratic", "dim": 2, "optimum": {"distribution": "norm"}},
+        {"name": "quadratic", "dim": 2, "optimum": [0, 9], "spectrum": [1, 2]},
+        {"name": "objective", "dim": 2, "loss": f"{__name__}:local_loss"},
+        {"name": "objective", "dim": 2, "loss": f"{__name__}:shared_loss"},
+    ],
+    ids=["spaced", "drawn", "shared", "local function", "shared function"],
+)
+def test_arms_are_compared_if_and_only_if_they_have_the_same_loss_at_the_same_point(model, other):
+    gossip = {"algorithm": {"name": "dpsgd"}}
+    problem = {"model": model | {"start": [3, 5]}}
+    parsed = scenario(problem=problem, until={"time_s": 0.1}, arms={"all": gossip, "other": gossip | other})
+    first, second = run(parsed).probes.groupby("arm")["train_loss"].first()
+    differ = first != pytest.approx(second)
+    assert bool(parsed.unlike("train_loss")) == differ
+    assert any("its own objective" in warning for warning in parsed.warnings) == differ

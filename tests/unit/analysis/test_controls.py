@@ -113,3 +113,10 @@ def test_bad_input_writes_nothing(sections, options, error, tmp_path):
     with pytest.raises(gossim.InputError, match=error):
         gossim.run(TASK | sections, tmp_path / "run", controls=True, quiet=True, **options)
     assert not list(tmp_path.iterdir())
+
+
+def test_controls_with_fewer_workers_are_left_out_if_each_worker_has_its_own_objective():
+    problem = {"model": {"name": "quadratic", "dim": 2, "optimum": {"linspace": [0, 9]}}}
+    scenario, notes = with_controls(gossim.Scenario.parse(TASK | {"problem": problem}))
+    assert list(scenario.arms) == ["arm", "no_communication", "sync_best", "sync_backup"]
+    assert [note.split()[2] for note in notes if "another loss" in note] == ["one_worker", "sync_without_slow"]
