@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 import json
-import shutil
 from pathlib import Path
 
 import pandas as pd
 import pytest
 
 import gossim
-from gossim import Results
-from support.commands import ROOT, gossim_command
+from support.commands import ROOT
 from support.interrupted import NEVER, Stopped
 from support.registry import ALL_TABLES
-from support.scenarios import another_key
+from support.stored import (
+    assert_read_completely,
+    delete_final_run,
+    in_later_version,
+    modification_times,
+    runs_in,
+    succeed,
+)
 from support.sweeps import Watched
 
 DATA = ROOT / "tests" / "data" / "1284bce4"
-RUNS = sorted(manifest.parent.relative_to(DATA).as_posix() for manifest in DATA.rglob("manifest.json"))
-VERSIONS = json.loads((DATA / "finished" / "manifest.json").read_text())["versions"]
+RUNS = runs_in(DATA)
 
 ADVISE = (
     "advise --step-time 1s --workers 2 --latency 10ms --bandwidth 1MB/s --model logistic --data toy_data:data "
@@ -33,45 +37,14 @@ RANK = (
 
 @pytest.fixture
 def stored(folder, pretend):
-    """Copy the data into the working directory, and simulate a later gossim with one more scenario key.
-
-    The other packages report the versions that wrote the data, because gossim does not resume a run with others.
-    """
-    shutil.copytree(DATA, folder, dirs_exist_ok=True)
-    pretend.versions(**{**VERSIONS, "gossim": "99.0"})
-    with another_key("later", 7):
+    with in_later_version(DATA, folder, pretend):
         yield folder
-
-
-def modification_times(directory: str) -> dict[Path, int]:
-    """Return the modification time of every table in a directory tree. Running a task again would change them."""
-    times = {path: path.stat().st_mtime_ns for path in Path(directory).rglob("*.parquet")}
-    assert times
-    return times
-
-
-def delete_final_run(directory: str) -> None:
-    """Reduce a tuned run to its trials, as if it had been interrupted after them."""
-    for file in Path(directory).glob("*.*"):
-        file.unlink()
-
-
-def succeed(command: str) -> str:
-    """Run a gossim command in the working directory and return its standard output."""
-    process = gossim_command(*command.split(), cwd=Path.cwd())
-    assert process.returncode == 0, process.stderr
-    return process.stdout
 
 
 @pytest.mark.parametrize("run", RUNS)
 def test_every_stored_row_and_column_is_read(run: str, caplog: pytest.LogCaptureFixture) -> None:
-    results = Results.open(DATA / run)
+    assert_read_completely(DATA / run)
     assert not caplog.messages
-    for file in results.manifest["files"]:
-        if (table := file.removesuffix(".parquet")) not in ("scenario.yaml", "trials"):
-            written = pd.read_parquet(DATA / run / file)
-            pd.testing.assert_frame_equal(getattr(results, table)[[*written]], written, check_dtype=False)
-    assert list(results.summary().index) == list(results.scenario.arms)
 
 
 def test_the_data_are_complete() -> None:

@@ -1,0 +1,9 @@
+"""The data set of the stored runs. A run stores a hash of this file and resumes only if it is unchanged."""
+
+import numpy as np
+
+
+def data() -> list[tuple[np.ndarray, np.ndarray]]:
+    x = (np.arange(240) * 37 % 101 / 101).reshape(60, 4)
+    y = (x[:, 0] > x[:, 1]).astype(int)
+    return [(x[:40], y[:40]), (x[40:], y[40:])]

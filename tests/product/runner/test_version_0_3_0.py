@@ -1,0 +1,136 @@
+"""Directories written by gossim 0.3.0 (commit fb5b3488) open completely, and their finished work is not repeated."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pandas as pd
+import pytest
+import torch
+
+import gossim
+from gossim import Results
+from support.commands import ROOT
+from support.interrupted import NEVER, Stopped
+from support.registry import ALL_TABLES
+from support.stored import (
+    assert_read_completely,
+    delete_final_run,
+    in_later_version,
+    modification_times,
+    runs_in,
+    succeed,
+)
+
+DATA = ROOT / "tests" / "data" / "fb5b3488"
+RUNS = runs_in(DATA)
+
+ADVISE = (
+    "advise --step-time 1s --workers 2 --latency 10ms --bandwidth 1MB/s --model logistic --data toy_data:data "
+    "--batch-size 4 --set until.gradient_steps=16 --seeds 3 --jobs 1 --out advice"
+)
+RANK = (
+    "rank allreduce --small --set until.gradient_steps=48 --set repeats=2 --set target.test_loss=2.27 "
+    "--jobs 1 --out ranking"
+)
+
+
+@pytest.fixture
+def stored(folder, pretend):
+    with in_later_version(DATA, folder, pretend):
+        yield folder
+
+
+def tables_without_summaries(directory):
+    """Return `modification_times` without the summaries of trials, which are always written again."""
+    return {path: time for path, time in modification_times(directory).items() if path.name != "trials.parquet"}
+
+
+@pytest.mark.sample(*[run for run in RUNS if "/" not in run])
+@pytest.mark.parametrize("run", RUNS)
+def test_every_stored_row_and_column_is_read(run, caplog):
+    assert_read_completely(DATA / run)
+    assert not caplog.messages
+
+
+def test_the_data_are_complete():
+    assert len(RUNS) == 22
+
+
+@pytest.mark.usefixtures("stored")
+@pytest.mark.parametrize("name", ["models", "averaging"])
+def test_a_finished_run_is_not_repeated(name):
+    before = modification_times(name)
+    progress = Stopped(NEVER)
+    gossim.run(f"{name}.yaml", out=name, progress=progress)
+    assert progress.began == []
+    assert modification_times(name) == before
+
+
+@pytest.mark.usefixtures("stored")
+def test_saved_models_load_and_training_continues_from_them():
+    results = gossim.run("models.yaml", out="models")
+    first, second = (results.model("push", seed=0, worker=worker).state_dict() for worker in (0, 1))
+    for name, mean in results.model("push", seed=0).state_dict().items():
+        torch.testing.assert_close(mean, (first[name] + second[name]) / 2)
+    continued = gossim.run(gossim.load("models.yaml").override({"problem.start_from": str(results.model_path("push"))}))
+    assert continued.probes["test_loss"].iloc[0] == pytest.approx(results.probes["test_loss"].iloc[-1], rel=1e-12)
+
+
+@pytest.mark.usefixtures("stored")
+def test_an_unfinished_run_resumes_from_its_checkpoint_and_equals_an_uninterrupted_run():
+    progress = Stopped(NEVER)
+    resumed = gossim.run("unfinished.yaml", out="unfinished", progress=progress)
+    assert progress.before == [("allreduce", 0)]
+    assert progress.began == [("push", 0), ("local", 0)]
+    ((_, gradient_steps, _),) = progress.resumed_after
+    assert 300 < gradient_steps < 800  # of 900
+    uninterrupted = gossim.run("unfinished.yaml", out="uninterrupted")
+    for table in ALL_TABLES:  # the stored values may come from a processor that rounds differently
+        pd.testing.assert_frame_equal(getattr(resumed, table), getattr(uninterrupted, table), rtol=1e-9, atol=1e-12)
+    for arm in resumed.scenario.arms:
+        torch.testing.assert_close(resumed.model(arm).state_dict(), uninterrupted.model(arm).state_dict())
+
+
+@pytest.mark.usefixtures("stored")
+def test_controls_keep_their_trials():
+    before = modification_times("controls/trials")
+    probes = pd.read_parquet("controls/probes.parquet")
+    delete_final_run("controls")
+    succeed("run controls.yaml --controls --jobs 1 --out controls")
+    assert modification_times("controls/trials") == before
+    pd.testing.assert_frame_equal(Results.open("controls").probes[[*probes]], probes, check_dtype=False, rtol=1e-4)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("stored")
+def test_a_map_keeps_its_cells():
+    before = tables_without_summaries("map")
+    table = pd.read_csv("map/map.csv")
+    succeed("map controls.yaml --factors 3 --bandwidths 1kB/s --seeds 2 --jobs 1 --out map")
+    assert tables_without_summaries("map") == before
+    pd.testing.assert_frame_equal(pd.read_csv("map/map.csv")[[*table]], table)
+
+
+@pytest.mark.usefixtures("stored")
+@pytest.mark.sample("timing_advice")
+@pytest.mark.parametrize("name", ["advice", "timing_advice"])
+def test_advice_keeps_its_runs(name):
+    before = tables_without_summaries(name)
+    output = succeed(ADVISE if name == "advice" else "advise cluster.yaml --seeds 3 --jobs 1 --out timing_advice")
+    assert tables_without_summaries(name) == before
+    assert all(arm in output for arm in Results.open(f"{name}/run").scenario.arms)
+    assert Path(name, "report.html").exists()
+
+
+@pytest.mark.usefixtures("stored")
+def test_a_ranking_keeps_its_scores_and_completes_a_missing_one():
+    scores = {path: path.read_text() for path in Path("ranking").glob("*/*.json")}
+    unfinished = Path("ranking/failures/allreduce.json")
+    original = json.loads(scores.pop(unfinished))
+    unfinished.write_text(json.dumps({"asked": original["asked"]}))
+    assert "1/1 allreduce, failures" in succeed(RANK)
+    assert {path: path.read_text() for path in scores} == scores
+    assert json.loads(unfinished.read_text())["score"]["spent"] == original["score"]["spent"]
+    assert Path("ranking/ranking.html").exists()

@@ -1,0 +1,63 @@
+"""Helpers for the tests of directories that released versions wrote."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from contextlib import contextmanager
+from pathlib import Path
+
+import pandas as pd
+
+from gossim import Results
+from support.commands import gossim_command
+from support.scenarios import another_key
+
+
+def runs_in(data: Path) -> list[str]:
+    """Return the relative paths of all run directories below `data`."""
+    return sorted(manifest.parent.relative_to(data).as_posix() for manifest in data.rglob("manifest.json"))
+
+
+@contextmanager
+def in_later_version(data: Path, folder: Path, pretend):
+    """Copy the data into `folder`, and simulate a later gossim with one more scenario key.
+
+    The other packages report the versions that wrote the data, because gossim does not resume a run with others.
+    """
+    shutil.copytree(data, folder, dirs_exist_ok=True)
+    versions = json.loads((data / "unfinished" / "manifest.json").read_text())["versions"]
+    pretend.versions(**{**versions, "gossim": "99.0"})
+    with another_key("later", 7):
+        yield folder
+
+
+def assert_read_completely(run: Path) -> None:
+    """Check that `Results` has every stored row and column of a run."""
+    results = Results.open(run)
+    for file in results.manifest["files"]:
+        table = file.removesuffix(".parquet")
+        if table not in ("scenario.yaml", "trials"):
+            written = pd.read_parquet(run / file)
+            pd.testing.assert_frame_equal(getattr(results, table)[[*written]], written, check_dtype=False)
+    assert list(results.summary().index) == list(results.scenario.arms)
+
+
+def modification_times(directory: str) -> dict[Path, int]:
+    """Return the modification time of every table in a directory tree. Running a task again would change them."""
+    times = {path: path.stat().st_mtime_ns for path in Path(directory).rglob("*.parquet")}
+    assert times
+    return times
+
+
+def delete_final_run(directory: str) -> None:
+    """Reduce a tuned run to its trials, as if it had been interrupted after them."""
+    for file in Path(directory).glob("*.*"):
+        file.unlink()
+
+
+def succeed(command: str) -> str:
+    """Run a gossim command in the working directory and return its standard output."""
+    process = gossim_command(*command.split(), cwd=Path.cwd())
+    assert process.returncode == 0, process.stderr
+    return process.stdout
