@@ -8,13 +8,13 @@ from statistics import median
 from typing import NamedTuple
 
 from ..errors import InputError, nearest
-from .account import Account, counted
+from .account import Account, counted, listed
 from .cells import decode_file
 from .formats import Content, contents_of
 from .from_file import Reading, cache_by_file
 from .header import Wanted
 from .hints import KEYS, Spelling
-from .nccl_tests import read_nccl_tests
+from .nccl_tests import Series, comparable, read_nccl_tests
 from .numerals import POSITIVE, Rule
 from .table import Table
 
@@ -56,7 +56,8 @@ def read_times(
     required = ["operation", "workers"] if complete else []
     table = Table(file, *required, Wanted("size_bytes", ("size", "bytes")), Wanted("seconds", ("time", "duration", "")))
     operations = _row_operations(table, complete)
-    to_bytes, to_s = table.factor("size_bytes", "B", size_unit, "size_unit: {}"), table.factor("seconds", "s", unit)
+    to_bytes = table.factor("size_bytes", "B", size_unit, "size_unit: {}")
+    to_s = table.factor("seconds", "s", unit)
     sizes = [
         max(1, round(size * to_bytes))
         for size in table.numbers("size_bytes", POSITIVE_INTEGER if to_bytes == 1 else POSITIVE)
@@ -69,10 +70,10 @@ def read_times(
     )
     if not workers_column and len(set(sizes)) < len(sizes) and len(table.names) > 2 + table.has("operation"):
         table.notes.append(f"{file}: has no column 'workers', so all rows of one size count as the same measurement")
+    cases = [*map(MeasuredCase, operations, workers, sizes)]
+    _note_mixed_rows(table, cases)
     times: dict[MeasuredCase, list[float]] = {}
-    for case, time in zip(
-        map(MeasuredCase, operations, workers, sizes), table.numbers("seconds", POSITIVE), strict=True
-    ):
+    for case, time in zip(cases, table.numbers("seconds", POSITIVE), strict=True):
         times.setdefault(case, []).append(time * to_s)
     return Reading({case: median(seconds) for case, seconds in sorted(times.items())}, table.notes)
 
@@ -81,21 +82,47 @@ def read_measurements(
     files: Sequence[str], workers: int | None, spell: Spelling
 ) -> tuple[dict[MeasuredCase, float], list[Account]]:
     """Return the median seconds of each case in these tables and outputs of nccl-tests, and how they were read."""
-    times, accounts = dict[MeasuredCase, list[float]](), []
+    times: dict[MeasuredCase, list[float]] = {}
+    accounts = []
+    nccl_series: list[Series] = []
     for file in files:
         if Content.NCCL in contents_of(file):
             account = Account(file, "output of all_reduce_perf from nccl-tests")
-            rows = read_nccl_tests(decode_file(file), account, workers, spell)
-            measured = [(MeasuredCase("allreduce", row.workers, row.size_bytes), row.seconds) for row in rows]
+            nccl_series += read_nccl_tests(decode_file(file), account, workers, spell)
         else:
             medians, notes = read_times(file)
-            account, measured = Account(file, "times of messages", warnings=[*notes]), [*medians.items()]
+            account = Account(file, "times of messages", warnings=[*notes])
             operations = ", ".join(dict.fromkeys(case.operation for case in medians))
             account.used.append(f"the median of {counted(len(medians), 'case')} of {operations}")
+            for case, seconds in medians.items():
+                times.setdefault(case, []).append(seconds)
         accounts.append(account)
-        for case, seconds in measured:
-            times.setdefault(case, []).append(seconds)
+    in_tables = set(times)
+    for series in comparable(nccl_series):
+        cases = [MeasuredCase("allreduce", series.workers, size_bytes) for size_bytes, _ in series.all_reduces]
+        for case, all_reduce in zip(cases, series.all_reduces, strict=True):
+            times.setdefault(case, []).append(all_reduce.seconds)
+        if not in_tables.isdisjoint(cases):
+            series.account.warn(
+                "has all-reduces that a table also has, and the median of both is used; "
+                "give only one of them if they measure different libraries or links"
+            )
     return {case: median(seconds) for case, seconds in sorted(times.items())}, accounts
+
+
+def _note_mixed_rows(table: Table, cases: list[MeasuredCase]) -> None:
+    """Add a note if rows of one case have different words, such as data types, in some column."""
+    for place, name in enumerate(table.names):
+        words: dict[MeasuredCase, set[str]] = {}
+        for case, cell in zip(cases, table.strings(place), strict=True):
+            if cell[:1].isalpha():
+                words.setdefault(case, set()).add(_folded(cell))
+        mixed = max(words.values(), key=len, default=set())
+        if len(mixed) > 1:
+            table.notes.append(
+                f"{table.file}: rows that differ in '{name}' ({listed(sorted(mixed))}) count as the same measurement, "
+                "and their median is used; to use one kind, remove the other rows"
+            )
 
 
 def _row_operations(table: Table, complete: bool) -> list[str]:
@@ -103,8 +130,9 @@ def _row_operations(table: Table, complete: bool) -> list[str]:
     column = next(filter(table.has, ("operation", "op")), None)
     if column is None or {text.lower() for text in table.strings(column)} == {"sum"}:  # torch's `op` is the reduction
         return ["allreduce"] * len(table.rows)
-    known, cells = {name.replace("_", ""): name for name in OPERATIONS}, table.strings(column)
-    operations = [known.get(re.sub(r"[-_\s]", "", text.lower()), text) for text in cells]
+    known = {_folded(name): name for name in OPERATIONS}
+    cells = table.strings(column)
+    operations = [known.get(_folded(text), text) for text in cells]
     for text in dict.fromkeys(name for name in operations if name not in OPERATIONS):
         unknown = f"{table.where(column, operations.index(text))}{text!r}: unknown operation"
         if complete:
@@ -116,3 +144,8 @@ def _row_operations(table: Table, complete: bool) -> list[str]:
     if not table.rows:
         raise InputError(f"{table.file}: has no all-reduces")
     return ["allreduce"] * len(table.rows)
+
+
+def _folded(word: str) -> str:
+    """Return a word in lower case and without separators, so that `All-Reduce` equals `allreduce`."""
+    return re.sub(r"[-_\s]", "", word.lower())
