@@ -162,7 +162,11 @@ class Rules:
             "The chosen values run on held-out seeds. An entrant's time ends when its model reaches the target, and "
             "includes one final average unless a node already holds that model. So do its bytes.",
             "The shaded rows are controls: workers that never communicate, one worker with all the data, and "
-            "all-reduce with overlap. With a slow worker, all-reduce also runs without it, and with backup workers.",
+            "all-reduce with overlap. With a slow worker, all-reduce also runs without it, and with backup workers. "
+            "Where workers fail, all-reduce has no overlap. It never has Nesterov momentum, so an entrant may owe its "
+            "lead to these differences.",
+            "The default targets are reached early in training, and there are eight workers. The order may differ for "
+            "fully trained models, and with more workers.",
         ]
 
     def work_s(self, arm: Arm, seeds: int) -> float:
