@@ -39,3 +39,12 @@ class Limit:
         """Raise an InputError that names `source`, a file or a key, if `amount` exceeds the limit."""
         if amount > self.maximum:
             raise InputError(f"{source}: {self.exceeded(amount)}")
+
+
+# The cost of a run
+
+EVENTS = Limit(10**10, "events", "a run, over all arms and seeds")
+"""At ten microseconds each, they take a day."""
+
+BYTES_SENT = Limit(2**62, "bytes", "the traffic of one arm and seed")
+"""The tables count bytes in 64 bits."""

@@ -23,6 +23,7 @@ from ..analysis.synchronous import TIMEOUT_ROUNDS
 from ..analysis.verdicts import median, standings
 from ..errors import InputError, RunError, ScenarioError
 from ..estimates.cost import mean_gradient_s
+from ..estimates.limits import require_feasible
 from ..files.atomic import write_text
 from ..files.guards import path_errors, reject_symlinks, require_writable
 from ..process.call_cache import one_call
@@ -102,6 +103,9 @@ def soonest_map(
         InputError: If the scenario, the grid or `out` cannot be used.
     """
     _check(scenario, out, factors, bandwidths)
+    if limits:
+        data = scenario.written() | {"repeats": seeds, "save_models": "none"}
+        require_feasible(_alone(data, "the map"), stored=True)
     grid = itertools.product(KINDS, sorted(set(factors)), sorted(set(bandwidths or _default_bandwidths(scenario))))
     cells = [Cell(*point) for point in grid]
     entrants = {name: _entrants(scenario, cell, seeds) for name, cell in {cell.name: cell for cell in cells}.items()}

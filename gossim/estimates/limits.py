@@ -7,17 +7,13 @@ from collections.abc import Callable, Iterable, Mapping
 from itertools import accumulate
 
 from ..errors import InputError
+from ..files.trust import trusting
+from ..limits import BYTES_SENT, EVENTS
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point
 from ..units import readable_bytes
 from .cost import Amounts, cost
 from .machine import cores, gpu_bytes, machine_bytes, under_torchrun, visible_gpus
-
-MAX_EVENTS = 1e10
-"""The maximum number of events in a run, over all arms and seeds. At ten microseconds each, they take a day."""
-
-MAX_BYTES_SENT = 2.0**62
-"""The largest byte count that the 64-bit columns of the tables can safely hold."""
 
 SHORT_S = 2.0
 """Below this estimated work, in seconds of one core, a single process is faster than starting several."""
@@ -34,7 +30,11 @@ class ScenarioRejected(InputError):
 
 
 def require_feasible(
-    scenario: Scenario, gradients: bool = True, stored: bool = False, dims: Mapping[str, int] | None = None
+    scenario: Scenario,
+    gradients: bool = True,
+    stored: bool = False,
+    dims: Mapping[str, int] | None = None,
+    has_override: bool = True,
 ) -> str | None:
     """Check that a run fits within this machine's memory and the limit on events.
 
@@ -43,6 +43,7 @@ def require_feasible(
         gradients: Whether gradients are computed.
         stored: Whether there is a run directory, to which long tables are written as they grow.
         dims: The number of parameters by arm, for models that must be built before their size is known.
+        has_override: Whether the command has the option `--no-limits`, which the error then mentions.
 
     Returns:
         A description of the estimated cost if the run takes more than an hour of work, otherwise None.
@@ -50,23 +51,26 @@ def require_feasible(
     Raises:
         ScenarioRejected: If a limit is exceeded. The message gives the estimate and the keys that determine it.
     """
-    seeds, dims, on_gpu = scenario.repeats, dims or {}, likely_device(scenario, gradients) == "cuda"
+    seeds = scenario.repeats
+    dims = dims or {}
+    on_gpu = likely_device(scenario, gradients) == "cuda"
+    hint = "; --no-limits runs it anyway" if has_override else ""
     costs = {
         name: cost(arm, seeds, gradients, stored, dims.get(name), on_gpu=on_gpu) for name, arm in scenario.arms.items()
     }
-    needed = _require_memory({name: each.memory for name, each in costs.items()}, machine_bytes(), "this machine")
+    needed = _require_memory({name: each.memory for name, each in costs.items()}, machine_bytes(), "this machine", hint)
     if any(each.gpu_memory for each in costs.values()):
-        _require_memory({name: each.gpu_memory for name, each in costs.items()}, gpu_bytes(), "the GPU")
+        _require_memory({name: each.gpu_memory for name, each in costs.items()}, gpu_bytes(), "the GPU", hint)
     name = max(costs, key=lambda name: sum(costs[name].events.values()))
     events = seeds * sum(sum(arm_cost.events.values()) for arm_cost in costs.values())
-    dominant = (
-        f"{_count(seeds)} seeds (repeats) of " * (seeds > 1) + f"{_largest(costs[name].events, _count)} in arm '{name}'"
-    )
-    if not events <= MAX_EVENTS:
-        rule = f"would take about {_count(events)} events, but the limit is {_count(MAX_EVENTS)}"
-        raise ScenarioRejected(f"{rule}: {dominant}; --no-limits runs it anyway")
+    dominant = f"{_largest(costs[name].events, _count)} in arm '{name}'"
+    if seeds > 1:
+        dominant = f"{_count(seeds)} seeds (repeats) of {dominant}"
+    if not events <= EVENTS.maximum:
+        rule = f"would take about {_count(events)} events, but the limit is {_count(EVENTS.maximum)}"
+        raise ScenarioRejected(f"{rule}: {dominant}{hint}")
     for name, arm_cost in costs.items():
-        if not arm_cost.bytes_sent <= MAX_BYTES_SENT:
+        if not arm_cost.bytes_sent <= BYTES_SENT.maximum:
             rule = "more than tables can count (network.message_bytes, problem.model, until, workers)"
             raise ScenarioRejected(f"arm '{name}': would send about {arm_cost.bytes_sent:.2g} bytes, {rule}")
     seconds = seeds * sum(arm_cost.work_s for arm_cost in costs.values())
@@ -76,13 +80,28 @@ def require_feasible(
     return f"{needs}; most events are {dominant}" if seconds > LONG_S else None
 
 
-def _require_memory(memory: Mapping[str, Amounts], available: float, owner: str) -> float:
+def require_feasible_cluster(scenario: Scenario, gradients: bool = True, has_override: bool = True) -> None:
+    """Check the limits for the shared sections of a scenario, with workers that never communicate.
+
+    Call it before arms are derived from these sections, which takes time and memory in proportion to the cluster.
+
+    Raises:
+        ScenarioRejected: If even this run, the cheapest on the whole cluster, exceeds a limit.
+    """
+    data = scenario.written() | {"arms": {"no_communication": {"algorithm": {"name": "sgd"}}}}
+    with trusting(scenario.trust):
+        cheapest = Scenario.parse(data, "the shared sections", alone=False)
+    require_feasible(cheapest, gradients, stored=True, has_override=has_override)
+
+
+def _require_memory(memory: Mapping[str, Amounts], available: float, owner: str, hint: str) -> float:
     """Return the bytes that the largest arm needs. Raises ScenarioRejected if `owner` has fewer `available`."""
     name = max(memory, key=lambda name: sum(memory[name].values()))
-    if not (needed := sum(memory[name].values())) <= available:
+    needed = sum(memory[name].values())
+    if not needed <= available:
         raise ScenarioRejected(
             f"arm '{name}': would take about {readable_bytes(needed)} of memory, but {owner} has "
-            f"{readable_bytes(available)}: {_largest(memory[name], readable_bytes)}; --no-limits runs it anyway"
+            f"{readable_bytes(available)}: {_largest(memory[name], readable_bytes)}{hint}"
         )
     return needed
 

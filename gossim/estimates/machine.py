@@ -30,10 +30,14 @@ def cores() -> int:
 
 
 def machine_bytes() -> float:
-    """Return the memory that this process may use: physical memory, or a lower limit of a container or Slurm job."""
+    """Return the memory that this process may use: physical memory, or less under a cgroup or `ulimit -v`."""
     import psutil
 
     limits = [limit for group in _cgroups("memory") for name in MEMORY_LIMITS for limit in _integers(group / name)]
+    if hasattr(psutil, "RLIMIT_AS"):  # Linux and FreeBSD
+        address_space, _ = psutil.Process().rlimit(psutil.RLIMIT_AS)
+        if address_space != psutil.RLIM_INFINITY:
+            limits.append(address_space)
     return float(min([psutil.virtual_memory().total, *limits]))
 
 

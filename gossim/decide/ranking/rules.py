@@ -12,6 +12,7 @@ from ...algorithms import ALGORITHMS
 from ...analysis.controls import SYNC_BEST, control_arms
 from ...errors import InputError
 from ...estimates.cost import cost, mean_gradient_s
+from ...estimates.limits import require_feasible
 from ...scenario.arm import Arm
 from ...scenario.overrides import get_path, merged_arm, plain_copy, set_path
 from ...scenario.scenario import Scenario
@@ -76,6 +77,7 @@ class Rules:
         tasks = benchmarks(config, size, changes, left_out)
         for benchmark, data in tasks.items():
             _limit_by_time(data, changes, COSTLY_PROBES if benchmark in own else PROBES)
+            require_feasible(Scenario.parse(data | {"arms": ALONE}), has_override=False)
         controls = {name: control_arms(Scenario.parse(data | {"arms": ALONE})).arms for name, data in tasks.items()}
         request, finalists = {"size": size, "changes": plain_copy(changes)}, dict.fromkeys(own, config["finalists"])
         trial_seeds = config["sizes"][size]["trial_seeds"]
