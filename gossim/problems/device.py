@@ -13,9 +13,6 @@ from torch.nn.attention import SDPBackend, sdpa_kernel
 
 from ..errors import InputError, nearest
 
-HOST_TYPES: tuple[str, ...] = ("cpu",)
-"""The device types for which gossim optimizes for CPU caches and threads. All others are treated as GPUs."""
-
 
 class GpuMemory(NamedTuple):
     """The memory of a GPU. `free_bytes` includes what PyTorch's allocator has cached and can reuse."""
@@ -49,7 +46,7 @@ def device_name(device: torch.device) -> str:
 
 def is_gpu(device: torch.device) -> bool:
     """Return whether gossim takes its GPU code path on this device."""
-    return device.type not in HOST_TYPES
+    return device.type != "cpu"
 
 
 def gpu_memory(device: torch.device) -> GpuMemory:
@@ -117,17 +114,29 @@ def _set_tf32(restore: ExitStack, allowed: bool) -> None:
     raises if the two disagree. So both are set where both exist.
     """
     backends: Any = torch.backends
-    operations = [backends.cuda.matmul, *(getattr(backends.cudnn, name, None) for name in ("conv", "rnn"))]
-    operations = operations if all(operations) else []
+    operations = _operations_with_precision()
     for operation in operations:  # restored last, because `allow_tf32` overwrites them
         restore.callback(setattr, operation, "fp32_precision", operation.fp32_precision)
     with suppress(RuntimeError):  # the user has set only the newer flags
         restore.callback(torch.set_float32_matmul_precision, torch.get_float32_matmul_precision())
     with suppress(RuntimeError):
         restore.callback(setattr, backends.cudnn, "allow_tf32", backends.cudnn.allow_tf32)
-    backends.cuda.matmul.allow_tf32 = backends.cudnn.allow_tf32 = allowed
+    backends.cuda.matmul.allow_tf32 = allowed
+    backends.cudnn.allow_tf32 = allowed
     for operation in operations:
         operation.fp32_precision = "tf32" if allowed else "ieee"
+
+
+def _operations_with_precision() -> list[Any]:
+    """Return the objects that have an `fp32_precision` flag. There are none before PyTorch 2.9."""
+    backends: Any = torch.backends
+    if not hasattr(backends.cudnn, "conv"):
+        return []
+    # In PyTorch 2.9 and 2.10, `rnn` is a class attribute, and the first recurrent layer on a GPU imports a submodule of
+    # that name, which hides it and has no flag. In later versions, only the submodule exists, and it has the flag.
+    recurrent = [getattr(owner, "rnn", None) for owner in (type(backends.cudnn), backends.cudnn)]
+    with_flag = [candidate for candidate in recurrent if hasattr(candidate, "fp32_precision")]
+    return [backends.cuda.matmul, backends.cudnn.conv, *with_flag[:1]]
 
 
 def _set_temporarily(restore: ExitStack, owner: object, name: str, value: object) -> None:

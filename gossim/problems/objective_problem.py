@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import copy
 import inspect
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Self
 
 import torch
@@ -90,7 +89,7 @@ class ObjectiveProblem(FormulaProblem):
             offered = dict(zip(("worker", "workers", "seed"), self.identities[worker], strict=True), training=training)
             arguments = {name: value for name, value in offered.items() if name in self.wanted}
             at = row.detach().clone().requires_grad_(differentiate)
-            with self._seeded(int(key)), torch.enable_grad():
+            with seeded(int(key), self.device), torch.enable_grad():
                 loss = self.function(at, **arguments, **self.arguments)
                 if not isinstance(loss, torch.Tensor) or loss.numel() != 1 or not loss.is_floating_point():
                     got = f"{loss.dtype} of shape {tuple(loss.shape)}" if torch.is_tensor(loss) else type(loss).__name__
@@ -102,13 +101,3 @@ class ObjectiveProblem(FormulaProblem):
                     (gradient,) = torch.autograd.grad(loss, at, materialize_grads=True)
             results.append((loss.detach().reshape(()), gradient))
         return results
-
-    @contextmanager
-    def _seeded(self, key: int) -> Iterator[None]:
-        """Seed the global generators, including that of the problem's GPU."""
-        gpus = [self.device] if self.device.type == "cuda" else []
-        with seeded(key), torch.random.fork_rng(gpus, enabled=bool(gpus)):
-            for gpu in gpus:
-                with torch.cuda.device(gpu):
-                    torch.cuda.manual_seed(key)
-            yield

@@ -7,6 +7,7 @@ import itertools
 import math
 import multiprocessing
 import os
+from contextlib import ExitStack
 from pkgutil import resolve_name
 
 import pytest
@@ -49,7 +50,14 @@ class Pretend:
 
     def __init__(self):
         self._patch = pytest.MonkeyPatch()
-        self.undo, self._set = self._patch.undo, self._patch.setattr
+        self._set = self._patch.setattr
+        self._contexts = ExitStack()
+        self._gpu = None
+
+    def undo(self):
+        self._contexts.close()
+        self._gpu = None
+        self._patch.undo()
 
     def limits(self, **values):
         """Set some of the LIMITS."""
@@ -70,19 +78,19 @@ class Pretend:
         self._set("gossim.estimates.limits.machine_bytes", lambda: size_bytes)
 
     def gpu(self, total_bytes=2**34, free_bytes=None):
-        """Let the CPU take the code path of a GPU with this much memory."""
-        from gossim.estimates.grouping import ROOM
-        from gossim.problems.device import GpuMemory
+        """Give the machine a CUDA device with this much memory, and return it. See `support.gpu`."""
+        from support.gpu import Gpu
 
-        self._patch.setenv("CUBLAS_WORKSPACE_CONFIG", ":4096:8")
-        self._set("gossim.problems.device.HOST_TYPES", ())
-        self._set("gossim.problems.device.gpu_memory", lambda _: GpuMemory(free_bytes or total_bytes, total_bytes))
-        self._patch.setitem(ROOM, "cpu", ROOM["cuda"])
-        self.limits(step_s_to_share=math.inf)
+        if self._gpu is None:
+            self._gpu = self._contexts.enter_context(Gpu().installed())
+        self._gpu.total_bytes = total_bytes
+        self._gpu.free_bytes = free_bytes or total_bytes
+        return self._gpu
 
     def all_models_are_large(self):
         """Let the batched executor store and compute rows one by one, as it does for large models."""
-        self._patch.setitem(resolve_name("gossim.problems.models._base.LARGE_ROW_BYTES"), "cpu", 0)
+        for device in ("cpu", "cuda"):
+            self._patch.setitem(resolve_name("gossim.problems.models._base.LARGE_ROW_BYTES"), device, 0)
 
     def cores(self, count, control_groups):
         """Let the machine have these cores, and its control groups in this folder. The file `own` there names ours."""

@@ -24,13 +24,21 @@ SEED_STEP = 0x9E3779B9
 
 
 class Generators:
-    """The global generators of Python, NumPy and PyTorch, followed by those that a `Dataset` reaches."""
+    """The random generators that a `Dataset` may use.
+
+    Attributes:
+        all: The global generators of Python, NumPy and PyTorch, followed by those that the `Dataset` reaches.
+        of_gpus: The global generator of each GPU, once CUDA is initialized.
+    """
 
     def __init__(self, dataset: object):
         self.all: list[Any] = [random, np.random]
+        self.of_gpus: list[Any] = []
         kinds: tuple[type, ...] = (random.Random, np.random.RandomState, np.random.Generator)
         if torch := sys.modules.get("torch"):
-            self.all, kinds = [*self.all, torch.default_generator], (*kinds, torch.Generator)
+            self.all.append(torch.default_generator)
+            self.of_gpus += torch.cuda.default_generators
+            kinds = (*kinds, torch.Generator)
         # A function such as `random.random` is a method of the global generator.
         known = [*self.all, random.random.__self__, np.random.random.__self__]  # type: ignore[attr-defined]
         self.all += [
@@ -43,25 +51,28 @@ class Generators:
     def borrowed(self) -> Iterator[None]:
         """Restore the generators after a `with` block, and keep other threads from using them meanwhile."""
         with GLOBAL_RNG_LOCK:
-            states = [_state(generator) for generator in self.all]
+            generators = self.all + self.of_gpus
+            states = [_state(generator) for generator in generators]
             try:
                 yield
             finally:
-                for generator, state in zip(self.all, states, strict=True):
+                for generator, state in zip(generators, states, strict=True):
                     _restore(generator, state)
 
     def seed(self, key: int) -> None:
-        """Seed the i-th generator with (`key` + i · SEED_STEP) mod 2³²."""
+        """Seed the i-th generator with (`key` + i · SEED_STEP) mod 2³². For GPUs, i is −1."""
         for number, generator in enumerate(self.all):
             seed = (key + number * SEED_STEP) % 2**32
             if isinstance(generator, np.random.Generator):
                 generator.bit_generator.state = type(generator.bit_generator)(seed).state
             else:
                 (generator.manual_seed if hasattr(generator, "manual_seed") else generator.seed)(seed)
+        for generator in self.of_gpus:  # one seed for all, because processes differ in the GPU that they use
+            generator.manual_seed((key - SEED_STEP) % 2**32)
 
     def states(self) -> list[bytes]:
         """Return a value that changes whenever one of the generators is used."""
-        states = map(_state, self.all)
+        states = map(_state, self.all + self.of_gpus)
         return [state.numpy().tobytes() if hasattr(state, "numpy") else pickle.dumps(state) for state in states]
 
 

@@ -13,8 +13,8 @@ from contextlib import contextmanager
 import torch
 from torch import nn
 
+from ...process.global_rng import torch_seeded
 from ..counter_random import mix, uniforms
-from .generators import torch_seeded
 from .layers import require_supported_layers
 from .norms import replace_layer
 

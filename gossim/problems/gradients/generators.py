@@ -1,17 +1,16 @@
-"""Seed the global random generators of PyTorch, NumPy and Python, and detect whether a call uses them."""
+"""Detect whether a call uses the global random generators of PyTorch, NumPy and Python."""
 
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from typing import Any, TypeVar
 
 import numpy as np
 import torch
 
 from ...errors import InputError
-from ...process.global_rng import GLOBAL_RNG_LOCK, seeded
+from ...process.global_rng import seeded
 from ...rng import Purpose
 from ...rng import key as key_of
 
@@ -30,18 +29,6 @@ class CachedDrawsError(InputError):
             "results depend on earlier calls; draw them in the factory without a cache, or from a separate generator "
             "with a fixed seed"
         )
-
-
-@contextmanager
-def torch_seeded(key: int, device: torch.device) -> Iterator[None]:
-    """Seed PyTorch's global generators for the CPU and `device` within a `with` block, then restore them."""
-    on_gpu = device.type == "cuda"
-    with GLOBAL_RNG_LOCK, torch.random.fork_rng(devices=[device] if on_gpu else []):
-        torch.default_generator.manual_seed(key)
-        if on_gpu:
-            with torch.cuda.device(device):
-                torch.cuda.manual_seed(key)
-        yield
 
 
 def generator_states() -> dict[str, Any]:
@@ -66,10 +53,11 @@ def generator_moved_by(call: Callable[[], object]) -> str | None:
 
 def reject_cached_draws(what: str, call: Callable[[], Returned]) -> Returned:
     """Return the result of `call`. Raises CachedDrawsError if a second call consumes different random numbers."""
-    final_states, gpus = [], range(torch.cuda.device_count() if torch.cuda.is_initialized() else 0)
+    final_states = []
     for _ in range(2):
-        with GLOBAL_RNG_LOCK, torch.random.fork_rng(gpus), seeded(0):
-            before, result = generator_states(), call()
+        with seeded(0):
+            before = generator_states()
+            result = call()
             final_states.append(generator_states())
         if final_states[-1] == before:
             break

@@ -65,7 +65,7 @@ class Blueprint:
         """Return a module that shares nothing with others.
 
         Layers draw from PyTorch's global generator when they are constructed, and a custom factory may use those of
-        NumPy or Python. All three are seeded from the random stream (seed, initialisation).
+        a GPU, NumPy or Python. All are seeded from the random stream (seed, initialisation).
         """
         with GLOBAL_RNG_LOCK:
             self._check_factory()
@@ -116,12 +116,13 @@ class Blueprint:
 
     def _call_twice(self) -> nn.Module:
         """Call the factory twice, record why it must be rejected, if it must, and return the second module."""
-        gpus = range(torch.cuda.device_count() if torch.cuda.is_initialized() else 0)
-        states, digests, owner = [], [], list[nn.Module]()
+        states = []
+        digests = []
+        owner: list[nn.Module] = []
         for _ in range(2):
             if owner:
                 _release(owner)
-            with torch.random.fork_rng(gpus), seeded(key(self.seed, Purpose.INITIALISATION)), filled_memory():
+            with seeded(key(self.seed, Purpose.INITIALISATION)), filled_memory():
                 owner.append(self._make())
                 states.append(generator_states())
             # The start-up checks compare two modules, but copies of a template would always be equal.

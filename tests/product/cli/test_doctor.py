@@ -15,11 +15,11 @@ def only_the_mlp(monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("path", ["cpu", "gpu"])
-def test_three_models_agree(path, pretend):
-    if path == "gpu":
+@pytest.mark.parametrize("device", ["cpu", "cuda"])
+def test_three_models_agree(device, pretend):
+    if device == "cuda":
         pretend.gpu()
-    done = gossim_command("doctor", "--device", "cpu")
+    done = gossim_command("doctor", "--device", device)
     assert done.returncode == 0, done.stderr
     assert [line.split()[0] for line in done.stdout.splitlines() if " agrees " in line] == ["MLP", "CNN", "transformer"]
 
@@ -27,7 +27,7 @@ def test_three_models_agree(path, pretend):
 @pytest.mark.usefixtures("only_the_mlp")
 def test_it_shows_the_machine(pretend):
     pretend.gpu(total_bytes=16 * 10**9, free_bytes=12 * 10**9)
-    done = gossim_command("doctor", "--device", "cpu")
+    done = gossim_command("doctor")
     assert done.returncode == 0, done.stderr
     assert [line.split()[0] for line in done.stdout.splitlines()[:4]] == ["gossim", "device", "cores", "memory"]
     assert "12.0 GB of 16.0 GB free" in done.stdout

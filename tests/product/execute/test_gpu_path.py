@@ -1,13 +1,19 @@
-"""Whole runs on the code path of a GPU: emulated on the CPU, and on a CUDA device if there is one."""
+"""Whole runs on a GPU: on the stand-in of `support.gpu`, and on a CUDA device if there is one."""
 
 from __future__ import annotations
 
+from contextlib import suppress
+
+import numpy as np
 import pandas as pd
 import pytest
 import torch
+from safetensors.torch import load_file
+from torch import nn
 
 import gossim
-from gossim import InputError
+from gossim import InputError, Scenario, ScenarioError
+from support.drawn_scenarios import drawn_with_accounts
 from support.engine import gradients_of, saved_activation_bytes
 from support.interrupted import NEVER, Stopped, table_bytes
 from support.scenarios import DIGITS, only_arm, scenario
@@ -25,6 +31,12 @@ MODELS = {
         "data": {"name": "python_source", "context": 4},
     },
 }
+RANDOM_MODELS = {
+    "attention with dropout": {"model": {"name": "support.case_networks:trans", "dropout": 0.3}},
+    "lstm with dropout": {"model": {"name": "lstm", "width": 4, "layers": 2, "dropout": 0.3}},
+}
+"""Models whose layers draw from the generator of their device."""
+
 ARMS = {
     "push": {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}},
     "allreduce": {"algorithm": {"name": "allreduce"}, "optimizer": {"learning_rate": 0.05, "momentum": 0.9}},
@@ -42,39 +54,164 @@ def described(model, **sections):
     return scenario(problem=problem(model), **sections)
 
 
-@pytest.mark.sample("emulated-cnn", "emulated-gpt", "cuda-cnn")
-@pytest.mark.parametrize("model", MODELS)
-@pytest.mark.parametrize("gpu", ["emulated", pytest.param("cuda", marks=NEEDS_CUDA)])
-def test_all_tables_equal_those_of_the_cpu_reference(gpu, model, pretend):
-    reference = gossim.run(described(MODELS[model]), executor="reference")
-    if gpu == "emulated":
+@pytest.fixture(params=["stand-in", pytest.param("cuda", marks=NEEDS_CUDA)])
+def gpu(request, pretend):
+    if request.param == "stand-in":
         pretend.gpu()
-    results = gossim.run(described(MODELS[model]), device="cpu" if gpu == "emulated" else "cuda")
+
+
+@pytest.mark.sample("stand-in-cnn", "stand-in-gpt", "cuda-cnn")
+@pytest.mark.parametrize("model", MODELS)
+@pytest.mark.parametrize("device", ["stand-in", pytest.param("cuda", marks=NEEDS_CUDA)])
+def test_all_tables_equal_those_of_the_cpu_reference(device, model, pretend):
+    reference = gossim.run(described(MODELS[model]), executor="reference")
+    if device == "stand-in":
+        pretend.gpu()
+    results = gossim.run(described(MODELS[model]), device="cuda")
     for table in ("probes", "workers", "gaps", "layers", "own_models"):
         assert len(getattr(reference, table)) > 2
         pd.testing.assert_frame_equal(getattr(results, table), getattr(reference, table), rtol=1e-9, atol=1e-12)
 
 
-@pytest.mark.sample("cnn")
-@pytest.mark.parametrize("model", ["mlp", "cnn", "batch norm", "lstm"])
-def test_a_resumed_run_has_the_bytes_of_an_uninterrupted_one(model, pretend, tmp_path):
-    pretend.gpu()
-    pretend.checkpoints_after(8)
-    settings = described(MODELS[model], dtype="float32", arms={"push": ARMS["push"]}, until={"gradient_steps": 32})
-    gossim.run(settings, tmp_path / "whole")
+@pytest.mark.sample("stand-in-batched-lstm with dropout")
+@pytest.mark.usefixtures("gpu")
+@pytest.mark.parametrize("model", ["mlp", "dropout", "cnn", "batch norm", *RANDOM_MODELS])
+@pytest.mark.parametrize("rows", ["batched", "large"])
+def test_a_resumed_run_has_the_bytes_of_an_uninterrupted_one(model, rows, pretend, tmp_path):
+    pretend.checkpoints_after(4)
+    if rows == "large":
+        pretend.all_models_are_large()
+    settings = described(
+        (MODELS | RANDOM_MODELS)[model],
+        device="cuda",
+        dtype="float32",
+        arms={"push": ARMS["push"] | {"optimizer": ARMS["allreduce"]["optimizer"]}},
+        until={"gradient_steps": 16},
+        probe={"every_s": 1},
+        save_models="mean",
+    )
+    whole = gossim.run(settings, tmp_path / "whole")
     with pytest.raises(KeyboardInterrupt):
-        gossim.run(settings, tmp_path / "resumed", checkpoint_every_s=0, progress=Stopped(0, 0.5))
-    gossim.run(settings, tmp_path / "resumed", progress=(progress := Stopped(NEVER)))
-    assert progress.resumed_after
+        gossim.run(settings, tmp_path / "resumed", checkpoint_every_s=0, progress=Stopped(0, 0.25))
+    progress = Stopped(NEVER)
+    with torch.random.fork_rng():
+        torch.seed()  # as in a new process
+        resumed = gossim.run(settings, tmp_path / "resumed", progress=progress)
+    ((_, steps_before, _),) = progress.resumed_after
+    assert 0 < steps_before < 16
     assert table_bytes(tmp_path / "resumed") == table_bytes(tmp_path / "whole")
+    assert resumed.model_path("push").read_bytes() == whole.model_path("push").read_bytes()
+
+
+def short(model, **sections):
+    sections = {"workers": 2, "until": {"gradient_steps": 2}, "device": "cuda"} | sections
+    return scenario(problem=problem(model), arms={"arm": ARMS["allreduce"]}, **sections)
+
+
+@pytest.mark.sample("stand-in-mlp")
+@pytest.mark.usefixtures("gpu")
+@pytest.mark.parametrize("model", MODELS)
+def test_saved_models_are_those_of_the_cpu_and_a_run_can_start_from_them(model, tmp_path):
+    on_gpu = gossim.run(short(MODELS[model], save_models="all"), tmp_path / "gpu")
+    on_cpu = gossim.run(short(MODELS[model], save_models="all", device="cpu"), tmp_path / "cpu")
+    for worker in (None, 1):
+        expected = load_file(on_cpu.model_path("arm", worker=worker))
+        torch.testing.assert_close(on_gpu.model("arm", worker=worker).state_dict(), expected, rtol=1e-9, atol=1e-12)
+    continued = gossim.run(short(MODELS[model] | {"start_from": str(on_gpu.model_path("arm"))}))
+    assert continued.probes.test_loss.iloc[0] == pytest.approx(on_gpu.probes.test_loss.iloc[-1], rel=1e-12)
+
+
+def made_on_the_gpu(frozen):
+    network = nn.Sequential(nn.Flatten(), nn.Linear(64, 4, device="cuda"), nn.Linear(4, 10, device="cuda"))
+    network[1].requires_grad_(not frozen)
+    return network
+
+
+@pytest.mark.sample("stand-in-cuda-True")
+@pytest.mark.usefixtures("gpu")
+@pytest.mark.parametrize("frozen", [False, True])
+@pytest.mark.parametrize("device", ["cuda", "cpu"])
+def test_the_seed_decides_what_a_factory_draws_on_the_gpu(device, frozen):
+    def losses(**seeds):
+        model = {"model": {"name": made_on_the_gpu, "frozen": frozen}}
+        return gossim.run(short(model, device=device, **seeds)).probes.groupby("seed").test_loss.agg(list)
+
+    alone = losses(seed=1)  # with `device: cpu`, the factory initializes CUDA
+    together = losses(repeats=2)
+    assert together[1] == alone[1]
+    assert together[0][0] != together[1][0]
+
+
+def noisy_parabola(x):
+    return (x - torch.randn_like(x)).square().sum()
+
+
+def data_drawn_on_the_gpu():
+    inputs = torch.randn(24, 3, device="cuda")
+    targets = inputs.sum(dim=1, keepdim=True)
+    return (inputs[:12], targets[:12]), (inputs[12:], targets[12:])
+
+
+class AugmentedOnTheGpu(torch.utils.data.Dataset):
+    def __len__(self):
+        return 12
+
+    def __getitem__(self, index):
+        return torch.randn(3, device="cuda") + index, index % 2
+
+
+def augmented_data():
+    return AugmentedOnTheGpu(), (torch.eye(3), torch.tensor([0, 1, 0]))
+
+
+DRAWING = {
+    "objective": {"model": {"name": "objective", "dim": 3, "loss": noisy_parabola}},
+    "data": {"model": {"name": "linear"}, "data": {"name": data_drawn_on_the_gpu}, "batch_size": 2},
+    "augmentation": {"model": {"name": "logistic"}, "data": {"name": augmented_data}, "batch_size": 2},
+    "factory": problem({"model": {"name": made_on_the_gpu, "frozen": False}}),
+    **{name: problem(model) for name, model in RANDOM_MODELS.items()},
+}
+
+
+@pytest.mark.sample("stand-in-objective")
+@pytest.mark.usefixtures("gpu")
+@pytest.mark.parametrize("name", DRAWING)
+def test_a_run_neither_depends_on_the_generator_of_the_gpu_nor_changes_it(name):
+    settings = scenario(problem=DRAWING[name], workers=2, until={"gradient_steps": 4}, device="cuda")
+    probes = []
+    for seed in (1, 2):
+        torch.cuda.manual_seed(seed)
+        before = torch.cuda.get_rng_state()
+        probes.append(gossim.run(settings).probes)
+        assert torch.equal(torch.cuda.get_rng_state(), before)
+    assert probes[0].equals(probes[1])
+
+
+def valid_drawn_scenario(seed):
+    random = np.random.default_rng(seed)
+    while True:
+        with suppress(ScenarioError):
+            return Scenario.parse(drawn_with_accounts(random))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(30))
+def test_drawn_scenarios_have_the_losses_of_the_cpu(seed, pretend):
+    settings = valid_drawn_scenario(seed)
+    on_cpu = gossim.run(settings)
+    pretend.gpu()
+    on_gpu = gossim.run(settings, device="cuda")
+    pd.testing.assert_frame_equal(on_gpu.probes, on_cpu.probes, rtol=1e-9, atol=1e-12)
 
 
 def test_waves_fit_the_free_memory_and_give_the_same_gradients(pretend):
-    arm, workers = only_arm(problem=problem(MODELS["resnet"], batch_size=32), workers=16), list(range(16))
+    arm = only_arm(problem=problem(MODELS["resnet"], batch_size=32), workers=16)
+    workers = list(range(16))
 
     def measured(**memory):
         pretend.gpu(**memory)
-        built, gradients = gradients_of(arm), []
+        built = gradients_of(arm, device="cuda")
+        gradients = []
         x = built.initial().repeat(16, 1)
         return saved_activation_bytes(lambda: gradients.append(built.gradients(x, workers, workers))), gradients[0]
 
@@ -90,5 +227,7 @@ def test_an_operation_without_a_deterministic_kernel_is_accepted_only_on_a_gpu(p
     with pytest.raises(InputError, match="changes from call to call"):
         gossim.run(settings)
     pretend.gpu()
-    batched, reference = (gossim.run(settings, executor=name).probes for name in ("batched", "reference"))
+    batched, reference = (
+        gossim.run(settings, executor=name, device="cuda").probes for name in ("batched", "reference")
+    )
     pd.testing.assert_frame_equal(batched, reference, rtol=1e-9, atol=1e-12)

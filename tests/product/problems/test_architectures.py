@@ -11,27 +11,27 @@ from support.problems import check_network
 from support.scenarios import DIGITS, only_arm
 
 
-def problem_of(model, batch_size, seed=0, dtype="float32"):
+def problem_of(model, batch_size, seed=0, dtype="float32", device="cpu"):
     evaluate = {"train_samples": 20, "test_samples": 20}
     model = {"name": f"support.architectures:{model}"}
     described = {"model": model, "data": DIGITS, "batch_size": batch_size, "evaluate": evaluate}
-    return gradients_of(only_arm(problem=described, workers=2, dtype=dtype), seed)
+    return gradients_of(only_arm(problem=described, workers=2, dtype=dtype), seed, device=device)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("path", ["cpu", "gpu"])
+@pytest.mark.parametrize("device", ["cpu", "cuda"])
 @pytest.mark.parametrize("batch_size", [8, 128])
 @pytest.mark.parametrize("model", ARCHITECTURES)
-def test_ordinary_architectures_pass_for_ten_seeds(model, batch_size, path, pretend):
-    if path == "gpu":
+def test_ordinary_architectures_pass_for_ten_seeds(model, batch_size, device, pretend):
+    if device == "cuda":
         pretend.gpu()
     is_batched = set()
     for seed in range(10):
-        problem = problem_of(model, batch_size, seed)
+        problem = problem_of(model, batch_size, seed, device=device)
         check_network(problem)
         is_batched.add(problem.unbatched is None)
     assert len(is_batched) == 1, "rounding must not decide how gradients are computed"
-    if path == "gpu":
+    if device == "cuda":
         assert is_batched == {model not in ("LSTM", "transformer_with_dropout")}
 
 

@@ -131,7 +131,8 @@ def test_a_custom_function_that_works_in_place_does_not_change_its_input_row(exe
 
 def test_restored_rows_are_aligned_like_new_ones_on_a_gpu(pretend):
     pretend.gpu()
-    executor, values = LargeRows(SimpleNamespace(initial=lambda: torch.zeros(7)), lambda *_: None), torch.rand(3, 7)
+    executor = LargeRows(SimpleNamespace(initial=lambda: torch.zeros(7, device="cuda")), lambda *_: None)
+    values = torch.rand(3, 7, device="cuda")
     executor.restore([1, 2, 3], values)
     assert torch.equal(executor.values([1, 2, 3]), values)
     assert {value.storage.row.data_ptr() % 64 for value in executor.rows.values()} == {0}

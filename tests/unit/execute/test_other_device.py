@@ -1,9 +1,8 @@
-"""No operation mixes devices, which the meta device shows without a GPU. `test_gpu_path.py` compares values."""
+"""On a GPU, no operation mixes devices or makes the CPU wait. `test_gpu_path.py` compares values."""
 
 from __future__ import annotations
 
 from typing import Any
-from unittest.mock import patch
 
 import pytest
 import torch
@@ -14,7 +13,7 @@ from gossim.program.lanes import ByLane
 from support import registry
 from support.algorithms import ALGORITHMS, on_a_ring
 from support.engine import gradients_of
-from support.one_device import ELSEWHERE, Mixed, OneDevice
+from support.gpu import GPU, MixedDevices
 from support.optimizers import OPTIMIZERS
 from support.scenarios import DIGITS, only_arm, world_of
 
@@ -43,9 +42,9 @@ DATA = {
 SHORT = {"problem": {"model": {"name": "quadratic", "dim": 5}}, "until": {"gradient_steps": 24}}
 
 
-@pytest.fixture(autouse=True)
-def memory_of_a_gpu(pretend):
-    pretend.gpu()
+@pytest.fixture
+def gpu(pretend):
+    return pretend.gpu()
 
 
 def problem_of(name: str) -> dict[str, Any]:
@@ -53,78 +52,95 @@ def problem_of(name: str) -> dict[str, Any]:
     return {"model": model} if "dim" in model else {"model": model, "data": DATA.get(name, DIGITS), "batch_size": 4}
 
 
-def run_elsewhere(arm):
-    """Carry the program of an arm out there, and return how many probes there were."""
-    with patch("gossim.problems.gradients.rounding.mismatched_layer", lambda *_: None):  # meta tensors have no values
-        problem = gradients_of(arm, device=ELSEWHERE)
-    probed: list[str] = []
-    executor = Batched(problem, lambda rows, stats: probed.append(rows.device.type))
+def run_on(gpu, arm):
+    """Run the program of an arm on the GPU, and return how many probes there were."""
+    problem = gradients_of(arm, device=GPU)
+    probed = []
+    executor = Batched(problem, lambda rows, stats: probed.append(rows.device))
+    gpu.synchronizations.clear()
     for window in world_of(arm).windows(200, 50):
         executor.run(window)
-    assert executor.buffer.slots.device == ELSEWHERE
-    assert {*probed} == {"meta"}
+    assert gpu.synchronizations == []
+    assert executor.buffer.slots.device == GPU
+    assert {*probed} == {GPU}
     return len(probed)
 
 
 @pytest.mark.parametrize("name", ALGORITHMS)
-def test_every_algorithm_stays_on_its_device_and_never_synchronizes(name: str) -> None:
+def test_every_algorithm_stays_on_its_device_and_never_synchronizes(name, gpu):
     alone = {"workers": 1} if name == "sgd" else {}
-    with OneDevice():
-        assert run_elsewhere(only_arm(algorithm=ALGORITHMS[name], topology=on_a_ring(name), **SHORT, **alone)) > 2
+    assert run_on(gpu, only_arm(algorithm=ALGORITHMS[name], topology=on_a_ring(name), **SHORT, **alone)) > 2
 
 
 @pytest.mark.parametrize("name", registry.MODELS)
-def test_every_model_runs_on_another_device(name: str) -> None:
-    sections = {"problem": problem_of(name), "workers": 2} | (
-        {} if registry.MODELS[name].learns else {"optimizer": None}
-    )
-    with OneDevice(), patch("gossim.problems.objective_problem.ObjectiveProblem.check"):  # it compares values
-        assert run_elsewhere(only_arm(**sections, until={"gradient_steps": 2})) > 1
+def test_every_model_runs_on_another_device(name, gpu):
+    sections = {"problem": problem_of(name), "workers": 2}
+    if not registry.MODELS[name].learns:
+        sections["optimizer"] = None
+    assert run_on(gpu, only_arm(**sections, until={"gradient_steps": 2})) > 1
 
 
 @pytest.mark.parametrize("aggregate", ["median", {"name": "clipping", "radius": 1}], ids=["median", "clipping"])
-def test_faulty_workers_and_robust_rules_run_on_another_device(aggregate):
+def test_faulty_workers_and_robust_rules_run_on_another_device(aggregate, gpu):
     byzantine = [{"name": "noisy", "workers": [0], "scale": 1}, {"name": "stuck", "workers": [1], "value": 1}]
-    with OneDevice():
-        assert (
-            run_elsewhere(only_arm(algorithm={"name": "dpsgd", "aggregate": aggregate}, byzantine=byzantine, **SHORT))
-            > 2
-        )
+    assert run_on(gpu, only_arm(algorithm={"name": "dpsgd", "aggregate": aggregate}, byzantine=byzantine, **SHORT)) > 2
 
 
 @pytest.mark.parametrize("name", OPTIMIZERS)
-def test_every_optimizer_runs_on_another_device(name):
-    with OneDevice():
-        assert run_elsewhere(only_arm(optimizer=OPTIMIZERS[name], **SHORT | {"until": {"gradient_steps": 4}})) > 1
+def test_every_optimizer_runs_on_another_device(name, gpu):
+    assert run_on(gpu, only_arm(optimizer=OPTIMIZERS[name], **SHORT | {"until": {"gradient_steps": 4}})) > 1
 
 
-def test_a_shared_buffer_runs_on_another_device():
-    problems, rates = (
-        [gradients_of(only_arm(problem=problem_of("mlp")), seed, device=ELSEWHERE) for seed in (0, 1)],
-        ByLane((0.1, 0.2)),
-    )
+def test_a_shared_buffer_runs_on_another_device(gpu):
+    problems = [gradients_of(only_arm(problem=problem_of("mlp")), seed, device=GPU) for seed in (0, 1)]
+    rates = ByLane((0.1, 0.2))
     ops = [LocalSteps(0, 0, 0, 2, 1 - rates, rates), Grad(1, 0, 1, 0), Combine(0, ((1.0, 0), (-rates, 1)))]
-    with OneDevice():
-        buffer = ParameterBuffer(problems[0].joined(problems), lanes=2)
-        buffer.run(
-            [
-                (tenant, ops, [0])
-                for tenant in [buffer.admit(each.initial(), [], 4 * n) for n, each in enumerate(problems)]
-            ]
-        )
-        assert buffer.read(buffer.tenants[1], [0], lane=1).device == ELSEWHERE
+    gpu.synchronizations.clear()
+    buffer = ParameterBuffer(problems[0].joined(problems), lanes=2)
+    tenants = [buffer.admit(problem.initial(), [], 4 * number) for number, problem in enumerate(problems)]
+    buffer.run([(tenant, ops, [0]) for tenant in tenants])
+    assert buffer.read(tenants[1], [0], lane=1).device == GPU
+    assert gpu.synchronizations == []
 
 
-@pytest.mark.parametrize("mixture", [
-    lambda there, here: there.index_select(0, here.long()),
-    lambda there, here: there[here.long()],
-    lambda there, here: there + here,
-    lambda there, here: there.diag().mm(here.diag()),
-    lambda there, here: there.index_put_((here.long(),), there),
-])  # fmt: skip
-def test_mixed_devices_are_detected(mixture: Any) -> None:
-    there, here = torch.zeros(3, device=ELSEWHERE), torch.zeros(3)
-    with OneDevice(), pytest.raises(Mixed, match="on cpu, meta"):
-        mixture(there, here)
-    with OneDevice():
-        mixture(there, here.to(ELSEWHERE))
+MIXTURES = {
+    "index": lambda there, other: there.index_select(0, other.long()),
+    "indexed": lambda there, other: other[there.long()],
+    "sum": lambda there, other: there + other,
+    "product": lambda there, other: there.diag().mm(other.diag()),
+    "values": lambda there, other: there.index_put_((there.long(),), other),
+    "total": lambda there, other: other.sum().add_(there.sum()),
+    "stack": lambda there, other: torch.stack([there.sum(), other.sum()]),
+    "vmap": lambda there, other: torch.vmap(torch.mul)(there, other),
+    "backward": lambda there, other: there.requires_grad_().sin().backward(other),
+}
+
+
+@pytest.mark.usefixtures("gpu")
+@pytest.mark.parametrize("name", MIXTURES)
+def test_the_stand_in_rejects_mixed_devices(name):
+    with pytest.raises(MixedDevices):
+        MIXTURES[name](torch.zeros(3, device=GPU), torch.zeros(3))
+    MIXTURES[name](torch.zeros(3, device=GPU), torch.zeros(3).to(GPU))
+
+
+@pytest.mark.parametrize("read", [float, torch.Tensor.cpu, torch.Tensor.tolist, torch.nonzero, lambda x: x[x > 0]])
+def test_the_stand_in_notices_synchronizations(read, gpu):
+    x = 2 * torch.ones(1, device=GPU)
+    assert not gpu.synchronizations
+    read(x)
+    assert gpu.synchronizations
+
+
+@pytest.mark.usefixtures("gpu")
+def test_the_stand_in_has_its_own_generator():
+    with torch.random.fork_rng():
+        torch.manual_seed(1)
+        of_cpu = torch.get_rng_state()
+        first = torch.dropout(torch.ones(64, device=GPU), 0.5, train=True)
+        assert torch.equal(torch.get_rng_state(), of_cpu)
+        assert first.tolist() != torch.dropout(torch.ones(64), 0.5, train=True).tolist()
+        torch.cuda.manual_seed(1)
+        assert torch.equal(first, torch.dropout(torch.ones(64, device=GPU), 0.5, train=True))
+    with pytest.raises(TypeError, match="to numpy"):
+        first.numpy()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import ModuleType
 from typing import Any
 
 import pytest
@@ -61,6 +62,18 @@ def test_precisions_that_the_user_set_per_operation_are_overridden_and_restored(
         with repeatable(GPU, "float32"):
             assert [operation.fp32_precision for operation in operations] == ["ieee"] * 3
         assert [operation.fp32_precision for operation in operations] == chosen
+
+
+@pytest.mark.skipif(not hasattr(torch.backends.cudnn, "conv"), reason="needs PyTorch 2.9")
+def test_recurrent_layers_get_their_precision_after_their_module_has_hidden_the_flag(monkeypatch):
+    """In PyTorch 2.9 and 2.10, a recurrent layer on a GPU imports a module `cudnn.rnn`, which has no such flag."""
+    flags = torch.backends._FP32Precision("cuda", "rnn")
+    monkeypatch.setattr(type(torch.backends.cudnn), "rnn", flags, raising=False)
+    monkeypatch.setitem(vars(torch.backends.cudnn), "rnn", ModuleType("rnn"))
+    before = flags.fp32_precision
+    with repeatable(GPU, "float32"):
+        assert flags.fp32_precision == "ieee"
+    assert flags.fp32_precision == before
 
 
 @pytest.mark.parametrize("name", ["auto", "cuda"])

@@ -14,8 +14,9 @@ import pytest
 import torch
 
 import gossim
-from gossim.process.global_rng import UNSEEDED, import_seeded, seeded
+from gossim.process.global_rng import import_seeded, seeded
 from support.problems import samples_of
+from support.processes import ran
 from support.scenarios import scenario
 
 MODULE = """
@@ -92,8 +93,36 @@ def test_random_numbers_at_import_are_the_same_in_every_process(module: str, by:
     assert found[0] == found[1]
 
 
-def test_an_unseeded_process_draws_the_same_numbers() -> None:
-    assert torch.Generator().initial_seed() == UNSEEDED
+@pytest.mark.system
+def test_a_module_that_is_the_first_to_import_torch_draws_the_same_numbers(module, tmp_path):
+    code = (
+        "import sys; from gossim.process.global_rng import import_seeded\n"
+        "finders = list(sys.meta_path); assert 'torch' not in sys.modules\n"
+        f"layer, *numbers = import_seeded({module!r}).DRAWN\n"
+        "print([layer.bias.tolist(), *numbers]); assert sys.meta_path == finders"
+    )
+    done = ran([sys.executable, "-c", code], tmp_path)
+    assert done.returncode == 0, done.stderr
+    layer, *numbers = import_seeded(module).DRAWN
+    assert done.stdout.strip() == str([layer.bias.tolist(), *numbers])
+
+
+@pytest.mark.parametrize("draws", [False, True])
+def test_seeding_does_not_initialize_cuda_and_keeps_the_seed_that_waits_for_it(draws, pretend):
+    def drawn():
+        return torch.rand(3, device="cuda").tolist()
+
+    pretend.gpu()
+    torch.manual_seed(1)
+    with seeded(2):
+        assert not torch.cuda.is_initialized()
+        inside = drawn() if draws else None
+    after = drawn()
+    torch.manual_seed(1)
+    assert after == drawn()
+    if draws:
+        torch.manual_seed(2)
+        assert inside == drawn()
 
 
 def test_random_draws_at_import_do_not_make_a_model_look_changed(module: str) -> None:
