@@ -36,6 +36,9 @@ class LatencyMatrix(FromFile):
     def read(self) -> Reading[Matrix]:
         return read_matrix(self.matrix, "s", MatrixChoices(self.unit, self.mirror, self.factor is not None))
 
+    def labelled_inputs(self) -> dict[str, tuple[str, ...]]:
+        return {self.matrix: self.read().content.machines}
+
     def between(self, sender: int, receiver: int, seed: int) -> float:
         return self.read().content.between(sender, receiver) * (self.factor or 1)
 

@@ -68,6 +68,9 @@ class BandwidthMatrix(FromFile):
             return read_matrix(self.matrix, "B/s", choices)
         return _read_aligned(self.matrix, choices, latency.read().content.machines, latency.matrix)
 
+    def labelled_inputs(self) -> dict[str, tuple[str, ...]]:
+        return {self.matrix: self.read().content.machines}
+
     def aligned_with(self, latency: LatencyMatrix | None) -> BandwidthMatrix:
         """Return a copy ordered like the `latency` matrix. Raises a validation error if their labels conflict."""
         aligned = self.model_copy()

@@ -15,12 +15,14 @@ from ..cluster.calibration import network_section, predicted_times, through_larg
 from ..cluster.collectives import RingCollective
 from ..cluster.measured_network import LINK_TESTS, MeasuredNetwork, measured_network
 from ..errors import InputError
-from ..readers.account import Account, counted, listed, readable_time, with_prefix
+from ..readers.account import Account, counted, listed, readable_rate, readable_time, with_prefix
+from ..readers.cells import require_table_size
 from ..readers.formats import Content, contents_of
 from ..readers.header import fold_name
+from ..readers.labels import are_distinct, misplaced_label
 from ..readers.link_tests import Links, read_links
 from ..readers.log_workers import natural_order
-from ..readers.matrix import Matrix
+from ..readers.matrix import LINK_MATRIX_CELLS, Matrix
 from ..readers.numerals import number_or_nan
 from ..scenario.overrides import get_path
 from ..schema.unit_names import UNITS
@@ -81,8 +83,12 @@ class AskedLinks:
 
     def _set(self, key: str, given: list[Any], tests: list[str]) -> None:
         """Set a key to the last of the `given` values, or to the tests among them and in `tests`."""
-        (option, program), question = OPTIONS[key], self.question
-        files = {os.fspath(value): contents_of(os.fspath(value)) for value in given if _is_file(value)}
+        option, program = OPTIONS[key]
+        question = self.question
+        paths = [os.fspath(value) for value in given if _is_file(value)]
+        for path in paths:
+            require_table_size(path, LINK_MATRIX_CELLS)
+        files = {path: contents_of(path) for path in paths}
         for file, found in files.items():
             if found and program not in found:
                 meant = next((other for other, printer in OPTIONS.values() if printer in found), "network")
@@ -99,7 +105,8 @@ class AskedLinks:
             links, accounts = read_links(tests, key == "latency_s", self.spell)
             question.set(f"network.{key}", links.slowest)
             question.understood.files += accounts
-            self._tests[key], unused = links, [file for file in files if file not in tests]
+            self._tests[key] = links
+            unused = [file for file in files if file not in tests]
         else:
             return
         if unused:
@@ -165,24 +172,28 @@ class AskedLinks:
     def in_matrix_order(self, names: list[str], hosts: Mapping[str, str], log: str) -> list[str]:
         """Return the machines of a log in the order of the matrix labels, and cut other machines from the matrices.
 
-        They are matched by name, by host, or by the numbers in these, and otherwise by position.
+        They are matched by name, by host, or by the numbers in these, and otherwise by position. Ranks that share a
+        host are each at its place.
         """
         key = next((key for key, matrix in self.matrices.items() if matrix.machines), None)
         if key is None:
             return names
-        labels, host_names = self.matrices[key].machines, [hosts.get(name) or name for name in names]
+        labels = self.matrices[key].machines
+        host_names = [hosts.get(name) or name for name in names]
+        shown = [name if host in name else f"{name} on {host}" for name, host in zip(names, host_names, strict=True)]
         are_words = np.isnan([number_or_nan(host_names[0]), number_or_nan(labels[0])]).all()
         for normalize in [fold_name] if are_words else [fold_name, _digits]:
             order = [*map(normalize, labels)]
             for keys in ([*map(normalize, names)], [*map(normalize, host_names)]):
                 is_exact = normalize is fold_name or len(keys) == len(order)
-                if is_exact and len({*keys}) == len(keys) and {*keys} <= {*order} and len({*order}) == len(order):
+                if is_exact and are_distinct(keys) and {*keys} <= {*order} and are_distinct(order):
                     self._cut(labels, sorted(map(order.index, keys)))
                     return [name for _, name in sorted(zip(map(order.index, keys), names, strict=True))]
+        places = [*map(fold_name, host_names)]
+        if are_distinct(labels) and {*places} <= {*labels}:
+            self._place_on_hosts(labels, places, names, shown)
+            return names
         if are_words and key not in self._tests:
-            shown = [
-                name if host in name else f"{name} on {host}" for name, host in zip(names, host_names, strict=True)
-            ]
             raise InputError(f"{log}: has the machines {', '.join(shown)}, but the matrix has {', '.join(labels)}")
         pairs = [f"{name} is {label}" for name, label in zip(names, labels, strict=False)]
         self.question.understood.facts["machines"] = [
@@ -193,19 +204,44 @@ class AskedLinks:
     def _cut(self, labels: Sequence[str], kept: list[int]) -> None:
         if len(kept) == len(labels):
             return
-        names, self._is_cut = [labels[at] for at in kept], True
+        names = [labels[at] for at in kept]
+        self._is_cut = True
         for key, matrix in self.matrices.items():
-            if {*names} <= {*matrix.machines}:
-                order = [*map(matrix.machines.index, names)]
-            elif len(matrix.values) == len(labels):
-                order = kept
-            else:
-                raise InputError(f"the {OPTIONS[key][0]} matrix must have the machines of the log: {listed(names)}")
-            self.matrices[key] = Matrix(
-                tuple(tuple(matrix.values[i][j] for j in order) for i in order), [], tuple(names)
-            )
+            self.matrices[key] = matrix.reordered(self._rows_of(key, names, labels))._replace(machines=tuple(names))
         unused = listed([label for label in labels if label not in names])
         self.question.understood.facts["machines"] = [f"the log has no steps of {unused}, whose links are left out"]
+
+    def _rows_of(self, key: str, names: Sequence[str], labels: Sequence[str]) -> list[int]:
+        """Return the rows of these machines in a matrix: by its own labels, or else by the `labels` of the other."""
+        matrix = self.matrices[key]
+        if {*names} <= {*matrix.machines}:
+            return [*map(matrix.machines.index, names)]
+        if len(matrix.values) == len(labels) and not misplaced_label(matrix.machines, labels):
+            return [*map(labels.index, names)]
+        raise InputError(f"the {OPTIONS[key][0]} matrix must have the machines of the log: {listed(names)}")
+
+    def _place_on_hosts(self, labels: Sequence[str], hosts: list[str], ranks: list[str], shown: list[str]) -> None:
+        """Give each rank the links of its host. `shown` has the label of each rank in the new matrices."""
+        self._is_cut = True
+        understood = self.question.understood
+        understood.facts["machines"] = [f"each rank has the links of its host: {listed(shown)}"]
+        for key, matrix in self.matrices.items():
+            if {*map(fold_name, ranks)} <= {*matrix.machines}:
+                own_rows = [matrix.machines.index(fold_name(rank)) for rank in ranks]
+                self.matrices[key] = matrix.reordered(own_rows)._replace(machines=tuple(shown))
+                continue
+            rows = self._rows_of(key, hosts, labels)
+            within = {row: _within_host(matrix, row, key) for row in rows}
+            values = [[within[i] if i == j else matrix.values[i][j] for j in rows] for i in rows]
+            for rank, links in enumerate(values):
+                links[rank] = 0.0
+            self.matrices[key] = Matrix(tuple(map(tuple, values)), [], tuple(shown))
+            readable = readable_time if key == "latency_s" else readable_rate
+            understood.doubts.append(
+                f"the {OPTIONS[key][0]} between ranks on one host is taken to be "
+                f"{listed([readable(value) for value in within.values()])}; the diagonal of the matrix sets it"
+            )
+        self.question.assumed.append("Ranks on one host do not share its bandwidth: each has the whole of it.")
 
     def store_matrices(self) -> None:
         """Give the question a copy of each matrix that was cut, or made from tests."""
@@ -238,6 +274,13 @@ class AskedLinks:
                 f"{size} took {readable_time(times[case])}, but the fit gives {readable_time(fitted_s)}"
                 + f"; {hint} matches that size" * (exact != fitted)
             )
+
+
+def _within_host(matrix: Matrix, row: int, key: str) -> float:
+    """Return the value on the diagonal if there is one, and otherwise no latency, or the host's highest bandwidth."""
+    if matrix.diagonal and matrix.diagonal[row]:
+        return matrix.diagonal[row]
+    return 0.0 if key == "latency_s" else max(matrix.values[row])
 
 
 def _is_file(value: Any) -> bool:

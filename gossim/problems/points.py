@@ -35,7 +35,11 @@ class InFile(FromFile):
     column: str | None = None
 
     def read(self) -> Reading[np.ndarray]:
-        return read_vectors(self.file, self.column)
+        values, notes = read_vectors(self.file, self.column)
+        return Reading(values.content, notes)
+
+    def labelled_inputs(self) -> dict[str, tuple[str, ...]]:
+        return {self.file: read_vectors(self.file, self.column).content.labels}
 
 
 class Spaced(Frozen):

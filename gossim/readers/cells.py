@@ -5,8 +5,10 @@ from __future__ import annotations
 import codecs
 import csv
 import io
+import os
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 from statistics import mode
@@ -14,11 +16,15 @@ from typing import NamedTuple
 
 from ..errors import InputError
 from ..files.guards import require_regular_file
+from ..limits import Limit
+from .numerals import readings
 
 SEPARATORS = ";\t,| "
 """The separators, in the order in which they are tried. With semicolons or tabs, a comma is part of a number."""
 
-LONGEST_LINE = 2**23
+TEXT_BYTES = Limit(2**31, "bytes", "a text file", "keep only the lines that are needed")
+NUMBERS_BYTES = Limit(2**29, "bytes", "a text file with a matrix, a graph or values")
+LINE_CHARACTERS = Limit(2**23, "characters", "a line of a table", "use numpy.savez")
 
 COMMENT = re.compile(r"\s*(#(?!N/A|NV|[A-Z/0]+[!?])|%|//)")
 """Matches the start of a comment. `#N/A` and `#DIV/0!` are spreadsheet error values, not comments."""
@@ -47,13 +53,14 @@ class TableText:
     """The decoded text of a file and its candidate `separators`. Raises InputError if the file cannot be read."""
 
     def __init__(self, file: str, text: str | None = None):
-        self.file, self.separators = file, SEPARATORS
+        self.file = file
+        self.separators = SEPARATORS
         lines = list(io.StringIO(decode_file(file) if text is None else text, newline=None))
-        if (longest := max(map(len, lines), default=0)) > LONGEST_LINE:
-            raise InputError(f"{file}: has a line of {longest:,} characters, too many for a table; use numpy.savez")
+        LINE_CHARACTERS.require(max(map(len, lines), default=0), f"{file}, its longest line")
         self._lines = ["\n" if not line[0].isalnum() and DECORATION.fullmatch(line) else line for line in lines]
         if self._lines and (stated := re.fullmatch(r'"?sep=([^"\n])"?[;,\s]*', self._lines[0], re.IGNORECASE)):
-            self.separators, self._lines[0] = stated[1], "\n"
+            self.separators = stated[1]
+            self._lines[0] = "\n"
 
     def likely_separator(self) -> str:
         """Return the most common separator of the last lines, since the first may be titles."""
@@ -81,6 +88,44 @@ class TableText:
                 raise InputError(f"{self.file}, line {reader.line_num}: is not valid CSV: {error}") from None
 
 
+def without_trailing_comment(line: Line) -> Line:
+    """Remove a comment that follows the last number of a line."""
+    for at, cell in enumerate(line.cells):
+        if "#" not in cell:
+            continue
+        if at and COMMENT.match(cell) and any(map(readings, line.cells[:at])):
+            return Line(line.number, line.cells[:at])
+        number, mark, _ = cell.partition(" #")
+        if mark and readings(number.strip()):
+            return Line(line.number, [*line.cells[:at], number.strip()])
+    return line
+
+
+def require_file_size(file: str, limit: Limit) -> None:
+    """Raise InputError if a file has too many bytes, or is not a regular file. A missing file is left to its reader."""
+    require_regular_file(file)
+    if os.path.isfile(file):
+        limit.require(os.path.getsize(file), file)
+
+
+def require_table_size(file: str, cells: Limit) -> None:
+    """Raise InputError if a table has too many cells. They are counted in constant memory, for any separator."""
+    require_file_size(file, NUMBERS_BYTES)
+    separators = dict.fromkeys(SEPARATORS.strip(" ").encode(), 0)
+    line_ends = dict.fromkeys(b"\r\n", 0)
+    words = 0
+    count = 0
+    with suppress(OSError, ValueError), open(file, "rb") as stream:  # `decode_file` reports these errors
+        while count <= cells.maximum and (chunk := stream.read(2**20)):
+            for counts in (separators, line_ends):
+                for byte in counts:
+                    counts[byte] += chunk.count(byte)
+            words += len(chunk.replace(b"\0", b"").split())
+            count = max(words, max(separators.values()) + max(line_ends.values()))
+    if count > cells.maximum:
+        raise InputError(f"{file}: is too large: {cells.exceeded()}")
+
+
 def text_lines(text: str) -> Iterator[str]:
     """Yield the lines of a program's output, without the escape sequences that color it."""
     for line in re.finditer(r"([^\r\n]*)(?:\r\n?|\n|\Z)", text):
@@ -89,7 +134,7 @@ def text_lines(text: str) -> Iterator[str]:
 
 def decode_file(file: str) -> str:
     """Decode a file as UTF-8, UTF-16 or UTF-32, or else as Windows-1252, which can garble names but not numbers."""
-    require_regular_file(file)
+    require_file_size(file, TEXT_BYTES)
     try:
         content = Path(file).read_bytes()
         if is_utf16(content):

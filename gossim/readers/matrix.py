@@ -5,23 +5,32 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from ..errors import InputError
+from ..limits import Limit
 from ..schema.unit_names import UNITS, normalise_unit, unit_key
 from .account import listed
-from .cells import TableText
+from .cells import TableText, require_table_size
 from .formats import Content, contents_of
 from .from_file import Reading, cache_by_file
 from .header import fold_name
 from .hints import KEYS, Spelling
+from .labels import are_distinct, as_integers, column_order, is_numbering, misplaced_label
 from .link_tests import read_links
 from .log_workers import natural_order
-from .matrix_layout import column_order, is_numbering, titles_and_rows, without_labels, without_summaries
-from .numerals import POSITIVE, SECONDS, numbers_in, require, without_unit
+from .matrix_layout import titles_and_rows, without_labels, without_summaries
+from .numerals import POSITIVE, SECONDS, numbers_in, readings, require, without_unit
 from .triangles import mirrored, with_blank_half_mirrored, zero_half
 
-LONG_S, SLOW_BYTES_PER_S = 1.0, 1e5
+T = TypeVar("T")
+
+LINK_MATRIX_CELLS = Limit(
+    10_000_000, "cells", "a matrix of latencies or bandwidths", "describe a larger cluster with `regions`"
+)
+
+LONG_S = 1.0
+SLOW_BYTES_PER_S = 1e5
 """A latency of at least LONG_S, or no bandwidth above SLOW_BYTES_PER_S, suggests that another unit was meant."""
 
 TWO_WAY = {
@@ -44,9 +53,24 @@ class Matrix(NamedTuple):
     """The value of every link among any number of workers, if the file has tests of single links and no `values`."""
     is_triangle: bool = False
     """Whether the file has only zeros on one side of the diagonal."""
+    diagonal: tuple[float, ...] = ()
+    """The positive numbers that the file has on its diagonal, with 0 for any other cell; empty if there is no file."""
 
     def between(self, sender: int, receiver: int) -> float:
         return self.values[sender][receiver] if self.uniform is None else self.uniform * (sender != receiver)
+
+    def reordered(self, order: Sequence[int]) -> Matrix:
+        """Return the matrix of the machines in these rows."""
+
+        def chosen(items: Sequence[T]) -> tuple[T, ...]:
+            return tuple(items[at] for at in order) if items else ()
+
+        return self._replace(
+            values=tuple(map(chosen, chosen(self.values))),
+            lines=list(chosen(self.lines)),
+            machines=chosen(self.machines),
+            diagonal=chosen(self.diagonal),
+        )
 
 
 class MatrixChoices(NamedTuple):
@@ -70,18 +94,24 @@ def read_matrix(file: str, usual: str, choices: MatrixChoices) -> Reading[Matrix
     Raises:
         InputError: If the file is not such a matrix. The message names the file, line and column.
     """
+    require_table_size(file, LINK_MATRIX_CELLS)
     if contents := contents_of(file):
         return _of_tests(file, contents, usual, choices)
-    text, notes, (unit, mirror, has_factor, spell) = TableText(file), list[str](), choices
+    unit, mirror, has_factor, spell = choices
+    notes: list[str] = []
+    text = TableText(file)
     separator = text.likely_separator()
     lines = list(text.lines(separator))
     if mirror is not False and (filled := with_blank_half_mirrored(lines)):
         lines = filled
-        notes += [f"{file}: is blank on one side of the diagonal, and is read as symmetric"] * (mirror is None)
+        if mirror is None:
+            notes.append(f"{file}: is blank on one side of the diagonal, and is read as symmetric")
     above, rows = titles_and_rows(file, lines)
     top, side, rows = without_labels(file, above, without_summaries(file, above, rows, notes))
     size = len(rows)
-    order = column_order(file, top, side, size, notes)
+    if as_integers(side) and not is_numbering(side):
+        notes.append(f"{file}: workers are numbered in the order of the rows, so worker 0 has the label {side[0]}")
+    order = column_order(file, side, top, size, notes)
     places = [(i, order[j]) for i in range(size) for j in range(size) if i != j]
     cells, in_cells = without_unit([rows[i].cells[j] for i, j in places])
 
@@ -96,7 +126,8 @@ def read_matrix(file: str, usual: str, choices: MatrixChoices) -> Reading[Matrix
                 f"{spell('mirror', True)} copies the other triangle"
             )
         elif mirror is not False:
-            notes += [f"{file}: has only zeros {half} the diagonal, and is read as symmetric"] * (mirror is None)
+            if mirror is None:
+                notes.append(f"{file}: has only zeros {half} the diagonal, and is read as symmetric")
             numbers = mirrored(numbers, size)
     require(SECONDS if usual == "s" else POSITIVE, numbers, cells, where)
     heading = " ".join(cell for line in above for cell in line.cells if cell not in side) + f" ({in_cells})"
@@ -114,7 +145,17 @@ def read_matrix(file: str, usual: str, choices: MatrixChoices) -> Reading[Matrix
     )
     machines = tuple(map(fold_name, side or top))
     machines = machines if len(machines) == size else ()
-    return Reading(Matrix(values, [row.number for row in rows], machines, stated, None, bool(half)), notes)
+    own = [rows[i].cells[order[i]].removesuffix(in_cells).strip() for i in range(size)]
+    diagonal = tuple(_positive_or_zero(cell) * UNITS[file_unit].factor for cell in own)
+    return Reading(Matrix(values, [row.number for row in rows], machines, stated, None, bool(half), diagonal), notes)
+
+
+def _positive_or_zero(cell: str) -> float:
+    """Return the number in a cell if it is positive and unambiguous, and otherwise 0."""
+    numbers = readings(cell)
+    number = numbers.get(".", numbers.get(",", 0.0))
+    is_clear = len(set(numbers.values())) == 1 or "," not in cell
+    return number if is_clear and POSITIVE.holds(number) else 0.0
 
 
 def _of_tests(file: str, contents: set[Content], usual: str, choices: MatrixChoices) -> Reading[Matrix]:
@@ -148,15 +189,11 @@ def align_matrix(matrix: Matrix, file: str, machines: Sequence[str], other_file:
     if not differing:
         return Reading(matrix, [])
     leading = machines[: len(names)]
-    if set(leading) <= set(names) and all(len(set(labels)) == len(labels) for labels in (names, leading)):
+    if set(leading) <= set(names) and are_distinct(names) and are_distinct(leading):
         order = [names.index(name) for name in dict.fromkeys([*leading, *names])]
-        values = tuple(tuple(matrix.values[i][j] for j in order) for i in order)
-        lines, labels = [matrix.lines[i] for i in order], tuple(names[i] for i in order)
-        aligned = matrix._replace(values=values, lines=lines, machines=labels)
+        aligned = matrix.reordered(order)
         return Reading(aligned, [f"{file}: is matched by its labels; workers are in the order of {other_file}"])
-    if any(name in machines or other in names for name, other in differing) and not all(
-        map(is_numbering, (names, machines))
-    ):
+    if misplaced_label(names, machines):
         raise InputError(
             f"{file}: has the machines {', '.join(names)}, and {other_file} has {', '.join(machines)}; "
             "both must list the same machines, each once"

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from ..errors import InputError
 from .cells import Line
-from .edges import ENDS
-from .header import fold_name
-from .numerals import number_or_nan, readings, without_unit
+from .labels import as_integer, have_same_labels, is_numbering, named_ends
+from .numerals import is_failed_number, number_or_nan, readings, without_unit
 from .table import SUMMARY
 
 
@@ -46,17 +43,13 @@ def without_labels(file: str, above: list[Line], rows: list[Line]) -> tuple[list
 
     A row of numeric labels is appended to `above`.
     """
-    first, first_column = rows[0].cells, [row.cells[0] for row in rows]
+    reject_pairs(file, above, rows, "sender", "receiver")
+    first = rows[0].cells
     if (len(rows) > len(first) and is_numbering(first)) or _has_numeric_labels(file, rows):
         above.append(rows[0])
-        rows, first_column = rows[1:], first_column[1:]
-    tops = [[cell for cell in line.cells if cell][-len(rows) :] for line in above]
-    last = tops[-1] if above and not above[-1].is_comment else []
-    top = next(
-        (labels for labels in tops if sorted(map(fold_name, labels)) == sorted(map(fold_name, first_column))), last
-    )
-    if above and len(first) == 3 and all(set(names) & set(map(fold_name, above[-1].cells[:2])) for names in ENDS):
-        raise InputError(f"{file}: lists pairs, but must have a row for each sender and a column for each receiver")
+        rows = rows[1:]
+    first_column = [row.cells[0] for row in rows]
+    top = column_labels(above, first_column, len(rows))
     is_labelled = (
         is_numbering(first_column) or not any(map(readings, first_column)) or sorted(first_column) == sorted(top)
     )
@@ -70,9 +63,36 @@ def without_labels(file: str, above: list[Line], rows: list[Line]) -> tuple[list
     return top, side, rows
 
 
-def is_numbering(strings: Sequence[str]) -> bool:
-    """Return whether the strings are the sequence 0, 1, 2, … or 1, 2, 3, …."""
-    return any([number_or_nan(text) for text in strings] == [*range(first, first + len(strings))] for first in (0, 1))
+def column_labels(above: list[Line], first_column: list[str], size: int) -> list[str]:
+    """Return the last `size` cells of the line `above` a matrix that has its row labels, or else of the header."""
+    tops = [[cell for cell in line.cells if cell][-size:] for line in above]
+    for labels in tops:
+        if len(labels) == size and have_same_labels(labels, first_column):
+            return labels
+    candidates = [labels for labels, line in zip(tops, above, strict=True) if not line.is_comment]
+    if len(candidates) > 1 and len(candidates[-1]) == 1:  # pandas writes the name of the index below the header
+        return candidates[-2]
+    return candidates[-1] if above and not above[-1].is_comment else []
+
+
+def reject_pairs(file: str, above: list[Line], rows: list[Line], row_role: str, column_role: str) -> None:
+    """Raise InputError if the header of a table that must be a matrix names the two ends of a link."""
+    if not above:
+        return
+    header = above[-1].cells
+    ends = named_ends(header)
+    if ends is None or have_same_labels(header[-len(rows) :], [row.cells[0] for row in rows]):
+        return
+    # A title such as "latency from sender to receiver" has these words too.
+    is_square = len(rows[0].cells) in (len(rows), len(rows) + 1)
+    is_aligned = len(header) == len(rows[0].cells) and abs(ends[0] - ends[1]) == 1
+    nodes = [row.cells[end] for row in rows for end in ends if end < len(row.cells)]
+    are_nodes = all(as_integer(node) is not None or not readings(node) for node in nodes)
+    if not is_square or (is_aligned and are_nodes and len(header) > 2):
+        raise InputError(
+            f"{file}: lists pairs, but must have a row for each {row_role} and a column for each {column_role}; "
+            "convert it with pandas.pivot_table"
+        )
 
 
 def _has_numeric_labels(file: str, rows: list[Line]) -> bool:
@@ -90,21 +110,10 @@ def _has_numeric_labels(file: str, rows: list[Line]) -> bool:
     if readings(corner):
         return False
     like_the_diagonal = all(row.cells[at : at + 1] == [corner] for at, row in enumerate(rows))
-    if like_the_diagonal and is_numbering(top):
+    may_be_a_value = like_the_diagonal or is_failed_number(corner)
+    if may_be_a_value and is_numbering(top):
         raise InputError(
             f"{file}, line {rows[0].number}: may be the labels of {len(top)} workers, or the first of {len(rows)} "
             "rows; write a word in its first cell if it holds labels, and 0 otherwise"
         )
-    return not like_the_diagonal
-
-
-def column_order(file: str, top: list[str], side: list[str], size: int, notes: list[str]) -> Sequence[int]:
-    """Return the column index of each worker. Workers are numbered in row order."""
-    columns, rows = ([fold_name(label) for label in labels] for labels in (top, side))
-    if side and all(map(readings, side)) and not is_numbering(side):
-        notes.append(f"{file}: workers are numbered in the order of the rows, so worker 0 has the label {side[0]}")
-    if len(set(rows)) == size and set(rows) == set(columns):
-        return [columns.index(label) for label in rows]
-    if rows and len(columns) == size and rows != columns:
-        notes.append(f"{file}: rows and columns have different labels, and are assumed to be in the same order")
-    return range(size)
+    return not may_be_a_value

@@ -33,6 +33,8 @@ def _number_pattern(decimal: str, thousands: str) -> re.Pattern[str]:
 FORMS = {".": _number_pattern(".", ","), ",": _number_pattern(",", ".")}
 """The pattern of a number for each decimal mark."""
 
+FAILED = re.compile(r"(?i:[-+]?(nan|inf|infinity)|#?n/a)|#NV|#[A-Z/0]+[!?]")
+
 
 def number_or_nan(text: str) -> float:
     """Return the number in `text`, or NaN if it is not a number."""
@@ -50,6 +52,11 @@ def readings(text: str) -> dict[str, float]:
             sign, integer, fraction, exponent = match.groups("")
             values[mark] = float(f"{sign}{''.join(filter(str.isdecimal, integer))}.{fraction}{exponent}")
     return values
+
+
+def is_failed_number(text: str) -> bool:
+    """Return whether `text` is what a program writes for a number that it could not compute, such as `#DIV/0!`."""
+    return FAILED.fullmatch(text) is not None
 
 
 def decimal_marks(strings: Iterable[str]) -> set[str]:

@@ -11,11 +11,14 @@ from typing import Any, TextIO
 
 import numpy as np
 
-from .cells import LONGEST_LINE
+from ..limits import Limit
+from .cells import LINE_CHARACTERS, require_file_size
 from .numerals import Rule, numbers_in, without_unit
 from .table import SUMMARY, Table
 
 LARGE_BYTES = 2**19
+
+SAMPLES_BYTES = Limit(2**34, "bytes", "a table of samples", "load it in a custom data set")
 
 WORD = re.compile(r"[\w.+-]+( [\w.+-]+)*")
 
@@ -30,7 +33,7 @@ class PlainTable(Table):
     def __init__(self, file: str, *columns: str):
         self.file, self.notes, self._wanted, self.separator = file, [], {}, ","
         with open(file, encoding="utf-8-sig") as lines:
-            header = lines.readline(LONGEST_LINE)
+            header = lines.readline(LINE_CHARACTERS.maximum)
             self.header = self.names = header[:-1].split(",") if header.endswith("\n") else []
             self._strings: dict[int, list[str]] = {self.names.index(column): [] for column in columns}
             converters: Any = {place: partial(_collect_string, strings) for place, strings in self._strings.items()}
@@ -77,6 +80,7 @@ def _without_gaps(lines: TextIO) -> Iterator[str]:
 
 def read_samples(file: str, *columns: str) -> Table:
     """Read a table in which all columns except the given ones are numeric. Raises InputError."""
+    require_file_size(file, SAMPLES_BYTES)
     with suppress(ValueError, OSError):
         if os.path.getsize(file) >= LARGE_BYTES:
             return PlainTable(file, *columns)

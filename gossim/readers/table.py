@@ -63,7 +63,7 @@ class Table:
                 )
         self._leave_out_comments()
         self._take_units()
-        self._leave_out_summaries()
+        self.rows = without_summary_rows(file, self.rows, self.notes)
         if not self.rows:
             raise InputError(f"{file}: has no rows under its header")
 
@@ -198,8 +198,8 @@ class Table:
 
     def _take_units(self) -> None:
         """Move units into the header, from a first row without numbers or from each cell of a column."""
-        units = [cell.strip("()[] ") for cell in self.rows[0].cells] if self.rows else []
-        if not any(map(readings, units)) and any(unit_key(unit) or size_unit_key(unit) for unit in units):
+        if self.rows and is_row_of_units(self.rows[0].cells):
+            units = [cell.strip("()[] ") for cell in self.rows[0].cells]
             self.header = [f"{name} ({unit})" for name, unit in zip(self.names, units, strict=True)]
             del self.rows[0]
         for place in range(len(self.names)):
@@ -209,20 +209,29 @@ class Table:
                 for row, number in zip(self.rows, numbers, strict=True):
                     row.cells[place] = number
 
-    def _leave_out_summaries(self) -> None:
-        """Drop rows with a label such as `Total`, if it is in a numeric column or occurs only once, at the end."""
-        for place in range(len(self.names)):
-            strings = self.strings(place)
-            words = {text for text in set(strings) if text[:1].isalpha() and SUMMARY.fullmatch(text)}
-            others = [text for text in strings if text not in words] if words else []
-            at_the_end = len(strings) == len(others) + len(words) and words == set(strings[len(others) :])
-            may_be_names = {word.lower() for word in words} <= {"min", "max"}
-            if others and ((at_the_end and not may_be_names) or all(map(readings, others))):
-                for row in (row for row in self.rows if row.cells[place] in words):
-                    self.notes.append(
-                        f"{self.file}, line {row.number}: the row '{row.cells[place]}' is a summary and is left out"
+
+def is_row_of_units(cells: Sequence[str]) -> bool:
+    """Return whether a row has a unit, and no numbers."""
+    units = [cell.strip("()[] ") for cell in cells]
+    return not any(map(readings, units)) and any(unit_key(unit) or size_unit_key(unit) for unit in units)
+
+
+def without_summary_rows(file: str, rows: list[Line], notes: list[str]) -> list[Line]:
+    """Drop rows with a label such as `Total`, if it is in a numeric column or occurs only once, at the end."""
+    for place in range(len(rows[0].cells) if rows else 0):
+        strings = [row.cells[place] for row in rows]
+        words = {text for text in set(strings) if text[:1].isalpha() and SUMMARY.fullmatch(text)}
+        others = [text for text in strings if text not in words] if words else []
+        at_the_end = len(strings) == len(others) + len(words) and words == set(strings[len(others) :])
+        may_be_names = {word.lower() for word in words} <= {"min", "max"}
+        if others and ((at_the_end and not may_be_names) or all(map(readings, others))):
+            for row in rows:
+                if row.cells[place] in words:
+                    notes.append(
+                        f"{file}, line {row.number}: the row '{row.cells[place]}' is a summary and is left out"
                     )
-                self.rows = [row for row in self.rows if row.cells[place] not in words]
+            rows = [row for row in rows if row.cells[place] not in words]
+    return rows
 
 
 def _split_decimal(cells: Sequence[str]) -> tuple[str, str] | None:

@@ -11,7 +11,7 @@ from pydantic import model_validator
 from ...errors import InputError
 from ...files import trust
 from ...readers.edges import Edge, read_edges
-from ...readers.from_file import FromFile, Reading
+from ...readers.from_file import FromFile, Reading, cache_by_file
 from ...readers.graph_files import is_graph_file, read_graph
 from ...schema.fields import FileName
 from ...schema.violations import broken_at, rule_error
@@ -28,8 +28,9 @@ if TYPE_CHECKING:
 class EdgeList(MaybeDirected, FromFile):
     """Any graph: a `file` with one link `i,j` per line, a GraphML or GML file, or inline `edges`.
 
-    A link that is listed twice counts once. If `directed` is true, i sends to j but not the reverse, and `mixing` must
-    be `uniform` or `push_sum`. An arm with fewer workers uses the subgraph of its workers, which must be connected.
+    A link that is listed twice counts once, and a link from a worker to itself is ignored. If `directed` is true, i
+    sends to j but not the reverse, and `mixing` must be `uniform` or `push_sum`. An arm with fewer workers uses the
+    subgraph of its workers, which must be connected.
 
     With `weighted: true`, the link `i,j,w` gives W_ji = w, and W_ij too unless the graph is directed. `i,i,w` gives
     W_ii; by default it makes row i sum to 1. With `must_average: false`, the columns need not sum to 1.
@@ -65,9 +66,15 @@ class EdgeList(MaybeDirected, FromFile):
         if not self.file:
             return Reading((), []) if self.edges is None else inline_edges(self.edges, self.weighted)
         edges, notes = read_edges(self.file, self.weighted)
-        if self.directed and is_graph_file(self.file) and not read_graph(self.file).is_directed():
-            raise InputError(f"{self.file}: is an undirected graph, which contradicts `directed: true`")
-        return Reading(edges, notes)
+        if is_graph_file(self.file):
+            if self.directed and not edges.directed:
+                raise InputError(f"{self.file}: is an undirected graph, which contradicts `directed: true`")
+        elif edges.directed not in (None, self.directed):
+            notes = [*notes, *_direction_notes(self.file, self.weighted)]
+        return Reading(edges.links, notes)
+
+    def labelled_inputs(self) -> dict[str, tuple[str, ...]]:
+        return {self.file: read_edges(self.file, self.weighted).content.labels} if self.file else {}
 
     def _links(self, workers: int) -> list[Edge]:
         """Return the links among the first workers. A weight of 0 is no link, and neither is one on the diagonal."""
@@ -141,6 +148,18 @@ class EdgeList(MaybeDirected, FromFile):
         graph = nx.empty_graph(workers, create_using=nx.DiGraph if self.directed else nx.Graph)
         graph.add_edges_from((link.i, link.j) for link in self._links(workers))
         return graph
+
+
+@cache_by_file
+def _direction_notes(file: str, weighted: bool) -> list[str]:
+    """Return the note for a table that states another direction than the scenario, unless all links go both ways."""
+    edges = read_edges(file, weighted).content
+    pairs = {(link.i, link.j) for link in edges.links}
+    if all((j, i) in pairs for i, j in pairs):
+        return []
+    if edges.directed:
+        return [f"{file}: says that it is directed, but each link is used in both directions; write `directed: true`"]
+    return [f"{file}: says that it is undirected, but with `directed: true`, each link is used in one direction only"]
 
 
 def _fits(link: Edge, workers: int) -> bool:

@@ -1,57 +1,111 @@
-"""Conversion of arrays and networkx graphs in a scenario to plain values, which can be stored, compared and resumed."""
+"""Conversion of arrays, data frames and graphs in a scenario to plain values, which can be stored and compared."""
 
 from __future__ import annotations
 
+import logging
 import sys
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, TypeVar
 
 import numpy as np
 
 from ...errors import InputError
 from ...files.yaml12 import MAX_CHARACTERS
+from ...readers.frames import frame_links, frame_matrix, frame_values, is_frame, is_series, lists_links
 from ...readers.graph_files import numbered_links
-from ...readers.weights import square_matrix, weight_of
+from ...readers.labels import Labelled, is_numbering, label_conflicts, order_note
+from ...readers.weights import in_one_order, square_matrix, weight_of
 from .inline import PACKED, pack
 
 READABLE = 1024
 """Up to this number of values, a matrix or a graph is stored as lists. The size of a scenario file is limited."""
 
+POINTS = {("problem", "start")} | {
+    ("problem", "model", key) for key in ("values", "start", "optimum", "spectrum", "hessian")
+}
+"""The keys that take one value or vector for each worker."""
+
+T = TypeVar("T")
+
+
+@dataclass
+class Findings:
+    """The assumptions of a conversion, and the labels of each converted object, which a scenario does not store."""
+
+    notes: list[str] = field(default_factory=list)
+    labels: dict[str, tuple[str, ...]] = field(default_factory=dict)
+
+    def unlabelled(self, labelled: Labelled[T], place: str, noun: str) -> T:
+        """Record which worker each label becomes, and return the content."""
+        if labelled.labels and not is_numbering(labelled.labels):
+            self.labels[place] = labelled.labels
+            self.notes.append(order_note(place, labelled.labels, noun))
+        return labelled.content
+
+    def log(self) -> None:
+        for warning in dict.fromkeys([*self.notes, *label_conflicts(self.labels)]):
+            logging.getLogger("gossim").warning("%s", warning)
+
 
 def with_plain_topologies(data: Any) -> Any:
-    """Replace the arrays and graphs in the topologies of a scenario, of a sweep's grid, or of dotted overrides.
+    """Replace the arrays, data frames and graphs in a scenario, in a sweep's grid, or in dotted overrides.
+
+    These are the topologies, and the values of the workers. Assumptions about their labels are logged as warnings.
 
     Raises:
         InputError: If one is invalid, or if together they are too large for a scenario file.
     """
-    plain = _converted(data, ())
+    findings = Findings()
+    plain = _converted(data, (), findings)
     if (size := sum(map(len, set(_packed_strings(plain))))) > 0.9 * MAX_CHARACTERS:
         raise InputError(
             f"topology: takes {size:,} characters, too many to store in the scenario; save it with numpy.save, "
             "scipy.sparse.save_npz or networkx.write_edgelist, and give its name as `file`"
         )
+    findings.log()
     return plain
 
 
-def _converted(value: Any, path: tuple[str, ...]) -> Any:
+def _converted(value: Any, path: tuple[str, ...], findings: Findings) -> Any:
     """Convert the value at a path of keys. In a grid, a list holds the alternatives."""
+    place = ".".join(path)
     keys = path[1:] if path[:1] == ("sweep",) else path
     keys = keys[2:] if keys[:1] == ("arms",) else keys
     if keys == ("topology", "matrix"):
-        return _matrices(value, ".".join(path))
-    if keys not in ((), ("topology",), ("topology", "base")) or len(path) > 5:
+        return _matrices(value, place, findings)
+    if keys in POINTS:
+        return _points(value, place, findings)
+    is_topology = keys in (("topology",), ("topology", "base"))
+    if not (is_topology or keys in ((), ("problem",), ("problem", "model"))) or len(path) > 5:
         return value
-    if keys and (_is_graph(value) or _is_array(value) or _is_rows(value)):
-        value = (
-            {"name": "edge_list", "edges": value} if _is_graph(value) else {"name": "mixing_matrix", "matrix": value}
-        )
+    if is_topology and (_is_graph(value) or (is_frame(value) and lists_links(value))):
+        value = {"name": "edge_list", "edges": value}
+    elif is_topology and (_is_array(value) or _is_rows(value)):
+        value = {"name": "mixing_matrix", "matrix": value}
     if keys and isinstance(value, list):
-        return [_converted(inner, path) if not _is_nested(inner, 5) else inner for inner in value]
-    if not isinstance(value, Mapping):
+        return [inner if _is_nested(inner, 5) else _converted(inner, path, findings) for inner in value]
+    if not isinstance(value, Mapping) or (keys == ("problem", "model") and _is_custom(value.get("name"))):
         return value
-    if keys and "edges" in value:
-        value = {**value, **_edges(value["edges"], value.get("directed"), ".".join(path))}
-    return {key: _converted(inner, (*path, *str(key).split("."))) for key, inner in value.items()}
+    if is_topology and "edges" in value:
+        value = {**value, **_edges(value["edges"], value.get("directed"), place, findings)}
+    return {key: _converted(inner, (*path, *str(key).split(".")), findings) for key, inner in value.items()}
+
+
+def _is_custom(name: Any) -> bool:
+    """Return whether a model is the user's own, whose parameters may mean anything."""
+    return callable(name) or ":" in str(name)
+
+
+def _points(value: Any, place: str, findings: Findings) -> Any:
+    """Return a data frame or a series as lists in the order of the workers. A list may hold several."""
+
+    def plain(table: Any) -> Any:
+        if not (is_frame(table) or is_series(table)):
+            return table
+        return findings.unlabelled(frame_values(table, place, findings.notes), place, "rows")
+
+    return [plain(inner) for inner in value] if isinstance(value, list) else plain(value)
 
 
 def _is_graph(value: Any) -> bool:
@@ -75,16 +129,20 @@ def _is_nested(value: Any, levels: int) -> bool:
 
 
 def _numpy(value: Any) -> Any:
-    """Return a tensor, a data frame or a matrix as a NumPy array. A sparse array of SciPy is unchanged."""
+    """Return a tensor or a matrix as a NumPy array. A sparse array of SciPy is unchanged."""
     if hasattr(value, "tocoo"):
         return value
     return np.asarray(value.detach().cpu().double().to_dense() if hasattr(value, "detach") else value)
 
 
-def _matrices(value: Any, place: str, count: int = 1) -> Any:
+def _matrices(value: Any, place: str, findings: Findings, count: int = 1) -> Any:
     """Return a matrix, or a sequence of `count` matrices in all, as lists or packed."""
     if _is_graph(value):
         raise InputError(f"{place}: is a graph; give it as {{'name': 'edge_list', 'edges': graph}}")
+    if is_frame(value):
+        value = findings.unlabelled(frame_matrix(value, place, findings.notes), place, "rows")
+    elif isinstance(value, list | tuple) and any(map(is_frame, value)):
+        value = _frames_in_one_order(value, place, findings)
     if _is_array(value) and value.ndim == 3:
         value = list(value)
     elif isinstance(value, list | tuple) and value and getattr(value[0], "ndim", 0) == 1:
@@ -97,7 +155,7 @@ def _matrices(value: Any, place: str, count: int = 1) -> Any:
             value = [[weight_of(cell, f"{place}: row {i}: ") for cell in row] for i, row in enumerate(value)]
         value = np.array(value)
     if isinstance(value, list | tuple) and count < READABLE**2 and not _is_nested(value, 5):
-        return [_matrices(inner, place, count * len(value)) for inner in value]
+        return [_matrices(inner, place, findings, count * len(value)) for inner in value]
     if not _is_array(value):
         return value
     matrix = square_matrix(_numpy(value), f"{place}: ").tocoo()
@@ -107,20 +165,35 @@ def _matrices(value: Any, place: str, count: int = 1) -> Any:
     return pack(np.vstack([np.column_stack([matrix.row, matrix.col, matrix.data]), [last, last, 0]]))
 
 
-def _edges(value: Any, directed: Any, place: str) -> dict[str, Any]:
-    """Return `edges` for a graph, an array or a list, and `directed` if a graph decides it."""
+def _frames_in_one_order(values: Sequence[Any], place: str, findings: Findings) -> list[Any]:
+    """Replace the data frames in a sequence of matrices by arrays, in the order of the first one's labels."""
+    frames = [frame_matrix(value, place, findings.notes) for value in values if is_frame(value)]
+    findings.unlabelled(frames[0], place, "rows")
+    matrices = iter(in_one_order(place, frames, findings.notes))
+    return [next(matrices) if is_frame(value) else value for value in values]
+
+
+def _edges(value: Any, directed: Any, place: str, findings: Findings) -> dict[str, Any]:
+    """Return `edges` for a graph, a data frame, an array or a list, and `directed` if a graph decides it."""
     decided = {}
     if _is_graph(value):
-        links = numbered_links(value, place)
+        links = findings.unlabelled(numbered_links(value, place), place, "nodes")
         if directed is True and not value.is_directed():
             links += [(j, i, weight) for i, j, weight in links if i != j]
-        decided = {"directed": True} if directed is None and value.is_directed() else {}
-        value = [[i, j] if w is None else [i, j, weight_of(w, f"{place}, link {i} to {j}: ")] for i, j, w in links]
+        if directed is None and value.is_directed():
+            decided = {"directed": True}
+        value = _link_lists(links, place)
+    elif is_frame(value):
+        value = _link_lists(findings.unlabelled(frame_links(value, place), place, "nodes"), place)
     elif _is_array(value) and not hasattr(value, "tocoo"):
         value = _numpy(value).tolist()
     if _is_rows(value) and 3 * len(value) > READABLE and all(map(_is_link, value)):
         value = pack(np.array([(*link, np.nan)[:3] for link in value], dtype=np.float64))
     return {"edges": value, **decided}
+
+
+def _link_lists(links: list[tuple[Any, Any, Any]], place: str) -> list[list[Any]]:
+    return [[i, j] if w is None else [i, j, weight_of(w, f"{place}, link {i} to {j}: ")] for i, j, w in links]
 
 
 def _is_link(link: Any) -> bool:

@@ -11,10 +11,10 @@ import numpy as np
 from pydantic import AfterValidator
 
 from ...errors import InputError
-from ...readers.edges import Edge, edges_of
+from ...readers.edges import Edge, edges_of, reject_adjacency_matrix
 from ...readers.from_file import Reading
 from ...readers.numerals import RANK
-from ...readers.weights import square_matrix, weight_of
+from ...readers.weights import MIXING_SEQUENCE, square_matrix, weight_of
 from ...schema.violations import rule_error
 
 if TYPE_CHECKING:
@@ -51,6 +51,7 @@ def inline_matrices(value: Any) -> tuple[csr_array, ...]:
     first = value[0] if isinstance(value, tuple) and value else None
     is_sequence = str(first).startswith(PACKED) or (isinstance(first, tuple) and first and isinstance(first[0], tuple))
     if is_sequence:
+        MIXING_SEQUENCE.require(len(value), "matrix")
         return tuple(_matrix(matrix, f"matrix {number}: ") for number, matrix in enumerate(value))
     return (_matrix(value, ""),)
 
@@ -81,6 +82,8 @@ def inline_edges(value: Any, weighted: bool) -> Reading[tuple[Edge, ...]]:
         return edges_of(links, "edges", weighted)
     if not isinstance(value, tuple):
         raise InputError("edges: must be a list of links, as in [[0, 1], [1, 2]]")
+    if all(isinstance(link, tuple) and len(link) == len(value) for link in value):
+        reject_adjacency_matrix("edges", [[str(cell) for cell in link] for link in value])
     for number, link in enumerate(value):
         if not (isinstance(link, tuple) and len(link) in (2, 3) and all(map(_is_worker, link[:2]))):
             raise InputError(f"edges, link {number}: must be two workers and an optional weight, as in [0, 1, 0.25]")

@@ -9,7 +9,8 @@ from pydantic import field_validator, model_validator
 from ...errors import InputError
 from ...files import trust
 from ...readers.from_file import FromFile, Reading
-from ...readers.weights import read_weights
+from ...readers.labels import Labelled
+from ...readers.weights import in_one_order, read_weights
 from ...schema.fields import FileName, scalar_or_per_worker
 from ...schema.violations import rule_error
 from .base import Topology, TopologySettings
@@ -54,15 +55,28 @@ class MixingMatrix(TopologySettings, FromFile):
             raise rule_error("must have exactly one of file and matrix; an arm can set the other to null")
         return self
 
+    def _files(self) -> tuple[str, ...]:
+        return (self.file,) if isinstance(self.file, str) else self.file or ()
+
     def read(self) -> Reading[tuple[csr_array, ...]]:
-        files: tuple[str, ...] = (self.file,) if isinstance(self.file, str) else self.file or ()
-        matrices = () if self.matrix is None else inline_matrices(self.matrix)
+        if self.matrix is not None:
+            return Reading(inline_matrices(self.matrix), [])
+        matrices: list[Labelled[csr_array]] = []
         notes: list[str] = []
-        for file in files:
+        for file in self._files():
             reading = read_weights(file)
             matrices += reading.content
-            notes += filter(None, [*reading.notes, _direction(file, reading.content)])
-        return Reading(matrices, notes)
+            notes += reading.notes
+            if direction := _direction(file, [matrix for matrix, _ in reading.content]):
+                notes.append(direction)
+        return Reading(tuple(in_one_order(", ".join(self._files()), matrices, notes)), notes)
+
+    def labelled_inputs(self) -> dict[str, tuple[str, ...]]:
+        for file in self._files():
+            for _, labels in read_weights(file).content:
+                if labels:
+                    return {file: labels}
+        return {}
 
     def _stated(self) -> tuple[csr_array, ...]:
         """Return the matrices as they are given; none if they are in files that may not be opened."""
@@ -117,7 +131,7 @@ class MixingMatrix(TopologySettings, FromFile):
         return (Fixed if len(matrices) == 1 else Periodic)(self, seed, matrices)
 
 
-def _direction(file: str, matrices: tuple[csr_array, ...]) -> str | None:
+def _direction(file: str, matrices: list[csr_array]) -> str | None:
     """Return a note on the direction in which a file is read, with an example from it, unless it is symmetric."""
     for matrix in matrices:
         if asymmetry(matrix):

@@ -75,3 +75,26 @@ def test_a_factor_multiplies_the_workers_in_places(folder):
     near, far = (0.33, 850), (51.55, 26.25)
     assert links(what_if={"network.places*": 2}, places="us=1,europe=1") == [near, far, far]
     assert links(what_if={"network.places.europe*": 2}, places="us=1,europe=1") == [far, far]
+
+
+@pytest.mark.parametrize(
+    ("latencies", "bandwidths", "within"),
+    [
+        ("ms,b,a,c\nb,0,7,9\na,5,0,9\nc,9,9,0\n", "MB/s,a,c,b\na,-,4,2\nc,1,-,1\nb,3,1,-\n", (0, 4)),
+        ("ms,b,a\nb,0.2,7\na,5,0.1\n", "MB/s\n80,3\n2,90\n", (0.1, 90)),
+    ],
+)
+def test_ranks_that_share_a_host_have_its_links(folder, latencies, bandwidths, within):
+    Path("l.csv").write_text(latencies)
+    Path("b.csv").write_text(bandwidths)
+    Path("log.csv").write_text("rank,host,seconds\n0,a,1\n1,b,1\n2,a,1\n3,b,1\n")
+    question = ask(Options(["log.csv"], model_size=1, **BOTH), Path("out"))
+    question.save()
+    network = Scenario.parse(question.sections | RUN).arms["a"].network
+
+    def link(sender, receiver):
+        latency_ms = 1e3 * network.latency_s.between(sender, receiver, 0)
+        return pytest.approx((latency_ms, network.bandwidth_bytes_per_s.between(sender, receiver) / 1e6))
+
+    assert [link(0, 1), link(0, 2), link(2, 3), link(3, 0)] == [(5, 2), within, (5, 2), (7, 3)]
+    assert "between ranks on one host" in str(question.understood.doubts)

@@ -407,7 +407,7 @@ def test_a_mistake_is_reported_with_path_value_and_rule(topology: Any, workers: 
         ("0,1\n\n# a,b\n1,2,3\n", {}, "links.csv, line 4: '1 2 3'"),
         ("0,-1\n", {}, "links.csv, line 1: '0 -1'"),
         ("0," + "9" * 5000, {}, "links.csv, line 1: '0 999"),
-        ("0,1\n2,2\n", {}, "links.csv, line 2: links worker 2 to itself"),
+        ("0,1\n1,3\n2,2\n", {}, "worker 2 has no link to any other of the 4 workers"),
         ("# nothing\n", {}, "links.csv: lists no links"),
         ("0,1\n2,1\n", {}, "worker 3 has no link to any other of the 4 workers"),
         ("0,1\n2,3\n", {}, "the 4 workers form 2 disconnected components"),
