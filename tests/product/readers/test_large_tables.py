@@ -46,6 +46,5 @@ def test_large_and_small_tables_are_read_alike(folder, pretend, more):
     assert read("large.csv", PLAIN + more) == small
 
 
-def test_an_endless_line_is_rejected(folder, pretend):
-    pretend.limits(characters_of_a_line=100)
-    assert "has a line of 201 characters" in read("long.csv", "x," * 100 + "y")
+def test_an_endless_line_is_rejected(folder):
+    assert "its longest line: has 8,388,609 characters" in read("long.csv", "x," * 2**22 + "y")
