@@ -10,8 +10,11 @@ import pkgutil
 from collections.abc import Iterator, Mapping
 from typing import Annotated
 
+from pydantic import WrapSerializer
+
 from ..schema.by_file import class_in_file
 from ..schema.chosen import ChosenBy
+from ..schema.plain_data import with_sorted_sets
 from ..sim.collectives.base import Averaging
 from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
@@ -61,7 +64,11 @@ ALGORITHMS: Mapping[str, type[Algorithm]] = _LazyRegistry()
 """Every built-in algorithm by the name that scenarios use."""
 
 
-AnyAlgorithm = Annotated[Algorithm, ChosenBy("name", ALGORITHMS, _by_path.parse_algorithm, when=_by_path.is_path)]
+AnyAlgorithm = Annotated[
+    Algorithm,
+    ChosenBy("name", ALGORITHMS, _by_path.parse_algorithm, when=_by_path.is_path),
+    WrapSerializer(with_sorted_sets, when_used="json"),
+]
 """The type of a scenario's `algorithm` section: a built-in name or an import path, with its parameters."""
 
 __all__ = [

@@ -24,8 +24,9 @@ from pydantic_core import core_schema
 
 from ..errors import InputError, nearest
 from .bounds import Bounds
+from .plain_data import with_declared_types
 from .quantities import in_unit_of, unit_of_key
-from .violations import broken_at, rule_error, with_readable_messages
+from .violations import broken_at, readable_error, rule_error
 
 
 class Frozen(BaseModel):
@@ -48,9 +49,17 @@ class Frozen(BaseModel):
     @classmethod
     def _validate_with_readable_errors(cls, data: Any, handler: ModelWrapValidatorHandler[Self]) -> Self:
         try:
-            return handler(_without_units(cls, data))
+            data = _without_units(cls, data)
+            try:
+                return handler(data)
+            except ValidationError as error:
+                converted = with_declared_types(cls, data, error)
+                if converted is None:
+                    raise
+            return handler(converted)
         except ValidationError as error:
-            raise with_readable_messages(error, cls.model_fields, cls.extra_keys) from None
+            problems = error.errors(include_url=False)
+            raise readable_error(error.title, problems, cls.model_fields, cls.extra_keys) from None
 
 
 def _without_units(section: type[Frozen], data: Any) -> Any:
@@ -164,7 +173,7 @@ AS_INTEGER = BeforeValidator(_to_integer)
 Count = Annotated[int, Bounds("an integer >= 1", ge=1), _BOUNDED, AS_INTEGER]
 Index = Annotated[int, Bounds("an integer >= 0", ge=0), _BOUNDED, AS_INTEGER]
 
-# In strict mode, pydantic rejects a list for a tuple, but YAML has only lists and sections must be immutable.
+# YAML has only lists, and sections must be immutable. This converts them at once, and thus spares a second validation.
 AS_TUPLE = BeforeValidator(lambda value: tuple(value) if isinstance(value, list) else value)
 Counts = Annotated[tuple[Count, ...], AS_TUPLE]
 Indices = Annotated[tuple[Index, ...], AS_TUPLE]

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import itertools
 import reprlib
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 import yaml
 from pydantic import BaseModel, ValidationError
 from pydantic.fields import FieldInfo
-from pydantic_core import InitErrorDetails, PydanticCustomError
+from pydantic_core import ErrorDetails, InitErrorDetails, PydanticCustomError
 
 from .bounds import BOUND_ERRORS, violated_rule
 from .quantities import nearest_key
@@ -26,7 +26,11 @@ _RULES = {
     "float_type": "must be a number",
     "finite_number": "must be finite",
     "string_type": "must be a string",
+    "list_type": "must be a list",
     "tuple_type": "must be a list",
+    "set_type": "must be a list",
+    "frozen_set_type": "must be a list",
+    "deque_type": "must be a list",
     "too_short": "must not be empty",
     "dict_type": "must be a mapping of keys to values",
     "model_type": "must be a mapping of keys to values",
@@ -49,31 +53,27 @@ def broken_at(path: tuple[str | int, ...], value: Any, rule: str, kind: str = RU
     )
 
 
-def with_readable_messages(
-    error: ValidationError, fields: Mapping[str, FieldInfo], extra_keys: tuple[str, ...] = ()
+def readable_error(
+    title: str, problems: Iterable[ErrorDetails], fields: Mapping[str, FieldInfo], extra_keys: tuple[str, ...] = ()
 ) -> ValidationError:
-    """Return a copy of `error` with readable messages.
+    """Return a validation error with readable messages.
 
     Args:
-        error: The error that pydantic raised for a section.
+        title: The title of the error that pydantic raised for a section.
+        problems: The problems that it found.
         fields: The fields of that section.
         extra_keys: Additional valid keys, which may be suggested for an unknown key.
     """
     lines = []
-    for details in error.errors(include_url=False):
-        kind, path, value = details["type"], details["loc"], details["input"]
-        unknown = (
-            f"unknown key{nearest_key(path[-1], value, [*fields, *extra_keys])}" if kind == "extra_forbidden" else None
-        )
-        rule = unknown or _describe_rule(kind, details, fields)
-        lines.append(
-            InitErrorDetails(
-                type=rule_error(rule, MISSING if kind == MISSING else RULE),
-                loc=path,
-                input=value,
-            )
-        )
-    return ValidationError.from_exception_data(error.title, lines)
+    for details in problems:
+        kind = details["type"]
+        if kind == "extra_forbidden":
+            rule = f"unknown key{nearest_key(details['loc'][-1], details['input'], [*fields, *extra_keys])}"
+        else:
+            rule = _describe_rule(kind, details, fields)
+        error = rule_error(rule, MISSING if kind == MISSING else RULE)
+        lines.append(InitErrorDetails(type=error, loc=details["loc"], input=details["input"]))
+    return ValidationError.from_exception_data(title, lines)
 
 
 def _describe_rule(kind: str, details: Any, fields: Mapping[str, FieldInfo]) -> str:
@@ -81,8 +81,12 @@ def _describe_rule(kind: str, details: Any, fields: Mapping[str, FieldInfo]) -> 
         return str(details.get("ctx", {}).get("rule", "is required"))  # only errors from `rule_error` have a rule
     if kind == "invalid_key" and type(details["input"]) in (int, float):
         return "is a number where a key belongs; a comma ends a value, so write 0.25 for 0,25, and 1000 for 1,000"
-    if kind == "literal_error":
+    if kind in ("literal_error", "enum"):
         return f"must be {details['ctx']['expected']}"
+    if kind == "too_short" and details["ctx"]["min_length"] > 1:
+        return f"must have at least {details['ctx']['min_length']} items"
+    if kind == "too_long":
+        return f"must have at most {details['ctx']['max_length']} items"
     if kind in BOUND_ERRORS:
         return f"must be {_describe_bound(details, fields)}"
     return _RULES.get(kind, details["msg"])
