@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import re
 
-import pandas as pd
-
 from .shown_table import ShownTable
 
 _SPECIAL = {
@@ -14,6 +12,7 @@ _SPECIAL = {
     "^": r"\textasciicircum{}",
     "<": r"\textless{}",
     ">": r"\textgreater{}",
+    "|": r"\textbar{}",
     "–": "--",
     **{character: f"\\{character}" for character in "&%$#_{}"},
 }
@@ -23,11 +22,23 @@ def latex(table: ShownTable) -> str:
     """Return the table as a booktabs `tabular`, with one row per arm and mean ± standard error in each cell."""
     headings = ["arm", *(_escape_text(" ".join(heading.split("\n"))) for heading in table.headings)]
     rows = [[_escape_text(" ".join(label.split("\n"))), *map(_format_cell, cells)] for label, cells in table.rows]
-    frame = pd.DataFrame(rows, columns=range(len(headings)))
-    source: str = frame.to_latex(
-        header=headings, index=False, escape=False, column_format="l" + "r" * len(table.headings)
-    )
-    return source
+    lines = [
+        rf"\begin{{tabular}}{{l{'r' * len(table.headings)}}}",
+        r"\toprule",
+        _row(headings),
+        r"\midrule",
+        *map(_row, rows),
+        r"\bottomrule",
+        r"\end{tabular}",
+    ]
+    return "\n".join(lines) + "\n"
+
+
+def _row(cells: list[str]) -> str:
+    line = " & ".join(cells)
+    if line.lstrip().startswith(("*", "[")):  # It would be an argument of the command that ends the previous row.
+        line = "{}" + line
+    return line + r" \\"
 
 
 def _format_cell(text: str) -> str:

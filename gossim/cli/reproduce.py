@@ -95,7 +95,7 @@ def _run(name: str, scenario: Scenario, directory: Path | None, jobs: int | None
     from ..runner.run import run
 
     notes = new_console(stderr=True, highlight=False, markup=False)
-    notes.print(f"running {name}" + (f" in {directory}" if directory else ""))
+    notes.print(f"running {name}" + (f" in {directory}" if directory else ""), markup=False)
     show_warnings(scenario.warnings)
     with notes.status("Simulating"):
         return run(scenario, directory, jobs=jobs, figures=False, quiet=True)

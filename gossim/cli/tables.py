@@ -25,14 +25,15 @@ def comparison(results: Results | ResultsSideBySide) -> Table:
 
 def terminal_table(table: ShownTable, name: str = "") -> Table:
     """Convert a formatted table to a rich table with the title `name`."""
-    title, (caption, headings, rows) = escape(printable(name)) or None, table
+    title = escape(printable(name)) or None
+    caption, headings, rows = table
     style: dict[str, Any] = {"box": box.HORIZONTALS, "padding": (0, 1, 0, 0), "pad_edge": False, "show_lines": True}
-    rendered = Table(title=title, caption=caption, **style)
+    rendered = Table(title=title, caption=escape(caption), **style)
     rendered.add_column("arm", no_wrap=True)
     for heading in headings:
         rendered.add_column(escape(heading), justify="right", no_wrap=True)
     for label, cells in rows:
-        rendered.add_row(escape(printable(label)), *cells)
+        rendered.add_row(escape(printable(label)), *map(escape, cells))
     return rendered
 
 
@@ -54,7 +55,7 @@ def weights_table(weights_by_arm: Mapping[str, GradientWeights]) -> Table:
 
 
 def wall_time(seconds: Mapping[str, float]) -> Table:
-    """Return the wall time of a run by category, summed over all arms and seeds, in seconds and percent."""
+    """Return the wall time of a run by category, in seconds and percent."""
     total_s = sum(seconds.values())
     table = Table(title="where the wall time went", box=box.HORIZONTALS, pad_edge=False, show_footer=True)
     table.add_column("category", "all", no_wrap=True)

@@ -125,7 +125,7 @@ def _two_panels(results: RunData, curves: pd.DataFrame, measure: str) -> Figure:
 
 def _format_loss_axis(results: RunData, axes: Axes, measure: str) -> None:
     """Label the loss axis, make it logarithmic if all values are positive, and draw the target."""
-    axes.set(ylabel=f"{measure.replace('_', ' ')} of the mean model{unit_of(results.scenario, measure)}")
+    axes.set(ylabel=f"{measure.replace('_', ' ')} of the mean model{as_text(unit_of(results.scenario, measure))}")
     if not any((np.asarray(line.get_ydata(), dtype=float) <= 0).any() for line in axes.get_lines()):
         log_scale(axes)
     target = results.scenario.target

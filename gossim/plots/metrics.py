@@ -12,6 +12,7 @@ from .axes import log_scale
 from .fitting import entries_of, finish_figure
 from .lines import band, by_time, lines
 from .losses import unit_of
+from .names import as_text
 from .panels import panels
 from .style import points, title
 
@@ -54,7 +55,7 @@ def label_measure(results: RunData, axes: Axes, measure: str, label: str) -> Non
     """Set the label and scale of a measure's axis, and draw the target if it refers to this measure."""
     scenario = results.scenario
     better = scenario.measured[measure].better if measure in scenario.measured else None
-    axes.set(ylabel=f"{label}{unit_of(scenario, measure)}")
+    axes.set(ylabel=f"{label}{as_text(unit_of(scenario, measure))}")
     if better is not None:
         axes.set_ylabel(f"{axes.get_ylabel()}\n({better} is better)")
     values = [np.asarray(line.get_ydata(), dtype=float) for line in axes.get_lines()]

@@ -48,10 +48,11 @@ def from_label(label: str) -> str:
 
 def shorten_text(text: str) -> str:
     """Return `text`, or its two ends around an ellipsis if it is longer than MAX_LENGTH."""
-    if len(text) <= MAX_LENGTH:
+    characters = re.findall(r"\\\$|.", text, re.DOTALL)  # An escaped dollar sign must stay whole.
+    if len(characters) <= MAX_LENGTH:
         return text
     kept = (MAX_LENGTH - 3) // 2
-    return f"{text[:kept]} … {text[-kept:]}"
+    return f"{''.join(characters[:kept])} … {''.join(characters[-kept:])}"
 
 
 def wrap_text(text: str, width: float, size: float) -> str:
@@ -91,14 +92,14 @@ def _split_words(line: str) -> list[str]:
 
 
 def _split_word(word: str, width: float, size: float) -> list[str]:
-    """Split a word into pieces that are at most `width` wide."""
-    characters = max(1, int(len(word) * width / text_width(word, size)))
-    while characters > 1:
-        pieces = textwrap.wrap(word, characters, break_on_hyphens=False)
-        if all(text_width(piece, size) <= width for piece in pieces):
-            break
+    """Split a word without math into pieces that are at most `width` wide."""
+    shown = word.replace(r"\$", "$")
+    characters = max(1, int(len(shown) * width / text_width(word, size)))
+    while True:
+        pieces = [piece.replace("$", r"\$") for piece in textwrap.wrap(shown, characters, break_on_hyphens=False)]
+        if characters == 1 or all(text_width(piece, size) <= width for piece in pieces):
+            return pieces
         characters -= 1
-    return textwrap.wrap(word, max(characters, 1), break_on_hyphens=False)
 
 
 @lru_cache(maxsize=10_000)

@@ -15,7 +15,7 @@ from ..tables.sweep_data import SweepData
 from .arm_looks import arm_colours, arm_look
 from .axes import log_scale
 from .fitting import entries_of, finish_figure
-from .names import as_label
+from .names import as_label, as_text
 from .style import Look, points, style, title
 from .sweep_panels import (
     axis_key,
@@ -64,10 +64,10 @@ def _draw_figure(results: SweepData, completed: pd.DataFrame, measure: str, key:
     figure, grid = panel_rows(len(values))
     for axes, (cell, name) in zip(grid, values.items(), strict=True):
         _draw_panel(results, rows_at(results.table, other, cell) if other else results.table, axes, measure, key)
-        axes.set_title(f"{other.rpartition('.')[2]} = {name}" if other else title(results))
+        axes.set_title(as_text(f"{other.rpartition('.')[2]} = {name}") if other else title(results))
         axes.set(xlabel="", ylabel="")
     _configure_axes(grid[0], results.table[key], completed, measure)
-    figure.supxlabel(key + _error_bar_caption(results), fontsize="medium")
+    figure.supxlabel(as_text(key) + _error_bar_caption(results), fontsize="medium")
     figure.supylabel(_measure_label(results, measure), fontsize="medium", multialignment="center")
     if other:
         figure.suptitle(title(results) + values_left_out(results, other))

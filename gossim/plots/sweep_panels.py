@@ -40,7 +40,7 @@ def axis_key(results: SweepData) -> str | None:
 
 
 def shown_values(results: SweepData, key: str) -> dict[Any, str]:
-    """Map at most MAX_SHOWN values of `key`, as stored in the sweep table, to their labels."""
+    """Map at most MAX_SHOWN values of `key`, as stored in the sweep table, to their unescaped labels."""
     named = dict(zip(results.sweep.cells(key), [point.values[key] for point in results.sweep.points], strict=True))
     indices = spread(len(named))
     return {cell: _value_label(value) for index, (cell, value) in enumerate(named.items()) if index in indices}
@@ -56,7 +56,7 @@ def values_left_out(results: SweepData, key: str | None) -> str:
     count = len(set(results.sweep.cells(key))) if key else 0
     if key is None or count <= MAX_SHOWN:
         return ""
-    return f"\n{MAX_SHOWN} of {count} values of {key.rpartition('.')[2]}; sweep.parquet has all"
+    return f"\n{MAX_SHOWN} of {count} values of {as_text(key.rpartition('.')[2])}; sweep.parquet has all"
 
 
 def rows_at(frame: pd.DataFrame, key: str, cell: Any) -> pd.DataFrame:
@@ -92,8 +92,7 @@ def spans_decade(values: Any) -> bool:
 
 
 def _value_label(value: Any) -> str:
-    text = f"{value:g}" if isinstance(value, int | float) and not isinstance(value, bool) else short(value)
-    return as_text(text)
+    return f"{value:g}" if isinstance(value, int | float) and not isinstance(value, bool) else short(value)
 
 
 def line_with_bars(axes: Axes, values: pd.DataFrame, column: str, positions: Iterable[float], **look: Any) -> None:

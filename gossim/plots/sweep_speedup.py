@@ -86,13 +86,13 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
     log_scale(grid[0])  # for all panels
     number_axis(grid[0], results.table[key])
     seeds = f"   (bars: lowest to highest of {results.scenario.repeats} seeds)" * (results.scenario.repeats > 1)
-    figure.supxlabel(key + seeds, fontsize="medium")
+    figure.supxlabel(as_text(key) + seeds, fontsize="medium")
     average = "with" if time_column(results.table) == TIME_TO_MODEL else "without"
     measure = f"speedup in median time (below 1: slower),\n{average} the final average"
     figure.supylabel(measure, fontsize="medium", multialignment="center")
     subset_note = f"\n{len(arms)} of {len(others)} arms" if len(arms) < len(others) else ""
     figure.suptitle(title(results) + values_left_out(results, other) + subset_note)
-    return finish_figure(figure, entries_of(grid), heading=other.rpartition(".")[2] if other else None)
+    return finish_figure(figure, entries_of(grid), heading=as_text(other.rpartition(".")[2]) if other else None)
 
 
 def _draw_panel(

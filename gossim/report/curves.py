@@ -202,7 +202,7 @@ def _draw_figure(results: RunData, curves: pd.DataFrame, x: str, y: str) -> tupl
 
 def _value_axis(results: RunData, figure: go.Figure, y: str, ends: tuple[float, float], log: bool) -> None:
     """Set up the y-axis for the measure `y`, whose minimum and maximum are `ends`, and draw the target."""
-    label = SYMBOLS.get(y, y.replace("_", " ")) + unit_of(results.scenario, y)
+    label = SYMBOLS.get(y, y.replace("_", " ")) + html.escape(unit_of(results.scenario, y), quote=False)
     figure.update_yaxes(title=label, type="log" if log else "linear", rangemode="tozero" if y in FROM_ZERO else None)
     target = results.scenario.target
     goal = target.goal if target is not None and target.measure == y else None
