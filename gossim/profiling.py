@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TypeVar
 
@@ -33,6 +33,9 @@ class Stopwatch:
 
     The values of `seconds` sum to `total_s`. Only one category is timed at once: a nested block pauses the outer one.
     `settle` is called before every reading of the clock; on a GPU, it waits for queued work to finish.
+
+    In a run with several `jobs`, the time spent waiting for the processes is divided in proportion to their own
+    categories. The time spent waiting for a `cluster` or a real run counts as `rest`.
     """
 
     def __init__(self, clock: Callable[[], float] = time.perf_counter):
@@ -72,6 +75,26 @@ class Stopwatch:
         """Return the seconds spent in each category so far, in the order of `SHARES`."""
         self._switch_category(self._running)
         return {name: self.seconds[name] for name in SHARES if name in self.seconds}
+
+    def reassign(self, seconds: float, weights: Mapping[str, float]) -> None:
+        """Move `seconds` from the current category to the categories of `weights`, in proportion to their values.
+
+        This accounts for the time spent waiting for other processes by what they did. The total stays the same.
+        """
+        total = sum(weights.values())
+        if not total:
+            return
+        self.read()
+        moved_s = min(seconds, self.seconds[self._running])
+        self.seconds[self._running] -= moved_s
+        for name, weight in weights.items():
+            if weight:
+                self.seconds[name] = self.seconds.get(name, 0.0) + moved_s * weight / total
+
+    @property
+    def current_s(self) -> float:
+        """The seconds spent so far in the current category."""
+        return self.read()[self._running]
 
     def _switch_category(self, name: str) -> None:
         self.settle()

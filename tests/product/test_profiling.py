@@ -83,6 +83,26 @@ def test_the_stopwatch_waits_for_the_gpu() -> None:
     assert watch.read() == {"gradients": 1, "rest": 2}
 
 
+def test_waiting_is_divided_in_proportion_and_the_total_stays() -> None:
+    clock = Clock()
+    watch = Stopwatch(clock)
+    clock.now += 10
+    watch.reassign(8, {"gradients": 12, "probes": 4, "writing": 0})
+    assert watch.read() == {"gradients": 6, "probes": 2, "rest": 2}
+    watch.reassign(5, {"probes": 1})
+    assert watch.read() == {"gradients": 6, "probes": 4, "rest": 0}
+
+
+@pytest.mark.slow
+def test_the_profile_includes_the_other_processes() -> None:
+    watch = Stopwatch()
+    timed = gossim.run(scenario(repeats=2), jobs=2, stopwatch=watch)
+    seconds = watch.read()
+    assert set(seconds) == set(SHARES)
+    assert sum(seconds.values()) == pytest.approx(watch.total_s, rel=1e-9)
+    assert timed.probes.equals(gossim.run(scenario(repeats=2)).probes)
+
+
 @pytest.mark.parametrize("executor", ["batched", "reference"])
 def test_the_shares_add_up_to_the_run(executor: str, tmp_path: Path) -> None:
     watch = Stopwatch()

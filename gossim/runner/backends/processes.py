@@ -8,6 +8,7 @@ import pickle
 import signal
 import sys
 import threading
+import time
 import traceback
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ProcessPoolExecutor
@@ -15,7 +16,7 @@ from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager
 from functools import partial
 from multiprocessing.context import BaseContext
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -24,6 +25,7 @@ from ...estimates.grouping import MAX_RUNS
 from ...estimates.machine import cores, visible_gpus
 from ...process.call_cache import call_cache, use_process_wide_cache
 from ...process.signals import TERMINATION_SIGNALS, signal_blocked_in_children, signals_deferred
+from ...profiling import SHARES, NullStopwatch, Stopwatch
 from ...scenario.typed_code import define_code, packed_code
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate, simulate_group
@@ -34,6 +36,26 @@ FIELDS = 3
 """Counters per task in shared memory: its simulated time, its steps, and the wall time up to its checkpoint."""
 
 NOT_STARTED = (-1.0, 0.0, 0.0)
+
+
+class _Shared(NamedTuple):
+    """The arrays in shared memory.
+
+    Attributes:
+        counters: FIELDS counters for each slot.
+        profiles: For each process, the time at which it began its first task, and its seconds in each of `SHARES`.
+    """
+
+    counters: Any
+    profiles: Any
+
+
+class _Profiling(NamedTuple):
+    """The stopwatch of a run, with the time and its reading when the first task was submitted."""
+
+    stopwatch: Stopwatch
+    began: float
+    before_s: float
 
 
 class Pool(ProcessPoolExecutor):
@@ -68,9 +90,16 @@ class Processes(Pool, Backend):
     """Runs `jobs` tasks at a time. Another `jobs` are queued, so that no process idles while results are written."""
 
     def __init__(self, jobs: int):
-        self.processes, self.slots, self.threads = jobs, 2 * jobs, max(1, cores() // jobs)
-        shared = process_context().RawArray("d", FIELDS * self.slots * MAX_RUNS)
+        self.processes = jobs
+        self.slots = 2 * jobs
+        self.threads = max(1, cores() // jobs)
+        shared = _Shared(
+            counters=process_context().RawArray("d", FIELDS * self.slots * MAX_RUNS),
+            profiles=process_context().RawArray("d", (1 + len(SHARES)) * jobs),
+        )
         self.counters = _by_slot(shared)
+        self.profiles = _by_process(shared)
+        self.profiling: _Profiling | None = None
         self.started: dict[int, tuple[Future[Any], Task, Progress]] = {}
         self.code: tuple[object, bytes] = (None, b"")
         super().__init__(jobs, process_context(), shared)
@@ -92,13 +121,16 @@ class Processes(Pool, Backend):
         self, work: Callable[..., Any], jobs: Sequence[tuple[Task, Resources]], progress: Progress
     ) -> Future[Any]:
         free = [slot for slot in range(len(self.counters)) if slot not in self.started or self.started[slot][0].done()]
+        stopwatch = jobs[0][1].stopwatch
+        if stopwatch and self.profiling is None:
+            self.profiling = _Profiling(stopwatch, time.time(), stopwatch.current_s)
         sent = []
         for (task, resources), slot in zip(jobs, free, strict=False):
             self.counters[slot][:] = NOT_STARTED
             if self.code[0] is not task.scenario:
                 self.code = task.scenario, packed_code(task.identity.scenario)
             sent.append((Order.of(task), self.code[1], resources._replace(stopwatch=None, threads=self.threads), slot))
-        future = self.submit(work, *sent)
+        future = self.submit(_profiled, work, *sent) if stopwatch else self.submit(work, *sent)
         self.started |= {slot: (future, task, progress) for (task, _), slot in zip(jobs, free, strict=False)}
         return future
 
@@ -111,6 +143,24 @@ class Processes(Pool, Backend):
                     self.counters[slot][2] = 0.0
                     progress.resumed(time_s, int(steps), before_s)
                 progress.advance(time_s, int(steps))
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        self._report_profiles()
+        super().shutdown(wait, cancel_futures=cancel_futures)
+
+    def _report_profiles(self) -> None:
+        """Divide the time that this process waited between the start of the others and their categories."""
+        if self.profiling is None:
+            return
+        stopwatch, began, before_s = self.profiling
+        self.profiling = None
+        used = self.profiles[self.profiles[:, 0] > 0]
+        if not len(used):
+            return
+        waited_s = stopwatch.current_s - before_s
+        starting_s = min(max(float(used[:, 0].min()) - began, 0.0), waited_s)
+        stopwatch.reassign(starting_s, {"preparing": 1.0})
+        stopwatch.reassign(waited_s - starting_s, dict(zip(SHARES, used[:, 1:].sum(axis=0).tolist(), strict=True)))
 
 
 class _SharedProgress(NoProgress):
@@ -125,8 +175,26 @@ class _SharedProgress(NoProgress):
         self.counters[:2] = time_s, gradient_steps
 
 
-def _by_slot(shared: Any) -> np.ndarray:
-    return np.frombuffer(shared).reshape(-1, FIELDS)
+def _by_slot(shared: _Shared) -> np.ndarray:
+    return np.frombuffer(shared.counters).reshape(-1, FIELDS)
+
+
+def _by_process(shared: _Shared) -> np.ndarray:
+    return np.frombuffer(shared.profiles).reshape(-1, 1 + len(SHARES))
+
+
+def _profiled(work: Callable[..., Any], *sent: tuple[Any, ...]) -> Any:
+    """Call `work` with a stopwatch in the resources of each task, and add its reading to this process's profile."""
+    profile = _by_process(call_cache()["shared"])[call_cache()["process number"]]
+    if not profile[0]:
+        profile[0] = time.time()
+    stopwatch = Stopwatch()
+    timed = [(order, code, resources._replace(stopwatch=stopwatch), slot) for order, code, resources, slot in sent]
+    try:
+        return work(*timed)
+    finally:
+        seconds = stopwatch.read()
+        profile[1:] += [seconds.get(name, 0.0) for name in SHARES]
 
 
 def _simulate(sent: tuple[Any, ...]) -> Outcome:
@@ -145,10 +213,11 @@ def _work(work: Callable[[Job], Any], sent: tuple[Any, ...]) -> Any:
 
 def _job(order: Order, code: bytes, resources: Resources, slot: int) -> Job:
     if call_cache().get("identity") != order.identity:
-        if order.identity.device == "cuda":
-            select_gpu()
-        define_code(code)
-        call_cache().update(task=same_task_here(order), identity=order.identity)
+        with (resources.stopwatch or NullStopwatch()).share("preparing"):
+            if order.identity.device == "cuda":
+                select_gpu()
+            define_code(code)
+            call_cache().update(task=same_task_here(order), identity=order.identity)
     return Job(call_cache()["task"]._replace(name=order.name, seed=order.seed), resources, _SharedProgress(slot))
 
 
