@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from ..errors import InputError, nearest
 from ..files.trust import trusting
 from ..problems.models._formula import Formula
-from ..scenario.overrides import get_path, set_path
+from ..scenario.overrides import get_path, merged_arm, plain_copy, set_path
 from ..scenario.scenario import Scenario
 from ..units import readable_bytes
 from .graphs import GRAPH, WEIGHTS, graph_choices, set_graph
@@ -17,6 +17,9 @@ PROBABILITIES = ("push_probability", "pull_probability")
 """The algorithm parameters that the slider `p` sets, in every arm that has one of them."""
 
 LATENCY, BANDWIDTH = "network.latency_s", "network.bandwidth_bytes_per_s"
+
+RULES = ("compute.stragglers", "faults", "byzantine")
+"""The lists of rules that may name workers."""
 
 MAX_WORKERS = 64
 
@@ -84,6 +87,8 @@ def apply_sliders(scenario: Scenario, values: Mapping[str, float | str], arms: S
     for key, value in values.items():
         if not known[key].is_menu and (value != known[key].start or key == "workers"):
             _set_slider_value(scenario, data, key, float(value))
+    if data.get("workers", scenario.workers) != scenario.workers:
+        _renumber_listed_workers(data, scenario.workers)
     set_graph(scenario, data, values.get(GRAPH), values.get(WEIGHTS))
     with trusting(scenario.trust):
         return Scenario.parse(data, "these values")
@@ -97,6 +102,44 @@ def _set_slider_value(scenario: Scenario, data: dict[str, Any], key: str, value:
         for parameter in PROBABILITIES:
             if hasattr(scenario.arms[name].algorithm, parameter):
                 arm_data["algorithm"][parameter] = value
+
+
+def _renumber_listed_workers(data: dict[str, Any], before: int) -> None:
+    """Adapt the workers that rules list to the new `workers` in `data`, which was `before`.
+
+    An arm with its own number of workers keeps the rules as they were.
+    """
+    resized = [data]
+    for arm in data["arms"].values():
+        if "workers" not in arm:
+            resized.append(arm)
+            continue
+        merged = merged_arm({key: value for key, value in data.items() if key != "arms"}, arm)
+        for key in RULES:
+            if get_path(merged, key) is not None:
+                set_path(arm, key, plain_copy(get_path(merged, key)), "these values")
+    rules = [rule for sections in resized for key in RULES for rule in get_path(sections, key) or ()]
+    listing = [rule for rule in rules if isinstance(rule, dict) and rule.get("workers")]
+    listed = {int(worker) for rule in listing for worker in rule["workers"]}
+    numbers = _new_numbers(listed, before, data["workers"])
+    for rule in listing:
+        rule["workers"] = [numbers.get(worker, worker) for worker in rule["workers"]]
+
+
+def _new_numbers(listed: set[int], before: int, after: int) -> dict[int, int]:
+    """Return the new number of each listed worker when there are `after` workers instead of `before`.
+
+    The last workers remain the last, and the others keep their numbers as far as these exist. If all workers are
+    listed, or more than remain, none is renumbered.
+    """
+    existing = sorted((worker for worker in listed if worker < before), reverse=True)
+    if len(existing) == before or len(existing) > after:
+        return {}
+    numbers = {}
+    for from_end, worker in enumerate(existing, 1):
+        highest = after - from_end
+        numbers[worker] = highest if worker == before - from_end else min(worker, highest)
+    return numbers
 
 
 def _candidate_sliders(scenario: Scenario) -> Iterator[Slider]:

@@ -69,8 +69,19 @@ def test_a_moved_slider_changes_its_key_in_the_arms_that_follow_it() -> None:
     assert push.network.latency_s == 0.5
 
 
+@pytest.mark.parametrize(("workers", "slow", "crashed"), [(2, 1, 0), (3, 2, 1), (4, 3, 1), (16, 15, 1)])
+def test_the_last_worker_remains_the_last_and_others_keep_their_number(workers: int, slow: int, crashed: int) -> None:
+    arms = {"push": ARMS["a.b"], "fixed": ARMS["a.b"] | {"workers": 4}, "alone": ARMS["alone"]}
+    settings = scenario(faults=[{"name": "crash", "workers": [1], "at_s": 1}], arms=arms)
+    moved = apply_sliders(settings, {"workers": float(workers)}, list(arms))
+    push = moved.arms["push"]
+    assert (push.compute.stragglers[0].workers, push.faults[0].workers) == ((slow,), (crashed,))
+    for name in ("fixed", "alone"):
+        assert moved.arms[name].model_dump() == settings.arms[name].model_dump()
+
+
 def test_impossible_slider_values_are_explained() -> None:
-    settings = scenario()
+    settings = scenario(compute=SLOW | {"stragglers": [{"workers": [0, 1, 2], "factor": 5}]})
     with pytest.raises(ScenarioError, match="must be below 2: workers are numbered 0 to 1"):
         apply_sliders(settings, {"workers": 2.0}, ["ring"])
     with pytest.raises(InputError, match="arms: choose at least one"):
