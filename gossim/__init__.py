@@ -15,8 +15,6 @@ from ._version import __version__ as __version__
 from .errors import InputError, RunError, ScenarioError
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from .algorithms import Algorithm
     from .decide.api import advise
     from .results import Results
@@ -24,6 +22,7 @@ if TYPE_CHECKING:
     from .runner.sweep import sweep
     from .runner.tune import tune
     from .scenario.scenario import Scenario, load
+    from .scenario.sources import Source
 
 __all__ = [
     "Algorithm",
@@ -61,13 +60,13 @@ first use.
 """
 
 
-def lab(scenario: Scenario | str | Path = "averaging") -> Any:
+def lab(scenario: Source = "averaging") -> Any:
     """Show a scenario in a notebook, with sliders that redraw its figures.
 
     Moving a slider runs a scaled-down version of the scenario. Requires `pip install panel`.
 
     Args:
-        scenario: A `Scenario`, or the path of its file. The default is the bundled scenario of plain averaging.
+        scenario: A scenario in any form that `run` accepts. The default is the bundled scenario of plain averaging.
 
     Returns:
         A Panel object, which a notebook displays if it is the last expression of a cell.

@@ -21,6 +21,7 @@ from .errors import InputError
 from .scenario.arm import Arm
 from .scenario.derived import message_bytes, steps_limit
 from .scenario.scenario import Scenario
+from .scenario.sources import Source, single_arm
 from .sim.core.clock import Clock
 from .sim.core.timeline import TIMELINE_INTERVALS
 from .sim.network.fair_links import Fair
@@ -217,14 +218,14 @@ def transfer_times(rates: Sequence[tuple[float, float]], flows: Sequence[tuple[i
 
 
 def trajectory(
-    arm: Arm, executor: Any = None, seed: int = 0, window: int = 50, problem: Any = None, **more: Any
+    arm: Arm | Source, executor: Any = None, seed: int = 0, window: int = 50, problem: Any = None, **more: Any
 ) -> tuple[World, list[Any], list[Any]]:
     """Run an arm and return what every probe measured.
 
     Messages have the same size as in `gossim.run`, even if `problem` replaces the problem of the arm.
 
     Args:
-        arm: An arm of a scenario.
+        arm: An arm of a scenario, or a scenario with one arm in any form that `gossim.run` accepts.
         executor: The executor class. Defaults to the batched executor.
         seed: The seed of the run.
         window: The number of gradients by which the timing plane may run ahead of the executor.
@@ -233,17 +234,20 @@ def trajectory(
 
     Returns:
         The finished world, the statistics of each probe, and the probed parameters as one tensor `(M, dim)` per probe.
+
+    Raises:
+        InputError: If `arm` is an invalid scenario, has several arms, or has no problem.
     """
     from .execute.batched import batched_executor
     from .execute.recorder import stacked
-    from .problems.build import build, device_named
 
     if "learns" in more:
         warnings.warn("the option learns is deprecated: use with_gradients", DeprecationWarning, stacklevel=2)
         more["with_gradients"] = more.pop("learns")
-    assert arm.problem is not None
-    problem = problem or build(arm.problem, arm.workers, seed, arm.dtype, device_named("cpu"))
-    stats, rows = [], []
+    arm = single_arm(arm)
+    problem = problem or _problem_of(arm, seed)
+    stats = []
+    rows = []
 
     def measure(probed: Any, probe_stats: Any) -> None:
         stats.append(probe_stats)
@@ -256,7 +260,7 @@ def trajectory(
     return world, stats, rows
 
 
-def events(arm: Arm, seed: int = 0, problem: Any = None) -> Iterator[tuple[World, dict[int, Any]]]:
+def events(arm: Arm | Source, seed: int = 0, problem: Any = None) -> Iterator[tuple[World, dict[int, Any]]]:
     """Iterate over a run event by event.
 
     Worker m is `w = world.workers[m]`: its parameters are `rows[w.row]`, and its weight is `w.alpha`. A message in
@@ -264,18 +268,20 @@ def events(arm: Arm, seed: int = 0, problem: Any = None) -> Iterator[tuple[World
     until it is used again. If you only need the probes, `trajectory` is faster.
 
     Args:
-        arm: An arm of a scenario.
+        arm: An arm of a scenario, or a scenario with one arm in any form that `gossim.run` accepts.
         seed: The seed of the run.
         problem: A problem that replaces the arm's.
 
     Yields:
         The world and a mapping from each row to its tensor `(dim,)`, before the first event and after every event.
+
+    Raises:
+        InputError: If `arm` is an invalid scenario, has several arms, or has no problem.
     """
     from .execute.reference import Reference
-    from .problems.build import build, device_named
 
-    assert arm.problem is not None
-    problem = problem or build(arm.problem, arm.workers, seed, arm.dtype, device_named("cpu"))
+    arm = single_arm(arm)
+    problem = problem or _problem_of(arm, seed)
     world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), stepwise=True)
     executor = Reference(problem, lambda rows, stats: None)
     executor.run(world.program.take())
@@ -284,3 +290,12 @@ def events(arm: Arm, seed: int = 0, problem: Any = None) -> Iterator[tuple[World
         world.clock.step()
         executor.run(world.program.take())
         yield world, executor.rows
+
+
+def _problem_of(arm: Arm, seed: int) -> Any:
+    """Build the problem of an arm on the CPU. Raises InputError if it has none."""
+    from .problems.build import build, device_named
+
+    if arm.problem is None:
+        raise InputError("problem = none: has no parameters to inspect; give the scenario a problem, or use gossim.run")
+    return build(arm.problem, arm.workers, seed, arm.dtype, device_named("cpu"))

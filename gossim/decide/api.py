@@ -15,12 +15,13 @@ from .ask import ask
 from .options import Options
 
 if TYPE_CHECKING:
+    from ..scenario.sources import Source
     from .answer import Answer
     from .understood import Understood
 
 
 def advise(
-    *files: str | os.PathLike[str],
+    *files: Source,
     what_if: Mapping[str, Any] | None = None,
     seeds: int | None = None,
     minutes: float = 10.0,
@@ -35,7 +36,7 @@ def advise(
 
     Args:
         *files: Logs of step times, profiler traces, the output of ping, iperf3, nccl-tests or `gossim.measure`, and at
-            most one scenario.
+            most one scenario, in any form that `gossim.run` accepts.
         what_if: Changes to evaluate too, by dotted key. If a key ends in `*`, its value is a factor.
         seeds: The number of seeds of the final runs, at least 3. By default 10, or fewer where they add little.
         minutes: The time budget. If training would take longer, only times are simulated.

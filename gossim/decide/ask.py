@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +21,7 @@ from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes
 from ..scenario.overrides import get_path, plain_copy, set_path
 from ..scenario.scenario import Scenario
-from ..scenario.yaml_file import read_scenario
+from ..scenario.sources import Source, content_of
 from ..schema.violations import short
 from .asked_links import AskedLinks
 from .asked_steps import described, set_steps
@@ -45,7 +45,7 @@ def ask(options: Options, out: Path, what_if: Mapping[str, Any] | None = None) -
     Raises:
         InputError: If the input is invalid or incomplete, or has two readings of which neither is the usual one.
     """
-    question, files = _of_scenario([os.fspath(file) for file in options.files], out)
+    question, files = _of_scenario(options.files, out)
     contents = {file: contents_of(file) for file in files}
     logs = {file: found for file, found in contents.items() if found <= {Content.PROFILE}}
     _check_log_options(options, [*logs])
@@ -73,18 +73,35 @@ def ask(options: Options, out: Path, what_if: Mapping[str, Any] | None = None) -
     return question
 
 
-def _of_scenario(files: list[str], out: Path) -> tuple[Question, list[str]]:
-    """Return a question based on the scenario among `files`, if there is one, and the remaining files."""
-    if twice := next((file for at, file in enumerate(files) if file in files[:at]), None):
+def _of_scenario(given: Sequence[Source], out: Path) -> tuple[Question, list[str]]:
+    """Return a question based on the scenario among the arguments, if there is one, and the other files."""
+    paths = [os.fspath(item) for item in given if isinstance(item, str | os.PathLike)]
+    if twice := next((path for at, path in enumerate(paths) if path in paths[:at]), None):
         raise InputError(f"{twice}: is given twice")
-    scenarios = [file for file in files if file.endswith((".yaml", ".yml")) or file in shipped_scenarios()]
-    sections = read_scenario(scenarios[0]) if scenarios else {}
+    scenarios: list[Source] = [
+        path for path in paths if path.endswith((".yaml", ".yml")) or path in shipped_scenarios()
+    ]
+    files = [path for path in paths if path not in scenarios]
+    for item in given:
+        if isinstance(item, Scenario | Mapping):
+            scenarios.append(item)
+        elif not isinstance(item, str | os.PathLike):
+            raise InputError(
+                f"advise: an argument has the type {type(item).__name__}, but each must be the path of a file, "
+                "or a scenario as a Scenario or a dictionary"
+            )
+    question = Question({"title": "Which algorithm for this cluster?"}, out=out)
+    if not scenarios:
+        return question, files
+    sections, name = content_of(scenarios[-1])
     if len(scenarios) > 1 or not isinstance(sections, dict):
-        raise InputError(f"{scenarios[-1]}: give at most one scenario, which must be a mapping of keys to values")
-    assumed = [f"The arms of {scenarios[0]} are not used."] if sections.pop("arms", None) else []
-    question = Question({"title": "Which algorithm for this cluster?"} | sections, assumed, out=out)
-    question.understood.facts |= {"scenario": scenarios} if scenarios else {}
-    return question, [file for file in files if file not in scenarios]
+        raise InputError(f"{name}: give at most one scenario, which must be a mapping of keys to values")
+    is_file = isinstance(scenarios[0], str)
+    if sections.pop("arms", None):
+        question.assumed.append(f"The arms of {name if is_file else 'the scenario'} are not used.")
+    question.sections |= sections
+    question.understood.facts["scenario"] = [name if is_file else "given in Python"]
+    return question, files
 
 
 def _check_log_options(options: Options, logs: list[str]) -> None:

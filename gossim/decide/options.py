@@ -13,6 +13,7 @@ from ..errors import InputError
 from ..files import yaml12
 from ..readers.hints import KEYWORDS, Spelling
 from ..readers.log_choices import LogChoices
+from ..scenario.sources import Source
 
 
 @dataclass(frozen=True)
@@ -23,7 +24,7 @@ class Options:
         spell: How hints are written: as options of the command, or as keywords of the function.
     """
 
-    files: Sequence[str | os.PathLike[str]] = ()
+    files: Sequence[Source] = ()
     step_time: Any = None
     workers: int | None = None
     latency: Any = None

@@ -12,13 +12,13 @@ import signal
 from contextlib import suppress
 from functools import partial
 from importlib.resources import files
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from rich.console import Console
 
 from ..errors import InputError
-from ..scenario.scenario import Scenario, load
+from ..scenario.scenario import Scenario
+from ..scenario.sources import Source, scenario_of
 from .preview import LONG_BUDGET_S, Cancellable, first_arms, measured_budget_s, run_preview
 from .sliders import sliders
 
@@ -50,7 +50,7 @@ def library() -> Any:
     return panel
 
 
-def lab_view(scenario: Scenario | str | Path) -> panel.viewable.Viewable:
+def lab_view(scenario: Source) -> panel.viewable.Viewable:
     """Return the lab for a scenario as a Panel object that a notebook can display.
 
     Raises:
@@ -58,7 +58,7 @@ def lab_view(scenario: Scenario | str | Path) -> panel.viewable.Viewable:
         ScenarioError: If the scenario is invalid.
     """
     library()
-    resolved = scenario.trusted() if isinstance(scenario, Scenario) else load(scenario)
+    resolved = scenario_of(scenario)
     return view(resolved, measured_budget_s(resolved))
 
 

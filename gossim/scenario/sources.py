@@ -1,0 +1,61 @@
+"""The forms in which Python functions accept a scenario."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import Any
+
+from ..errors import InputError
+from .arm import Arm
+from .overrides import plain_copy
+from .scenario import Scenario, load
+from .user_objects import with_names
+from .yaml_file import read_scenario
+
+Source = Scenario | Mapping[str, Any] | str | os.PathLike[str]
+"""A `Scenario`, a dictionary, the path of a scenario file, or the name of a built-in scenario."""
+
+FORMS = "a Scenario, a dictionary, the path of a scenario file, or the name of a built-in scenario"
+
+
+def scenario_of(source: Source) -> Scenario:
+    """Return the scenario to run. This trusts the code and the files that it names. Raises InputError."""
+    checked = _checked(source)
+    return checked.trusted() if isinstance(checked, Scenario) else load(checked)
+
+
+def content_of(source: Source) -> tuple[Any, str]:
+    """Return a copy of a scenario's content, which is not validated yet, and its name for messages.
+
+    Raises:
+        InputError: If `source` has another type, or is a file that cannot be read.
+    """
+    checked = _checked(source)
+    if isinstance(checked, str):
+        return read_scenario(checked), checked
+    if isinstance(checked, Scenario):
+        return checked.written(), "scenario"
+    return plain_copy(with_names(checked)), "scenario"
+
+
+def single_arm(source: Arm | Source) -> Arm:
+    """Return an arm unchanged, or the only arm of a scenario. Raises InputError if it has several."""
+    if isinstance(source, Arm):
+        return source
+    (name, arm), *others = scenario_of(source).arms.items()
+    if others:
+        raise InputError(
+            f"arm: must be one arm, but is a scenario with {1 + len(others)} arms; "
+            f"choose one from the loaded scenario, as in `scenario.arms[{name!r}]`"
+        )
+    return arm
+
+
+def _checked(source: object) -> Scenario | Mapping[str, Any] | str:
+    """Return `source`, with a path as a string. Raises InputError if it is not a form of a scenario."""
+    if isinstance(source, os.PathLike):
+        return os.fsdecode(source)
+    if isinstance(source, Scenario | Mapping | str):
+        return source
+    raise InputError(f"scenario: has the type {type(source).__name__}, but must be {FORMS}")
