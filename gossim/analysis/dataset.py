@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from ..errors import InputError
-from ..problems.data import Dataset, load_data
+from ..problems.data import Dataset
+from ..problems.labels import labelled_data
 from ..scenario.arm import Arm
 
 
@@ -17,11 +18,12 @@ def load_dataset(arm: Arm) -> Dataset:
         An object with the read-only NumPy arrays `train_x`, `train_y`, `test_x` and `test_y`. Their first axis is the
         sample. If the scenario holds out validation data, `train_x` and `train_y` do not include them. For a
         `Dataset` that is read on demand, they are array-like and read the samples that you index. Dictionary inputs are
-        a structured array with a field for each key. `augment` is not applied.
+        a structured array with a field for each key. `augment` is not applied. The labels are those that the
+        arm's model is trained on.
 
     Raises:
         InputError: If the arm has no data set, or if the data cannot be read.
     """
     if arm.problem is None or arm.problem.data is None:
         raise InputError("load_dataset: the arm has no data set, because `problem.data` is not set")
-    return load_data(arm.problem.data)
+    return labelled_data(arm.problem)

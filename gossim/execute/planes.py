@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 import numpy as np
 
 from ..errors import InputError, RunError
-from ..process.call_cache import call_cache
+from ..process.call_cache import call_cache, warn_once
 from ..process.gc_control import collector_resting
 from ..process.global_rng import GLOBAL_RNG_LOCK
 from ..profiling import Stopwatch
@@ -20,6 +20,7 @@ from ..sim.state.recipe import Recipe
 from ..tables.probe_rows import Observations
 
 if TYPE_CHECKING:  # these import torch
+    from ..problems.checks.check import Unused
     from ..problems.problem import Problem
     from .divided import RowExchange
 
@@ -128,32 +129,40 @@ class Gradients:
         if partitioning not in self.partitioned:
             check_partitions(arm.problem, arm.workers, seeds)
             self.partitioned.append(partitioning)
-        decays = arm.optimizer is not None and any(part.weight_decay for part in arm.optimizer.by_group())
-        key = ("checked", self._key(arm, seeds[0]), arm.workers, decays)
+        moves = arm.optimizer is not None and not arm.optimizer.rests_at_zero_gradient
+        saves = arm.save_models != "none"
+        key = ("checked", self._key(arm, seeds[0]), arm.workers, moves, saves)
         if key not in call_cache():
-            call_cache()[key] = self._check_model(arm, seeds[0], decays)
-        unused = Recipe(arm, arm.algorithm, seeds[0]).decayed(call_cache()[key])
-        if unused:
-            raise InputError(
-                f"problem.model: the loss does not depend on '{unused[0]}', to which PyTorch's optimizers apply no "
-                "weight decay; remove it, or set optimizer.weight_decay to 0, for all or in optimizer.groups"
-            )
+            call_cache()[key] = self._check_model(arm, seeds[0], moves, saves)
+        if call_cache()[key] is not None:
+            _reject_unused(call_cache()[key], Recipe(arm, arm.algorithm, seeds[0]))
 
     def measure(self, arm: Arm, seed: int) -> None:
         """Try a custom model on two samples, so that the estimates know its footprint."""
         if ("method", self._key(arm, seed)) not in call_cache():
             self.problem(arm, seed)
 
-    def _check_model(self, arm: Arm, seed: int, decays: bool) -> list[str]:
-        """Run the start-up checks. Returns the unused parameters if the optimizer `decays` weights."""
+    def _check_model(self, arm: Arm, seed: int, moves: bool, saves: bool) -> Unused | None:
+        """Run the start-up checks, and log their warnings.
+
+        Returns the unused parameters if a zero gradient `moves` a parameter. With `saves`, the model must fit a file.
+        """
+        from ..problems.build import cautions
         from ..problems.checks.check import check_gradients, unused_parameters
+        from ..problems.trained import check_saving
         from .runtime import repeatable, threads_for
 
+        assert arm.problem is not None
         with GLOBAL_RNG_LOCK, repeatable(self.devices[arm.device], "float32"):  # TF32 would exceed the tolerances
-            problem = self.problem(arm, seed)
+            problem = self._build(arm, seed)
+            warnings = cautions(arm.problem, problem, arm.workers, seed)
+            if saves:
+                warnings += check_saving(problem)
+            for warning in warnings:
+                warn_once(warning)
             with threads_for(problem):
                 check_gradients(problem)
-                return unused_parameters(problem) if decays else []
+                return unused_parameters(problem) if moves else None
 
     def _key(self, arm: Arm, seed: int) -> tuple[Any, ...]:
         """Return the cache key of an arm's problem. The structure of a custom model may depend on the seed."""
@@ -173,15 +182,44 @@ class Gradients:
 
     def problem(self, arm: Arm, seed: int, like: Problem | None = None) -> Problem:
         """Build the problem of an arm. It shares the samples of `like`, a problem with the same settings, if given."""
+        problem = self._build(arm, seed, like)
+        require_gradients(problem, arm, seed)
+        return problem
+
+    def _build(self, arm: Arm, seed: int, like: Problem | None = None) -> Problem:
         from ..problems.build import build
         from ..problems.threads import one_thread
 
         assert arm.problem is not None
         with GLOBAL_RNG_LOCK, one_thread():  # initial parameters must not depend on the number of cores
-            key, device = ("method", self._key(arm, seed)), self.devices[arm.device]
+            key = ("method", self._key(arm, seed))
+            device = self.devices[arm.device]
             problem = build(arm.problem, arm.workers, seed, arm.dtype, device, like, call_cache().get(key))
         call_cache()[key] = getattr(problem, "method", None)
         return problem
+
+
+def require_gradients(problem: Problem, arm: Arm, seed: int) -> None:
+    """Make a run fail where PyTorch would skip a parameter that the arm's optimizer moves with a zero gradient."""
+    if arm.problem is None or arm.problem.model.known or arm.optimizer is None:
+        return
+    recipe = Recipe(arm, arm.algorithm, seed)
+    problem.require_gradients(name for name in problem.layers if not recipe.optimizer_of(name).rests_at_zero_gradient)
+
+
+def _reject_unused(unused: Unused, recipe: Recipe) -> None:
+    """Raise InputError if the optimizer would move a parameter in a step in which PyTorch skips it."""
+    from ..problems.gradients.unbatched import not_always_reached
+
+    for name in unused.some:
+        if not recipe.optimizer_of(name).rests_at_zero_gradient:
+            raise InputError(not_always_reached(name))
+    for name in unused.all:
+        if recipe.optimizer_of(name).weight_decay:
+            raise InputError(
+                f"problem.model: the loss does not depend on '{name}', to which PyTorch's optimizers apply no "
+                "weight decay; remove it, or set optimizer.weight_decay to 0, for all or in optimizer.groups"
+            )
 
 
 class Executed:

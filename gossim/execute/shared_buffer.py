@@ -12,7 +12,7 @@ from ..profiling import Stopwatch
 from ..program import Op
 from ..scenario.arm import Arm
 from .batched import ParameterBuffer
-from .planes import Executed, Gradients, Snapshot
+from .planes import Executed, Gradients, Snapshot, require_gradients
 from .profiled import TimedGradients, settle_with
 from .recorder import OnProbe, Rows
 from .runtime import repeatable, threads_for
@@ -53,6 +53,8 @@ class SharedBuffer:
                 built[arm.workers, seed] = Gradients({"": arm}, "batched").problem(arm, seed, first)
         problems = [built[arm.workers, seed] for arm, seed, _ in clocks]
         self.problem, self.dtype = problems[0].joined(problems), dtype
+        for arm, seed, _ in clocks:
+            require_gradients(self.problem, arm, seed)
         self.tuned = Executed(problems[0], None, dtype).tuned
         self.buffer = ParameterBuffer(
             TimedGradients(stopwatch, self.problem) if stopwatch else self.problem, len(clocks[0][2])

@@ -66,6 +66,11 @@ class OptimizerSettings(Frozen):
         return False
 
     @property
+    def rests_at_zero_gradient(self) -> bool:
+        """Whether a zero gradient changes nothing in any group, so that it equals the step that PyTorch skips."""
+        return not any(part.own_state_vectors or part.weight_decay for part in self.by_group())
+
+    @property
     def needs_shapes(self) -> bool:
         """Whether a step depends on how the parameter vector is divided into tensors."""
         return self.only_matrices or bool(self.groups)

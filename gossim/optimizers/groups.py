@@ -16,6 +16,9 @@ from .schedules import AnySchedule
 Shapes = Mapping[str, tuple[int, ...]]
 """The shape of each trainable tensor by name, in the order of the parameter vector."""
 
+Ties = Mapping[str, str]
+"""For each further name of a tied tensor, its name in `named_parameters()`."""
+
 
 def _one_or_more(kind: Any) -> Any:
     """Return the type of a list that is not empty. A single value counts as a list."""
@@ -89,10 +92,7 @@ def group_numbers(groups: Sequence[Group], shapes: Shapes, path: str) -> list[in
     Raises:
         InputError: If a pattern matches nothing, or a group is empty. `path` is the optimizer's key in the scenario.
     """
-    numbers = [
-        next((number for number, group in enumerate(groups) if group.matches(*tensor)), len(groups))
-        for tensor in shapes.items()
-    ]
+    numbers = [_group_of(groups, name, shape) for name, shape in shapes.items()]
     for number, group in enumerate(groups):
         for pattern in group.pattern or ():
             if not any(fnmatchcase(name, pattern) for name in shapes):
@@ -111,6 +111,28 @@ def group_numbers(groups: Sequence[Group], shapes: Shapes, path: str) -> list[in
             )
             raise InputError(f"{path}.groups.{number} = {keys}: {rule}")
     return numbers
+
+
+def check_ties(groups: Sequence[Group], shapes: Shapes, ties: Ties, path: str) -> list[str]:
+    """Return a warning for each group that matches a further name of a tied tensor, but does not get this tensor.
+
+    Raises:
+        InputError: If a pattern matches only such names.
+    """
+    warnings = []
+    for number, group in enumerate(groups):
+        for alias, name in ties.items():
+            tie = f"'{alias}' is tied to '{name}', and patterns select a tied tensor only by its first name"
+            for pattern in group.pattern or ():
+                if fnmatchcase(alias, pattern) and not any(fnmatchcase(other, pattern) for other in shapes):
+                    raise InputError(f"{path}.groups.{number}.pattern = {short(pattern)}: {tie}; use {name}")
+            if _group_of(groups, alias, shapes[name]) == number != _group_of(groups, name, shapes[name]):
+                warnings.append(f"{path}.groups.{number}: {tie}, so this group does not apply to it")
+    return warnings
+
+
+def _group_of(groups: Sequence[Group], name: str, shape: tuple[int, ...]) -> int:
+    return next((number for number, group in enumerate(groups) if group.matches(name, shape)), len(groups))
 
 
 def listed(names: list[str]) -> str:

@@ -4,24 +4,30 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+import numpy as np
 import torch
 
 from ..errors import InputError
 from .checks.check import check_gradients as check_gradients
 from .data import load_data, worker_indices
-from .data._precision import require_float32_precision
+from .data._precision import check_float32_points, require_float32_precision
 from .device import device_named as device_named
 from .device import repeatable
 from .gradients.supervised import Method, SupervisedProblem
+from .labels import label_cautions, labelled_data, renumbering
 from .minibatches import Reshuffled
+from .model_file import ShapeMismatchError
 from .models._formula import Formula
 from .problem import Problem
-from .samples import samples_of
+from .samples import Samples, evenly_spaced
 from .settings import ProblemSettings
 from .starts import given_start, require_start_size
 
 DTYPES = {"float32": torch.float32, "float64": torch.float64, "tf32": torch.float32}
 """The storage dtype for each `dtype` of a scenario. TF32 arithmetic is enabled by `device.repeatable`."""
+
+COMPARED_NUMBERS = 2**18
+"""The number of coordinates, over evenly spaced workers, whose rounding to float32 is checked."""
 
 
 def check_partitions(settings: ProblemSettings, workers: int, seeds: Iterable[int]) -> None:
@@ -54,7 +60,8 @@ def build(
     Raises:
         InputError: If the model and the data are incompatible.
     """
-    spec, torch_dtype = settings.model, DTYPES[dtype]
+    spec = settings.model
+    torch_dtype = DTYPES[dtype]
     if isinstance(spec, Formula):
         return spec.problem(settings.batch_sizes(workers), seed, torch_dtype, device, given_start(settings))
     assert settings.data is not None
@@ -67,7 +74,7 @@ def build(
     else:
         if torch_dtype == torch.float32:
             require_float32_precision(f"problem.data = {settings.data.name}", load_data(settings.data))
-        samples = samples_of(settings.data, torch_dtype, device)
+        samples = Samples(labelled_data(settings), torch_dtype, device)
         samples.measure_on(dict(settings.evaluate))
         if spec.known:
             samples.limit_labels()
@@ -75,9 +82,54 @@ def build(
     sampling = settings.batch_sizes(workers), order
     objective = settings.loss_function(), settings.measured_metrics
     assigned = worker_indices(settings.data, workers, seed)
-    with repeatable(device, "float32"):  # its trial gradients are compared with tolerances that TF32 would exceed
-        problem = SupervisedProblem(
-            spec, samples, *objective, assigned, sampling, seed, method, autocast, settings.start_from
-        )
+    try:
+        with repeatable(device, "float32"):  # its trial gradients are compared with tolerances that TF32 would exceed
+            problem = SupervisedProblem(
+                spec, samples, *objective, assigned, sampling, seed, method, autocast, settings.start_from
+            )
+    except ShapeMismatchError as error:
+        data = labelled_data(settings)
+        if not data.class_names:
+            raise
+        raise InputError(
+            f"{error}; {renumbering(data)}, and the model is built for {data.classes} classes. To keep the classes of "
+            "the file, use a custom model with a fixed number of outputs"
+        ) from None
     require_start_size(settings, workers, problem.dim)
     return problem
+
+
+def cautions(settings: ProblemSettings, problem: Problem, workers: int, seed: int) -> list[str]:
+    """Return warnings about labels and points that a built problem does not use exactly as they were given.
+
+    Raises:
+        InputError: If its dtype cannot tell the points of the workers apart.
+    """
+    warnings = []
+    if isinstance(problem, SupervisedProblem):
+        warnings += label_cautions(settings, problem.objective.convention.outputs)
+    if problem.dtype == torch.float32:
+        for place, points in _given_points(settings, problem.dim, workers, seed).items():
+            warning = check_float32_points(place, points)
+            if warning is not None:
+                warnings.append(warning)
+    return warnings
+
+
+def _given_points(settings: ProblemSettings, dim: int, workers: int, seed: int) -> dict[str, np.ndarray]:
+    """Return the sets of points `(count, dim)` whose distances a run measures, by their keys in the scenario."""
+    given = {}
+    if isinstance(settings.model, Formula):
+        own = settings.model.points()
+        given = {f"problem.model.{key}": own.get(key) for key in (settings.model.start_key, "optimum")}
+    if not isinstance(settings.start, str):
+        given["problem.start"] = given_start(settings, dim)
+    chosen = evenly_spaced(workers, min(workers, max(2, COMPARED_NUMBERS // dim))).tolist()
+    sets = {}
+    for place, points in given.items():
+        if points is not None:
+            sets[place] = np.stack([points.of(worker, workers, seed) for worker in (chosen if points.differ else [0])])
+    if len(sets) > 1:  # the loss depends on the distance between a start and an optimum
+        together = np.concatenate(list(sets.values()))
+        sets[" and ".join(sets)] = together
+    return sets

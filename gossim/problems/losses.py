@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any, ClassVar
 
 import torch
@@ -12,7 +13,7 @@ from torch.nn.functional import cross_entropy, mse_loss
 from ..errors import InputError, error_line
 from .imported import function_of_outputs
 from .samples import IGNORED
-from .tolerance import is_close
+from .tolerance import InFloat64, is_close
 
 
 class Loss(ABC):
@@ -56,7 +57,7 @@ class CrossEntropy(Loss):
 
     def mean_for_vmap(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
         """Compute the mean without `cross_entropy`, whose decomposition under `vmap` is slower."""
-        if targets.dim() == 1:  # class labels are ignored only in dictionary samples, which never use `vmap`
+        if targets.dim() == 1:  # data with ignored class labels never use `vmap`
             return (torch.logsumexp(outputs, dim=-1) - outputs.gather(-1, targets.unsqueeze(-1)).squeeze(-1)).mean()
         scored = targets != IGNORED
         losses = torch.logsumexp(outputs, dim=-1) - outputs.gather(-1, (targets * scored).unsqueeze(-1)).squeeze(-1)
@@ -119,22 +120,30 @@ class CustomLoss(Loss):
                     f"{place}: returns {returned} for {count} samples, but must return one loss per sample, of shape "
                     f"({count},)"
                 )
-        self._require_equal(batched, alone)
+        self.require_independent(outputs, targets, 1)
 
-    def require_independent(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
-        """Raise InputError unless each sample has the same loss in the full batch as in a small batch.
+    def require_independent(self, outputs: torch.Tensor, targets: torch.Tensor, size: int = CHECK_BATCH_SIZE) -> None:
+        """Raise InputError unless each sample has the same loss in the full batch as in a batch of `size` samples.
 
-        `check` is not enough: its two samples would not reveal class weights computed from label frequencies.
+        `check` is not enough: its two samples would not reveal class weights computed from label frequencies. The
+        losses of a trained model may be as small as their rounding errors, so a mismatch must recur in float64.
         """
-        batches = zip(outputs.split(CHECK_BATCH_SIZE), targets.split(CHECK_BATCH_SIZE), strict=True)
-        self._require_equal(self.per_sample(outputs, targets), [self.per_sample(*batch) for batch in batches])
+        if is_close(*self._whole_and_in_parts(outputs, targets, size)):
+            return
+        with suppress(Exception), InFloat64():  # the function may not support float64
+            whole, in_parts = self._whole_and_in_parts(outputs, targets, size)
+            if is_close(whole, in_parts, computed_from=outputs):
+                return
+        raise InputError(
+            f"problem.loss = {self.name!r}: the loss of a sample depends on the other samples of its minibatch, "
+            "or on earlier calls"
+        )
 
-    def _require_equal(self, whole: torch.Tensor, parts: list[torch.Tensor]) -> None:
-        if not is_close(whole, torch.cat(parts)):
-            raise InputError(
-                f"problem.loss = {self.name!r}: the loss of a sample depends on the other samples of its minibatch, "
-                "or on earlier calls"
-            )
+    def _whole_and_in_parts(
+        self, outputs: torch.Tensor, targets: torch.Tensor, size: int
+    ) -> tuple[torch.Tensor, torch.Tensor]:
+        batches = zip(outputs.split(size), targets.split(size), strict=True)
+        return self.per_sample(outputs, targets), torch.cat([self.per_sample(*batch) for batch in batches])
 
 
 LOSSES: dict[str, type[Loss]] = {"cross_entropy": CrossEntropy, "mse": SquaredError}

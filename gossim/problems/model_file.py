@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Mapping
-from pathlib import Path
+from functools import cache
+from itertools import chain
+from typing import Any
 
 import safetensors.torch
 import torch
@@ -13,13 +16,29 @@ from safetensors import SafetensorError
 from torch import nn
 
 from ..errors import InputError, error_line, nearest
+from ..limits import Limit
+from .tolerance import same_values
 
 METADATA_KEY = "gossim"
 """The only key of a file's metadata. With several keys, safetensors would write them in a random order."""
 
 HEADER_LENGTH_BYTES = 8
 
+HEADER = Limit(100_000_000, "bytes", "the header of a safetensors file")
+"""The limit that the safetensors library has too."""
+
+RENAMED_HINT = (
+    "if a library wrote the file under other names, as save_pretrained does for some models, remove start_from and "
+    "load the model in your factory, for example with from_pretrained(folder)"
+)
+
 State = Mapping[str, torch.Tensor]
+
+Shapes = Mapping[str, tuple[int, ...]]
+
+
+class ShapeMismatchError(InputError):
+    """A tensor of a file has another shape than the model's tensor of that name."""
 
 
 class Signature(BaseModel):
@@ -41,7 +60,7 @@ def serialized(state: State, signature: Signature | None) -> bytes:
     tensors: dict[str, torch.Tensor] = {}
     storages = set()
     for name, tensor in state.items():
-        tensor = tensor.detach().cpu().contiguous()
+        tensor = tensor.detach().cpu().resolve_conj().resolve_neg().contiguous()
         storage = tensor.untyped_storage().data_ptr()
         tensors[name] = tensor.clone() if storage in storages else tensor  # safetensors rejects shared memory
         storages.add(storage)
@@ -56,10 +75,48 @@ def deserialized(content: bytes, source: str) -> tuple[dict[str, torch.Tensor], 
         metadata = json.loads(content[HEADER_LENGTH_BYTES:][:length]).get("__metadata__") or {}
         return state, Signature.model_validate_json(metadata[METADATA_KEY]) if METADATA_KEY in metadata else None
     except (SafetensorError, ValidationError, KeyError, ValueError) as error:
-        raise InputError(
-            f"{source}: is not a valid safetensors file ({error_line(error)}). Files of torch.save are not read, "
-            "because unpickling runs code; convert one with safetensors.torch.save_model(model, path)"
-        ) from None
+        raise _not_safetensors(source, error_line(error)) from None
+
+
+def _not_safetensors(source: str, reason: str) -> InputError:
+    return InputError(
+        f"{source}: is not a valid safetensors file ({reason}). Files of torch.save are not read, because unpickling "
+        "runs code; convert one with safetensors.torch.save_model(model, path)"
+    )
+
+
+def tensors_of(network: nn.Module, source: str) -> dict[str, torch.Tensor]:
+    """Return the tensors of a model's `state_dict`. Raises InputError, naming `source`, if a file cannot hold one."""
+    tensors = {name: value for name, value in network.state_dict(keep_vars=True).items() if torch.is_tensor(value)}
+    for name, tensor in tensors.items():
+        kind = _unsupported_kind(tensor)
+        if kind is not None:
+            raise InputError(
+                f"{source}: the model's tensor '{name}' is {kind}, which safetensors {safetensors.__version__} cannot "
+                "store; register it as a buffer with persistent=False, or keep it as a dense real tensor"
+            )
+    return tensors
+
+
+def _unsupported_kind(tensor: torch.Tensor) -> str | None:
+    """Return the property of a tensor that safetensors does not support, or None if it can be stored."""
+    if tensor.is_nested:
+        return "nested"
+    if tensor.layout != torch.strided:
+        return str(tensor.layout)
+    if tensor.is_quantized or not _is_storable(tensor.dtype):
+        return str(tensor.dtype)
+    return None
+
+
+@cache
+def _is_storable(dtype: torch.dtype) -> bool:
+    """Return whether the installed version of safetensors writes and reads this dtype."""
+    try:
+        example = torch.empty(2, dtype=dtype, device="cpu")
+        return safetensors.torch.load(serialized({"example": example}, None))["example"].dtype == dtype
+    except Exception:  # the type depends on the version
+        return False
 
 
 def load_state(network: nn.Module, state: State, source: str) -> None:
@@ -69,36 +126,87 @@ def load_state(network: nn.Module, state: State, source: str) -> None:
     have the stored values are not written to, so that frozen weights can be shared among models.
 
     Raises:
-        InputError: If the names or shapes differ from the model's, or a parameter is not finite.
+        InputError: If the names or shapes differ from the model's, or the model cannot hold a tensor's values.
     """
-    held = {name: value for name, value in network.state_dict(keep_vars=True).items() if torch.is_tensor(value)}
-    for name in state:
-        if name not in held:
-            raise InputError(f"{source}: has the tensor '{name}', which the model does not have{nearest(name, held)}")
-    loaded: dict[int, str] = {}
+    held = tensors_of(network, source)
+    _require_match(held, {name: tuple(tensor.shape) for name, tensor in state.items()}, source)
+    first_names: dict[int, str] = {}
     for name, tensor in state.items():
-        if tensor.shape != held[name].shape:
-            shapes = f"{tuple(tensor.shape)}, but the model's has {tuple(held[name].shape)}"
-            raise InputError(f"{source}: the tensor '{name}' has the shape {shapes}")
-        if isinstance(held[name], nn.Parameter) and not tensor.isfinite().all():
-            raise InputError(f"{source}: the tensor '{name}' has values that are not finite")
-        if (first := loaded.setdefault(id(held[name]), name)) != name and not torch.equal(state[first], tensor):
+        first = first_names.setdefault(id(held[name]), name)
+        if not same_values(state[first], tensor):
             raise InputError(f"{source}: the tensors '{first}' and '{name}' differ, but the model ties them")
-    missing = [name for name in held if id(held[name]) not in loaded and not name.endswith("num_batches_tracked")]
+    own = {id(tensor) for tensor in chain(network.parameters(), network.buffers())}
+    with torch.no_grad():
+        for name in first_names.values():
+            value = _converted(state[name], held[name], f"{source}: the tensor '{name}'")
+            if id(held[name]) in own and not same_values(value, held[name]):
+                held[name].copy_(value)
+    if not own.issuperset(first_names):  # extra state, or tensors that a hook computes, which only the model can load
+        network.load_state_dict(state, strict=False)
+
+
+def _converted(tensor: torch.Tensor, like: torch.Tensor, place: str) -> torch.Tensor:
+    """Convert a tensor to the dtype and device of `like`. Raises InputError if that loses more than rounding does."""
+    if tensor.is_complex() and not like.is_complex():
+        raise InputError(f"{place} is {tensor.dtype}, but the model's is {like.dtype}")
+    value = tensor.to(like)
+    is_rounded = like.is_floating_point() or like.is_complex()
+    if not is_rounded and not same_values(value.to(tensor), tensor):
+        raise InputError(f"{place} has values that the model's {like.dtype} cannot hold")
+    if isinstance(like, nn.Parameter) and not value.isfinite().all():
+        raise InputError(f"{place} has values that are not finite in {like.dtype}")
+    return value
+
+
+def _require_match(held: State, shapes: Shapes, source: str) -> None:
+    """Raise InputError unless a file with these `shapes` has exactly the tensors that a model holds."""
+    for name in shapes:
+        if name not in held:
+            raise InputError(
+                f"{source}: has the tensor '{name}', which the model does not have{nearest(name, held)}; {RENAMED_HINT}"
+            )
+    for name, shape in shapes.items():
+        if shape != tuple(held[name].shape):
+            raise ShapeMismatchError(
+                f"{source}: the tensor '{name}' has the shape {shape}, but the model's has {tuple(held[name].shape)}"
+            )
+    present = {id(held[name]) for name in shapes}
+    missing = [name for name in held if id(held[name]) not in present and not name.endswith("num_batches_tracked")]
     if missing:
         more = f" and {len(missing) - 1} more" if len(missing) > 1 else ""
-        raise InputError(f"{source}: lacks the model's tensor '{missing[0]}'{more}")
-    with torch.no_grad():
-        for name in loaded.values():
-            if not torch.equal(value := state[name].to(held[name]), held[name]):
-                held[name].copy_(value)
+        raise InputError(
+            f"{source}: lacks the model's tensor '{missing[0]}'{more}; to load only a part, such as an adapter, or a "
+            "checkpoint in several files, remove start_from and load it in your factory"
+        )
 
 
 def start_from(network: nn.Module, path: str) -> None:
-    """Load the file that `problem.start_from` names into a model. Raises InputError."""
+    """Load the file that `problem.start_from` names into a model, after checking its header. Raises InputError."""
     source = f"problem.start_from = {path!r}"
+    if os.path.isdir(path):
+        raise InputError(
+            f"{source}: is a directory; name a safetensors file, or load the model in your factory, for example with "
+            "from_pretrained(folder)"
+        )
     try:
-        content = Path(path).read_bytes()
+        _require_match(tensors_of(network, source), _stored_shapes(path, source), source)
+        state = safetensors.torch.load_file(path)
     except OSError as error:
         raise InputError(f"{source}: cannot be read: {error.strerror or error}") from None
-    load_state(network, deserialized(content, source)[0], source)
+    except SafetensorError as error:
+        raise _not_safetensors(source, error_line(error)) from None
+    load_state(network, state, source)
+
+
+def _stored_shapes(path: str, source: str) -> Shapes:
+    """Read only the header of a file, and return the shape of each tensor. Raises OSError or InputError."""
+    with open(path, "rb") as file:
+        length = int.from_bytes(file.read(HEADER_LENGTH_BYTES), "little")
+        if length > HEADER.maximum:
+            raise _not_safetensors(source, HEADER.exceeded())
+        text = file.read(length)
+    try:
+        header: Any = json.loads(text)
+        return {name: tuple(entry["shape"]) for name, entry in header.items() if name != "__metadata__"}
+    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+        raise _not_safetensors(source, "it does not begin with a list of tensors") from None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from copy import copy
 from types import MappingProxyType
 from typing import Any, NamedTuple, Self
@@ -113,6 +113,10 @@ class Problem(ABC):
     def losses_on(self, x: torch.Tensor, part: str) -> Losses:
         """Return the same values as `losses` for one part of the data. Those of the other parts may be missing."""
         return self.losses(x)
+
+    def require_gradients(self, names: Iterable[str]) -> None:
+        """Make later gradients raise RunError if one of these `layers` gets a gradient from only some minibatches."""
+        return
 
     def in_float64(self) -> Self:
         """Return the same problem, computed by the same method in float64. Closed-form problems return themselves."""

@@ -166,10 +166,17 @@ class Samples:
                 self.measured[name] = part.subset(evenly_spaced(part.size, count))
 
     def share(self, indices: Share) -> Part:
-        """Return a worker's training samples, thinned evenly to at most the number that probes evaluate."""
-        if isinstance(indices, RedrawnShare) or len(indices) == self.train.size:
+        """Return a worker's training samples, thinned evenly to at most the number that probes evaluate.
+
+        A worker whose share is drawn again in every epoch trains on all samples.
+        """
+        is_redrawn = isinstance(indices, RedrawnShare) and indices.seed is not None
+        if is_redrawn or len(indices) == self.train.size:
             return self.measured["train"]
-        return self.train.subset(indices[evenly_spaced(len(indices), min(len(indices), self.measured["train"].size))])
+        places = evenly_spaced(len(indices), min(len(indices), self.measured["train"].size))
+        if isinstance(indices, RedrawnShare):
+            return self.train.subset(indices.at(0, places))
+        return self.train.subset(indices[places])
 
     def batch(self, samples: np.ndarray, views: np.ndarray) -> tuple[Inputs, torch.Tensor]:
         """Return the training inputs and targets for arrays of sample indices and views, both of shape `(...)`.

@@ -16,6 +16,7 @@ from ..schema.violations import MISSING, broken_at
 from .data import AnyData, load_data, outputs_of, task_of, worker_indices
 from .data._base import ReadSpec
 from .data._targets import ANY_TASK, inferred_tasks
+from .labels import labelled_data
 from .metrics import DEFAULT_METRICS, METRICS, AnyMetric, MaskedMetric, Measure, Metric, on_part, part_of
 from .models import AnyModel
 from .starts import AnyStart, starts_differ
@@ -272,7 +273,7 @@ class ProblemSettings(Frozen):
         """Return the rows of the table `class_counts`. There are none for IID data or without class labels."""
         if self.data is None or self.data.partition.is_iid or task_of(self.data) != "classification":
             return []
-        labels = load_data(self.data).train_labels
+        labels = labelled_data(self).train_labels
         return [
             {"worker": worker, "label": label, "samples": count}
             for worker, indices in enumerate(worker_indices(self.data, workers, seed))
@@ -307,13 +308,13 @@ class ProblemSettings(Frozen):
         """Return the FLOPs of one gradient on `samples` samples. Raises InputError if PyTorch cannot count them."""
         import torch
 
-        from .samples import samples_of
+        from .samples import Samples
         from .work import count_flops
 
         assert self.data is not None
         if (key := ("flops", self.model, self.data, self.loss)) not in call_cache():
             self.require_samples()
-            data = samples_of(self.data, torch.float32, torch.device("cpu"))
+            data = Samples(labelled_data(self), torch.float32, torch.device("cpu"))
             counted = [count_flops(self.built(), self.loss_function(), data, count) for count in (2, 3)]
         else:
             counted = call_cache()[key]
@@ -332,8 +333,8 @@ class ProblemSettings(Frozen):
         return shapes
 
     def class_names(self) -> list[str]:
-        """Return the original class names of custom data, or an empty list if its classes are numbered from 0."""
-        return list(load_data(self.data).class_names) if isinstance(self.data, ReadSpec) else []
+        """Return the original class names of custom data, or an empty list if its labels are not renumbered."""
+        return list(labelled_data(self).class_names) if isinstance(self.data, ReadSpec) else []
 
     def built_parameters(self) -> int:
         """Build the model and return its number of trainable parameters."""

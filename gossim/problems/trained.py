@@ -7,15 +7,42 @@ from collections.abc import Iterator, Sequence
 import torch
 from torch import nn
 
-from ..errors import InputError
+from ..errors import InputError, error_line
+from ..schema.violations import short
 from .gradients.layers import cast_floats
 from .gradients.network_problem import NetworkProblem, initial_network
-from .model_file import Signature, deserialized, load_state, serialized
+from .model_file import Signature, deserialized, load_state, serialized, tensors_of
 from .problem import Problem
 from .settings import ProblemSettings
 
 VECTOR = "x"
 """The name of the only tensor of a problem without a module, such as `quadratic`."""
+
+SAVING = "save_models"
+"""The scenario key that messages about writing a model name."""
+
+
+def check_saving(problem: Problem) -> list[str]:
+    """Return a warning if model files would lack a part of the `state_dict`.
+
+    Raises:
+        InputError: If they cannot hold one of the model's tensors.
+    """
+    if not isinstance(problem, NetworkProblem) or problem.spec.known:
+        return []
+    network, _ = problem.fresh()
+    try:
+        names = list(network.state_dict(keep_vars=True))
+    except Exception as error:  # a custom model may raise anything
+        raise InputError(f"{SAVING}: the model's state_dict(keep_vars=True) fails: {error_line(error)}") from None
+    tensors = tensors_of(network, SAVING)
+    others = [name for name in names if name not in tensors]
+    if not others:
+        return []
+    return [
+        f"{SAVING}: the files will lack {short(others)}, because safetensors stores only tensors; load them with "
+        "load_state_dict(..., strict=False), or let get_extra_state return a tensor"
+    ]
 
 
 def model_files(problem: Problem, vectors: Sequence[torch.Tensor]) -> Iterator[bytes]:
@@ -23,18 +50,26 @@ def model_files(problem: Problem, vectors: Sequence[torch.Tensor]) -> Iterator[b
     if not isinstance(problem, NetworkProblem):
         yield from (serialized({VECTOR: x.clone()}, None) for x in vectors)
         return
-    samples, network = problem.samples, problem.fresh()[0]
+    samples = problem.samples
     signature = Signature(shape=samples.shape, outputs=samples.classes, tokens=samples.integer_inputs)
-    held = {name: value for name, value in network.state_dict(keep_vars=True).items() if torch.is_tensor(value)}
+    network, _ = problem.fresh()
+    for x in vectors:
+        _move_to(network, problem, x)
+        yield serialized(tensors_of(network, SAVING), signature)
+
+
+@torch.no_grad()
+def _move_to(network: nn.Module, problem: NetworkProblem, x: torch.Tensor) -> None:
+    """Write parameters and their BatchNorm statistics into a module, whose `state_dict` may compute from them."""
+    for name, part in problem.unflatten(x).items():
+        network.get_parameter(name).copy_(part)
     norms = problem.norms.layers if problem.norms else []
     names = {layer: name for name, layer in problem.network.named_modules()}
-    for x in vectors:
-        parts = zip(problem.layers, x.split(problem.sizes), problem.shapes, strict=True)
-        values = {id(network.get_parameter(name)): part.reshape(shape) for name, part, shape in parts}
-        for layer, (mean, variance) in zip(norms, problem.statistics(x), strict=True):
-            original = network.get_submodule(names[layer])
-            values |= {id(original.running_mean): mean, id(original.running_var): variance}
-        yield serialized({name: values.get(id(tensor), tensor) for name, tensor in held.items()}, signature)
+    for layer, (mean, variance) in zip(norms, problem.statistics(x), strict=True):
+        original = network.get_submodule(names[layer])
+        if original.running_mean is not None:
+            original.get_buffer("running_mean").copy_(mean)
+            original.get_buffer("running_var").copy_(variance)
 
 
 def trained_module(settings: ProblemSettings, seed: int, bits: int, content: bytes, source: str) -> nn.Module:

@@ -5,6 +5,7 @@ Results are not reused in the next call, because the function's code or a file t
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -43,3 +44,10 @@ def one_call() -> Iterator[None]:
 def use_process_wide_cache() -> None:
     """Use a single cache for everything that this process does from now on."""
     _current.set({})
+
+
+def warn_once(message: str) -> None:
+    """Log a warning, unless the current call has already logged it."""
+    if ("warned", message) not in call_cache():
+        call_cache()["warned", message] = True
+        logging.getLogger("gossim").warning(message)

@@ -10,6 +10,7 @@ For a large model, each pass takes a noticeable part of a short run, so the comp
 from __future__ import annotations
 
 from contextlib import suppress
+from typing import NamedTuple
 
 import torch
 from torch import nn
@@ -23,8 +24,8 @@ from ..gradients.initial import not_reproducible
 from ..gradients.layers import require_supported_layers
 from ..gradients.rounding import Case, batching_mismatch, confirmed, mismatched_layer
 from ..gradients.supervised import SupervisedProblem
-from ..gradients.unbatched import not_always_reached
 from ..problem import Problem
+from ..tolerance import same_values
 from .outputs import LAMBDA_HINT, check_outputs, is_large
 from .torch_loop import TorchLoop
 from .user_functions import check_functions
@@ -35,6 +36,8 @@ FAR = 100.0
 HUGE = 1e20
 """The corresponding factor for parameters that are so large that any clamp would change them."""
 
+TRIED_MINIBATCHES = 4
+"""The number of minibatches on which unused parameters are sought before the run. The run itself checks the others."""
 
 STATELESS_RULE = "a gradient may depend only on the parameters, the samples, and PyTorch's generator in train mode"
 
@@ -62,20 +65,33 @@ def check_gradients(problem: Problem) -> None:
             raise InputError(f"problem: the gradient cannot be computed: {error_line(error)}") from None
 
 
-def unused_parameters(problem: Problem) -> list[str]:
-    """Return the parameters that the loss does not depend on. PyTorch's optimizers do not change them."""
+class Unused(NamedTuple):
+    """The parameters that get no gradient from `all` minibatches that were tried, and from only `some` of them."""
+
+    all: list[str]
+    some: list[str]
+
+
+def unused_parameters(problem: Problem) -> Unused:
+    """Return the parameters that the first minibatches do not depend on. PyTorch's optimizers skip them."""
     if not isinstance(problem, SupervisedProblem) or problem.known:
-        return []
+        return Unused([], [])
     loop = TorchLoop(problem)
-    loop.gradient(Case(problem.initial(), 0, 0))
-    return sorted(loop.unreached())
+    x = problem.initial()
+    unreached = []
+    for step in range(1 if is_large(problem) else TRIED_MINIBATCHES):
+        loop.gradient(Case(x, step % problem.workers, step // problem.workers))
+        unreached.append(loop.unreached())
+    in_all = set.intersection(*unreached)
+    return Unused(sorted(in_all), sorted(set.union(*unreached) - in_all))
 
 
 def _check_custom_model(problem: SupervisedProblem) -> None:
     loop = TorchLoop(problem)
     _check_factory(problem, loop)
     _check_repeatable(problem, TorchLoop(problem))
-    cases, gradients, missing = [], [], []
+    cases = []
+    gradients = []
     for case in _test_cases(problem)[1:2] if is_large(problem) else _test_cases(problem):
         try:
             gradient = loop.gradient(case)
@@ -85,10 +101,6 @@ def _check_custom_model(problem: SupervisedProblem) -> None:
             raise
         cases.append(case)
         gradients.append(gradient)
-        missing.append(loop.unreached())
-    for unreached in missing[1:]:
-        if unreached != missing[0]:
-            raise InputError(not_always_reached(unreached ^ missing[0]))
     # At the far parameters, cancellation makes float32 gradients too inaccurate to compare.
     cases = [case for case in cases if not case.far or problem.dtype == torch.float64]
 
@@ -148,13 +160,8 @@ def _check_factory(problem: SupervisedProblem, loop: TorchLoop) -> None:
         raise InputError("problem.model: its factory returns the same layers at every call; it must create new ones")
     # Iterate over the first, because only the second has BatchNorm's running statistics.
     for name, tensor in first.items():
-        if name not in second or not _are_same(tensor, second[name]):
+        if name not in second or not same_values(tensor, second[name]):
             raise not_reproducible(name)
-
-
-def _are_same(one: torch.Tensor, other: torch.Tensor) -> bool:
-    is_shared = one.layout == torch.strided and one.is_set_to(other)
-    return is_shared or torch.equal(one.nan_to_num(), other.nan_to_num())
 
 
 def _named_tensors(network: nn.Module) -> dict[str, torch.Tensor]:

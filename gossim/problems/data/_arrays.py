@@ -145,7 +145,8 @@ def _with_classes(place: str, train: Pair, test: Pair) -> Dataset:
     Integers are kept if the samples are dictionaries, because a pretrained model has its own numbers, and if some
     labels have not been read.
     """
-    (train_x, train_y), (test_x, test_y) = train, test
+    train_x, train_y = train
+    test_x, test_y = test
     values = class_values(place, seen(train_y), seen(test_y))
     unread = any(isinstance(y, OnDemand) and not y.all_seen for y in (train_y, test_y))
     if values.dtype.kind == "i" and (train_x.dtype.names or (unread and values[0] >= 0)):
@@ -155,6 +156,8 @@ def _with_classes(place: str, train: Pair, test: Pair) -> Dataset:
     names = tuple(map(str, values))
     renamed = names != tuple(map(str, range(len(names))))
     note = f"{place}: the targets are read as {len(names)} classes, {short(list(names))}, numbered from 0 in this order"
+    if values.dtype.kind == "i" and all(value >= 0 or value == IGNORED for value in values):
+        note += ", unless a custom model has an output for each of these numbers"
     ambiguous = renamed and len(names) > 2 and any(name.isdecimal() for name in names)  # ratings, or −1 for "unknown"
     notes = (note,) if ambiguous else ()
     return Dataset(train_x, train_y, test_x, test_y, len(names), class_names=names if renamed else (), notes=notes)

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 import numpy as np
@@ -14,7 +15,7 @@ from ..task import Task
 from ._augment import Views
 from ._conversion import is_mapped
 from ._fields import main_field
-from ._on_demand import OnDemand, has_unread_labels, seen
+from ._on_demand import OnDemand, converted, has_unread_labels, seen
 from ._targets import IGNORED, label_range
 
 DIGEST_BYTES = 2**20
@@ -49,6 +50,8 @@ class Dataset:
     """The smallest and the largest known label, except `IGNORED`. By default, it is read from the targets."""
     views: Views | None = None
     """The augmentation of the images, if any. It is not applied to the arrays."""
+    keeps_labels: bool = False
+    """Whether the labels are the user's integers, which may exceed `classes`; see `with_original_labels`."""
 
     def __post_init__(self) -> None:
         if self.task == "regression":
@@ -57,7 +60,7 @@ class Dataset:
         object.__setattr__(self, "label_range", (lowest, highest))
         if not self.classes:
             object.__setattr__(self, "classes", highest + 1)
-        if lowest < 0 or highest >= self.classes:
+        if lowest < 0 or (highest >= self.classes and not self.keeps_labels):
             raise InputError(
                 f"problem.data: the labels range from {lowest} to {highest}, but with {self.classes} classes they "
                 f"must be from 0 to {self.classes - 1}"
@@ -68,6 +71,29 @@ class Dataset:
         """The inputs and targets of each split, by its name."""
         splits = {"train": (self.train_x, self.train_y), "test": (self.test_x, self.test_y)}
         return splits | ({"validation": self.validation} if self.validation else {})
+
+    @property
+    def original_labels(self) -> tuple[int, ...]:
+        """The user's label of each class if the labels are integers that were renumbered, and otherwise nothing."""
+        if all(re.fullmatch(r"0|-?[1-9][0-9]{0,17}", name) for name in self.class_names):
+            return tuple(map(int, self.class_names))
+        return ()
+
+    def with_original_labels(self) -> Dataset:
+        """Undo the renumbering of integer labels. `classes`, with which the model is built, stays the same."""
+        restore = np.array(self.original_labels, np.int64).take
+        validation = self.validation
+        if validation is not None:
+            validation = (validation[0], converted(validation[1], restore))
+        return replace(
+            self,
+            train_y=converted(self.train_y, restore),
+            test_y=converted(self.test_y, restore),
+            validation=validation,
+            class_names=(),
+            label_range=None,
+            keeps_labels=True,
+        )
 
     @cached_property
     def train_labels(self) -> np.ndarray:
@@ -82,7 +108,7 @@ class Dataset:
     @cached_property
     def ignores_labels(self) -> bool:
         """Whether a label may be `IGNORED`."""
-        if self.task != "tokens" and not self.train_x.dtype.names:
+        if self.task != "tokens" and not self.train_x.dtype.names and not self.keeps_labels:
             return False
         targets = [y for _, y in self.splits.values() if y.dtype.kind == "i"]
         return any(isinstance(y, OnDemand) or y.min() == IGNORED for y in targets)

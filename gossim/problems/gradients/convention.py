@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import logging
 import math
 from collections.abc import Mapping
 from typing import Any
@@ -12,12 +11,13 @@ import torch
 from torch import nn
 
 from ...errors import InputError, error_line
-from ...process.call_cache import call_cache
+from ...process.call_cache import warn_once
+from ..data import Dataset
 from ..losses import CustomLoss, Loss
 from ..samples import IGNORED, Inputs, Samples, main_input, map_inputs
 from ..tolerance import is_close
 from .generators import CachedDrawsError, reject_cached_draws
-from .layers import in_eval_mode
+from .layers import cast_floats, in_eval_mode
 from .lazy import forward_call_error
 from .objective import Convention, Objective, field_of, outputs_in
 
@@ -45,6 +45,24 @@ def find_convention(network: nn.Module, samples: Samples, loss: Loss) -> Convent
     if samples.task == "tokens" and (isinstance(inputs, dict) or outputs is not returned):
         _check_alignment(samples, convention, loss)
     return convention
+
+
+@torch.no_grad()
+def count_logits(network: nn.Module, data: Dataset) -> int:
+    """Return the number of logits that a model returns per sample, or 0 if it returns none. It is moved to the CPU.
+
+    Raises:
+        InputError: If the model does not accept the samples.
+    """
+    is_double = any(parameter.dtype == torch.float64 for parameter in network.parameters())
+    dtype = torch.float64 if is_double else torch.float32
+    network = cast_floats(network.cpu(), dtype).eval()
+    samples = Samples(data, dtype, torch.device("cpu"))
+    _, returned = _first_accepted(network, samples, *samples.read(samples.test, slice(2)))
+    outputs = outputs_in(returned)
+    if isinstance(outputs, torch.Tensor) and outputs.dim() == 2:
+        return outputs.shape[1]
+    return 0
 
 
 def _candidates(network: nn.Module, inputs: Inputs) -> list[Convention]:
@@ -148,9 +166,8 @@ def _check_alignment(samples: Samples, convention: Convention, loss: Loss) -> No
                 "its input. Use dictionary samples with input_ids and labels and a model that returns its loss, or "
                 "shift the targets: (tokens[:-1], tokens[1:])"
             )
-    elif convention.shifts and _agree(labels[:, :-1], tokens[:, 1:]) and "shifted twice" not in call_cache():
-        call_cache()["shifted twice"] = True
-        logging.getLogger("gossim").warning(
+    elif convention.shifts and _agree(labels[:, :-1], tokens[:, 1:]):
+        warn_once(
             "problem.data: the labels are already the next tokens, and the model shifts them again, so it learns to "
             "predict two tokens ahead; use labels that equal input_ids"
         )

@@ -16,6 +16,9 @@ from ...process.call_cache import call_cache
 
 Copied = TypeVar("Copied")
 
+COMPRESSED = (torch.sparse_csr, torch.sparse_csc, torch.sparse_bsr, torch.sparse_bsc)
+"""The sparse layouts that `copy.deepcopy` does not support."""
+
 
 def frozen_parameters(network: nn.Module) -> Iterator[tuple[str, nn.Parameter]]:
     """Yield the ordinary dense parameters that are not trained, with their names."""
@@ -69,7 +72,14 @@ def independent_copy(owner: list[nn.Module]) -> nn.Module | None:
 
 def _shared_in_copies(network: nn.Module) -> dict[int, Any]:
     """Return a memo for `copy.deepcopy`. Each copy gets its own parameter object, so that it can be converted alone."""
-    return {id(parameter): nn.Parameter(parameter.data, False) for _, parameter in frozen_parameters(network)}
+    memo: dict[int, Any] = {
+        id(parameter): nn.Parameter(parameter.data, False) for _, parameter in frozen_parameters(network)
+    }
+    for module in network.modules():
+        for value in (*module.buffers(recurse=False), *vars(module).values()):
+            if isinstance(value, torch.Tensor) and value.layout in COMPRESSED:
+                memo[id(value)] = value.clone()
+    return memo
 
 
 def _has_hooks_or_views(network: nn.Module, copied: list[Any]) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -69,6 +68,11 @@ def require_supported_layers(network: nn.Module) -> None:
             raise InputError(
                 f"problem.model: the parameter '{name}' has dtype {parameter.dtype}; all parameters must be real "
                 "floating-point tensors"
+            )
+        if parameter.requires_grad and parameter.layout != torch.strided:
+            raise InputError(
+                f"problem.model: the trainable parameter '{name}' has the layout {parameter.layout}; make its values a "
+                "dense parameter, and build the sparse tensor from them in forward"
             )
         if parameter._backward_hooks or parameter._post_accumulate_grad_hooks:
             raise InputError(f"problem.model: the parameter '{name}' has hooks, which would not be called; remove them")
@@ -150,20 +154,19 @@ def learned_parameters(network: nn.Module) -> list[nn.Parameter]:
 
 
 def cast_floats(network: nn.Module, dtype: torch.dtype) -> nn.Module:
-    """Cast the model's real floating-point tensors to `dtype`.
+    """Cast a model to float64 if that is the `dtype`. In float32, buffers keep their precision, as in a plain loop.
 
     This avoids `Module.to`, which would drop the imaginary part of complex buffers.
 
     Raises:
-        InputError: If a tensor is neither float32 nor `dtype`, because a plain PyTorch loop would use its precision.
+        InputError: If a parameter is neither float32 nor `dtype`, because a plain PyTorch loop would use its precision.
     """
-    held = itertools.chain(network.named_parameters(), network.named_buffers())
-    for name, tensor in held:
-        if tensor.is_floating_point() and tensor.dtype not in (torch.float32, dtype):
-            kind = str(tensor.dtype).removeprefix("torch.")
+    for name, parameter in network.named_parameters():
+        if parameter.is_floating_point() and parameter.dtype not in (torch.float32, dtype):
+            kind = str(parameter.dtype).removeprefix("torch.")
             hint = "set dtype: float64, or make it float32" if kind == "float64" else HALF_PRECISION_HINT
             raise InputError(
                 f"problem.model: '{name}' is {kind}, but the scenario's dtype is {str(dtype).removeprefix('torch.')}; "
                 f"{hint}"
             )
-    return network.double() if dtype == torch.float64 else network.float()
+    return network.double() if dtype == torch.float64 else network

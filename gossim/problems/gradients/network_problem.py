@@ -103,6 +103,10 @@ class NetworkProblem(Problem):
     def layers(self) -> dict[str, int]:
         return dict(zip(self.parameters, self.sizes, strict=True))
 
+    def require_gradients(self, names: Iterable[str]) -> None:
+        if self.unbatched:  # under `vmap`, the samples cannot decide which parameters are used
+            self.unbatched.reached.required.update(names)
+
     def initial(self) -> torch.Tensor:
         return torch.cat([p.detach().flatten() for p in self.parameters.values()])
 

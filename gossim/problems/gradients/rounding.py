@@ -7,19 +7,21 @@ them changes the gradient by far more than a rounding error. A mismatch therefor
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, NamedTuple, Protocol, Self, TypeVar
+from typing import NamedTuple, Protocol, Self, TypeVar
 
 import torch
-from torch.overrides import TorchFunctionMode
 
 from ...errors import InputError, error_line
 from ..counter_random import normals
 from ..problem import Problem
 from ..threads import one_thread
-from ..tolerance import different_layer
+from ..tolerance import InFloat64, cancellation, different_layer, sensitivity
 
 PERTURBATIONS = 2
 """The number of random directions in which parameters are perturbed to measure the rounding errors of a gradient."""
+
+SCRAMBLES = 8
+"""The number of models with random signs that are tried, because one may fit a small minibatch by chance."""
 
 
 class _Convertible(Protocol):
@@ -38,26 +40,6 @@ class Case(NamedTuple):
     far: bool = False
 
 
-class _Float64(TorchFunctionMode):
-    """Within a `with` block, replaces float32 by float64 in the arguments and results of every operation.
-
-    Converting the parameters is not enough for a model that calls `x.float()` or creates its hidden state itself.
-    """
-
-    def __torch_function__(self, func: Any, types: Any, args: Any = (), kwargs: dict[str, Any] | None = None) -> Any:
-        func = torch.Tensor.double if func is torch.Tensor.float else func
-        named = {name: _promote_float32(value) for name, value in (kwargs or {}).items()}
-        return _promote_float32(func(*map(_promote_float32, args), **named))
-
-
-def _promote_float32(value: Any) -> Any:
-    if type(value) in (list, tuple):
-        return type(value)(map(_promote_float32, value))
-    if isinstance(value, torch.Tensor) and value.dtype == torch.float32:
-        return value.double()
-    return torch.float64 if value is torch.float32 else value
-
-
 def confirmed(subject: Subject, compare: Callable[[Subject, bool], str | None]) -> str | None:
     """Return the mismatch that `compare(subject, strict)` finds, unless rounding explains it.
 
@@ -71,7 +53,7 @@ def confirmed(subject: Subject, compare: Callable[[Subject, bool], str | None]) 
         return None
     try:
         precise = subject.in_float64()
-        with one_thread(), _Float64():  # the mode applies only to this thread
+        with one_thread(), InFloat64():  # the mode applies only to this thread
             return compare(precise, False)
     except Exception as error:  # a custom model may raise anything
         raise InputError(
@@ -89,7 +71,8 @@ def mismatched_layer(
     """
     for case, gradient in zip(cases, gradients, strict=True):
         expected = problem.gradient(case.x, case.worker, case.step)
-        if name := different_layer(problem.layers, expected, gradient, _perturbed_gradients(problem, case), strict):
+        name = different_layer(problem.layers, expected, gradient, _allowances(problem, case, expected, strict), strict)
+        if name is not None:
             return name
     return None
 
@@ -99,6 +82,21 @@ def batching_mismatch(problem: Problem, cases: Sequence[Case], strict: bool) -> 
     cases = [case._replace(x=case.x.to(problem.dtype)) for case in cases]
     rows, workers, steps, _ = zip(*cases, strict=True)
     return mismatched_layer(problem, cases, problem.gradients(torch.stack(rows), workers, steps), strict)
+
+
+def _allowances(problem: Problem, case: Case, gradient: torch.Tensor, strict: bool) -> Iterator[dict[str, float]]:
+    """Yield estimates of how much rounding may change each layer of the `gradient` of a case."""
+    for perturbed in _perturbed_gradients(problem, case):
+        yield sensitivity(problem.layers, gradient, perturbed)
+    if strict:
+        return
+    for key in range(SCRAMBLES):
+        signs = normals(torch.tensor([key], device=case.x.device), problem.dim, case.x.dtype)[0].sign()
+        try:
+            unfitted = problem.gradient(signs * case.x, case.worker, case.step)
+        except Exception:  # a custom model may accept only some parameters
+            continue
+        yield cancellation(problem.layers, unfitted, case.far)
 
 
 def _perturbed_gradients(problem: Problem, case: Case) -> Iterator[torch.Tensor]:

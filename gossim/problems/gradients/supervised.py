@@ -14,7 +14,7 @@ Each problem uses the first of three methods that applies:
 The batched executor never stacks the rows of a large model. It calls `write_gradients`, which applies method 1 or 3 to
 each row separately.
 
-Dictionary samples and autocast always use method 3.
+Dictionary samples, class labels that the loss ignores, and autocast always use method 3.
 
 Each method rounds sums differently, and results must be reproducible, so the choice never depends on a measured time.
 On a CPU it depends only on the scenario and the model. On a GPU it also depends on the device's memory.
@@ -105,7 +105,8 @@ class SupervisedProblem(SampledProblem):
         sizes, sampling = batching
         self._assign(assigned, sizes, sampling)
         self.convolutions = any(isinstance(module, tuple(CONVOLUTIONS)) for module in self.network.modules())
-        self.may_batch = not (samples.input_names or autocast)
+        ignores_samples = samples.task == "classification" and samples.ignores_labels
+        self.may_batch = not (samples.input_names or autocast or ignores_samples)
         has_formulas = self.may_batch and samples.task == "classification" and type(loss) is CrossEntropy
         self.dense = Dense.of(self.network) if has_formulas else None
         self.large_rows = self.dim * self.dtype.itemsize >= LARGE_ROW_BYTES["cuda" if is_gpu(self.device) else "cpu"]

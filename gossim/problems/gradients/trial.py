@@ -87,10 +87,11 @@ def _try_gradient(
 ) -> Trial:
     """Compute one gradient in train mode and report the findings. On an exception, only `failed` is set."""
     kept: dict[int, torch.Tensor] = {}
-    parameters = {_storage_id(parameter) for parameter in network.parameters()}
+    parameters = {_storage_id(parameter) for parameter in network.parameters() if _is_dense(parameter)}
 
     def keep(tensor: torch.Tensor) -> torch.Tensor:
-        kept.setdefault(_storage_id(tensor), tensor.detach())
+        if _is_dense(tensor):
+            kept.setdefault(_storage_id(tensor), tensor.detach())
         return tensor
 
     detector = _AutogradDetector()
@@ -110,6 +111,11 @@ def _try_gradient(
     redrawn, generator_used = isinstance(draws, Masks) and draws.drawn != drawn, before != generator_states()["torch"]
     sizes = (tensor.untyped_storage().nbytes() for place, tensor in kept.items() if place not in parameters)
     return Trial(redrawn or generator_used, detector.used, sum(sizes))
+
+
+def _is_dense(tensor: torch.Tensor) -> bool:
+    """Return whether a tensor has one storage. A sparse one has not, and is usually a constant of the model."""
+    return tensor.layout == torch.strided
 
 
 def _storage_id(tensor: torch.Tensor) -> int:

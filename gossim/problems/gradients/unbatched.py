@@ -60,6 +60,25 @@ class _GradientSink:
         leaf.grad = None
 
 
+class Reached:
+    """Detects a parameter that gets a gradient from only some minibatches. The threads of a problem share it.
+
+    Attributes:
+        required: The parameters for which this is an error, because a zero gradient would move them.
+    """
+
+    def __init__(self) -> None:
+        self.required: set[str] = set()
+        self._first: dict[str, bool] = {}  # whether the first minibatch reached each of them
+
+    def add(self, unreached: Collection[str]) -> None:
+        """Record the parameters that a minibatch gave no gradient. Raises RunError."""
+        for name in sorted(self.required):
+            is_reached = name not in unreached
+            if self._first.setdefault(name, is_reached) != is_reached:
+                raise RunError(not_always_reached(name))
+
+
 class Copy:
     """A copy of a model that computes gradients and outputs at given parameters.
 
@@ -89,7 +108,7 @@ class Copy:
         self.borrows = borrows and layout == torch.contiguous_format and not recurrent
         self.leaves: list[torch.Tensor] = [*learned_parameters(self.network)]
         self.names = [name for name, leaf in self.network.named_parameters() if leaf.requires_grad]
-        self.missing: set[frozenset[str]] = set()  # for each minibatch so far, the parameters without a gradient
+        self.reached = Reached()
         self._sink = _GradientSink()
         for position, learned in enumerate(self.leaves):
             learned.register_post_accumulate_grad_hook(partial(self._sink.take, position))
@@ -104,9 +123,7 @@ class Copy:
         self._sink.out = ()
         for position in self._sink.unreached:
             out[position].zero_()
-        self.missing.add(frozenset(self.names[position] for position in self._sink.unreached))
-        if len(self.missing) > 1:
-            raise RunError(not_always_reached(frozenset.union(*self.missing) - frozenset.intersection(*self.missing)))
+        self.reached.add({self.names[position] for position in self._sink.unreached})
 
     @torch.no_grad()  # in torch.inference_mode, a model could not use autograd in its forward pass
     def predict(self, x: Tensors, inputs: Inputs, targets: torch.Tensor, statistics: Statistics) -> Prediction:
@@ -145,7 +162,7 @@ class Copies:
         self.network, self.draws, self.norms, self.objective, self.borrows = network, draws, norms, objective, borrows
         self.layout = self._fastest_layout(sample)
         self.copies: list[Copy] = []
-        self.missing: set[frozenset[str]] = set()
+        self.reached = Reached()
         # The threads outlive a call, because oneDNN and MKL cache kernels and buffers per thread. They start on demand,
         # and exit when this object is freed.
         self._pool: ThreadPoolExecutor | None = None
@@ -185,7 +202,7 @@ class Copies:
     def _copy(self, number: int) -> Copy:
         while len(self.copies) <= number:
             self.copies.append(self._new_copy(self.layout))
-            self.copies[-1].missing = self.missing
+            self.copies[-1].reached = self.reached
         return self.copies[number]
 
     def _new_copy(self, layout: torch.memory_format) -> Copy:
@@ -213,11 +230,13 @@ class Copies:
         return torch.channels_last
 
 
-def not_always_reached(names: Collection[str]) -> str:
-    """Return the error message for parameters that get a gradient from only some minibatches."""
+def not_always_reached(name: str) -> str:
+    """Return the error message for a parameter that gets a gradient from only some minibatches."""
     return (
-        f"problem.model: '{min(names)}' gets no gradient from some minibatches, and PyTorch's optimizers would skip it "
-        "in those steps; every minibatch must use the same parameters"
+        f"problem.model: '{name}' gets no gradient from some minibatches. PyTorch's optimizers skip it in those steps, "
+        "but gossim steps with a zero gradient, which differs under momentum, Adam, Muon or weight decay; use plain "
+        "SGD for it, for all or in optimizer.groups, or accept zero gradients by adding 0 * parameter.sum() to the "
+        "model's outputs"
     )
 
 

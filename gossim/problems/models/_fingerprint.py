@@ -20,6 +20,7 @@ from torch import nn
 
 from ...process.global_rng import GLOBAL_RNG_LOCK
 from ..threads import one_thread
+from ..tolerance import dense_parts
 
 PROJECTIONS = 4
 
@@ -109,16 +110,11 @@ def _tensors(value: object, depth: int = 3) -> Iterator[torch.Tensor]:
 
 def _blocks(tensor: torch.Tensor) -> Iterator[np.ndarray]:
     """Yield the contents of a tensor of any layout and type as real arrays of at most BLOCK elements."""
-    if tensor.is_meta:
-        return
-    tensor = tensor.detach().cpu()
-    if tensor.layout != torch.strided:
-        sparse = tensor.to_sparse_coo().coalesce()
-        yield from (*_blocks(sparse.indices()), *_blocks(sparse.values()))
-    elif tensor.is_complex():
-        yield from _blocks(torch.view_as_real(tensor.resolve_conj()))
-    else:
-        for block in (tensor.dequantize() if tensor.is_quantized else tensor).flatten().split(BLOCK):
+    for part in dense_parts(tensor):
+        part = part.cpu()
+        if part.is_complex():
+            part = torch.view_as_real(part.resolve_conj())
+        for block in part.flatten().split(BLOCK):
             wide = block.float() if block.element_size() < 4 else block  # NumPy lacks bfloat16
             yield np.ascontiguousarray(wide.numpy(force=True))
 

@@ -11,7 +11,8 @@ from pydantic import BaseModel, ValidationError
 
 from ...errors import InputError
 from ...optimizers import OptimizerSettings, Shapes, layout_of
-from ...process.call_cache import call_cache
+from ...optimizers.groups import Ties, check_ties
+from ...process.call_cache import call_cache, warn_once
 from ...schema.periods import periods_in_epochs
 from ...schema.violations import short
 from ...settings import Settings
@@ -54,11 +55,7 @@ class Recipe:
 
     def shapes(self) -> Shapes:
         """Return the shapes of the model's trainable tensors. A model that is a formula has one vector, `x`."""
-        problem = self.settings.problem
-        assert problem is not None
-        if problem.data is None:
-            return {"x": (problem.parameters() or 0,)}
-        return self._built_shapes
+        return self._tensors()[0]
 
     def check(self) -> None:
         """Raise InputError unless the scenario's optimizer and those of the algorithm suit the data and the model."""
@@ -69,27 +66,47 @@ class Recipe:
             if isinstance(optimizer, OptimizerSettings) and optimizer.counts_epochs:
                 self._epoch(f"{path}.schedule")
             if isinstance(optimizer, OptimizerSettings) and optimizer.needs_shapes:
+                for caution in check_ties(optimizer.groups, *self._tensors(), path):
+                    warn_once(caution)
                 layout_of(optimizer, self.shapes(), path)
 
-    def decayed(self, names: list[str]) -> list[str]:
-        """Return those of the named tensors that have weight decay in the scenario's optimizer."""
+    def optimizer_of(self, name: str) -> OptimizerSettings:
+        """Return the settings of the scenario's optimizer that apply to the named tensor."""
         optimizer = self.settings.optimizer
-        if optimizer is None or not optimizer.groups:
-            return names if optimizer and optimizer.weight_decay else []
-        return [name for name in names if optimizer.of_tensor(name, self.shapes()[name]).weight_decay]
+        assert optimizer is not None
+        if not optimizer.groups:
+            return optimizer
+        return optimizer.of_tensor(name, self.shapes()[name])
+
+    def _tensors(self) -> tuple[Shapes, Ties]:
+        """Return the shapes of the model's trainable tensors, and the further names of those that are tied."""
+        problem = self.settings.problem
+        assert problem is not None
+        if problem.data is None:
+            return {"x": (problem.parameters() or 0,)}, {}
+        return self._built_tensors
 
     @cached_property
-    def _built_shapes(self) -> Shapes:
+    def _built_tensors(self) -> tuple[Shapes, Ties]:
         problem = self.settings.problem
         assert problem is not None
         seed = 0 if problem.model.known else self.seed  # the structure of a custom model may depend on the seed
-        if (key := ("shapes", repr(problem.model_dump()), seed)) not in call_cache():
-            named = problem.built(seed).named_parameters()
-            shapes: Shapes = {name: tuple(tensor.shape) for name, tensor in named if tensor.requires_grad}
-            call_cache()[key] = shapes
-        else:
-            shapes = call_cache()[key]
-        return shapes
+        key = ("tensors", repr(problem.model_dump()), seed)
+        if key not in call_cache():
+            shapes = {}
+            ties = {}
+            first_names: dict[int, str] = {}
+            for name, tensor in problem.built(seed).named_parameters(remove_duplicate=False):
+                if not tensor.requires_grad:
+                    continue
+                first = first_names.setdefault(id(tensor), name)
+                if first == name:
+                    shapes[name] = tuple(tensor.shape)
+                else:
+                    ties[name] = first
+            call_cache()[key] = (shapes, ties)
+        tensors: tuple[Shapes, Ties] = call_cache()[key]
+        return tensors
 
     @cached_property
     def _batch_sizes(self) -> list[int]:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import numpy as np
 import pytest
 import torch
+from torch.nn.functional import cross_entropy
+from torch.utils.data import DistributedSampler
 
 import gossim
 from gossim import InputError, Results
@@ -80,3 +82,15 @@ def test_both_tables_are_resumed_stored_and_reported_if_missing(scored, tmp_path
     (tmp_path / "own_models.parquet").unlink()
     with pytest.raises(InputError, match=r"own_models\.parquet is missing"):
         Results.open(tmp_path)
+
+
+@pytest.mark.parametrize(("evaluated", "places"), [(None, slice(None)), (2, [0, -1])])
+def test_a_share_in_stored_order_is_that_of_distributed_sampler(evaluated, places):
+    data = {"name": "digits", "partition": {"name": "disjoint", "shuffle": False}}
+    problem = {"model": {"name": "logistic"}, "data": data, "batch_size": 4, "evaluate": {"train_samples": evaluated}}
+    results = gossim.run(scenario(problem=problem, probe={"every_s": 100, "own_models": True}, save_models="all"))
+    samples = samples_of(data)
+    for worker, found in enumerate(results.own_models["share_loss"].tail(4)):
+        share = np.array(list(DistributedSampler(samples.train_y, 4, worker, shuffle=False)))[places]
+        logits = results.model("arm", worker=worker)(torch.tensor(samples.train_x[share]).double())
+        assert found == pytest.approx(cross_entropy(logits, torch.tensor(samples.train_y[share])).item())

@@ -43,7 +43,6 @@ REJECTED: dict[str, tuple[dict[str, Any], str]] = {
     "noise below rounding": ({"name": "own", "way": "drowned"}, "in eval mode its outputs .* change from call to call"),
     "a layer in eval": ({"name": "in_eval_mode", "what": "one"}, "layer '1', Dropout, is in eval mode"),
     "half": ({"name": "precise", "kind": "float16"}, "'1.weight' is float16"),
-    "bfloat16": ({"name": "precise", "kind": "bfloat16", "what": "buffer"}, "'scale' is bfloat16"),
     "hook of a parameter": ({"name": "hooked", "kind": "parameter"}, "the parameter '1.weight' has hooks"),
     "hook of a parameter in forward": (
         {"name": "clipped", "kind": "parameter in forward", "most": 9.0},
@@ -151,10 +150,10 @@ def test_a_cache_may_keep_constants() -> None:
 
 
 def test_tensors_of_another_dtype_are_not_silently_cast() -> None:
-    for what, name in (("parameter", "1.weight"), ("buffer", "scale")):
-        with pytest.raises(InputError, match=f"'{name}' is float64, but the scenario's dtype is float32; set dtype"):
-            problem_of("precise", kind="float64", what=what, dtype="float32")
-        problem_of("precise", kind="float64", what=what)
+    with pytest.raises(InputError, match=r"'1\.weight' is float64, but the scenario's dtype is float32; set dtype"):
+        problem_of("precise", kind="float64", what="parameter", dtype="float32")
+    problem_of("precise", kind="float64", what="parameter")
+    assert problem_of("precise", kind="float64", what="buffer", dtype="float32").network.scale.dtype == torch.float64
 
 
 KEPT: dict[str, dict[str, Any]] = {

@@ -376,7 +376,6 @@ def test_gradient_noise_falls_with_the_root_of_the_batch(batch_size: int) -> Non
         ("gives_a_tuple", "returns a tuple, not a tensor of logits"),
         ("raises", "cannot be called: KeyError: 'width'"),
         ("leaves", "cannot be called: SystemExit: 3"),
-        ("decides_by_data", "gets no gradient from some minibatches"),
     ],
 )
 def test_models_without_reproducible_gradients_are_rejected(factory: str, message: str) -> None:
@@ -388,6 +387,7 @@ def test_minibatches_that_reach_other_parameters_end_the_run() -> None:
     """The few that are tried before it may all reach the same. torch's momentum would then rest, and gossim's not."""
     problem = problem_of("conv", model={"name": "support.networks:decides_by_data"})
     x = problem.initial().expand(40, -1)
+    problem.require_gradients(["scale"])
     with pytest.raises(RunError, match="'scale' gets no gradient from some minibatches"):
         problem.gradients(x, [0] * 40, range(40))
 
