@@ -20,8 +20,8 @@ from .numerals import number_or_nan
 
 RANK = re.compile(r"#\s+Rank\s+(\d+)\s+(?:Group\s+(\d+)\s+)?Pid\s+\d+\s+on\s+(\S+)")
 PROGRAM = re.compile(r"Collective test starting: (\S+)")
-HEADER = re.compile(r"\bsize\s+count\s+type\s.*algbw.*")
-ROW = re.compile(r"(?:^|[\s:])(\d+\s+\d+\s+[a-z]\w+\s.*)")
+HEADER = re.compile(r"\bsize\s+count\s+type\s.*\salgbw\s.*")
+ROW = re.compile(r"(?:^|[\s:])(\d{1,19}\s+\d+\s+[a-z]\w+\s.*)")
 
 MAX_INFERRED = 4096
 

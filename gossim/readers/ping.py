@@ -49,8 +49,9 @@ WINDOWS_START = re.compile(r"\s\d+(?![\d.:]).*[:\uff1a]\s*$")
 
 IS_REPLY = re.compile(r"(?i:ttl|hlim) ?=\d|seq=\d|from \S+ .*time[=<]")
 TTL = re.compile(r"(?i:ttl|hlim) ?=\d+")
-FIELD = re.compile(r"[=<](?=\S)")
-TIME = re.compile(rf"(?P<number>{NUMBER})(?P<space> ?)(?P<unit>[^\s\d.,(][^\s(]*)")
+FIELD = re.compile(r"[=<][^\s=<][^=<]*")
+SINGLE_FIELD = re.compile(r"^[^=<]*: [^\s:=<]+ ?[=<][^=<]+$")
+TIME = re.compile(rf"(?P<sign>[=<])(?P<number>{NUMBER}) ?(?P<unit>[^\s\d.,(][^\s(]*)")
 FLAG = re.compile(r"\([^()]*!\)")
 
 SUMMARY = re.compile(r"(?:\brtt [^=/]{1,40}/[^=]{1,120}|min/avg/max\S* )= (.*)")
@@ -134,8 +135,8 @@ def _latencies(run: _Run, account: Account, spell: Spelling | None) -> Iterator[
         yield Latency(*_ends(run, machine, is_alone), mean_s / 2)
         if times_s and mean_s > MAX_MEAN_OVER_MEDIAN * median(times_s):
             _warn_of_slow_replies(mean_s, median(times_s), account, spell)
-        if any(reply.is_upper_bound for reply in replies):
-            account.warn("'time<1ms' is read as 1 ms, so the latency may be much lower")
+        for bound_ms in sorted({reply.seconds * 1000 for reply in replies if reply.is_upper_bound}):
+            account.warn(f"'time<{bound_ms:g}ms' is read as {bound_ms:g} ms, so the latency may be much lower")
     if run.loss and _number(run.loss):
         account.warn(f"{run.loss}% of the packets were lost; losses are not simulated unless you set network.loss")
     if run.unreadable:
@@ -146,7 +147,8 @@ def _latencies(run: _Run, account: Account, spell: Spelling | None) -> Iterator[
 def _ends(run: _Run, machine: str, is_alone: bool) -> tuple[str, str]:
     """Return the sender and the target of the packets to which `machine` replied."""
     if machine in run.ends:
-        others = [end for end in run.ends if end != machine]
+        others = list(run.ends)
+        others.remove(machine)  # A machine may ping itself.
         return (others[0] if len(others) == 1 else ""), machine
     if run.is_certain and is_alone:
         return (run.ends[1] if len(run.ends) == 2 else ""), run.ends[0]
@@ -215,32 +217,39 @@ def _is_reply(line: str) -> bool:
     """Return whether a line is about one packet. Over IPv6, Windows prints only the address and the time."""
     if IS_REPLY.search(line):
         return True
-    before, *fields = FIELD.split(line)
-    return len(fields) == 1 and any(":" in address for address in _addresses(before))
+    if not SINGLE_FIELD.search(line):
+        return False
+    return any(":" in address for address in _addresses(line))
 
 
 def _add_reply(line: str, run: _Run, packets: set[str], account: Account) -> None:
-    """Add a reply to a run. Its time is the last field other than the TTL, and the first is the packet's number."""
-    plain = FLAG.sub("", TTL.sub("", line))
-    before, *fields = FIELD.split(plain)
-    has_ttl = TTL.search(line) is not None
-    time = TIME.match(fields[-1]) if fields else None
-    is_upper_bound = time is not None and time["number"] == "1" and plain.endswith("<" + fields[-1])
+    """Add a reply to a run. Its time is the field after the TTL, or on Windows the one before it."""
+    head, *tail = TTL.split(FLAG.sub("", line), maxsplit=1)
+    has_ttl = bool(tail)
+    last_before = FIELD.findall(head)[-1:]
+    first_after = FIELD.findall(tail[0])[:1] if has_ttl else []
+    is_after = first_after and not _has_unit(last_before)
+    candidates = first_after if is_after else last_before
+    time = TIME.match(candidates[0]) if candidates else None
     seconds = None
-    if is_upper_bound:
-        seconds = 1e-3  # Some translations cut the unit to `m`.
-    elif time and (has_ttl or not time["space"] or time_unit_key(time["unit"])):
+    if time and time[0] == "<1m":  # Some translations of Windows cut the unit.
+        seconds = 1e-3
+    elif time and (has_ttl or "seq" not in head or time_unit_key(time["unit"])):
         seconds = _seconds(time["number"], time["unit"], account)
-    if seconds is None:
+    if time is None or seconds is None:
         if has_ttl:  # Without it, the line reports an error, such as an unreachable host.
             run.unreadable.append(line.strip())
         return
-    packet = fields[0].split()[0]
-    if FLAG.search(line) and packet in packets:
+    packet = "".join(last_before).strip()
+    if "DUP!" in line or (FLAG.search(line) and packet in packets):
         account.dropped["of duplicate replies"] += 1
         return
     packets.add(packet)
-    run.replies.setdefault(_replier(before), []).append(_Reply(seconds, is_upper_bound))
+    run.replies.setdefault(_replier(head), []).append(_Reply(seconds, is_upper_bound=time["sign"] == "<"))
+
+
+def _has_unit(fields: list[str]) -> bool:
+    return any((time := TIME.match(text)) and time_unit_key(time["unit"]) for text in fields)
 
 
 def _replier(text: str) -> str:

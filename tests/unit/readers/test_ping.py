@@ -124,9 +124,15 @@ def test_lost_packets_are_reported_in_any_language(folder, statistics):
     assert ["25% of the packets" in warning for warning in account.warnings] == [True]
 
 
-def test_a_time_below_the_resolution_is_reported(folder):
-    values, account = read(f"Respuesta desde {B}: bytes=32 tiempo<1m TTL=128")
-    assert [*values.values()] == [1]
+@pytest.mark.parametrize("reply", ["64 bytes from {}: seq=1 ttl=64 time=7 ms", "Reply from {}: time=7ms TTL=64"])
+def test_fields_that_a_script_adds_are_not_the_time(folder, reply):
+    assert [*read(f"elapsed=5s {reply.format(B)} jitter=3 ms")[0].values()] == [7]
+
+
+@pytest.mark.parametrize(("time", "expected"), [("tiempo<1m", 1), ("time<10ms", 10)])
+def test_a_time_below_the_resolution_is_reported(folder, time, expected):
+    values, account = read(f"Respuesta desde {B}: bytes=32 {time} TTL=128")
+    assert [*values.values()] == [expected]
     assert "may be much lower" in account.warnings[0]
 
 
@@ -141,3 +147,7 @@ def test_the_replies_of_parallel_runs_are_not_pooled(folder):
     values, _ = read("\n".join([*near[:2], *far[:2], near[2], far[2], *near[3:], *far[3:]]))
     assert set(values.values()) == {2, 80}
     assert (values[A, B], values[A, C]) == (2, 80)
+
+
+def test_a_machine_that_pings_itself_is_named_at_both_ends(folder):
+    assert read(logs.ping(1, source=A, target=A))[0] == {(A, A): 1}
