@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ..errors import InputError
 from ..process.call_cache import call_cache
 from ..schema.violations import short
 from .data import Dataset, load_data
@@ -27,9 +28,16 @@ def labelled_data(settings: ProblemSettings) -> Dataset:
         return data
     key = ("labelled data", repr(settings.model.model_dump()), data)
     if key not in call_cache():
-        has_every_output = max(labels) < _model_outputs(settings, data)
-        call_cache()[key] = data.with_original_labels() if has_every_output else data
-    labelled: Dataset = call_cache()[key]
+        from .gradients.convention import count_logits  # imports torch
+
+        try:
+            has_every_output = max(labels) < count_logits(settings.built, data)
+            call_cache()[key] = data.with_original_labels() if has_every_output else data
+        except InputError as error:  # kept, because only the first call of a model reveals cached random numbers
+            call_cache()[key] = error
+    labelled: Dataset | InputError = call_cache()[key]
+    if isinstance(labelled, InputError):
+        raise labelled
     return labelled
 
 
@@ -53,10 +61,3 @@ def label_cautions(settings: ProblemSettings, outputs: int) -> list[str]:
     if custom and data.original_labels:
         return [f"problem.data: {renumbering(data)}, and {custom[0]} receives the new numbers"]
     return []
-
-
-def _model_outputs(settings: ProblemSettings, data: Dataset) -> int:
-    """Build the model and return its number of logits, or 0 if it returns none."""
-    from .gradients.convention import count_logits  # imports torch
-
-    return count_logits(settings.built(), data)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from functools import cache
 from itertools import chain
 from typing import Any
@@ -15,7 +16,7 @@ from pydantic import BaseModel, PositiveInt, ValidationError
 from safetensors import SafetensorError
 from torch import nn
 
-from ..errors import InputError, error_line, nearest
+from ..errors import InputError, closest, error_line
 from ..limits import Limit
 from .tolerance import same_values
 
@@ -162,8 +163,10 @@ def _require_match(held: State, shapes: Shapes, source: str) -> None:
     """Raise InputError unless a file with these `shapes` has exactly the tensors that a model holds."""
     for name in shapes:
         if name not in held:
+            absent = [other for other in held if other not in shapes]
+            instead = f", and lacks '{closest(name, absent) or absent[0]}'" if absent else ""
             raise InputError(
-                f"{source}: has the tensor '{name}', which the model does not have{nearest(name, held)}; {RENAMED_HINT}"
+                f"{source}: has the tensor '{name}', which the model does not have{instead}; {RENAMED_HINT}"
             )
     for name, shape in shapes.items():
         if shape != tuple(held[name].shape):
@@ -182,20 +185,33 @@ def _require_match(held: State, shapes: Shapes, source: str) -> None:
 
 def start_from(network: nn.Module, path: str) -> None:
     """Load the file that `problem.start_from` names into a model, after checking its header. Raises InputError."""
-    source = f"problem.start_from = {path!r}"
-    if os.path.isdir(path):
-        raise InputError(
-            f"{source}: is a directory; name a safetensors file, or load the model in your factory, for example with "
-            "from_pretrained(folder)"
-        )
-    try:
-        _require_match(tensors_of(network, source), _stored_shapes(path, source), source)
+    check_start(network, path)
+    with _reading_start(path) as source:
         state = safetensors.torch.load_file(path)
+    load_state(network, state, source)
+
+
+def check_start(network: nn.Module, path: str) -> None:
+    """Raise InputError unless the header of the file `problem.start_from` lists the tensors of a model."""
+    with _reading_start(path) as source:
+        if os.path.isdir(path):
+            raise InputError(
+                f"{source}: is a directory; name a safetensors file, or load the model in your factory, for example "
+                "with from_pretrained(folder)"
+            )
+        _require_match(tensors_of(network, source), _stored_shapes(path, source), source)
+
+
+@contextmanager
+def _reading_start(path: str) -> Iterator[str]:
+    """Yield the name of the file in messages, and raise InputError if reading it fails within the `with` block."""
+    source = f"problem.start_from = {path!r}"
+    try:
+        yield source
     except OSError as error:
         raise InputError(f"{source}: cannot be read: {error.strerror or error}") from None
     except SafetensorError as error:
         raise _not_safetensors(source, error_line(error)) from None
-    load_state(network, state, source)
 
 
 def _stored_shapes(path: str, source: str) -> Shapes:
@@ -203,7 +219,7 @@ def _stored_shapes(path: str, source: str) -> Shapes:
     with open(path, "rb") as file:
         length = int.from_bytes(file.read(HEADER_LENGTH_BYTES), "little")
         if length > HEADER.maximum:
-            raise _not_safetensors(source, HEADER.exceeded())
+            raise _not_safetensors(source, f"its header {HEADER.exceeded(length)}")
         text = file.read(length)
     try:
         header: Any = json.loads(text)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import inspect
 import math
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from itertools import product
 from typing import Any
 
 import torch
@@ -47,18 +48,36 @@ def find_convention(network: nn.Module, samples: Samples, loss: Loss) -> Convent
     return convention
 
 
-@torch.no_grad()
-def count_logits(network: nn.Module, data: Dataset) -> int:
-    """Return the number of logits that a model returns per sample, or 0 if it returns none. It is moved to the CPU.
+def count_logits(build: Callable[[], nn.Module], data: Dataset) -> int:
+    """Return the number of logits that a model returns per sample, or 0 if it returns none.
+
+    A custom model may work in only one precision or on only one device, so each is tried.
 
     Raises:
-        InputError: If the model does not accept the samples.
+        InputError: If the model never accepts the samples.
     """
-    is_double = any(parameter.dtype == torch.float64 for parameter in network.parameters())
-    dtype = torch.float64 if is_double else torch.float32
-    network = cast_floats(network.cpu(), dtype).eval()
-    samples = Samples(data, dtype, torch.device("cpu"))
-    _, returned = _first_accepted(network, samples, *samples.read(samples.test, slice(2)))
+    errors = []
+    for device, dtype in product(_usable_devices(), (torch.float32, torch.float64)):
+        network = build()
+        try:
+            return _count_logits(cast_floats(network.to(device), dtype), Samples(data, dtype, device))
+        except CachedDrawsError:
+            raise
+        except InputError as error:
+            errors.append(error)
+    raise errors[0]
+
+
+def _usable_devices() -> list[torch.device]:
+    if torch.cuda.is_available():
+        return [torch.device("cpu"), torch.device("cuda")]
+    return [torch.device("cpu")]
+
+
+@torch.no_grad()
+def _count_logits(network: nn.Module, samples: Samples) -> int:
+    with in_eval_mode(network):
+        _, returned = _first_accepted(network, samples, *samples.read(samples.test, slice(2)))
     outputs = outputs_in(returned)
     if isinstance(outputs, torch.Tensor) and outputs.dim() == 2:
         return outputs.shape[1]

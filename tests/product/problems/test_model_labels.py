@@ -57,7 +57,7 @@ def section(source, labels):
     return {"name": data, "source": source, "labels": labels, "task": "classification"}
 
 
-@pytest.mark.sample("csv", "strings", "on demand")
+@pytest.mark.sample("csv", "on demand")
 @pytest.mark.parametrize("source", ["arrays", "floats", "strings", "one-hot", "samples", "on demand", "npz", "csv"])
 def test_label_k_is_output_k(source, folder):
     described = alone(classifier, section(source, [11, 2, 5]))
@@ -70,12 +70,28 @@ def test_label_k_is_output_k(source, folder):
     assert np.array_equal(load_dataset(described.arms["arm"]).test_y, y)
 
 
+@pytest.mark.sample("2")
 @pytest.mark.parametrize("workers", [1, 2])
 def test_the_label_that_pytorch_ignores_is_no_class(workers):
     model = {"name": classifier, "outputs": 3}
     sections = {"workers": workers, "algorithm": {"name": "allreduce"}}
     described = alone(model, section("arrays", [-100, 0, 2]), 6 * workers, 6 // workers, **sections)
     assert losses(described) == torch_losses(classifier(3), X, torch.tensor([-100, 0, 2])[CLASSES], 6, 6)
+
+
+class OnlyDouble(nn.Linear):
+    def __init__(self):
+        super().__init__(5, 12)
+
+    def forward(self, x):
+        return super().forward(x.double())
+
+
+@pytest.mark.slow
+def test_a_model_that_works_only_in_float64_keeps_its_labels():
+    results = gossim.run(alone(OnlyDouble, section("arrays", [11, 2, 5]), dtype="float64", save_models="mean"))
+    expected = cross_entropy(results.model("arm")(X), torch.tensor([11, 2, 5])[CLASSES]).item()
+    assert results.probes["test_loss"].iloc[-1] == pytest.approx(expected)
 
 
 def test_class_counts_have_the_same_labels():

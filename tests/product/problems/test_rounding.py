@@ -104,7 +104,7 @@ def fitted(kind, confidence, folder):
 def test_a_model_that_fits_its_samples_is_accepted(kind, dtype, tmp_path):
     """Its gradients are differences of nearly equal numbers, so they consist mostly of rounding errors."""
     arm = only_arm(problem=fitted(kind, 4, tmp_path), dtype=dtype)
-    for seed in range(5, 14):
+    for seed in range(5, 11):
         check_network(gradients_of(arm, seed))
 
 

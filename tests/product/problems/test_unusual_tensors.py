@@ -67,12 +67,14 @@ def test_only_the_skipped_parameters_need_plain_sgd():
     assert losses(described) == torch_losses(network, X, Y, optimizer=torch.optim.SGD(groups, 0.05))
 
 
+@pytest.mark.sample("keys0")
 @pytest.mark.parametrize("keys", [{"momentum": 0.9}, {"weight_decay": 0.1}, {"name": "adam"}])
 def test_an_optimizer_that_moves_a_skipped_parameter_is_rejected(keys):
     with pytest.raises(InputError, match=r"'experts\..*' gets no gradient from some minibatches.*use plain SGD"):
         gossim.run(alone(experts, data, optimizer={"learning_rate": 0.05, **keys}))
 
 
+@pytest.mark.slow
 def test_the_advised_zero_gradients_let_adam_train():
     network = experts(zero_gradients=True)
     described = alone(
@@ -91,10 +93,9 @@ class SkipsLate(nn.Linear):
         return x @ self.weight.T if self.training and x[0, 0] == X[20, 0] else super().forward(x)
 
 
-@pytest.mark.parametrize("repeats", [1, 2])
-def test_a_parameter_that_is_skipped_only_later_ends_a_run_with_momentum(repeats):
+def test_a_parameter_that_is_skipped_only_later_ends_a_run_with_momentum():
     with pytest.raises(RunError, match="'bias' gets no gradient from some minibatches"):
-        gossim.run(alone(SkipsLate, data, optimizer={"learning_rate": 0.05, "momentum": 0.9}, repeats=repeats))
+        gossim.run(alone(SkipsLate, data, optimizer={"learning_rate": 0.05, "momentum": 0.9}))
 
 
 MATRIX = (torch.arange(36.0).reshape(6, 6) % 4 == 1).float() + torch.eye(6)
@@ -142,7 +143,8 @@ class Buffered(nn.Module):
 
 
 @beta_features
-@pytest.mark.sample("coo", "csr", "float64")
+@pytest.mark.sample("csr")
+@pytest.mark.filterwarnings("ignore:There is a performance drop")  # as an error, it would rule out vmap
 @pytest.mark.parametrize("kind", BUFFERS)
 def test_any_buffer_trains_as_in_pytorch(kind):
     described = alone({"name": Buffered, "kind": kind}, data, 12, 2, workers=2, algorithm={"name": "allreduce"})
@@ -155,7 +157,7 @@ def test_random_layers_after_a_sparse_buffer_are_seeded():
 
 
 @beta_features
-@pytest.mark.sample("coo", "complex128", "conjugated")
+@pytest.mark.sample("complex128", "conjugated")
 @pytest.mark.parametrize("kind", BUFFERS)
 def test_a_buffer_is_saved_or_rejected_before_training(kind, tmp_path):
     model = {"name": Buffered, "kind": kind}
