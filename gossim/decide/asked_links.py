@@ -18,6 +18,7 @@ from ..errors import InputError
 from ..readers.account import Account, counted, listed, readable_rate, readable_time, with_prefix
 from ..readers.cells import require_table_size
 from ..readers.formats import Content, contents_of
+from ..readers.frames import is_frame
 from ..readers.header import fold_name
 from ..readers.labels import are_distinct, misplaced_label
 from ..readers.link_tests import Links, read_links
@@ -85,6 +86,8 @@ class AskedLinks:
         """Set a key to the last of the `given` values, or to the tests among them and in `tests`."""
         option, program = OPTIONS[key]
         question = self.question
+        if any(map(is_frame, given)):
+            raise InputError(f"{self.spell.name(option)}: is a data frame; save it with to_csv, and give the file")
         paths = [os.fspath(value) for value in given if _is_file(value)]
         for path in paths:
             require_table_size(path, LINK_MATRIX_CELLS)

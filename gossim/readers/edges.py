@@ -30,7 +30,7 @@ UNUSED_WEIGHTS = "are not used; `mixing` sets the weights, unless you write `wei
 DIRECTION = re.compile(r"\b(?:(?P<directed>directed|asym)|undirected|sym)\b", re.IGNORECASE)
 """Matches the words with which SNAP, KONECT and Gephi state whether links have a direction."""
 
-NODE_NAME = re.compile(r"\w(.*[\w).])?")
+NODE_NAME = re.compile(r"(?![(\[{])(?=.*\w).*(?<![:,\]}])")
 """Matches the name of a node, but no fragment of another notation, such as `(0`, `1:` or `->`."""
 
 

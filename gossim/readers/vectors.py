@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+import unicodedata
 from collections.abc import Sequence
 from enum import IntEnum, auto
 from pathlib import Path
@@ -185,7 +186,8 @@ def _may_number_workers(cells: Sequence[str]) -> bool:
 
 
 def _is_value(cell: str) -> bool:
-    return bool(readings(cell)) or is_failed_number(cell)
+    """Return whether a cell is meant as a number, even if it cannot be used as one."""
+    return bool(readings(unicodedata.normalize("NFKC", cell))) or is_failed_number(cell)
 
 
 def _header_and_rows(
@@ -204,7 +206,7 @@ def _header_and_rows(
             break
     margin = min(_used(row).start for row in rows)
     width = max(_used(row).stop for row in rows)
-    header = _header(file, above, rows, separator, column, notes) or _commented_header(lines, rows[0])
+    header = _header(file, above, rows, separator, column, notes) or _commented_header(lines, rows[0], column)
     if header:
         margin = min(margin, _used(Line(0, header)).start)
         width = len(header)
@@ -254,17 +256,18 @@ def _header(
     file: str, above: list[Line], rows: list[Line], separator: str, column: str | None, notes: list[str]
 ) -> list[str]:
     """Return the names of the columns among the lines `above` the rows, or an empty list if there are only titles."""
-    if len(above) > 1 and is_row_of_units(above[-1].cells) and not Wanted(column or "?").places(above[-1].cells):
+    if len(above) > 1 and _has_units(above[-1]) and not _has_known_name(above[-1], column):
         above = above[:-1]
     if not above:
         return []
     line = above[-1]
     names = line.cells[: _used(line).stop]
     width = _used(rows[0]).stop
-    if len(above) > 1 and _used(above[-2]) == _used(line):
+    if len(above) > 1 and len(_used(above[-2])) == len(_used(rows[0])) and not _has_known_name(line, column):
+        is_narrower = len(_used(line)) < len(_used(rows[0])) and separator != " "
+        if _has_known_name(above[-2], column) or (is_narrower and names[0]):
+            raise InputError(f"{file}, line {line.number}: {' '.join(names)!r}: must have a number in each column")
         notes.append(f"{file}, line {line.number}: is read as the header, and the line above it as a title")
-    if len(above) > 1 and len(_used(above[-2])) == len(_used(rows[0])) > len(_used(line)) and separator != " ":
-        raise InputError(f"{file}, line {line.number}: {' '.join(names)!r}: must have a number in each column")
     if len(names) == width or column is not None or (len(names) > width and separator != " "):
         return names
     if separator == "," and width == 2 and all(re.fullmatch(r"-?\d+(,\d+)?,*", ",".join(row.cells)) for row in rows):
@@ -278,14 +281,26 @@ def _header(
     return []
 
 
-def _commented_header(lines: list[Line], first_row: Line) -> list[str]:
-    """Return the names in a comment above the rows, as NumPy writes it, if one of them is that of the workers."""
+def _has_units(line: Line) -> bool:
+    """Return whether a line has a known unit, or only dashes and words in brackets."""
+    return is_row_of_units(line.cells) or all(re.fullmatch(r"-?|[(\[].*[)\]]", cell) for cell in line.cells)
+
+
+def _has_known_name(line: Line, column: str | None) -> bool:
+    """Return whether a line names the column of the workers, or the one that the scenario selects."""
+    if column is not None and Wanted(column).places(line.cells):
+        return True
+    return any(WORKER_COLUMN.fullmatch(fold_name(cell)) for cell in line.cells)
+
+
+def _commented_header(lines: list[Line], first_row: Line, column: str | None) -> list[str]:
+    """Return the names in a comment above the rows, as NumPy writes it, if one of them is known."""
     comments = [line for line in lines[:HEADER_SEARCH_LINES] if line.is_comment and line.number < first_row.number]
     if not comments:
         return []
     names = [name for cell in comments[-1].cells if (name := cell.lstrip("#%/ "))]
-    has_workers = any(WORKER_COLUMN.fullmatch(fold_name(name)) for name in names)
-    return names if has_workers and len(names) == len(first_row.cells) else []
+    is_header = len(names) == len(first_row.cells) and _has_known_name(Line(0, names), column)
+    return names if is_header else []
 
 
 def _read_array(file: str, name: str | None) -> np.ndarray:

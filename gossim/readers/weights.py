@@ -157,7 +157,10 @@ def _read_arrays(file: str) -> list[Any]:
         names = array_names(file)
         if names is not None and {"format", "shape", "data"} <= set(names):
             require_array_size(file, names)
-            return [scipy.sparse.load_npz(file)]
+            sparse = scipy.sparse.load_npz(file)
+            if hasattr(sparse, "check_format"):  # SciPy's compiled code trusts the indices
+                sparse.check_format(full_check=True)
+            return [sparse]
         arrays = load_arrays(file, names)
     MIXING_SEQUENCE.require(sum(len(array) if array.ndim == 3 else 1 for array in arrays), file)
     if matrices := [matrix for array in arrays for matrix in (array if array.ndim == 3 else [array])]:

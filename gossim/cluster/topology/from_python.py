@@ -26,6 +26,11 @@ POINTS = {("problem", "start")} | {
 }
 """The keys that take one value or vector for each worker."""
 
+LINKS = {("network", "latency_s"), ("network", "bandwidth_bytes_per_s")}
+
+SECTIONS = {(), ("problem",), ("problem", "model"), ("network",), *LINKS}
+"""The sections, besides the topologies, that are searched for objects."""
+
 T = TypeVar("T")
 
 
@@ -76,8 +81,10 @@ def _converted(value: Any, path: tuple[str, ...], findings: Findings) -> Any:
         return _matrices(value, place, findings)
     if keys in POINTS:
         return _points(value, place, findings)
+    if keys[:2] in LINKS and is_frame(value):
+        raise InputError(f"{place}: is a data frame; save it with to_csv, and give the name of the file as `matrix`")
     is_topology = keys in (("topology",), ("topology", "base"))
-    if not (is_topology or keys in ((), ("problem",), ("problem", "model"))) or len(path) > 5:
+    if not (is_topology or keys in SECTIONS) or len(path) > 5:
         return value
     if is_topology and (_is_graph(value) or (is_frame(value) and lists_links(value))):
         value = {"name": "edge_list", "edges": value}

@@ -9,6 +9,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
+import gossim
 from gossim import InputError
 from support.averaging import averaging
 from support.scenarios import scenario
@@ -41,6 +42,7 @@ def mixing(described):
     ("Rank;Level\n3;9,0\n1;7,0\n2;8,0\n", {"column": "level"}, "in ascending order of their labels, from 1"),
     ("# worker level\n2 9\n0 7\n1 8\n", {}, "in ascending order"),
     (",,,\n,worker,level,\n,,ms,\n,1,8,\n,0,7,\n,2,9,\n", {}, "in ascending order"),
+    ("worker,level\n-,-\n2,9\n0,7\n1,8\n", {}, "in ascending order"),
     (",2,0,1\n0,9,7,8\n", {}, "the first column is read as the names"),
     ("node,level\n1,7\n1,8\n0,9\n", {}, "its labels repeat"),
     ("site,level\n2,7\n0,8\n1,9\n", {"column": "level"}, "if it numbers the workers, name it `worker`"),
@@ -149,3 +151,11 @@ def test_objects_that_number_the_same_names_differently_cause_a_warning(caplog):
     assert "the label 'elm' is worker 0 in problem.model.values, but worker 1 in topology" in caplog.text
     scenario(workers=3, topology=nx.path_graph(["node1", "node0", "node2"]))
     assert "not by the numbers in their names" in caplog.text
+
+
+def test_a_frame_of_latencies_is_told_to_be_a_file():
+    frame = pd.DataFrame(1 - np.eye(3))
+    with pytest.raises(InputError, match="network.latency_s.matrix: is a data frame; save it with to_csv"):
+        scenario(network={"latency_s": {"matrix": frame}, "bandwidth_bytes_per_s": None})
+    with pytest.raises(InputError, match="is a data frame; save it with to_csv"):
+        gossim.advise(step_time=1, workers=3, model_size=1, latency=frame, bandwidth=1, dry_run=True)
