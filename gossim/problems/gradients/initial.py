@@ -138,8 +138,11 @@ class Blueprint:
 def initial_network(
     spec: ModelSpec, shape: tuple[int, ...], classes: int, seed: int, tokens: Callable[[], bool] = lambda: False
 ) -> nn.Module:
-    """Build a module with its initial parameters, including those of lazy layers. It shares nothing with others."""
-    return Blueprint(spec, shape, classes, seed, tokens).build()
+    """Build a module with its initial parameters, including those of lazy layers.
+
+    It shares nothing with others, and is on the CPU even if its factory has put it on a GPU.
+    """
+    return Blueprint(spec, shape, classes, seed, tokens).build().cpu()
 
 
 def not_reproducible(name: str) -> InputError:

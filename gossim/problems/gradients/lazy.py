@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import chain
 from typing import Any
 
 import torch
@@ -31,9 +32,11 @@ def materialize_lazy_layers(network: nn.Module, shape: tuple[int, ...], tokens: 
     modes = {module: module.training for module in network.modules()}
     network.eval()
     integer_inputs = tokens()
+    dtype = torch.int64 if integer_inputs else torch.float32
+    device = next((tensor.device for tensor in chain(network.parameters(), network.buffers())), None)
     try:
         with torch.no_grad():
-            network(torch.zeros(2, *shape, dtype=torch.int64 if integer_inputs else torch.float32))
+            network(torch.zeros(2, *shape, dtype=dtype, device=device))
     except Exception as error:  # user code may raise anything
         raise forward_call_error(shape, integer_inputs, error) from None
     for module, training in modes.items():

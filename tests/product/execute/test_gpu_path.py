@@ -33,6 +33,7 @@ MODELS = {
 }
 RANDOM_MODELS = {
     "attention with dropout": {"model": {"name": "support.case_networks:trans", "dropout": 0.3}},
+    "recomputed dropout": {"model": {"name": "support.case_networks:checkpointed", "dropout": 0.3}},
     "lstm with dropout": {"model": {"name": "lstm", "width": 4, "layers": 2, "dropout": 0.3}},
 }
 """Models whose layers draw from the generator of their device."""
@@ -140,6 +141,21 @@ def test_the_seed_decides_what_a_factory_draws_on_the_gpu(device, frozen):
     together = losses(repeats=2)
     assert together[1] == alone[1]
     assert together[0][0] != together[1][0]
+
+
+def lazy_on_the_gpu():
+    return nn.Sequential(nn.Flatten(), nn.LazyLinear(10, device="cuda"))
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("gpu")
+@pytest.mark.parametrize("model", [{"name": made_on_the_gpu, "frozen": True}, {"name": lazy_on_the_gpu}])
+def test_a_model_that_its_factory_puts_on_the_gpu_is_loaded_on_the_cpu(model, tmp_path):
+    results = gossim.run(short({"model": model}, save_models="mean"), tmp_path)
+    saved = load_file(results.model_path("arm"))
+    loaded = results.model("arm").state_dict()
+    assert {tensor.device.type for tensor in loaded.values()} == {"cpu"}
+    torch.testing.assert_close(loaded, saved, rtol=0, atol=0)
 
 
 def noisy_parabola(x):
