@@ -19,7 +19,7 @@ def model() -> Any:
     from transformers import AutoModelForCausalLM
 
     lora = LoraConfig(task_type="CAUSAL_LM", r=8, target_modules=["c_attn"], fan_in_fan_out=True)
-    return get_peft_model(AutoModelForCausalLM.from_pretrained(NAME), lora)
+    return get_peft_model(AutoModelForCausalLM.from_pretrained(NAME, use_kernels=False), lora)
 
 
 def data() -> tuple[list[Sample], list[Sample]]:

@@ -27,8 +27,15 @@ def causal_lm_with_lora(pretrained: str, rank: int, alpha: float, dropout: float
         alpha: The adapters' outputs are multiplied by `alpha`/r.
         dropout: The dropout probability of the adapters' inputs.
     """
-    transformers, peft = _optional("transformers"), _optional("peft")
-    model = transformers.AutoModelForCausalLM.from_pretrained(pretrained).float()
+    transformers = _optional("transformers")
+    peft = _optional("peft")
+    model = transformers.AutoModelForCausalLM.from_pretrained(
+        pretrained,
+        dtype="float32",
+        trust_remote_code=False,
+        use_kernels=False,  # otherwise transformers may download code from the Hub once the model is on a GPU
+        attn_implementation=None,  # the default, even if the checkpoint's configuration names a kernel on the Hub
+    )
     transposed = any(isinstance(layer, transformers.Conv1D) for layer in model.modules())
     lora = peft.LoraConfig(
         task_type="CAUSAL_LM", r=rank, lora_alpha=alpha, lora_dropout=dropout, fan_in_fan_out=transposed
@@ -44,7 +51,7 @@ def tokenized_python_source(pretrained: str, context: int) -> tuple[Columns, Col
         pretrained: The tokenizer's name on the Hugging Face Hub, or a folder.
         context: The number of tokens in a sequence. The tokens after the last whole sequence are not used.
     """
-    tokenizer = _optional("transformers").AutoTokenizer.from_pretrained(pretrained)
+    tokenizer = _optional("transformers").AutoTokenizer.from_pretrained(pretrained, trust_remote_code=False)
     tokens = np.array(tokenizer(PythonSource(context=1).text().decode(), verbose=False)["input_ids"])
     if not isinstance(context, int) or not 2 <= context <= len(tokens) // 5:
         raise ValueError(f"context = {context!r} must be an integer from 2 to {len(tokens) // 5}")

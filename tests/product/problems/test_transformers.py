@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import json
 import math
+import socket
+from unittest.mock import Mock
 
 import pytest
 import torch
 
 import gossim
+from gossim import InputError
+from gossim.recipes import causal_lm_with_lora
 from support.pretrained import (
     LENGTH,
     TEST,
@@ -65,12 +70,12 @@ def saved(case, folder, dropout=0.0):
     return {"name": loaded, "case": case, "folder": str(folder)}
 
 
-def loaded(case, folder):
+def loaded(case, folder, **options):
     import peft
     import transformers
 
     _, head, _, lora = CASES[case]
-    model = getattr(transformers, f"AutoModelFor{head}").from_pretrained(folder)
+    model = getattr(transformers, f"AutoModelFor{head}").from_pretrained(folder, **options)
     return model if lora is None else peft.get_peft_model(model, peft.LoraConfig(r=2, **lora))
 
 
@@ -108,3 +113,52 @@ def test_lora_with_dropout_is_the_same_in_other_processes(tmp_path):
     assert gossim.run(settings, jobs=2).probes.equals(probes)
     real = gossim.run(settings.model_dump(exclude_unset=True) | {"repeats": 1}, real=True, verify=True)
     assert real.probes.test_loss.iloc[-1] == pytest.approx(probes[probes.seed == 0].test_loss.iloc[-1], rel=1e-5)
+
+
+def in_dtype(folder, dtype):
+    return loaded("gpt2", folder, dtype=getattr(torch, dtype))
+
+
+def test_a_checkpoint_in_half_precision_loads_as_the_error_advises(tmp_path):
+    section = saved("gpt2", tmp_path / "float32")
+    loaded("gpt2", tmp_path / "float32").bfloat16().save_pretrained(tmp_path / "half")
+    half = {"name": in_dtype, "folder": str(tmp_path / "half")}
+    with pytest.raises(InputError, match=r"from_pretrained\(\.\.\., dtype=torch.float32\)"):
+        gossim.run(training(half | {"dtype": "bfloat16"}, dictionaries, dtype="float32"))
+    converted, original = (
+        gossim.run(training(model, dictionaries, dtype="float32")).probes.test_loss.iloc[0]
+        for model in (half | {"dtype": "float32"}, section)
+    )
+    assert converted == pytest.approx(original, rel=2**-8)  # bfloat16 has 8 significant bits
+
+
+def recipe(folder):
+    return {"name": causal_lm_with_lora, "pretrained": str(folder), "rank": 2, "alpha": 4}
+
+
+def test_the_shipped_recipe_trains_on_a_gpu_as_on_the_cpu(tmp_path, pretend, monkeypatch):
+    monkeypatch.setattr(socket.socket, "connect", Mock(side_effect=AssertionError("the network is used")))
+    saved("gpt2", tmp_path)
+    settings = training(recipe(tmp_path), dictionaries)
+    on_cpu = gossim.run(settings).probes.test_loss
+    pretend.gpu()
+    assert gossim.run(settings, device="cuda").probes.test_loss.tolist() == pytest.approx(on_cpu.tolist(), rel=1e-6)
+
+
+@pytest.mark.parametrize("attention", [None, "kernels-community/flash-attn2"])
+def test_the_shipped_recipe_asks_the_hub_for_no_kernel(attention, tmp_path, pretend, monkeypatch):
+    pytest.importorskip("kernels", reason="this version of transformers does not install the package kernels")
+    monkeypatch.setattr(socket.socket, "connect", Mock(side_effect=AssertionError("the network is used")))
+    monkeypatch.delenv("USE_HUB_KERNELS", raising=False)
+    download = Mock(side_effect=ConnectionError)
+    for function in ("_kernels_kernelize", "get_kernel_hub"):  # all that transformers takes from kernels to download
+        monkeypatch.setattr(f"transformers.integrations.hub_kernels.{function}", download)
+    saved("gpt2", tmp_path)
+    config = tmp_path / "config.json"
+    config.write_text(json.dumps(json.loads(config.read_text()) | {"attn_implementation": attention}))
+    pretend.gpu()
+    gossim.run(training(recipe(tmp_path), dictionaries), device="cuda")
+    download.assert_not_called()
+    with pytest.raises((ConnectionError, ValueError)):
+        loaded("gpt2", tmp_path)  # with the defaults of transformers
+    download.assert_called()
