@@ -23,6 +23,7 @@ import pandas as pd
 from ..algorithms._by_path import Unimported
 from ..errors import InputError
 from ..files.atomic import atomic_path
+from ..files.guards import path_errors
 from ..scenario.arm import Arm
 from ..tables.run_data import RunData
 
@@ -54,18 +55,19 @@ def write_trace(results: RunData, path: Path, arm: str | None = None) -> int:
         raise InputError(f"{'arm ' + repr(arm) if arm else 'the run'}: no activities were recorded")
     metadata = {"title": results.scenario.title, "seed": results.scenario.seed}
     arrows = 0
-    try:
-        with atomic_path(path) as temporary, temporary.open("w", encoding="utf-8", newline="\n") as file:
-            file.write('{"displayTimeUnit": "ms", "otherData": ' + _to_json(metadata) + ', "traceEvents": [')
-            separator = "\n"
-            for number, name in numbered:
-                for event in trace_events(results, name, number):
-                    file.write(separator + _to_json(event))
-                    separator = ",\n"
-                    arrows += event["ph"] == "s"
-            file.write("\n]}\n")
-    except OSError as error:
-        raise InputError(f"{path}: cannot be written: {error.strerror or error}") from None
+    with (
+        path_errors(path, "written"),
+        atomic_path(path) as temporary,
+        temporary.open("w", encoding="utf-8", newline="\n") as file,
+    ):
+        file.write('{"displayTimeUnit": "ms", "otherData": ' + _to_json(metadata) + ', "traceEvents": [')
+        separator = "\n"
+        for number, name in numbered:
+            for event in trace_events(results, name, number):
+                file.write(separator + _to_json(event))
+                separator = ",\n"
+                arrows += event["ph"] == "s"
+        file.write("\n]}\n")
     return arrows
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 import os
 import re
-import shutil
 from collections.abc import Callable, Iterable, Iterator
 from importlib.util import find_spec
 from pathlib import Path
@@ -14,6 +13,7 @@ from typing import Any, NamedTuple
 import pandas as pd
 
 from ..errors import InputError, RunError, nearest
+from ..files.atomic import atomic_folder
 from ..files.guards import reject_symlinks
 from ..tables.frames import write_frames
 from ..tables.run_data import RunData
@@ -135,10 +135,10 @@ def write_logs(results: RunData, names: Iterable[str], store: RunDirectory) -> l
         try:
             with store.reserved():
                 reject_symlinks(store.logs, folder)
-                shutil.rmtree(folder, ignore_errors=True)
-                TRACKERS[name].write(results, folder)
+                with atomic_folder(folder) as temporary:
+                    TRACKERS[name].write(results, temporary)
         except (OSError, InputError) as error:
-            raise RunError(f"{folder}: cannot be written: {error}; the tables are complete") from None
+            raise RunError(f"the logs for {name} could not be written: {error}; the tables are complete") from None
         written.append(folder)
     return written
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -12,6 +12,9 @@ from ..errors import InputError
 from ..process.console import new_console, show_warnings
 from .changes import default_name, load_with_changes
 from .options import INTERRUPTED, Changes, Jobs, NoLimits, Quiet, ScenarioFile, permit_imports
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 BANDWIDTHS = "Link speeds, e.g. 100Mbit/s,10Gbit/s  [default: one model takes 0.01 to 10 steps to send]"
 
@@ -46,15 +49,18 @@ def map_command(
 
     show = partial(new_console(quiet=quiet).print, highlight=False, markup=False)
     note = partial(new_console(stderr=True, quiet=quiet).print, highlight=False, markup=False)
+
+    def draw(table: pd.DataFrame) -> None:
+        write_figures({"map": draw_map(table, loaded, seeds)}, store / "figures", home=store / "figures")
+
     try:
         table, warnings = soonest_map(
             loaded, store, factors=slowdowns, bandwidths=rates, seeds=seeds,
-            force=force, limits=not no_limits, jobs=jobs, on_cell=note,
+            force=force, limits=not no_limits, jobs=jobs, on_cell=note, on_table=draw,
         )  # fmt: skip
     except KeyboardInterrupt:
         note(f"interrupted; the same command continues from the results in {store}")
         raise typer.Exit(INTERRUPTED) from None
-    write_figures({"map": draw_map(table, loaded, seeds)}, store / "figures", home=store / "figures")
     show_warnings(warnings, quiet)
     for (_, cell), row in zip(table.iterrows(), table.itertuples(), strict=True):
         place = f"{cell['stragglers']}, {cell['factor']:g}× slower, {readable_bytes(cell['bandwidth_bytes_per_s'])}/s"

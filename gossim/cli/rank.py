@@ -42,16 +42,15 @@ def rank_command(
     Every entrant gets the same number of trials over its learning rate, momentum and main parameter. Entrants can be
     added to a stored ranking.
     """
-    from ..decide.ranking.directory import RETUNED, Ranking, rules_in
+    from ..decide.ranking.directory import PAGE, Ranking, rules_in
     from ..decide.ranking.findings import format_time, summary
-    from ..decide.ranking.page import ranking_page
     from ..decide.ranking.score import Score
-    from ..files.atomic import write_text
 
     permit_imports()
-    out = out or Path("runs/ranking" + "_small" * small)
+    out = out or Path("runs/ranking_small" if small else "runs/ranking")
     rules = rules_in(out, "small" if small else "full", parse_set_option(changes))
-    ranking, numbers = Ranking(out, rules, entrants or [], force), count(1)
+    ranking = Ranking(out, rules, entrants or [], force)
+    numbers = count(1)
     show_warnings(rules.warnings(), quiet)
     show = new_console(quiet=quiet, highlight=False, markup=False, soft_wrap=True).print
     if total := len(ranking.missing):
@@ -60,18 +59,12 @@ def rank_command(
         )
 
     def report_score(benchmark: str, name: str, score: Score, is_retuned: bool) -> None:
-        number, reason = (
-            "tuned again:" if is_retuned else f"{next(numbers)}/{total}",
-            score.notes[:1] * (not score.spent),
-        )
+        number = "tuned again:" if is_retuned else f"{next(numbers)}/{total}"
+        reason = [] if score.spent else score.notes[:1]
         show(": ".join([f"{number} {name}, {benchmark}", format_time(score), *reason]))
 
-    try:
-        ranking.complete(jobs, report_score)
-    finally:
-        if any((scores := ranking.scores()).values()):
-            write_text(out / "ranking.html", ranking_page(rules, scores, ranking.scores(RETUNED), ranking.unscored()))
+    ranking.complete(jobs, report_score)
     show("")
-    for benchmark, by_entrant in scores.items():
+    for benchmark, by_entrant in ranking.scores().items():
         show(f"{benchmark}: {' '.join(summary(by_entrant))}")
-    show(f"page: {out / 'ranking.html'}")
+    show(f"page: {out / PAGE}")

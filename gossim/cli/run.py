@@ -227,7 +227,8 @@ def _show_and_exit(
     """Print the table, `write` the figures, and exit with the run's status."""
     from .tables import show, wall_time
 
-    console, written = new_console(quiet=quiet), ""
+    console = new_console(quiet=quiet)
+    written = ""
     show_arms(console, results)
     if isinstance(failure, Terminated):  # exit promptly; `gossim plot` can draw the figures later
         raise typer.Exit(INTERRUPTED)
@@ -235,6 +236,8 @@ def _show_and_exit(
         with (stopwatch or NullStopwatch()).share("writing"), console.status("Drawing"):
             written = write()
     except RunError as error:
+        if failure:
+            show_warnings([str(error)], quiet=False)
         failure = failure or error
     if stopwatch:
         show(console, wall_time(stopwatch.read()))

@@ -91,6 +91,8 @@ class Advisor:
         workspace = Workspace(self.out, self.jobs, self.force, self.bars, self.on_stage, list(self.question.assumed))
         lineup = Lineup(self.question.sections, self.question.reduction_s_per_byte, workspace.holds_released_advice())
         versions = self._versions(lineup, what_if, workspace.assumed)
+        if self.force:
+            workspace.discard_answer()
         training = self._training(workspace, lineup, len(versions))
         cases = {name: (one, lineup.candidates(one, self.out, bool(training))) for name, one in versions.items()}
         cases |= self._with_16_bits(lineup, *cases[RUN], workspace.assumed)

@@ -16,10 +16,8 @@ from . import wording
 from .answer_tables import step_table, training_table
 from .candidates import Change
 from .outcome import Outcome
-from .question import ADVICE_FILE
+from .question import ADVICE_FILE, REPORT_FILE
 from .understood import Understood
-
-REPORT_FILE = "report.html"
 
 
 @dataclass(repr=False)
@@ -112,11 +110,11 @@ class Answer:
         return "\n\n".join([*blocks, "\n".join(self.sentences())]) + "\n"
 
     def write(self, out: Path) -> None:
-        """Write the advice as text and as an HTML report."""
+        """Write the advice as an HTML report, and then as text, which marks it as complete."""
         from .answer_page import write_page
 
-        write_text(out / ADVICE_FILE, str(self))
         write_page(self, out / REPORT_FILE)
+        write_text(out / ADVICE_FILE, str(self), lasting=True)
 
     def __str__(self) -> str:
         read = [self.understood.text()] if self.understood.files or self.understood.facts else []

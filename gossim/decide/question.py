@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import InputError
-from ..files.atomic import write_text
+from ..files.atomic import delete_drafts, drafts, make_folder, write_text
 from ..files.guards import path_errors
 from ..readers.from_file import Reading
 from ..readers.hints import KEYS, Spelling
@@ -23,7 +23,9 @@ BATCH_SIZE, VALIDATION, MAX_LISTED = 32, 0.2, 32
 """The default batch size and validation fraction, and the maximum number of machines that are listed one by one."""
 
 ADVICE_FILE = "advice.txt"
-"""The advice as text. Its presence also identifies a directory that may be written to."""
+"""The advice as text. It is empty until the advice is complete, and identifies a directory that may be written to."""
+
+REPORT_FILE = "report.html"
 
 LINK_UNITS = {"latency_s": "s", "bandwidth_bytes_per_s": "B/s"}
 
@@ -72,13 +74,16 @@ class Question:
 
     def save(self) -> None:
         """Create the output directory with the files of the question. Raises InputError if it has other content."""
-        with path_errors(out := self.out):
-            if out.exists() and any(out.iterdir()) and not (out / ADVICE_FILE).exists():
-                raise InputError(f"{out}: is not empty and contains no advice; choose another directory with --out")
-            out.mkdir(parents=True, exist_ok=True)
-            (out / ADVICE_FILE).touch()
+        out = self.out
+        with path_errors(out):
+            if not (out / ADVICE_FILE).exists():
+                if out.exists() and set(out.iterdir()) - set(drafts(out)):
+                    raise InputError(f"{out}: is not empty and contains no advice; choose another directory with --out")
+                make_folder(out)
+                write_text(out / ADVICE_FILE, "", lasting=True)
+            delete_drafts(out)
             for path, text in self.files.items():
-                write_text(Path(path), text)
+                write_text(Path(path), text, lasting=True)
 
     def workers_in_places(self) -> int | None:
         places = get_path(self.sections, "network.places")

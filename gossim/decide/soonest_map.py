@@ -24,11 +24,11 @@ from ..analysis.verdicts import median, standings
 from ..errors import InputError, RunError, ScenarioError
 from ..estimates.cost import mean_gradient_s
 from ..estimates.limits import require_feasible
-from ..files.atomic import write_text
-from ..files.guards import path_errors, reject_symlinks, require_writable
+from ..files.atomic import delete, delete_drafts, write_text
+from ..files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ..process.call_cache import one_call
 from ..results import Results
-from ..runner.manifest import is_finished
+from ..runner.manifest import finished_results
 from ..runner.run import run
 from ..runner.tune import tune_rates
 from ..scenario.derived import message_bytes
@@ -37,6 +37,8 @@ from ..scenario.vary import Variant, with_arms
 
 GOSSIP, LOCAL, SYNC = FAMILIES = "gossip", "local SGD", "synchronous"
 KINDS = ("persistent", "random")
+
+TABLE = "map.csv"
 
 FACTORS = (1.0, 2.0, 5.0, 10.0)
 
@@ -82,8 +84,9 @@ def soonest_map(
     limits: bool = True,
     jobs: int | None = 1,
     on_cell: Callable[[str], None] = lambda text: None,
+    on_table: Callable[[pd.DataFrame], None] = lambda table: None,
 ) -> tuple[pd.DataFrame, list[str]]:
-    """Run every cell of the map, or resume it, and write `map.csv`.
+    """Run every cell of the map, or resume it, and write `map.csv`, which marks it as complete.
 
     Args:
         scenario: The task and the cluster. Its arms, stragglers and bandwidth are replaced.
@@ -95,6 +98,7 @@ def soonest_map(
         limits: Whether to reject runs that are too large for this machine.
         jobs: The number of processes.
         on_cell: Receives a line of text before each cell.
+        on_table: Receives the table before it is written, for example to draw it in the folder `figures`.
 
     Returns:
         The table, with one row per cell, and warnings.
@@ -109,7 +113,11 @@ def soonest_map(
     grid = itertools.product(KINDS, sorted(set(factors)), sorted(set(bandwidths or _default_bandwidths(scenario))))
     cells = [Cell(*point) for point in grid]
     entrants = {name: _entrants(scenario, cell, seeds) for name, cell in {cell.name: cell for cell in cells}.items()}
-    rows, warnings = {}, dict[str, list[str]]()
+    if force:
+        require_replaceable(out, out / "figures", *(out / "cells" / name for name in entrants))
+        delete(out / TABLE, out / "figures" / "map.png", out / "figures" / "map.svg")
+    rows = {}
+    warnings: dict[str, list[str]] = {}
     for number, (name, entered) in enumerate(entrants.items(), 1):
         on_cell(f"cell {number} of {len(entrants)}: {name}")
         results, notes = _run_cell(entered, out / "cells" / name, force=force, limits=limits, jobs=jobs)
@@ -118,7 +126,10 @@ def soonest_map(
             warnings.setdefault(note, []).append(name)
     table = pd.DataFrame([cell._asdict() | rows[cell.name] for cell in cells]).astype({"seeds_needed": "Int64"})
     with path_errors(out):
-        write_text(out / "map.csv", table.to_csv(index=False, lineterminator="\n"))
+        delete_drafts(out, out / "figures")
+    on_table(table)
+    with path_errors(out):
+        write_text(out / TABLE, table.to_csv(index=False, lineterminator="\n"), lasting=True)
     return table, [note if len(at) == len(entrants) else f"{'; '.join(at)}: {note}" for note, at in warnings.items()]
 
 
@@ -134,7 +145,7 @@ def _check(scenario: Scenario, out: Path, factors: Sequence[float], bandwidths: 
     if not all(0 < bandwidth < math.inf for bandwidth in bandwidths):
         raise InputError(f"bandwidths = {list(bandwidths)}: must be finite numbers > 0")
     require_writable(out)
-    reject_symlinks(out / "cells")
+    reject_symlinks(out / "cells", out / "figures")
     with path_errors(out):
         if out.is_dir() and any(out.iterdir()) and not (out / "cells").is_dir():
             raise InputError(f"{out}: holds other files and no map; choose another directory with --out")
@@ -219,9 +230,7 @@ def _run_cell(entrants: Entrants, out: Path, **options: Any) -> tuple[Results, l
     try:
         results = run(final, out, figures=False, quiet=True, **options)
     except RunError as error:  # a seed that diverges counts as a miss
-        if error.results is None or not is_finished(error.results.manifest, final):
-            raise
-        results = error.results
+        results = finished_results(error, final)
     return results, warnings
 
 

@@ -16,6 +16,7 @@ from ..errors import InputError, RunError
 from ..estimates.cost import cost
 from ..problems.metrics import on_part, part_of
 from ..results import Results
+from ..runner.manifest import finished_results
 from ..runner.run import run
 from ..runner.tune import tune
 from ..scenario.derived import parameter_bytes
@@ -198,9 +199,10 @@ class Training:
         try:
             return self.workspace.run(name, data)
         except RunError as error:
-            if error.results is None or not (error.results.summary()["finished"] == data["repeats"]).any():
+            results = finished_results(error, Scenario.parse(data, "advise"))
+            if not (results.summary()["finished"] == data["repeats"]).any():
                 raise
-            return error.results
+            return results
 
     def _totals_over_log(self, name: str, sections: Sections, arms: dict[str, Sections]) -> pd.DataFrame | None:
         """Return each arm's totals over the whole log, or None if the training runs represent the log."""

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from ..errors import InputError
 from ..files import yaml12
-from ..files.atomic import write_text
+from ..files.atomic import delete, write_text
 from ..results import Results
 from ..runner.run import run
 from ..runner.tune import Bars
@@ -17,6 +17,7 @@ from ..scenario.overrides import plain_copy
 from ..scenario.scenario import Scenario
 from ..tables.run_directory import RunDirectory
 from .candidates import Sections
+from .question import ADVICE_FILE, REPORT_FILE
 
 RUN, WHAT_IF, HALF, PILOT, TIMING = "run", "what_if", "16_bit", "pilot", "timing"
 """The folders of the cluster as described, after `--what-if`, with 16-bit messages, and of the pilot run.
@@ -52,6 +53,14 @@ class Workspace:
                 return bool(RunDirectory(self.out / name).manifest()["versions"]["gossim"].startswith("0.2."))
         return False
 
+    def discard_answer(self) -> None:
+        """Mark the advice as incomplete before its runs are replaced. Raises InputError if any of them is read-only."""
+        for name in (RUN, WHAT_IF, HALF, PILOT, TIMING, f"{TIMING}_{WHAT_IF}"):
+            RunDirectory(self.out / name).require_replaceable()
+        if (self.out / ADVICE_FILE).exists():
+            write_text(self.out / ADVICE_FILE, "", lasting=True)
+            delete(self.out / REPORT_FILE)
+
     def run(self, name: str, data: Sections, gradients: bool = True) -> Results:
         """Run a scenario in the folder `name`."""
         scenario = Scenario.parse(data, "advise")
@@ -71,7 +80,7 @@ class Workspace:
         """Write the scenario of the folder `name` for the user to edit."""
         note = "# Run this from the directory in which `gossim advise` ran: paths and modules are relative to it.\n"
         file = self.out / ("scenario.yaml" if name == RUN else f"{name}.yaml")
-        write_text(file, note + yaml12.write(plain_copy(data)))
+        write_text(file, note + yaml12.write(plain_copy(data)), lasting=True)
 
     def announce(self, name: str, stage: str) -> None:
         """Report that a stage starts in the folder `name`."""

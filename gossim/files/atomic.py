@@ -1,27 +1,63 @@
-"""Atomic file writes: a file is either replaced completely or left unchanged."""
+"""All changes to output directories. A file is either replaced completely or left unchanged.
+
+Every function here raises `WriteFailed` if the file system refuses a change. Callers write the file that marks their
+work as complete last, and invalidate it first, so that a command can be repeated after a failure at any point.
+"""
 
 from __future__ import annotations
 
 import os
 import re
+import shutil
 import stat
 import sys
 import tempfile
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import Any
 
+from ..errors import RunError
 from .guards import reject_special_file
 
-TEMPORARY_NAME = re.compile(r"\.[a-z_]+-[a-z0-9_]{8}\.(html|json|parquet|pdf|png|svg|yaml)")
-"""Matches the temporary files that `atomic_path` creates in a run or sweep directory. A killed process leaves them
-behind.
-"""
+TEMPORARY_NAME = re.compile(r"\.[\w.+-]+-[a-z0-9_]{8}\.(csv|html|json|parquet|part|pdf|png|safetensors|svg|yaml)")
+"""Matches the temporary files that `atomic_path` creates in an output directory, which a killed process leaves."""
 
 REPLACE_TIMEOUT_S = 3.0 if sys.platform == "win32" else 0.0
 """How long to wait for a reader, such as a virus scanner, to close a file. Only Windows cannot replace an open file."""
+
+
+class WriteFailed(OSError, RunError):
+    """A file or folder cannot be changed, for example because the disk is full.
+
+    Code that can do without the file catches it as an OSError. Otherwise it ends the command like any RunError.
+    """
+
+    def __init__(self, path: Path, verb: str, number: int | None, reason: str):
+        RunError.__init__(self, f"{path}: cannot be {verb}: {reason}")
+        self.errno = number
+        self.strerror = reason
+        self.filename = str(path)
+        self.verb = verb
+
+    def __str__(self) -> str:
+        return str(self.args[0])
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.filename, self.verb, self.errno, self.strerror)
+
+
+@contextmanager
+def _changing(path: Path, verb: str) -> Iterator[None]:
+    """Convert an OSError raised in the `with` block into a WriteFailed that names `path`."""
+    try:
+        yield
+    except WriteFailed:
+        raise
+    except OSError as error:
+        raise WriteFailed(path, verb, error.errno, error.strerror or str(error)) from None
 
 
 @contextmanager
@@ -37,21 +73,45 @@ def atomic_path(path: Path, lasting: bool = False) -> Iterator[Path]:
 
     Raises:
         InputError: If `path` is a device or a pipe.
+        WriteFailed: If the file cannot be written, including any OSError in the `with` block.
     """
     reject_special_file(path)
-    descriptor, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.stem}-", suffix=path.suffix)
-    os.close(descriptor)
-    temporary = Path(name)
-    try:
-        yield temporary
-        temporary.chmod(0o666 & ~_umask())
-        if lasting:
-            flush_to_disk(temporary)
-        _replace(temporary, path)
+    with _changing(path, "written"):
+        descriptor, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.stem}-", suffix=path.suffix)
+        os.close(descriptor)
+        temporary = Path(name)
+        try:
+            yield temporary
+            temporary.chmod(0o666 & ~_umask())
+            if lasting:
+                flush_to_disk(temporary)
+            _replace(temporary, path)
+        except BaseException:
+            with suppress(OSError):  # the first error names the cause
+                temporary.unlink()
+            raise
         if lasting and os.name == "posix":  # other systems cannot open a directory
             flush_to_disk(path.parent)
-    finally:
-        temporary.unlink(missing_ok=True)
+
+
+@contextmanager
+def atomic_folder(path: Path) -> Iterator[Path]:
+    """Yield an unused path at which to build a folder, which replaces `path` if the `with` block succeeds.
+
+    The caller must hold the lock of the directory, because the temporary path is always the same.
+    """
+    temporary = path.with_name(f".{path.name}.draft")
+    make_folder(path.parent)
+    delete(temporary)
+    with _changing(path, "written"):
+        try:
+            yield temporary
+            temporary.mkdir(exist_ok=True)
+            delete(path)
+            _replace(temporary, path)
+        except BaseException:
+            shutil.rmtree(temporary, ignore_errors=True)
+            raise
 
 
 def _replace(temporary: Path, path: Path) -> None:
@@ -84,6 +144,30 @@ def drafts(folder: Path) -> list[Path]:
     return [
         path for path in folder.iterdir() if TEMPORARY_NAME.fullmatch(path.name) and stat.S_ISREG(path.lstat().st_mode)
     ]
+
+
+def delete_drafts(*folders: Path) -> None:
+    """Delete the temporary files in those of these folders that exist. No process may be writing there."""
+    for folder in folders:
+        with _changing(folder, "written"):
+            if folder.is_dir():
+                delete(*drafts(folder))
+
+
+def delete(*paths: Path) -> None:
+    """Delete those of these files and folders that exist, in order. Links are deleted, but not their targets."""
+    for path in paths:
+        with _changing(path, "deleted"):
+            if path.is_dir() and not path.is_symlink():
+                shutil.rmtree(path)
+            elif os.path.lexists(path):
+                path.unlink()
+
+
+def make_folder(path: Path) -> None:
+    """Create a folder and its parents, unless they exist."""
+    with _changing(path, "created"):
+        path.mkdir(parents=True, exist_ok=True)
 
 
 def write_text(path: Path, text: str, lasting: bool = False) -> None:

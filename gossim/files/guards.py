@@ -47,13 +47,36 @@ def require_suffix(out: Path, *suffixes: str) -> None:
         raise InputError(f"--out {out}: must end in {' or '.join(suffixes)}")
 
 
+def require_replaceable(directory: Path, *folders: Path) -> None:
+    """Raise InputError unless files can be deleted in `directory`, and at any depth in those `folders` that exist.
+
+    A command calls this before it deletes the first file of earlier results, so that it deletes either all or none.
+    """
+    _require_write_access(directory)
+    for folder in folders:
+        if folder.is_symlink() or not folder.is_dir():
+            continue
+        _require_write_access(folder)  # before it is listed
+        with path_errors(folder):
+            require_replaceable(folder, *folder.iterdir())
+
+
+def _require_write_access(folder: Path) -> None:
+    effective_ids = os.access in os.supports_effective_ids
+    if os.path.isdir(folder) and not os.access(folder, os.R_OK | os.W_OK | os.X_OK, effective_ids=effective_ids):
+        raise InputError(
+            f"{folder}: is not writable, so nothing was deleted or replaced; change its permissions or choose another "
+            "directory with --out"
+        )
+
+
 @contextmanager
-def path_errors(path: Path) -> Iterator[None]:
-    """Convert an OSError raised in the `with` block into an InputError that names `path`."""
+def path_errors(path: Path | str, verb: str = "used", raised: type[Exception] = InputError) -> Iterator[None]:
+    """Convert an OSError in the `with` block into the exception `raised`, saying that `path` cannot be `verb`."""
     try:
         yield
     except OSError as error:
-        raise InputError(f"{path}: cannot be used: {error.strerror or error}") from None
+        raise raised(f"{path}: cannot be {verb}: {error.strerror or error}") from None
 
 
 def require_regular_file(file: str) -> None:

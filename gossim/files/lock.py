@@ -7,6 +7,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from ..errors import InputError
+from .guards import path_errors
 
 LOCK = ".lock"
 """The name of the lock file, which exists while a process writes to the directory.
@@ -18,20 +19,20 @@ LOCKED_MESSAGE = "another gossim is writing here; wait for it to finish or choos
 
 
 @contextmanager
-def locked(folder: Path) -> Iterator[None]:
+def locked(folder: Path, message: str = LOCKED_MESSAGE) -> Iterator[None]:
     """Keep other threads and processes from writing to `folder` until the `with` block ends.
 
     Raises:
-        InputError: If another thread or process holds the lock.
-        OSError: If the lock cannot be created.
+        InputError: With `message` if another thread or process holds the lock, or if the lock cannot be created.
     """
     from filelock import FileLock, Timeout
 
     lock = FileLock(folder / LOCK)
-    try:
-        lock.acquire(timeout=0)
-    except Timeout:
-        raise InputError(f"{folder}: {LOCKED_MESSAGE}") from None
+    with path_errors(folder):
+        try:
+            lock.acquire(timeout=0)
+        except Timeout:
+            raise InputError(f"{folder}: {message}") from None
     try:
         yield
     finally:

@@ -9,7 +9,7 @@ from typing import Any
 import matplotlib as mpl
 from matplotlib.figure import Figure
 
-from ..files.atomic import atomic_path
+from ..files.atomic import atomic_path, make_folder
 from ..files.guards import path_errors, reject_symlinks, require_writable
 from .fitting import NO_LAYOUT, named_in
 from .style import Look, style
@@ -50,11 +50,11 @@ def write_figures(
         require_writable(folder)
         if folder == home or home in folder.parents:
             reject_symlinks(home, folder)
-        folder.mkdir(parents=folder != home, exist_ok=True)
+        make_folder(folder)
         for name, figure in figures.items():
             for suffix in formats:
                 path = folder / f"{name}.{suffix}"
-                with atomic_path(path) as temporary:
+                with atomic_path(path, lasting=True) as temporary:
                     save(figure, temporary, look)
                 written.append(path)
     return written

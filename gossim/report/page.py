@@ -16,15 +16,13 @@ from ..analysis.shown_table import ShownTable, shown_table
 from ..analysis.summary import summarise
 from ..errors import InputError
 from ..files.atomic import write_text
+from ..files.guards import path_errors
 from ..tables.run_data import RunData
 from .animation import animation, script_json
 from .curves import Chart, animation_charts, arm_lines, charts
 
 WORDS = {"accur.": "accuracy", "consens.": "consensus"}
 """The full forms of the words that table headings abbreviate to fit a terminal."""
-
-MAX_PAGE_BYTES = 8_000_000
-"""The maximum size of a report, in bytes."""
 
 
 def write_report(results: RunData, path: Path, lead: str = "", lead_charts: Sequence[Chart] = ()) -> None:
@@ -40,10 +38,8 @@ def write_report(results: RunData, path: Path, lead: str = "", lead_charts: Sequ
         InputError: If nothing was recorded, or the file cannot be written.
     """
     text = page(results, lead, lead_charts)
-    try:
-        write_text(path, text)
-    except OSError as error:
-        raise InputError(f"{path}: cannot be written: {error.strerror or error}") from None
+    with path_errors(path, "written"):
+        write_text(path, text, lasting=True)
 
 
 def page(results: RunData, lead: str = "", lead_charts: Sequence[Chart] = ()) -> str:

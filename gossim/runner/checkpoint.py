@@ -18,8 +18,9 @@ import numpy as np
 from ..errors import InputError
 from ..execute.planes import Plane
 from ..program import Apply, Combine, Op, Probe
+from ..scenario.warnings import log_warnings
 from ..sim.world import World
-from ..tables.parts import ABOUT, PROBED, frames_in, put_frames
+from ..tables.parts import ABOUT, PROBED, Parts, frames_in, put_frames
 from ..tables.recording import Recording
 from ..tables.running_average import RunningAverage
 
@@ -90,6 +91,7 @@ class Checkpoints:
         self.windows = self.digest = 0
         self.is_quick, self.chunk_s = False, max(every_s / CHECKS_PER_INTERVAL, QUICK_S)
         self.values = np.zeros((0, 0))
+        self.has_warned = False
         self.ahead: Position | None = agreed(self._load())
 
     def count(self, window: Sequence[Op]) -> None:
@@ -140,22 +142,31 @@ class Checkpoints:
         return bool(self.agreed(time.monotonic() >= self.due_s))
 
     def save(self, rows: list[int], waves: int | None = None) -> None:
-        """Replace the last checkpoint. If the disk is full, the previous one is kept."""
-        begun_s, (copies, blocks), parts = time.monotonic(), self.plane.snapshot(rows), self.record.parts
+        """Replace the last checkpoint. If that fails, the previous one is kept, and the first failure is logged."""
+        begun_s = time.monotonic()
+        copies, blocks = self.plane.snapshot(rows)
+        parts = self.record.parts
         if parts is not None and not self.record.observed.models:  # a checkpoint does not contain the final models
-            pieces, frames, _ = self.record.probed()
-            about = Position(
-                self.windows, self.digest, rows, begun_s - self.begun_s, waves, [*copies.items()]
-            )._asdict()
-            with suppress(OSError), parts.written(parts.checkpoint(self.record.place, self.record.seed)) as archive:
-                archive.writestr(ABOUT, json.dumps({"identity": parts.identity, "pieces": len(pieces), **about}))
-                with archive.open(VALUES, "w", force_zip64=True) as file:
-                    _write_blocks(file, blocks, len(rows) - len(copies))
-                if average := self.record.observed.running_average:
-                    with archive.open(AVERAGE, "w", force_zip64=True) as file:
-                        np.save(file, np.append(average.values, [average.weight, average.time_s]))
-                put_frames(archive, frames)
+            position = Position(self.windows, self.digest, rows, begun_s - self.begun_s, waves, [*copies.items()])
+            try:
+                self._write(parts, position, blocks)
+            except OSError as error:
+                if not self.has_warned:
+                    log_warnings([f"{error}; the run continues without this checkpoint"])
+                self.has_warned = True
         self.due_s = time.monotonic() + max(self.every_s, (time.monotonic() - begun_s) / SHARE)
+
+    def _write(self, parts: Parts, position: Position, blocks: Iterable[np.ndarray]) -> None:
+        pieces, frames, _ = self.record.probed()
+        about = {"identity": parts.identity, "pieces": len(pieces), **position._asdict()}
+        with parts.written(parts.checkpoint(self.record.place, self.record.seed)) as archive:
+            archive.writestr(ABOUT, json.dumps(about))
+            with archive.open(VALUES, "w", force_zip64=True) as file:
+                _write_blocks(file, blocks, len(position.rows) - len(position.copies))
+            if average := self.record.observed.running_average:
+                with archive.open(AVERAGE, "w", force_zip64=True) as file:
+                    np.save(file, np.append(average.values, [average.weight, average.time_s]))
+            put_frames(archive, frames)
 
     def _load(self) -> Position | None:
         """Read the values and the tables of the last checkpoint, if there is a usable one."""

@@ -6,8 +6,11 @@ import multiprocessing
 import sys
 from concurrent.futures import BrokenExecutor
 from contextlib import suppress
+from typing import Any
 
 from ..errors import FiguresFailed, InputError
+from ..files.atomic import delete
+from ..files.guards import reject_symlinks
 from ..process.call_cache import call_cache
 from ..results import Results
 from ..tables.run_directory import RunDirectory
@@ -21,28 +24,43 @@ def draw_run(results: Results, directory: RunDirectory, jobs: int = 1) -> None:
         FiguresFailed: If they cannot be written. If possible, the manifest records the failure and its cause.
     """
     manifest = results.manifest
-    if manifest.get("figures_drawn", any(directory.figures.glob("*.png"))):  # earlier versions do not record it
+    is_drawn = manifest.get("figures_drawn", any(directory.figures.glob("*.png")))  # earlier versions do not record it
+    if is_drawn and not manifest.get("failed_in"):
         return
     with directory.reserved():
         try:
             _draw_all(results, directory, jobs)
-            manifest["figures_drawn"] = True
-            if manifest.get("failed_in") == "figures":
-                manifest |= {"status": "complete", "error": None, "failed_in": None}
-            directory.write_manifest(manifest)
+            directory.write_manifest(_with_figures(directory.manifest()))
         except (OSError, InputError) as error:
+            failure = FiguresFailed(error)
             if manifest["status"] == "complete":
-                manifest |= {"status": "failed", "error": str(FiguresFailed(error)), "failed_in": "figures"}
+                manifest |= {"status": "failed", "error": str(failure), "failed_in": "figures"}
                 with suppress(OSError):  # the disk is full
                     directory.write_manifest(manifest)
-            raise FiguresFailed(error) from None
+            raise failure from None
+    _with_figures(manifest)
+
+
+def _with_figures(manifest: dict[str, Any]) -> dict[str, Any]:
+    """Record in a manifest that the figures are drawn, and return it.
+
+    After a failed write, the results in memory list more tasks than the directory, so each has its own manifest.
+    """
+    manifest["figures_drawn"] = True
+    if manifest.pop("failed_in", None):
+        manifest |= {"status": "complete", "error": None}
+    return manifest
 
 
 def _draw_all(results: Results, directory: RunDirectory, jobs: int) -> None:
     """Draw in forked processes, which need no imports and do not use torch. If one dies, draw in this process."""
     from ..plots import drawn_after_a_run
+    from ..plots.figure_files import FORMATS
 
     names = drawn_after_a_run(results)
+    reject_symlinks(directory.figures)
+    earlier = (directory.figures / f"{name}.{suffix}" for name in names for suffix in FORMATS)
+    delete(*(path for path in earlier if path.is_file()))  # those of partial results may not all be drawn again
     if min(jobs, len(names)) > 1 and sys.platform == "linux":
         pool = Pool(min(jobs, len(names)), multiprocessing.get_context("fork"), results)
         try:

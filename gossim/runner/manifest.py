@@ -11,13 +11,15 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Literal
 
-from ..errors import InputError
+from ..errors import InputError, RunError
 from ..files.schema_version import SCHEMA_VERSION
 from ..process.call_cache import call_cache
+from ..results import Results
 from ..scenario.input_hashes import changed_weights, initial_weights
 from ..scenario.scenario import Scenario
 from ..scenario.warnings import log_warnings
 from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory
+from .recovery import has_lost_models
 from .task import Identity, list_changes, versions, warn_of_another_gossim
 
 
@@ -76,6 +78,9 @@ def stored_state(
         reject_overwrite(directory, f"; the requested run differs: {list_changes(changes)}{way}")
         return "none"
     warn_of_another_gossim(directory.path, manifest)
+    can_be_repeated = identity.device in (None, stored.device) and not stored.real
+    if finished and can_be_repeated and has_lost_models(directory, manifest, scenario):
+        return "unfinished"
     return "finished" if finished else "unfinished"
 
 
@@ -114,10 +119,24 @@ def reject_overwrite(directory: RunDirectory, why: str = "") -> None:
 
 
 def is_finished(manifest: Mapping[str, Any], scenario: Scenario) -> bool:
+    """Return whether the run has all its tasks, and nothing but their own errors or its figures made it fail."""
+    if manifest["status"] == "failed" and not manifest.get("failed_in"):
+        return has_all_tasks(manifest, scenario) and manifest.get("error") == task_errors(manifest)
+    return manifest["status"] != "running" and has_all_tasks(manifest, scenario)
+
+
+def has_all_tasks(manifest: Mapping[str, Any], scenario: Scenario) -> bool:
     """Return whether every task is in the tables and has finished, possibly with an error that would recur."""
     ended = sum(entry["status"] in ("complete", "diverged") or bool(entry.get("error")) for entry in manifest["runs"])
-    tasks = len(scenario.arms) * scenario.repeats
-    return manifest["status"] != "running" and manifest.get("recorded", ended) == ended == tasks
+    return manifest.get("recorded", ended) == ended == len(scenario.arms) * scenario.repeats
+
+
+def finished_results(error: RunError, scenario: Scenario) -> Results:
+    """Return the results of a run that raised `error` only because tasks diverged or failed. Otherwise raise it."""
+    results: Results | None = error.results
+    if results is None or not is_finished(results.manifest, scenario):
+        raise error
+    return results
 
 
 def task_errors(manifest: Mapping[str, Any]) -> str:

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import InputError
+from ..files.atomic import atomic_folder
 from ..files.trust import IMPORT_HINT, Trust, trusting
 from ..results import SweepResults
 from ..scenario.sweep import Point, Sweep
@@ -52,7 +53,7 @@ def merge(directories: Sequence[str | Path], out: str | Path, imports: bool = Fa
             )
         located = _locate_points(definition, stores)
     require_same_inputs(located)
-    with target.begin(definition):
+    with target.begin(definition, definition.points):
         for point, (store, _) in zip(definition.points, located, strict=True):
             _copy(store.run_directory(point).path, target.run_directory(point).path)
             target.add(point, target.run_directory(point).read(imports))
@@ -94,15 +95,11 @@ def _locate_points(definition: Sweep, stores: Sequence[SweepDirectory]) -> list[
 
 def _copy(source: Path, target: Path) -> None:
     """Copy a run directory without its symbolic links, replacing the target."""
-    temporary = target.with_name(f".{target.name}.merging")
-    shutil.rmtree(temporary, ignore_errors=True)
     try:
-        shutil.copytree(source, temporary, ignore=_links)
-        shutil.rmtree(target, ignore_errors=True)
-        temporary.rename(target)
-    except (OSError, shutil.Error) as error:
-        shutil.rmtree(temporary, ignore_errors=True)
-        raise InputError(f"{source}: cannot be copied to {target}: {short(str(error))}") from None
+        with atomic_folder(target) as temporary:
+            shutil.copytree(source, temporary, ignore=_links)
+    except OSError as error:
+        raise InputError(f"{source}: cannot be copied to {target}: {short(error.strerror or str(error))}") from None
 
 
 def _links(folder: str, names: list[str]) -> set[str]:

@@ -199,6 +199,7 @@ class RunPlan:
         """Run the remaining tasks. A RunError or KeyboardInterrupt carries the partial results as `results`."""
         directory = self.directory
         if directory and self.is_stored:
+            directory.delete_leftovers()
             return Results.of(directory.read(imports=True))
         with (self.resources.stopwatch or NullStopwatch()).share("preparing"):
             store, jobs = self.prepare(progress)

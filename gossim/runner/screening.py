@@ -17,8 +17,9 @@ from queue import Empty, SimpleQueue
 from typing import Any
 
 from ..analysis.search import Search, SortKey
-from ..errors import InputError, ProcessLost, RunError
-from ..files.atomic import write_text
+from ..errors import InputError, ProcessLost
+from ..files.atomic import delete_drafts, write_text
+from ..files.json_files import damaged, read_mapping
 from ..scenario.vary import Variant
 from ..tables.run_directory import SCENARIO, RunDirectory
 from .backends.base import Backend
@@ -69,6 +70,8 @@ class Screening:
         self.header: dict[str, Any] = {}
         if folder and not plan.force:
             self._load(folder)
+        if folder and self.is_finished:
+            folder.delete_leftovers()
 
     @property
     def is_finished(self) -> bool:
@@ -148,12 +151,12 @@ class Screening:
     def _load(self, folder: RunDirectory) -> None:
         if not (file := folder.checked_path(STATE)).exists():
             return
+        stored = read_mapping(file)
         try:
-            stored = json.loads(file.read_text(encoding="utf-8"))
             keys = {name: key and _sort_key(key) for name, key in stored.pop("keys").items()}
             bounds = {arm: _sort_key(key) for arm, key in stored.pop("bounds").items()}
-        except (OSError, ValueError, TypeError, KeyError, AttributeError):
-            raise InputError(f"{file}: is damaged; delete it") from None
+        except (ValueError, TypeError, KeyError, AttributeError):
+            raise damaged(file, "it has no valid keys and bounds") from None
         if not keys:
             return
         identity, scenario = self.plan.identity, self.plan.scenario
@@ -172,13 +175,12 @@ class Screening:
             self.keys = {name: self.keys[name] if name in leaders else None for name in self.plan.scenario.arms}
         if self.folder is None:
             return
-        try:  # the state first, so that the keys of a replaced screening are never stored with the new scenario
-            state = self.header | {"bounds": self.bounds, "keys": self.keys}
-            write_text(self.folder.path / STATE, json.dumps(state, indent=2) + "\n", lasting=True)
-            if with_scenario:
-                write_text(self.folder.path / SCENARIO, self.plan.scenario.to_yaml(), lasting=True)
-        except OSError as error:
-            raise RunError(f"{self.folder.path}: cannot be written: {error.strerror or error}") from None
+        # The state comes first, so that the keys of a replaced screening are never stored with the new scenario.
+        state = self.header | {"bounds": self.bounds, "keys": self.keys}
+        write_text(self.folder.path / STATE, json.dumps(state, indent=2) + "\n", lasting=True)
+        if with_scenario:
+            delete_drafts(self.folder.path)
+            write_text(self.folder.path / SCENARIO, self.plan.scenario.to_yaml(), lasting=True)
 
 
 def _sort_key(stored: Sequence[Any]) -> SortKey:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ..analysis.contraction import spectral_factor
 from ..errors import Diverged, ProcessLost, RunError
 from ..execute.planes import Gradients, Nothing, Plane
+from ..files.atomic import delete
 from ..process.gc_control import collector_resting
 from ..process.memory import is_out_of_memory, release_memory
 from ..profiling import NullStopwatch
@@ -62,7 +63,7 @@ def simulate(
         entry |= {"status": "complete", **_predicted(task)}
     except NotRepeated:
         if resources.parts:
-            resources.parts.checkpoint(task.place, task.seed).unlink()
+            delete(resources.parts.checkpoint(task.place, task.seed))
         again = simulate(task, resources, progress)
         again.entry.setdefault("warnings", []).insert(0, RESTARTED)
         return again

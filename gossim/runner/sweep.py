@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import nullcontext
@@ -12,6 +11,7 @@ from typing import Any
 
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import default_sweep_jobs, likely_device, require_feasible_points
+from ..files.atomic import make_folder
 from ..process.call_cache import one_call
 from ..process.memory import is_out_of_memory
 from ..process.signals import signals_deferred
@@ -70,7 +70,7 @@ def sweep(
     Raises:
         ScenarioError: If a point is not a valid scenario. Nothing runs in that case.
         InputError: If `out` or an option cannot be used. Nothing runs in that case.
-        RunError: If the figures cannot be written. The table is complete.
+        RunError: If a file cannot be written. Finished points are kept, and the same call continues from there.
     """
     if isinstance(scenario, Sweep):
         definition = scenario
@@ -84,7 +84,7 @@ def sweep(
     on_gpu = any(likely_device(point.scenario) == "cuda" for point in points)
     with nullcontext(out) if out is not None else TemporaryDirectory(prefix="gossim-") as folder:
         directory = SweepDirectory(Path(folder))
-        with open_backend(cluster, count, on_gpu) as backend, directory.begin(definition):
+        with open_backend(cluster, count, on_gpu) as backend, directory.begin(definition, points if force else ()):
             table = _Table(definition, directory, progress or NoSweepProgress())
             todo = table.begin(points, force)
             try:
@@ -148,6 +148,7 @@ class _Table:
             if force or not self.directory.is_done(point):
                 todo.append(point)
             else:
+                self.directory.run_directory(point).delete_leftovers()
                 # Unlike the stored scenario, the point's may use its code and files to compute a missing final average.
                 stored = vars(self.directory.run_directory(point).read())
                 self.directory.add(point, RunData(**stored | {"scenario": point.scenario}))
@@ -166,14 +167,14 @@ class _Table:
                 device = check_arms(scenario, identity, limits, True, remote)
             except Exception as error:  # a user's model, or lack of memory: the other points continue
                 if not resumes and (force or not is_out_of_memory(error)):  # checkpoints survive a temporary failure
-                    shutil.rmtree(folder.path, ignore_errors=True)
+                    folder.delete()
                 self._ended(point, None, error)
                 continue
             store = TaskStore(scenario, identity, device, folder, Resources(threads=1))
             store.resumes = resumes and _is_unfinished(folder, scenario, store.identity)  # now including the device
             if not store.resumes:
-                shutil.rmtree(folder.path, ignore_errors=True)
-                folder.path.mkdir(exist_ok=True)
+                folder.delete()
+                make_folder(folder.path)
             self.running[store] = point
             yield store
 

@@ -3,22 +3,22 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
-from contextlib import AbstractContextManager, suppress
+import os
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 import pandas as pd
-from filelock import FileLock, Timeout
 from pydantic import TypeAdapter
 
 from ..analysis.some_arms import combine_runs
 from ..analysis.summary import final_columns, per_seed, spent_columns
 from ..errors import InputError, RunError
 from ..files import yaml12
-from ..files.atomic import atomic_path, drafts, write_text
-from ..files.guards import path_errors, reject_symlinks, require_writable
-from ..files.lock import LOCK
+from ..files.atomic import atomic_path, delete, delete_drafts, drafts, make_folder, write_text
+from ..files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
+from ..files.lock import LOCK, locked
 from ..files.trust import Trust, trusting
 from ..problems.data._targets import Tasks, inferred_tasks
 from ..process.call_cache import one_call
@@ -29,11 +29,14 @@ from ..scenario.sweep import Point, Sweep
 from ..scenario.vary import format_values, short_keys
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
-from .manifest import stale_weights
+from .manifest import is_finished, stale_weights
+from .recovery import has_lost_models
 from .task import package_versions, versions, warn_of_another_gossim
 
 ENDED = ("complete", "failed")
 """The values of `status` in the manifest of a finished run."""
+
+RUNNING = "a sweep is running here; wait until it finishes or choose another directory with --out"
 
 
 class SweepDirectory:
@@ -45,38 +48,47 @@ class SweepDirectory:
         self._rows: dict[str, list[dict[str, Any]]] = {}
         self._errors: dict[str, str] = {}
 
-    def begin(self, sweep: Sweep) -> AbstractContextManager[Any]:
-        """Prepare the directory, and reserve it for this process until the returned object is closed.
+    @contextmanager
+    def begin(self, sweep: Sweep, replaced: Iterable[Point] = ()) -> Iterator[None]:
+        """Prepare the directory, and reserve it for this process until the `with` block ends.
 
-        If it holds an earlier sweep, the finished points are reused and the figures deleted. Raises InputError if the
-        directory cannot be used, or if a sweep is running in it.
+        If it holds an earlier sweep, its figures are deleted.
+
+        Args:
+            sweep: The sweep to store.
+            replaced: The points whose folders will be deleted even if they have finished.
+
+        Raises:
+            InputError: If the directory cannot be used, or if a sweep is running in it.
         """
         require_writable(self.path)
-        try:
-            temporary = {temporary_file.name for temporary_file in drafts(self.path)} if self.path.is_dir() else set()
-            names = {file.name for file in self.path.iterdir()} if self.path.is_dir() else set()
-            if names - {LOCK} - temporary and "sweep.yaml" not in names:
+        points = self.path / "points"
+        with path_errors(self.path):
+            if self._has_other_files():
                 raise InputError(f"{self.path}: holds other files and no sweep; choose another directory with --out")
-            points = self.path / "points"
             self._find(sweep)
             reject_symlinks(self.figures, points, *(self.run_directory(point).path for point in sweep.points))
-            self.path.mkdir(parents=True, exist_ok=True)
-            held = FileLock(self.path / LOCK).acquire(timeout=0)
-            for folder in (self.path, self.figures):
-                for temporary_file in drafts(folder) if folder.is_dir() else ():
-                    temporary_file.unlink()
-            for figure in [*self.figures.glob("*.png"), *self.figures.glob("*.svg")]:
-                figure.unlink()
-            write_text(self.path / "sweep.yaml", yaml12.write(dict(sweep.data)))
-            if sweep.tasks:
-                write_text(self.path / "tasks.json", json.dumps(sweep.tasks))
-            points.mkdir(exist_ok=True)  # after sweep.yaml, which marks the directory as a sweep
-        except Timeout:
-            rule = "a sweep is running here; wait until it finishes or choose another directory with --out"
-            raise InputError(f"{self.path}: {rule}") from None
-        except OSError as error:
-            raise InputError(f"{self.path}: cannot be used: {error.strerror}") from None
-        return held
+            require_replaceable(self.path, self.figures)
+            for point in replaced:
+                require_replaceable(points, self.run_directory(point).path)
+            make_folder(self.path)
+        with locked(self.path, RUNNING):
+            with path_errors(self.path):
+                delete_drafts(self.path, self.figures)
+                delete(
+                    *(path for path in self.figures.glob("*") if path.suffix in (".png", ".svg") and not path.is_dir())
+                )
+                write_text(self.path / "sweep.yaml", yaml12.write(dict(sweep.data)), lasting=True)
+                if sweep.tasks:
+                    write_text(self.path / "tasks.json", json.dumps(sweep.tasks), lasting=True)
+                make_folder(points)  # after sweep.yaml, which marks the directory as a sweep
+            yield
+
+    def _has_other_files(self) -> bool:
+        """Return whether the directory holds no sweep, but something besides the lock and temporary files."""
+        if not self.path.is_dir() or os.path.lexists(self.path / "sweep.yaml"):
+            return False
+        return bool(set(self.path.iterdir()) - {self.path / LOCK, *drafts(self.path)})
 
     @one_call()
     def sweep(self) -> Sweep:
@@ -136,6 +148,10 @@ class SweepDirectory:
         manifest = self.ended(point)
         if manifest is None or {entry["status"] for entry in manifest["runs"]} - {"complete", "diverged"}:
             return False
+        if not is_finished(manifest, point.scenario):
+            return False
+        if has_lost_models(self.run_directory(point), manifest, point.scenario):
+            return False
         if package_versions(manifest.get("versions") or {}) != package_versions(versions()):
             return False
         if "inputs" not in manifest or changed_inputs(manifest["inputs"] or {}, inputs(point.scenario)):
@@ -161,7 +177,7 @@ class SweepDirectory:
     def write(self, sweep: Sweep) -> SweepResults:
         """Write the table of the points that were added, in the sweep's order."""
         table = sweep_table(sweep, self._rows)
-        with atomic_path(self.path / "sweep.parquet") as temporary_file:
+        with atomic_path(self.path / "sweep.parquet", lasting=True) as temporary_file:
             table.to_parquet(temporary_file, engine="pyarrow", index=False)
         return SweepResults(sweep, table, self._errors)
 

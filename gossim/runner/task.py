@@ -111,11 +111,10 @@ class Identity(NamedTuple):
             changes.append(f"executor was {before.stored_executor} and is {self.stored_executor}")
         changes += _changed_inputs(before.inputs, self.inputs)
         changes += changed_weights(before.weights or {}, self.weights or {})
-        packages = package_versions(before.versions), package_versions(self.versions)
-        changes += [f"version of {change}" for change in _differences(*packages)]
-        if before.with_gradients and self.with_gradients and self.device not in (None, before.device):
-            changes.append(f"device was {before.device} and is {self.device}")
-        return changes
+        device = self.device if before.with_gradients and self.with_gradients else None
+        return changes + environment_changes(
+            {"versions": before.versions, "device": before.device}, self.versions, device
+        )
 
 
 class Task(NamedTuple):
@@ -217,6 +216,21 @@ def package_versions(recorded: Mapping[str, str]) -> dict[str, str]:
     gossim's changelog lists the results that change between its versions. Other packages offer no such guarantee.
     """
     return {name: version for name, version in recorded.items() if name != "gossim"}
+
+
+def environment_changes(stored: Mapping[str, Any], current: Mapping[str, str], device: str | None) -> list[str]:
+    """Describe the changes of packages and device that forbid combining stored results with new ones.
+
+    Args:
+        stored: The `versions` and the `device` of the stored results.
+        current: The installed versions.
+        device: The device type of the new results, or None if it does not matter.
+    """
+    packages = _differences(package_versions(stored["versions"]), package_versions(current))
+    changes = [f"version of {change}" for change in packages]
+    if device not in (None, stored["device"]):
+        changes.append(f"device was {stored['device']} and is {device}")
+    return changes
 
 
 def warn_of_another_gossim(path: Path, manifest: Mapping[str, Any]) -> None:

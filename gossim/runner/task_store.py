@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import Any
 
 import pandas as pd
@@ -14,19 +14,22 @@ from ..analysis.arrival import final_average_entry
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import ScenarioRejected, require_feasible
 from ..execute.planes import Gradients, Nothing
+from ..files.guards import path_errors
 from ..process.memory import is_out_of_memory
 from ..profiling import NullStopwatch
 from ..results import Results
 from ..scenario.derived import message_bytes, parameter_bytes
 from ..scenario.scenario import Scenario
+from ..scenario.warnings import log_warnings
 from ..sim.state.recipe import Recipe
 from ..tables.columns import OPTIONAL, TABLES
 from ..tables.frames import concat_tables, table, with_metrics
 from ..tables.model_files import ModelFiles
-from ..tables.parts import Part, RecordedTables
+from ..tables.parts import Part, Parts, RecordedTables
 from ..tables.pieces import PIECE_ROWS
 from ..tables.run_directory import RunDirectory
-from .manifest import carried_over, is_finished, new_manifest, task_errors, timestamp
+from .manifest import carried_over, has_all_tasks, is_finished, new_manifest, task_errors, timestamp
+from .recovery import lost_model, restore_parts
 from .task import Identity, Outcome, OutOfMemory, Resources, Task, stored_digest
 
 IN_MEMORY_ROWS = 4 * PIECE_ROWS
@@ -55,7 +58,9 @@ class TaskStore:
         directory: RunDirectory | None,
         resources: Resources,
     ):
-        self.scenario, self.directory, self.resources = scenario, directory, resources
+        self.scenario = scenario
+        self.directory = directory
+        self.resources = resources
         self.identity = identity._replace(device=device[0])
         self.manifest = new_manifest(scenario, self.identity, device[1])
         self.model_files = directory.model_files if directory else ModelFiles()
@@ -63,7 +68,10 @@ class TaskStore:
         self.error: BaseException | None = None
         self._recorded: dict[tuple[int, int], RecordedTables] = {}  # by the arm's index and the seed
         self._class_counts: dict[tuple[int, int], pd.DataFrame] = {}
-        self._rows, self._due_s, self._begun_s = 0, 0.0, time.monotonic()
+        self._in_tables: list[dict[str, Any]] = []  # the entries of the tasks whose rows are on disk
+        self._rows = 0
+        self._due_s = 0.0
+        self._begun_s = time.monotonic()
 
     @property
     def left(self) -> int:
@@ -83,27 +91,45 @@ class TaskStore:
         before = directory.begun if self.resumes else None
         parts = directory.parts(stored_digest(directory, before) if before else self.identity.digest())
         self.resources = self.resources._replace(parts=parts)
-        with self._writing():
+        with self._timed():
             if before is None:
-                return directory.begin(self.scenario, self.manifest)
-            for task in self.todo():
-                if part := parts.load(task.place, task.name, task.seed):
-                    self._keep(task, part, is_saved=True)
-            self.manifest |= carried_over(before) | {"recorded": len(self._recorded)}
-            directory.prepare_resume(self.manifest, self._pieces())
+                directory.begin(self.scenario, self.manifest)
+            else:
+                self._resume(directory, parts, before)
+
+    def _resume(self, directory: RunDirectory, parts: Parts, before: dict[str, Any]) -> None:
+        """Keep the tasks whose files are all on disk. `before` is the stored manifest."""
+        if has_all_tasks(before, self.scenario):
+            with path_errors(directory.path):
+                restore_parts(directory, parts, self.todo())
+        for task in self.todo():
+            part = parts.load(task.place, task.name, task.seed)
+            if part is None:
+                continue
+            lost = None
+            if task.with_gradients:
+                lost = lost_model(directory, self.scenario, part.entry, part.recorded.of("workers"))
+            if lost:
+                log_warnings([f"{lost}: is missing, so {task} is computed again"])
+            else:
+                self._keep(task, part, is_saved=True)
+        self.manifest |= carried_over(before) | {"recorded": len(self._recorded)}
+        directory.prepare_resume(self.manifest, self._pieces())
+        self._in_tables = list(self.manifest["runs"])
 
     def add(self, task: Task, outcome: Outcome) -> None:
         """Keep an outcome, and save it if the task has finished. Raises RunError if it cannot be saved."""
-        part, is_saved = Part(outcome.entry, outcome.recorded), False
+        recorded = outcome.recorded._replace(models=None)
         is_short = self.left == 1 and time.monotonic() - self._begun_s < SHORT_S
+        part = Part(outcome.entry | {"status": "failed"}, recorded)  # unfinished until its models are stored
+        is_saved = False
         try:
-            if self.resources.parts and not (outcome.raised or is_short):
-                with self._writing():
+            with self._writing() if self.directory else nullcontext():
+                self.model_files.write(task.place, task.name, task.seed, outcome.recorded.models or {})
+                part = Part(outcome.entry, recorded)
+                if self.resources.parts and not (outcome.raised or is_short):
                     self.resources.parts.save(task.place, part)
-                is_saved = True
-            elif models := outcome.recorded.models:
-                with self._writing() if self.directory else nullcontext():
-                    self.model_files.write(task.place, task.name, task.seed, models)
+                    is_saved = True
         finally:
             self._keep(task, part, is_saved)
 
@@ -132,6 +158,7 @@ class TaskStore:
 
     def end(self, raised: BaseException | None) -> None:
         """Write the tables and the final status. If the tables are complete, delete the per-task files."""
+        self._sort_entries()
         errors = task_errors(self.manifest)
         self.error = raised or (RunError(errors) if errors else None)
         self.manifest |= {"status": "interrupted" if self.error else "complete", "ended": timestamp()}
@@ -140,6 +167,11 @@ class TaskStore:
         self._write()
         if self.resources.parts and is_finished(self.manifest, self.scenario):
             self.resources.parts.clear()
+
+    def _sort_entries(self) -> None:
+        """Order the tasks in the manifest as `todo` does, so that it does not depend on when each has finished."""
+        places = {name: place for place, name in enumerate(self.scenario.arms)}
+        self.manifest["runs"].sort(key=lambda entry: (entry["seed"], places[entry["arm"]]))
 
     def results(self) -> Results:
         """Return what has been recorded. Long tables on the disk are read on demand."""
@@ -174,20 +206,23 @@ class TaskStore:
             with self._writing():
                 self.manifest["files"] = self.directory.write(self.manifest | counted, self._pieces())
         self.manifest |= counted
+        self._in_tables = list(self.manifest["runs"])
+
+    def _timed(self) -> AbstractContextManager[object]:
+        return (self.resources.stopwatch or NullStopwatch()).share("writing")
 
     @contextmanager
     def _writing(self) -> Iterator[None]:
         """Raise RunError if a `with` block cannot write to the disk, and record it in the manifest if possible."""
         assert self.directory is not None
         try:
-            with (self.resources.stopwatch or NullStopwatch()).share("writing"):
+            with self._timed():
                 yield
         except OSError as error:
             why = f"{self.directory.path}: cannot be written: {error.strerror or error}"
             self.manifest |= {"status": "failed", "error": why}
-            written = self.manifest["runs"][: self.manifest["recorded"]]
             with suppress(OSError):
-                self.directory.write_manifest(self.manifest | {"runs": written})
+                self.directory.write_manifest(self.manifest | {"runs": self._in_tables})
             raise RunError(why) from None
 
 

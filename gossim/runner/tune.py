@@ -24,9 +24,9 @@ from ..results import Results
 from ..scenario.scenario import Scenario, load
 from ..scenario.vary import Values, Variant
 from ..scenario.warnings import log_warnings
-from ..tables.run_directory import TRIALS, RunDirectory
+from ..tables.run_directory import TRIALS, TRIALS_TABLE, RunDirectory
 from .figures import draw_run
-from .manifest import is_finished, reject_overwrite, stored_state, task_errors
+from .manifest import finished_results, has_all_tasks, reject_overwrite, stored_state, task_errors
 from .progress import Progress
 from .progress_bars import LiveProgress
 from .run import plan_run, run, usable_directory
@@ -145,11 +145,11 @@ def tune(
     with open_backend(cluster, 1, likely_device(base) == "cuda") if cluster else nullcontext() as backend:
         stages = _Stages(search, directory, progress, force, limits, jobs, backend)
         trials, best = stages.trials(search.keys if widen else rates, prune and search.can_prune)
-        final = stages.run(search.final(best))
-    warnings = [*notes, *search.warnings(best, trials)]
-    trials["chosen"] = trials.pop("name").isin({variant.name for variant in best.values()})
-    if directory:
-        _write(directory, trials, final, figures)
+        warnings = [*notes, *search.warnings(best, trials)]
+        trials["chosen"] = trials.pop("name").isin({variant.name for variant in best.values()})
+        final = stages.final(search.final(best), trials)
+    if directory and figures:
+        draw_run(final, directory)
     if strict and (errors := task_errors(final.manifest)):
         raise RunError(errors, final)
     chosen = {arm: variant.values for arm, variant in best.items()}
@@ -219,13 +219,6 @@ def _default_bars() -> Bars:
     return partial(LiveProgress, console=console)
 
 
-def _write(directory: RunDirectory, trials: pd.DataFrame, final: Results, figures: bool) -> None:
-    with atomic_path(directory.path / "trials.parquet") as temporary:
-        trials.to_parquet(temporary, engine="pyarrow", index=False)
-    if figures:
-        draw_run(final, directory)
-
-
 @dataclass
 class _Stages:
     """Runs the stages of a search, each in its own folder. It has the options of `tune`, and counts `screenings`."""
@@ -241,8 +234,13 @@ class _Stages:
 
     def trials(self, widened: Collection[str], prune: bool) -> tuple[pd.DataFrame, dict[str, Variant]]:
         """Run all trials, widening the grids of the keys `widened`, and return them with each arm's best values."""
-        search, prune = self.search, prune and not self._has_full_trials()
-        trials, todo, best = pd.DataFrame(), search.first, {}
+        if self.directory and self.force:
+            self.directory.require_replaceable()
+        search = self.search
+        prune = prune and not self._has_full_trials()
+        trials = pd.DataFrame()
+        todo = search.first
+        best = {}
         for number in range(1 + MAX_ROUNDS):
             if todo and prune:
                 trials = pd.concat([trials, self._pruned_round(todo, search.best_keys(trials))], ignore_index=True)
@@ -255,10 +253,19 @@ class _Stages:
                 break
         return trials, best
 
+    def final(self, scenario: Scenario, trials: pd.DataFrame) -> Results:
+        """Store the table of the `trials`, and then run the chosen values, whose manifest completes the directory."""
+        if self.directory:
+            if not self.force:
+                stored_state(self.directory, scenario, Identity.of(scenario))  # another run keeps its table
+            with self.directory.reserved(), atomic_path(self.directory.path / TRIALS_TABLE, lasting=True) as temporary:
+                trials.to_parquet(temporary, engine="pyarrow", index=False)
+        return self.run(scenario)
+
     def run(self, scenario: Scenario, trial: str | None = None) -> Results:
         """Return the results of full trials, or of the final run. Errors of tasks are recorded in the manifest."""
         folder = self._folder(trial) if trial else self.directory
-        if trial and folder and not self.force and stored_state(folder, scenario, Identity.of(scenario)) != "finished":
+        if trial and folder and not self.force and not _has_results(folder, scenario):
             self._reject_overwrite()
         try:
             with self._bars(scenario) as bar:
@@ -274,9 +281,7 @@ class _Stages:
                     quiet=True,
                 )
         except RunError as error:
-            if error.results is None or not is_finished(error.results.manifest, scenario):
-                raise
-            return error.results
+            return finished_results(error, scenario)
 
     def _pruned_round(self, variants: Sequence[Variant], bounds: Mapping[str, SortKey]) -> pd.DataFrame:
         """Return the trials of these variants, of which only the leaders of a screening run in full.
@@ -322,6 +327,12 @@ class _Stages:
 
     def _bars(self, scenario: Scenario) -> AbstractContextManager[Progress | None]:
         return self.progress(scenario) if self.progress else nullcontext()
+
+
+def _has_results(folder: RunDirectory, scenario: Scenario) -> bool:
+    """Return whether the folder holds all tasks of this run. Raises InputError if it holds a different run."""
+    state = stored_state(folder, scenario, Identity.of(scenario))
+    return state != "none" and has_all_tasks(folder.manifest(), scenario)
 
 
 def _require_feasible_trials(search: Search) -> None:

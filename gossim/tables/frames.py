@@ -12,6 +12,7 @@ import pandas as pd
 
 from ..errors import InputError
 from ..files.atomic import atomic_path
+from ..files.guards import path_errors
 from .columns import DERIVED, SCORED, TABLES, Column, columns_of
 from .probe_rows import Columns
 
@@ -121,14 +122,11 @@ def write_frames(frames: Iterable[pd.DataFrame], path: Path) -> None:
     run a program.
     """
     combined = pd.concat(list(frames), ignore_index=True)
-    try:
-        with atomic_path(path) as temporary:
-            if path.suffix == ".csv":
-                _escape_formulas(combined).to_csv(temporary, index=False, lineterminator="\n")
-            else:
-                combined.to_parquet(temporary, engine="pyarrow", index=False)
-    except OSError as error:
-        raise InputError(f"{path}: cannot be written: {error.strerror}") from None
+    with path_errors(path, "written"), atomic_path(path) as temporary:
+        if path.suffix == ".csv":
+            _escape_formulas(combined).to_csv(temporary, index=False, lineterminator="\n")
+        else:
+            combined.to_parquet(temporary, engine="pyarrow", index=False)
 
 
 FORMULA_PREFIXES = ("=", "+", "-", "@", "\t", "\r")

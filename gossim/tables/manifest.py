@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -11,6 +10,7 @@ from typing import Annotated, Any, Literal
 from pydantic import AllowInfNan, ConfigDict
 
 from ..errors import InputError
+from ..files.json_files import read_mapping
 from ..files.schema_version import RULE, SCHEMA_VERSION, unsupported_version
 from ..schema.fields import AS_TUPLE, Frozen
 from ..schema.violations import violations
@@ -74,9 +74,7 @@ def read_manifest(path: Path) -> dict[str, Any]:
     Raises:
         InputError: If the manifest is invalid. The message lists every problem.
     """
-    data = _read_json(path)
-    if not isinstance(data, dict):
-        raise InputError(f"{path}: must be a mapping of keys to values")
+    data = read_mapping(path)
     problems = [str(problem) for problem in violations(Manifest, data)]
     if not problems:
         counts = Counter((entry["arm"], entry["seed"]) for entry in data["runs"])
@@ -97,8 +95,8 @@ def may_be_missing(data: Mapping[str, Any], table: str) -> bool:
 def status(path: Path) -> str | None:
     """Return the status of the run in a manifest, or None if the file is not a manifest."""
     try:
-        value = _read_json(path)["status"]
-    except (InputError, KeyError, TypeError):
+        value = read_mapping(path)["status"]
+    except (InputError, KeyError):
         return None
     return value if value in Status.__args__ else None  # type: ignore[attr-defined]
 
@@ -110,10 +108,10 @@ def require_supported_version(path: Path) -> None:
         InputError: If the manifest has an unsupported schema version.
     """
     try:
-        data = _read_json(path)
+        data = read_mapping(path)
     except InputError:
         return
-    if isinstance(data, dict) and (version := unsupported_version(data)) is not None:
+    if (version := unsupported_version(data)) is not None:
         raise InputError(f"{path}: schema_version = {version}: {RULE}")
 
 
@@ -122,14 +120,3 @@ def unknown_tasks(data: dict[str, Any], arms: Iterable[str], seeds: range) -> li
     known = set(arms)
     tasks = [(entry["arm"], entry["seed"]) for entry in data["runs"]]
     return [f"arm {arm!r} with seed {seed}" for arm, seed in tasks if arm not in known or seed not in seeds]
-
-
-def _read_json(path: Path) -> Any:
-    try:
-        return json.loads(path.read_text(encoding="utf-8"))
-    except OSError as error:
-        raise InputError(f"{path}: cannot be read: {error.strerror}") from None
-    except RecursionError:
-        raise InputError(f"{path}: cannot be read: it is nested too deeply") from None
-    except ValueError as error:
-        raise InputError(f"{path}: cannot be read: {error}") from None

@@ -18,7 +18,7 @@ import pandas as pd
 from pydantic import ValidationError
 
 from ..errors import InputError, RunError
-from ..files.atomic import atomic_path
+from ..files.atomic import atomic_path, delete, make_folder
 from .columns import OPTIONAL, TABLES
 from .frames import table
 from .manifest import Entry
@@ -109,7 +109,7 @@ class Parts:
             about = {"identity": self.identity, "entry": part.entry, "pieces": len(part.recorded.pieces)}
             archive.writestr(ABOUT, json.dumps(about))
             put_frames(archive, part.recorded.frames)
-        self.checkpoint(place, part.entry["seed"]).unlink(missing_ok=True)
+        delete(self.checkpoint(place, part.entry["seed"]))
 
     def load(self, place: int, arm: str, seed: int) -> Part | None:
         """Return a finished task, or None if it has no usable file."""
@@ -155,7 +155,7 @@ class Parts:
     @contextmanager
     def written(self, path: Path) -> Iterator[zipfile.ZipFile]:
         """Yield an archive to write to. It is moved to `path` once it is complete."""
-        self.folder.mkdir(exist_ok=True)
+        make_folder(self.folder)
         with atomic_path(path, self.lasting) as temporary, zipfile.ZipFile(temporary, "w") as archive:
             yield archive
 
@@ -190,9 +190,9 @@ class Parts:
             return
         for path in self.folder.iterdir():
             if path.suffix == SUFFIX and (path.is_symlink() or path.is_file()):
-                path.unlink()
+                delete(path)
         if not any(self.folder.iterdir()):
-            self.folder.rmdir()
+            delete(self.folder)
 
 
 def _belong_to(frames: Frames, arm: str, seed: int) -> bool:

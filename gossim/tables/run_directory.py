@@ -5,11 +5,10 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-import shutil
 import stat
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -17,8 +16,8 @@ import pandas as pd
 
 from ..errors import InputError
 from ..files import trust
-from ..files.atomic import atomic_path, drafts, write_text
-from ..files.guards import path_errors, reject_special_file, reject_symlinks, require_writable
+from ..files.atomic import atomic_path, delete, drafts, make_folder, write_text
+from ..files.guards import path_errors, reject_special_file, reject_symlinks, require_replaceable, require_writable
 from ..files.lock import LOCK, locked
 from ..scenario.scenario import Scenario, load
 from ..scenario.warnings import log_warnings
@@ -26,6 +25,7 @@ from . import manifest as manifests
 from . import parquet
 from .columns import TABLES
 from .frames import table, with_metrics
+from .model_files import FOLDER as MODELS
 from .model_files import ModelFiles
 from .parts import Parts
 from .run_data import RunData
@@ -39,6 +39,9 @@ Tables = Mapping[str, Iterable[pd.DataFrame]]
 
 TRIALS = "trials"
 """The folder for the trial runs of `gossim tune`. It exists before the final run starts."""
+
+TRIALS_TABLE = "trials.parquet"
+"""The summary of these trials, which is also written before the final run."""
 
 LOOKS, RETRY_PAUSE_S = 20, 0.05
 """The number of attempts to read a run whose files are being replaced, and the pause between attempts."""
@@ -158,10 +161,10 @@ class RunDirectory:
             yield
             return
         with ExitStack() as lock:
-            with path_errors(self.path):
-                if create:
-                    self.path.mkdir(parents=True, exist_ok=True)
-                lock.enter_context(locked(self.path))
+            if create:
+                with path_errors(self.path):
+                    make_folder(self.path)
+            lock.enter_context(locked(self.path))
             self._reserved = True
             try:
                 yield
@@ -193,8 +196,16 @@ class RunDirectory:
     def _has_other_files(self) -> bool:
         """Return whether the directory contains anything besides the lock, tuning trials and temporary files."""
         with path_errors(self.path):
-            leftovers = {self.path / LOCK, self.path / TRIALS, *drafts(self.path)}
+            leftovers = {self.path / LOCK, self.path / TRIALS, self.path / TRIALS_TABLE, *drafts(self.path)}
             return any(path not in leftovers for path in self.path.iterdir())
+
+    def require_replaceable(self) -> None:
+        """Raise InputError unless the files of the run, and those of its trials, can all be deleted."""
+        require_replaceable(self.path, *self._folders(), self.path / TRIALS)
+
+    def _folders(self) -> list[Path]:
+        """Return the folders that a run writes."""
+        return [self.figures, self.logs, self.path / MODELS, self.parts("").folder]
 
     def begin(self, scenario: Scenario, manifest: Mapping[str, Any]) -> None:
         """Prepare the directory for a new run, and delete the files of any earlier run. Raises InputError.
@@ -205,9 +216,10 @@ class RunDirectory:
             reject_symlinks(self.figures)
             if self.figures.exists() and not self.figures.is_dir():
                 raise InputError(f"{self.figures}: cannot be written to, because it is not a directory")
+            require_replaceable(self.path, *self._folders())
             # This manifest marks the directory as a run, and invalidates the tables of any earlier run.
             self.write_manifest({**manifest, "recorded": None})
-            self.figures.mkdir(exist_ok=True)
+            make_folder(self.figures)
             self._clear()
             write_text(self.path / SCENARIO, scenario.to_yaml(), self.lasting)
             self.write_manifest(manifest)
@@ -216,25 +228,44 @@ class RunDirectory:
         """Prepare the directory to resume its run, with the `tables` recorded so far. Raises InputError."""
         with path_errors(self.path):
             reject_symlinks(self.figures)
-            self.figures.mkdir(parents=True, exist_ok=True)
-            for path in drafts(self.path):
-                path.unlink(missing_ok=True)
+            make_folder(self.figures)
+            delete(*self._drafts())
             self.write_manifest(manifest)  # first, because the tables still contain rows of tasks that restart
             self.write(manifest, tables)
+
+    def delete_leftovers(self) -> None:
+        """Delete the temporary files and parts that a failure has left in a finished run.
+
+        Nothing happens if the directory is read-only or another process is writing to it, because the run is usable.
+        """
+        parts = self.parts("")
+        with suppress(InputError, OSError):
+            if self._drafts() or parts.folder.is_dir() or (self.path / LOCK).exists():
+                with self.reserved():
+                    delete(*self._drafts())
+                    parts.clear()
+
+    def _drafts(self) -> list[Path]:
+        """List the temporary files that a killed process has left, without following links."""
+        found = drafts(self.path)
+        for top in self._folders():
+            if not top.is_symlink():
+                found += [path for folder, _, _ in os.walk(top) for path in drafts(Path(folder))]
+        return found
+
+    def delete(self) -> None:
+        """Delete the whole directory. The manifest goes first, so that what a failure leaves is not taken for a run."""
+        delete(self.path / "manifest.json", self.path)
 
     def _clear(self) -> None:
         """Delete the output of an earlier run, and temporary files. Links are deleted, but not their targets."""
         folders = [self.figures, *(f for f in self.figures.glob(f"{COMPARED_WITH}*") if not f.is_symlink())]
-        for folder in (folder for folder in folders if folder.is_dir()):
-            for path in [*folder.glob("*.png"), *folder.glob("*.svg"), *folder.glob("*.pdf"), *drafts(folder)]:
-                if path.is_symlink() or path.is_file():
-                    path.unlink()
-        for path in (self.trace, self.report, *(self.path / f"{name}.parquet" for name in TABLES), *drafts(self.path)):
-            path.unlink(missing_ok=True)
-        if self.logs.is_symlink():
-            self.logs.unlink()
-        elif self.logs.is_dir():
-            shutil.rmtree(self.logs)
+        files = [path for folder in folders for suffix in ("png", "svg", "pdf") for path in folder.glob(f"*.{suffix}")]
+        files += [self.trace, self.report, *(self.path / f"{name}.parquet" for name in TABLES)]
+        delete(*(path for path in files if path.is_symlink() or path.is_file()))
+        delete(*self._drafts())
+        if self.logs.is_symlink() or self.logs.is_dir():
+            delete(self.logs)
         self.model_files.clear()
         self.parts("").clear()
 

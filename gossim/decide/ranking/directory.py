@@ -2,15 +2,16 @@
 
 It contains `rules.json`, and a file `BENCHMARK/ENTRANT.json` for each entry. That file stores the entrant's
 configuration and input hashes (`asked`), its `score` once it has one, and the score after repeated tuning (`retuned`).
+Its `environment` has the package versions and the device type. Files of gossim 0.3 and earlier do not have that key.
 """
 
 from __future__ import annotations
 
 import json
-import shutil
+import os
 from collections.abc import Callable, Generator, Mapping, Sequence
 from concurrent.futures import BrokenExecutor
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -19,15 +20,19 @@ from typing import Any
 from ...errors import InputError, ProcessLost, RunError, located_error
 from ...estimates.limits import processors
 from ...estimates.machine import machine_bytes
-from ...files.atomic import write_text
-from ...files.guards import path_errors
+from ...files.atomic import delete, delete_drafts, make_folder, write_text
+from ...files.guards import path_errors, require_replaceable
+from ...files.json_files import damaged, read_mapping
 from ...files.lock import locked
 from ...runner.backends.processes import Pool, preload_packages, process_context
+from ...runner.task import environment_changes, list_changes, versions, warn_of_another_gossim
 from ...scenario.input_hashes import inputs
 from ...scenario.overrides import get_path, plain_copy
 from ...scenario.scenario import Scenario
+from ...scenario.warnings import log_warnings
 from ..candidates import LEARNING_RATE, Sections
 from .entrants import TUNE, read_entrants
+from .page import ranking_page
 from .rules import Rules
 from .rules_0_2 import ReleasedRules
 from .score import LEADERS, Score, order
@@ -36,7 +41,11 @@ from .search import rejection
 PROCESS_BYTES = 1.5e9
 """The memory to allow for each parallel process."""
 
-SCORE, RETUNED = "score", "retuned"
+SCORE = "score"
+RETUNED = "retuned"
+ENVIRONMENT = "environment"
+
+PAGE = "ranking.html"
 
 Entry = tuple[str, str]
 """A benchmark and an entrant."""
@@ -52,7 +61,7 @@ def rules_in(out: Path, size: str, changes: Mapping[str, Any]) -> Rules:
         try:
             return Rules(**stored)
         except TypeError:
-            raise InputError(f"{out / 'rules.json'}: is corrupt, or was written by a later version of gossim") from None
+            raise InputError(f"{out / 'rules.json'}: is damaged, or was written by a later version of gossim") from None
     if stored.keys() == {"tasks", "trial_seeds"} and ReleasedRules(**stored) == ReleasedRules.of(size, changes):
         return ReleasedRules(**stored)
     raise InputError(
@@ -76,11 +85,13 @@ class Ranking:
         work_s: The estimated CPU time of the missing entries.
 
     Raises:
-        InputError: If an entrant is invalid, or the directory conflicts with it.
+        InputError: If an entrant is invalid, or the directory conflicts with it or with the installed packages.
     """
 
     def __init__(self, out: Path, rules: Rules, arguments: Sequence[str], force: bool = False):
-        self.out, self.rules, self.work_s = out, rules, 0.0
+        self.out = out
+        self.rules = rules
+        self.work_s = 0.0
         self.outdated: set[Entry] = set()
         self.missing: dict[Entry, dict[str, Any]] = {}
         self.asked: dict[Entry, dict[str, Any]] = {}
@@ -99,10 +110,58 @@ class Ranking:
                     raise InputError(
                         f"{name} is in {out} with different settings or code; rename it, or replace it with --force"
                     )
-                self.outdated |= {(benchmark, name)} if is_forced or differs else set()
+                if is_forced or differs:
+                    self.outdated.add((benchmark, name))
                 if differs or SCORE not in stored:
                     self.missing[benchmark, name] = request
                     self.work_s += rules.work_s(scenario.arms[name], scenario.repeats)
+        self._require_same_environment()
+
+    def _require_same_environment(self) -> None:
+        """Raise InputError if scores that are kept come from other packages, or from another device than new ones.
+
+        As for runs, another version of gossim only causes a warning, and finished work can be shown on any device.
+        """
+        kept = {entry: stored for entry, stored in self._stored().items() if entry not in self.missing}
+        has_work = bool(self.missing or self._to_retune())
+        changes: list[str] = []
+        names: set[str] = set()
+        has_unknown = False
+        for entry, stored in kept.items():
+            if SCORE not in stored:
+                continue
+            if ENVIRONMENT not in stored:
+                has_unknown = True
+                continue
+            device = self._device(entry[0]) if has_work else None
+            try:
+                differences = environment_changes(stored[ENVIRONMENT], versions(), device)
+            except (KeyError, TypeError, AttributeError):
+                raise damaged(self._file(entry), f"its `{ENVIRONMENT}` is invalid") from None
+            warn_of_another_gossim(self.out, stored[ENVIRONMENT])
+            changes += differences
+            if differences:
+                names.add(entry[1])
+        if changes:
+            raise InputError(
+                f"{self.out}: holds scores that cannot be compared with new ones: "
+                f"{list_changes(list(dict.fromkeys(changes)))}; choose another directory with --out, or replace them "
+                f"with --force and these entrants: {' '.join(sorted(names))}"
+            )
+        if has_unknown and has_work:
+            advice = "if they have changed since, use --force"
+            log_warnings(
+                [f"{self.out}: an earlier version wrote scores without recording packages and device; {advice}"]
+            )
+
+    def _device(self, benchmark: str) -> str:
+        """Return the type of the device on which a benchmark runs here."""
+        name: str = self.rules.tasks[benchmark].get("device", "auto")
+        if name == "cpu":
+            return name
+        from ...problems.device import device_named  # imports torch
+
+        return device_named(name).type
 
     def _checked(self, benchmark: str, name: str, arm: Sections) -> Scenario:
         data = self.rules.scenario(benchmark, name, arm)
@@ -115,26 +174,50 @@ class Ranking:
         return scenario
 
     def complete(self, jobs: int | None, on_score: Callable[[str, str, Score, bool], None]) -> None:
-        """Score the missing entries, and then repeat the tuning of the leaders.
+        """Score the missing entries, repeat the tuning of the leaders, and write the page.
 
+        After a failure or Ctrl-C, the page has the scores so far, and says how many are missing.
         `on_score` receives the benchmark, the entrant, the score, and whether it is that of repeated tuning.
         """
         with path_errors(self.out):
-            self.out.mkdir(parents=True, exist_ok=True)
+            make_folder(self.out)
         with locked(self.out):
-            if not (self.out / "rules.json").exists():
-                write_text(self.out / "rules.json", json.dumps(asdict(self.rules)))
-            for (benchmark, name), request in self.missing.items():
-                (self.out / benchmark).mkdir(exist_ok=True)
-                if (benchmark, name) in self.outdated and (self.out / benchmark / name).exists():
-                    shutil.rmtree(self.out / benchmark / name)
-                write_text(self._file((benchmark, name)), json.dumps({"asked": request}))
-            self._store(SCORE, dict.fromkeys(self.missing), jobs, on_score)
-            if self.rules.RETUNES:
+            self._begin()
+            try:
+                self._store(SCORE, dict.fromkeys(self.missing), jobs, on_score)
                 self._store(RETUNED, self._to_retune(), jobs, on_score)
+            except BaseException:
+                with suppress(OSError):  # the first error names the cause
+                    self._write_page()
+                raise
+            self._write_page()
+
+    def _begin(self) -> None:
+        """Discard the page and the outdated results, and record the missing entries."""
+        for benchmark, name in self.missing:
+            require_replaceable(self.out / benchmark, self.out / benchmark / name)
+        environments = {name: {"versions": versions(), "device": self._device(name)} for name, _ in self.missing}
+        delete_drafts(self.out, *(self.out / benchmark for benchmark in self.rules.tasks))
+        if not (self.out / "rules.json").exists():
+            _write(self.out / "rules.json", asdict(self.rules))
+        if self.missing:
+            delete(self.out / PAGE)
+        for entry, request in self.missing.items():
+            make_folder(self._file(entry).parent)
+            if entry in self.outdated:
+                delete(self.out.joinpath(*entry))
+            _write(self._file(entry), {"asked": request, ENVIRONMENT: environments[entry[0]]})
+
+    def _write_page(self) -> None:
+        scores = self.scores()
+        if any(scores.values()):
+            page = ranking_page(self.rules, scores, self.scores(RETUNED), self.unscored())
+            write_text(self.out / PAGE, page, lasting=True)
 
     def _to_retune(self) -> dict[Entry, Score | None]:
         """Return the first scores of the leaders that were asked for, and have not been tuned twice."""
+        if not self.rules.RETUNES:
+            return {}
         done = self.scores(RETUNED)
         return {
             (benchmark, standing.arm): scores[standing.arm]
@@ -154,7 +237,7 @@ class Ranking:
         jobs = min(jobs or int(min(processors(devices), machine_bytes() / PROCESS_BYTES)), len(todo))
         with closing(self._compute_scores(todo, jobs)) as scored:
             for entry, score in scored:
-                write_text(self._file(entry), json.dumps(_read(self._file(entry)) | {key: score._asdict()}))
+                _write(self._file(entry), _read(self._file(entry)) | {key: score._asdict()})
                 on_score(*entry, score, key == RETUNED)
 
     def _compute_scores(self, todo: Mapping[Entry, Score | None], jobs: int) -> Generator[tuple[Entry, Score]]:
@@ -178,18 +261,23 @@ class Ranking:
 
     def scores(self, key: str = SCORE) -> dict[str, dict[str, Score]]:
         """Return the stored scores, or with `RETUNED` those after repeated tuning, by benchmark and entrant."""
-        return {
-            benchmark: {
-                file.stem: _stored_score(file, stored[key])
-                for file in sorted((self.out / benchmark).glob("*.json"))
-                if key in (stored := _read(file))
-            }
-            for benchmark in self.rules.tasks
-        }
+        scores: dict[str, dict[str, Score]] = {benchmark: {} for benchmark in self.rules.tasks}
+        for (benchmark, name), stored in self._stored().items():
+            if key in stored:
+                scores[benchmark][name] = _stored_score(self._file((benchmark, name)), stored[key])
+        return scores
 
     def unscored(self) -> int:
         """Return the number of entries in the directory that have been started, but have no score."""
-        return sum(SCORE not in _read(file) for name in self.rules.tasks for file in (self.out / name).glob("*.json"))
+        return sum(SCORE not in stored for stored in self._stored().values())
+
+    def _stored(self) -> dict[Entry, dict[str, Any]]:
+        """Return the content of each entry's file. Hidden files are temporary."""
+        return {
+            (benchmark, file.stem): _read(file)
+            for benchmark in self.rules.tasks
+            for file in sorted((self.out / benchmark).glob("[!.]*.json"))
+        }
 
     def _file(self, entry: Entry) -> Path:
         return self.out / entry[0] / f"{entry[1]}.json"
@@ -209,13 +297,12 @@ def _stored_score(file: Path, fields: Any) -> Score:
     try:
         return Score(**fields)
     except TypeError:
-        raise InputError(f"{file}: is corrupt; delete it") from None
+        raise damaged(file, "its score is invalid") from None
 
 
 def _read(file: Path) -> dict[str, Any]:
-    try:
-        return dict(json.loads(file.read_text(encoding="utf-8")))
-    except FileNotFoundError:
-        return {}
-    except (ValueError, TypeError):
-        raise InputError(f"{file}: is corrupt; delete it") from None
+    return read_mapping(file) if os.path.exists(file) else {}
+
+
+def _write(file: Path, content: Mapping[str, Any]) -> None:
+    write_text(file, json.dumps(content), lasting=True)

@@ -19,7 +19,7 @@ from gossim import InputError, Results
 from gossim.report import animation as animations
 from gossim.report.animation import node_layout
 from gossim.report.curves import tick_marks
-from gossim.report.page import MAX_PAGE_BYTES, animation_page, film_page, page
+from gossim.report.page import animation_page, film_page, page
 from support.algorithms import OWN_PUSH
 from support.commands import gossim_command
 from support.reports import EVIL, data_of, small_run
@@ -122,7 +122,7 @@ def test_a_long_animation_ends_earlier_and_the_page_is_small(results, pretend):
     assert cut["end_s"] < whole["end_s"]
     assert len(animations.script_json(cut)) <= animations.MAX_ANIMATION_CHARACTERS
     assert max(cut["arms"][0]["probe_s"]) <= cut["end_s"]
-    assert len(page(results)) < MAX_PAGE_BYTES
+    assert len(page(results)) < 8_000_000
 
 
 def test_the_report_shows_the_first_of_very_many_workers() -> None:

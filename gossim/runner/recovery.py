@@ -1,0 +1,88 @@
+"""Find the tasks of a stored run whose files are incomplete, and recover the others from its tables."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+
+from ..errors import InputError
+from ..scenario.scenario import Scenario
+from ..tables.columns import TABLES
+from ..tables.frames import table
+from ..tables.model_files import relative_path
+from ..tables.parts import Part, Parts, RecordedTables
+from ..tables.run_directory import RunDirectory, digest
+from .task import Task
+
+
+def lost_model(
+    directory: RunDirectory, scenario: Scenario, entry: Mapping[str, Any], workers: Iterable[pd.DataFrame]
+) -> Path | None:
+    """Return the first model file that a task with gradients should have and does not, or None.
+
+    Args:
+        directory: The run directory.
+        scenario: Its scenario.
+        entry: The task's entry in the manifest.
+        workers: The task's rows of the table `workers`. They are read only if a local model is absent, which is
+            correct for a worker that did not take part in the last probe.
+    """
+    arm = scenario.arms.get(entry["arm"])
+    if arm is None or arm.save_models == "none" or entry["status"] != "complete":
+        return None
+    place = list(scenario.arms).index(entry["arm"])
+
+    def path_of(worker: int | None) -> Path:
+        return directory.path / relative_path(place, entry["arm"], entry["seed"], worker)
+
+    if not os.path.lexists(path_of(None)):
+        return path_of(None)
+    if arm.save_models != "all":
+        return None
+    absent = [worker for worker in range(arm.workers) if not os.path.lexists(path_of(worker))]
+    last_distances: dict[int, float] = {}
+    for rows in workers if absent else ():
+        last_distances.update(zip(rows["worker"], rows["distance"], strict=True))
+    return next((path_of(worker) for worker in absent if not math.isnan(last_distances.get(worker, math.nan))), None)
+
+
+def has_lost_models(directory: RunDirectory, manifest: Mapping[str, Any], scenario: Scenario) -> bool:
+    """Return whether a task that the manifest lists as complete lacks a model file. Raises InputError."""
+    if manifest.get("device", "none") == "none":
+        return False
+    return any(lost_model(directory, scenario, entry, _workers_of(directory, entry)) for entry in manifest["runs"])
+
+
+def _workers_of(directory: RunDirectory, entry: Mapping[str, Any]) -> Iterator[pd.DataFrame]:
+    """Yield the rows of one task in the stored table `workers`."""
+    stored = directory.table("workers")
+    for rows in [stored] if isinstance(stored, pd.DataFrame) else stored.pieces(None, entry["arm"]):
+        yield rows[(rows["arm"] == entry["arm"]) & (rows["seed"] == entry["seed"])]
+
+
+def restore_parts(directory: RunDirectory, parts: Parts, tasks: Iterable[Task]) -> None:
+    """Save each of these finished tasks that has no part as one, from the tables, so that the run can resume with it.
+
+    Tables that are damaged, or have been edited, are not used. Their tasks are computed again.
+    """
+    without_part = [task for task in tasks if not parts.path(task.place, task.seed).exists()]
+    if not without_part:
+        return
+    try:
+        stored = directory.read()
+    except InputError:
+        return
+    hashes = stored.manifest.get("files") or {}
+    tables = [f"{name}.parquet" for name in TABLES if f"{name}.parquet" in hashes]
+    if not tables or any(digest(directory.path / name) != hashes[name] for name in tables):
+        return
+    entries = {(entry["arm"], entry["seed"]): entry for entry in stored.manifest["runs"]}
+    for task in without_part:
+        frames = {name: stored.of_run(name, task.name, task.seed) for name in TABLES}
+        frames["class_counts"] = table("class_counts", [])  # the task store derives these from the scenario
+        parts.save(task.place, Part(entries[task.name, task.seed], RecordedTables((), frames)))
