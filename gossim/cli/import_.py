@@ -63,8 +63,10 @@ def import_command(
     from ..readers.log_choices import LogChoices
     from ..readers.text_logs import PRESETS
 
-    if (name is None) == (kind is Format.NSYS):
-        raise InputError("--range NAME: is required for nsys" if name is None else f"--range {name}: is only for nsys")
+    if kind is Format.NSYS and name is None:
+        raise InputError("--range NAME: is required for nsys")
+    if kind is not Format.NSYS and name is not None:
+        raise InputError(f"--range {name}: is only for nsys")
     if out.exists() and not out.is_file():
         raise InputError(f"--out {out}: is not a regular file")
     if not out.parent.is_dir():
@@ -89,7 +91,7 @@ def import_command(
 
 def _import_logs(files: list[Path], out: Path, choices: LogChoices) -> None:
     from ..files.atomic import write_text
-    from ..readers.account import step_statistics
+    from ..readers.account import numbered, step_statistics
     from ..readers.machine_times import read_machine_times
 
     seconds, _, accounts, _ = read_machine_times(files, choices)
@@ -103,7 +105,7 @@ def _import_logs(files: list[Path], out: Path, choices: LogChoices) -> None:
         print(printable("\n  ".join([f"{account.file}: {account.format}", *account.details()])))
         show_warnings([*map(printable, account.warnings)])
     for rank, (name, times) in enumerate(seconds.items()):
-        print(printable(f"rank {rank}{f' ({name})' * (name not in ('', str(rank)))}: {step_statistics(times)}"))
+        print(printable(f"rank {numbered(rank, name)}: {step_statistics(times)}"))
 
 
 def _import_profiles(files: list[Path], out: Path, name: str | None) -> None:
@@ -119,7 +121,8 @@ def _import_profiles(files: list[Path], out: Path, name: str | None) -> None:
         mean_s = sum(step.seconds for step in steps) / len(steps)
         print(f"rank {profile.rank}: {len(steps)} steps of {mean_s:.4g} s on average, {profile.file}")
         show_warnings(list(profile.warnings))
-    if len(profiles) < (ranks := max(profile.world_size or 0 for profile in profiles)):
+    ranks = max(profile.world_size or 0 for profile in profiles)
+    if len(profiles) < ranks:
         distribution = f"{{distribution: empirical, file: {out}, column: seconds}}"
         show_warnings(
             [f"these are {len(profiles)} of {ranks} ranks: too few for `replay`; use compute.time_s: {distribution}"]

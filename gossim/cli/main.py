@@ -95,9 +95,11 @@ def _global_options(
 
 def _print_error(label: str, error: Exception | None = None) -> None:
     """Print a label and, optionally, an error to standard error."""
-    from rich.markup import escape
+    from rich.text import Text
 
-    text = f"{label} {escape(printable(str(error)))}" if error else label
+    text = Text.from_markup(label)
+    if error:
+        text.append(f" {printable(str(error))}")  # as markup, even escaped, a pattern would lose the backslash of `\[`
     new_console(stderr=True, soft_wrap=True, highlight=False).print(text)
 
 

@@ -27,7 +27,8 @@ class Recorded(NamedTuple):
 
 
 def _known_unit(text: str) -> str:
-    if (unit := step_unit(text)) is None:
+    unit = step_unit(text)
+    if unit is None:
         raise rule_error("is not a known unit; valid: ps, ns, us, ms, s, min, h, s/it, it/s")
     return unit
 
@@ -78,7 +79,8 @@ class Replay(FromFile):
     def recorded(self) -> dict[int, np.ndarray]:
         """Return the times of each rank in the file, in seconds. If one log stands for all, any rank is a key."""
         ranks = self.read().content
-        return (_ForAll if isinstance(ranks, _ForAll) else dict)((rank, rows.times) for rank, rows in ranks.items())
+        times = {rank: rows.times for rank, rows in ranks.items()}
+        return _ForAll(times) if isinstance(ranks, _ForAll) else times
 
     def of_worker(self, worker: int) -> Recorded:
         """Return the times of a worker, which must occur in the file."""
@@ -129,7 +131,8 @@ def _read(file: str, choices: LogChoices) -> Reading[dict[int, _Rows]]:
     if not choices.literal:
         notes.insert(0, f"{file}: is read as a {account.format}, using {listed(account.used, '; ')}")
     if len(rows) == 1 and not (choices.literal and "".join(rows).isdecimal()):
-        notes += [f"{file}: has the steps of one worker, which all workers replay"] * (choices.worker != "none")
+        if choices.worker != "none":
+            notes.append(f"{file}: has the steps of one worker, which all workers replay")
         return Reading(_ForAll(enumerate(rows.values())), notes)
     if all(name.isdecimal() for name in rows):
         return Reading({int(name): rows[name] for name in sorted(rows, key=lines.__getitem__)}, notes)

@@ -8,7 +8,7 @@ import numpy as np
 
 from ..cluster.places import Places
 from ..errors import InputError
-from ..readers.account import Account, counted, listed, step_statistics
+from ..readers.account import Account, counted, listed, numbered, step_statistics
 from ..readers.formats import Content
 from ..readers.kineto import read_kineto
 from ..readers.log_choices import LogChoices
@@ -22,7 +22,8 @@ from .asked_links import AskedLinks
 from .options import Options
 from .question import MAX_LISTED, Question
 
-PREFIX_STEPS, PREFIX_TOLERANCE = 100, 0.1
+PREFIX_STEPS = 100
+PREFIX_TOLERANCE = 0.1
 """The mean of the first PREFIX_STEPS steps may differ from that of the whole log by the fraction PREFIX_TOLERANCE."""
 
 Logs = dict[str, np.ndarray]
@@ -33,9 +34,11 @@ def set_steps(question: Question, options: Options, files: Mapping[str, set[Cont
     logs, hosts = _read(question, options.log_choices(), files)
     workers = _workers(question, options, len(logs), links)
     links.use_tests(workers)
-    is_shared, names = options.independent or len(logs) == 1, list(logs)
+    is_shared = options.independent or len(logs) == 1
+    names = list(logs)
     if not is_shared:
-        names = question.machines = links.in_matrix_order(_by_place(question, names), hosts, next(iter(files)))
+        names = links.in_matrix_order(_by_place(question, names), hosts, next(iter(files)))
+        question.machines = names
     question.understood.facts["step times"] = described({name: logs[name] for name in names}, is_shared, options)
     if options.independent:
         text = "seconds\n" + "".join(f"{time!r}\n" for name in names for time in logs[name].tolist())
@@ -46,18 +49,12 @@ def set_steps(question: Question, options: Options, files: Mapping[str, set[Cont
         text = "rank,seconds\n" + "".join(f"{n},{t!r}\n" for n, name in enumerate(names) for t in logs[name].tolist())
         section = {"replay": question.add_file("steps", text), "worker": "none" if is_shared else "rank"}
         section["column"] = "seconds"
-        means = (
-            f"{n}{f' ({name})' * (name not in (str(n), ''))}: {logs[name].mean():.3g} s"
-            for n, name in enumerate(names[:MAX_LISTED])
-        )
-        question.assumed.append(
-            "The step times are replayed cyclically and contain no communication time. "
-            + (
-                f"Their mean is {logs[names[0]].mean():.3g} s."
-                if is_shared
-                else f"Their means by worker: {', '.join(means)}."
-            )
-        )
+        if is_shared:
+            means = f"Their mean is {logs[names[0]].mean():.3g} s."
+        else:
+            each = [f"{numbered(n, name)}: {logs[name].mean():.3g} s" for n, name in enumerate(names[:MAX_LISTED])]
+            means = f"Their means by worker: {', '.join(each)}."
+        question.assumed.append(f"The step times are replayed cyclically and contain no communication time. {means}")
     question.set("compute.time_s", section)
 
 
@@ -73,18 +70,21 @@ def _read(question: Question, choices: LogChoices, files: Mapping[str, set[Conte
     account = Account(listed([*files]), "traces of PyTorch's profiler")
     account.used = [f"{counted(len(profile.steps), 'step')} of rank {profile.rank}" for profile in profiles]
     account.warnings = [warning for profile in profiles for warning in profile.warnings]
-    if 1 < len(profiles) < (ranks := max(profile.world_size or 0 for profile in profiles)):
+    ranks = max(profile.world_size or 0 for profile in profiles)
+    if 1 < len(profiles) < ranks:
         account.warn(f"only {len(profiles)} of {ranks} ranks have a trace")
     question.understood.files.append(account)
     times = {str(profile.rank): np.array([step.seconds for step in profile.steps]) for profile in profiles}
-    return cleaned({name: Steps(one, np.ones(len(one)), 1, 0) for name, one in times.items()}, choices, account), {}
+    return cleaned({name: Steps.consecutive(one) for name, one in times.items()}, choices, account), {}
 
 
 def _workers(question: Question, options: Options, logged: int, links: AskedLinks) -> object:
     """Set and return the number of workers. Raises InputError if it does not fit the `logged` number."""
-    sections, spell = question.sections, options.spell
+    sections = question.sections
+    spell = options.spell
     in_places = question.workers_in_places()
-    if (workers := sections.get("workers") or (logged if logged > 1 else in_places or links.workers())) is None:
+    workers = sections.get("workers") or (logged if logged > 1 else in_places or links.workers())
+    if workers is None:
         need = f"the log has the steps of one worker; state for how many it stands, as with {spell('workers', 8)}"
         raise InputError("\n  ".join([need, *question.understood.warnings]))
     is_allowed = type(workers) is not int or (workers < logged and sections.get("unused") == "warn")
@@ -100,17 +100,21 @@ def _workers(question: Question, options: Options, logged: int, links: AskedLink
 def described(logs: Logs, is_shared: bool, options: Options) -> list[str]:
     """Return a summary line, and the median and tail of each worker, or of the slowest if there are many."""
     if options.independent:
-        summary, logs = "drawn at random from the log, for each worker and step", {"": np.concatenate([*logs.values()])}
+        summary = "drawn at random from the log, for each worker and step"
+        logs = {"": np.concatenate([*logs.values()])}
     elif is_shared:
         summary = "one log stands for all workers, which are slow in the same steps"
+    elif len(logs) > MAX_LISTED:
+        summary = f"replayed from the log; the slowest {MAX_LISTED} workers are listed"
     else:
-        summary = "replayed from the log" + f"; the slowest {MAX_LISTED} workers are listed" * (len(logs) > MAX_LISTED)
-    shown, lines = set(sorted(logs, key=lambda name: -logs[name].mean())[:MAX_LISTED]), [summary]
+        summary = "replayed from the log"
+    shown = set(sorted(logs, key=lambda name: -logs[name].mean())[:MAX_LISTED])
+    lines = [summary]
     if is_shared and not options.independent:
         lines.append(f"{options.spell('independent')} makes them slow in different steps")
     for number, (name, times) in enumerate(logs.items()):
         if name in shown:
-            who = "every worker" if is_shared else f"worker {number}{f' ({name})' * (name != str(number))}"
+            who = "every worker" if is_shared else f"worker {numbered(number, name)}"
             lines.append(f"{who}: {step_statistics(times)}")
     return lines
 
@@ -129,7 +133,8 @@ def _representative(question: Question, logs: Logs) -> Logs:
 
 def _by_place(question: Question, names: list[str]) -> list[str]:
     """Assign the machines to the places in the order given, and return them in the worker order of `Places`."""
-    places, order = get_path(question.sections, "network.places"), list(Places.model_fields)
+    places = get_path(question.sections, "network.places")
+    order = list(Places.model_fields)
     if not isinstance(places, dict) or violations(Places, places) or sum(places.values()) != len(names):
         return names
     where = dict(zip(names, [place for place, count in places.items() for _ in range(int(count))], strict=True))

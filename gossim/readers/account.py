@@ -22,6 +22,7 @@ class Account:
         ignored: The names of the columns that were not used.
         dropped: The number of rows that were left out, by reason.
         warnings: The readings that may be wrong, each with the alternative and the setting that chooses it.
+        failed_checks: What contradicts the reading, such as the file's own timestamps. Each is a warning too.
     """
 
     file: str
@@ -30,14 +31,23 @@ class Account:
     ignored: list[str] = field(default_factory=list)
     dropped: Counter[str] = field(default_factory=Counter)
     warnings: list[str] = field(default_factory=list)
+    failed_checks: list[str] = field(default_factory=list)
 
     def warn(self, text: str) -> None:
         self.warnings.append(f"{self.file}: {text}")
 
+    def fail(self, finding: str, advice: str) -> None:
+        """Record a check that the reading failed, and warn about it."""
+        self.failed_checks.append(finding)
+        self.warn(f"{finding}; {advice}")
+
     def details(self) -> list[str]:
         """Return what was used, ignored and dropped, as lines."""
-        lines = [f"used: {listed(self.used, '; ')}"] if self.used else []
-        lines += [f"ignored: {listed(self.ignored)}"] if self.ignored else []
+        lines = []
+        if self.used:
+            lines.append(f"used: {listed(self.used, '; ')}")
+        if self.ignored:
+            lines.append(f"ignored: {listed(self.ignored)}")
         return lines + self.drops()
 
     def drops(self) -> list[str]:
@@ -47,17 +57,28 @@ class Account:
 def listed(names: Sequence[str], separator: str = ", ") -> str:
     """Join the distinct names, or the first MAX_NAMES of them."""
     names = list(dict.fromkeys(names))
-    return separator.join(names[:MAX_NAMES]) + (f" and {len(names) - MAX_NAMES:,} more" * (len(names) > MAX_NAMES))
+    text = separator.join(names[:MAX_NAMES])
+    if len(names) > MAX_NAMES:
+        return f"{text} and {len(names) - MAX_NAMES:,} more"
+    return text
 
 
 def counted(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'s' * (count != 1)}"
+    return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
+
+
+def numbered(number: int, name: str) -> str:
+    """Return the number of a worker, followed by its name if that says more."""
+    return str(number) if name in ("", str(number)) else f"{number} ({name})"
 
 
 def readable_time(seconds: float) -> str:
     """Format a duration in s, ms or µs."""
-    unit, size = ("s", 1) if seconds >= 1 or not seconds else ("ms", 1e-3) if seconds >= 1e-3 else ("µs", 1e-6)
-    return f"{seconds / size:.4g} {unit}"
+    if seconds >= 1 or not seconds:
+        return f"{seconds:.4g} s"
+    if seconds >= 1e-3:
+        return f"{seconds / 1e-3:.4g} ms"
+    return f"{seconds / 1e-6:.4g} µs"
 
 
 def step_statistics(seconds: np.ndarray) -> str:

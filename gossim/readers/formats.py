@@ -3,10 +3,19 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from enum import StrEnum
 
-from .cells import decode_file
+from ..files.guards import require_regular_file
+from ..limits import Limit
+from .cells import decode_file, require_file_size
 from .text_logs import preset_of
+
+_SHORTEN = "keep only the lines of the steps, or those of a part of the run"
+LOG_BYTES = Limit(500_000_000, "bytes", "a log or another text file of measurements", _SHORTEN)
+LOG_LINES = Limit(5_000_000, "lines", "a log or another text file of measurements", _SHORTEN)
+
+CHUNK_BYTES = 2**22
 
 
 class Content(StrEnum):
@@ -37,10 +46,30 @@ MARKERS = {
 
 def contents_of(file: str) -> set[Content]:
     """Return what a file has. The result is empty for logs of step times and for matrices. Raises InputError."""
-    if file.endswith(".json.gz"):
+    if file.endswith(".json.gz") or _begins_like_a_profile(file):
         return {Content.PROFILE}
+    require_log_size(file)
     text = decode_file(file)
     found = {content for content, markers in MARKERS.items() if any(re.search(marker, text) for marker in markers)}
     if Content.PROFILE in found:
         return {Content.PROFILE}
     return set() if found and preset_of(text) else found  # a job may test its network before it trains
+
+
+def _begins_like_a_profile(file: str) -> bool:
+    """Return whether a file is a trace, without reading all of it. Traces have their own, higher limit on size."""
+    require_regular_file(file)
+    with suppress(OSError, ValueError), open(file, "rb") as stream:
+        return b'"traceEvents"' in stream.read(CHUNK_BYTES)
+    return False
+
+
+def require_log_size(file: str) -> None:
+    """Raise InputError if a file has too many bytes or lines. Errors of the system are left to the file's reader."""
+    require_file_size(file, LOG_BYTES)
+    lines = 0
+    with suppress(OSError, ValueError), open(file, "rb") as stream:
+        while chunk := stream.read(CHUNK_BYTES):
+            lines += chunk.count(b"\n")
+            lines += chunk.count(b"\r") - chunk.count(b"\r\n") - chunk.count(b"\r\0\n")  # of progress bars
+    LOG_LINES.require(lines, file)

@@ -32,12 +32,23 @@ class Spelling(NamedTuple):
         """Return the name of a setting, without a value."""
         return f"--{key.replace('_', '-')}" if self.style == "option" else key
 
+    def by_hand(self) -> str:
+        """Return the advice for a log that cannot be read."""
+        examples = {
+            "key": "time_s: 120 ms",
+            "option": "gossim advise --step-time 120ms",
+            "keyword": "step_time='120ms'",
+        }
+        return f"state the step time by hand instead of the log, as in `{examples[self.style]}`"
+
     def within(self, section: str) -> Spelling:
         """Return the spelling of the keys in a section of the scenario."""
         return self._replace(section=section)
 
 
-KEYS, OPTIONS, KEYWORDS = Spelling("key"), Spelling("option"), Spelling("keyword")
+KEYS = Spelling("key")
+OPTIONS = Spelling("option")
+KEYWORDS = Spelling("keyword")
 
 
 def _as_yaml(value: object) -> str:

@@ -5,17 +5,27 @@ from __future__ import annotations
 import gzip
 import json
 import re
+import zlib
 from bisect import bisect_right
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from ..errors import InputError
 from ..files.guards import require_regular_file
+from ..limits import Limit
 from ..schema.violations import short
 from .numerals import Rule, number_or_nan, require
 from .profiler_steps import DURATION, INSTANT, Profile, ProfiledStep, in_order, on_device
 
-NAMED_STEP = re.compile(r"ProfilerStep#(\d+)")
+TRACE_BYTES = Limit(2_000_000_000, "bytes", "an unpacked trace of PyTorch's profiler", "profile fewer steps")
+TRACE_NESTING = Limit(100, "levels of nesting", "a trace of PyTorch's profiler")
+
+CHUNK_BYTES = 2**22
+
+NAMED_STEP = re.compile(r"ProfilerStep#(\d{1,18})")
 """The events that `torch.profiler.profile.step` writes."""
 
 
@@ -23,7 +33,8 @@ COLLECTIVES = ("c10d::", "gloo:", "nccl:", "ncclKernel", "ncclDevKernel")
 """Prefixes of the names of communication events."""
 
 
-LAUNCHES, DEVICE_WORK = ("cuda_runtime", "cuda_driver", "runtime"), ("kernel", "gpu_memcpy", "gpu_memset")
+LAUNCHES = ("cuda_runtime", "cuda_driver", "runtime")
+DEVICE_WORK = ("kernel", "gpu_memcpy", "gpu_memset")
 """The categories of the CPU events that launch work on a device, and of the device events that perform it."""
 
 STUB_SHARE = 0.05
@@ -38,11 +49,7 @@ def read_kineto(file: str) -> Profile:
     Raises:
         InputError: If the file has another format, or has no steps.
     """
-    text = _read_text(file)
-    try:
-        data = json.loads(text)
-    except (ValueError, RecursionError) as error:
-        raise InputError(f"{file}: is not valid JSON: {error}") from None
+    data = _read_json(file)
     raw_events = data.get("traceEvents") if isinstance(data, dict) else None
     if not isinstance(raw_events, list):
         raise InputError(f"{file}: is not a trace of PyTorch's profiler: it has no list `traceEvents`")
@@ -55,7 +62,8 @@ def read_kineto(file: str) -> Profile:
         )
     rank, world_size = _rank_and_world_size(data, file)
     origin_us = _parse_number(marks[0], "ts", INSTANT, file)  # seconds since 1970 would be rounded to 0.2 µs
-    steps, warnings = in_order([_parse_step(mark, origin_us, file) for mark in marks], file), []
+    steps = in_order([_parse_step(mark, origin_us, file) for mark in marks], file)
+    warnings = []
     timed = [
         {
             **event,
@@ -64,13 +72,14 @@ def read_kineto(file: str) -> Profile:
             "dur": event.get("dur", 0) * 1e-6,
         }
         for event in events
-        if {type(event.get("ts")), type(event.get("dur", 0))} <= {int, float}
+        if _is_time(event.get("ts")) and _is_time(event.get("dur", 0))
     ]
     if _ends_with_a_stub(steps, timed):
         warnings.append(f"{file}: step {steps.pop().number} is left out, because the profiler was closed as it began")
-    if collectives := [
+    collectives = [
         event["name"] for event in timed if event["name"].startswith(COLLECTIVES) and _step_containing(steps, event)
-    ]:
+    ]
+    if collectives:
         warnings.append(f"{file}: steps include communication ({collectives[0]}); compute.time_s should exclude it")
     if exact := on_device(steps, _device_spans(steps, timed)):
         steps = exact
@@ -82,13 +91,62 @@ def read_kineto(file: str) -> Profile:
     return Profile(file, rank, world_size, steps, tuple(warnings), process)
 
 
-def _read_text(file: str) -> str:
+def _read_json(file: str) -> Any:
+    """Parse a trace that is within the limits. Raises InputError."""
     require_regular_file(file)
     try:
-        content = Path(file).read_bytes()
-        return (gzip.decompress(content) if file.endswith(".gz") else content).decode()
-    except (OSError, EOFError, ValueError) as error:
+        _require_size(file)
+        _require_nesting(file)
+        return json.loads(b"".join(_chunks(file)).decode("utf-8-sig"))
+    except InputError:
+        raise
+    except (OSError, EOFError, UnicodeError, zlib.error) as error:
         raise InputError(f"{file}: cannot be read: {getattr(error, 'strerror', None) or error}") from None
+    except ValueError as error:
+        raise InputError(f"{file}: is not valid JSON: {error}") from None
+    except MemoryError:
+        raise InputError(f"{file}: does not fit into the memory; {TRACE_BYTES.remedy}") from None
+
+
+def _chunks(file: str) -> Iterator[bytes]:
+    """Yield the unpacked content of a trace."""
+    with gzip.open(file) if file.endswith(".gz") else open(file, "rb") as stream:
+        while chunk := stream.read(CHUNK_BYTES):
+            yield chunk
+
+
+def _require_size(file: str) -> None:
+    TRACE_BYTES.require(Path(file).stat().st_size, file)
+    if not file.endswith(".gz"):
+        return
+    size = 0
+    for chunk in _chunks(file):  # the size that an archive states may be false
+        size += len(chunk)
+        if size > TRACE_BYTES.maximum:
+            raise InputError(f"{file}: is too large: {TRACE_BYTES.exceeded()}")
+
+
+def _require_nesting(file: str) -> None:
+    """Raise InputError if the brackets outside of strings are nested too deeply."""
+    others = bytes(byte for byte in range(256) if byte not in b'"[]{}')
+    depth = 0
+    quotes = 0
+    escape = b""
+    for chunk in _chunks(file):
+        text = (escape + chunk).replace(b"\\\\", b"").replace(b'\\"', b"")
+        escape = b"\\" if text.endswith(b"\\") else b""
+        marks = np.frombuffer(text.translate(None, others), dtype=np.uint8)
+        is_quote = marks == ord('"')
+        brackets = marks[~is_quote & ((quotes + is_quote.cumsum()) % 2 == 0)]
+        changes = np.where((brackets == ord("[")) | (brackets == ord("{")), 1, -1)
+        if depth + changes.cumsum().max(initial=0) > TRACE_NESTING.maximum:
+            raise InputError(f"{file}: is nested too deeply: {TRACE_NESTING.exceeded()}")
+        depth += int(changes.sum())
+        quotes += int(is_quote.sum())
+
+
+def _is_time(value: Any) -> bool:
+    return type(value) in (int, float) and INSTANT.holds(value)
 
 
 def _is_step(event: Event) -> bool:
@@ -101,10 +159,8 @@ def _is_step(event: Event) -> bool:
 
 
 def _parse_step(event: Event, origin_us: float, file: str) -> ProfiledStep:
-    begins_us, lasts_us = (
-        _parse_number(event, "ts", INSTANT, file) - origin_us,
-        _parse_number(event, "dur", DURATION, file),
-    )
+    begins_us = _parse_number(event, "ts", INSTANT, file) - origin_us
+    lasts_us = _parse_number(event, "dur", DURATION, file)
     return ProfiledStep(int(event["name"].partition("#")[2]), begins_us * 1e-6, lasts_us * 1e-6)
 
 
@@ -119,7 +175,9 @@ def _rank_and_world_size(data: dict[str, Any], file: str) -> tuple[int | None, i
     info = data.get("distributedInfo")
     if info is None:
         return None, None
-    rank, size = (info.get("rank"), info.get("world_size")) if isinstance(info, dict) else (None, None)
+    stated = info if isinstance(info, dict) else {}
+    rank = stated.get("rank")
+    size = stated.get("world_size")
     if type(rank) is not int or type(size) is not int or not 0 <= rank < size:
         raise InputError(f"{file}: distributedInfo = {short(info)}: must have a rank below its world_size")
     return rank, size

@@ -9,48 +9,100 @@ import numpy as np
 
 from ..errors import InputError, nearest
 from .account import Account, listed, readable_time
+from .cells import Line
 from .log_choices import LogChoices
+from .log_values import MISSING
 from .numerals import readings
+from .step_columns import owner_and_metric
 from .table import Table
 
 TRAINING = re.compile(r"train(ing)?([ _-]?(step|batch|iter))?|fit", re.I)
 EVALUATION = re.compile(
     r"(val(id(ation|ate)?)?|eval(uat(ion|e))?|test(ing)?|dev|predict|sanity|warm.?up)([ _-].*)?", re.I
 )
+EVALUATION_METRIC = re.compile(r"(val|valid|validation|eval|test)[ _/-].+", re.I)
+"""Matches the name of a column such as `val_loss`."""
 
-MAX_GROUPS, GROUP_TOLERANCE = 1024, 1.25
+MAX_GROUPS = 1024
+GROUP_TOLERANCE = 1.25
 """An ignored column is reported if it has at most MAX_GROUPS values, whose step times differ by this factor."""
 
 
 def select_rows(table: Table, choices: LogChoices, account: Account) -> list[str]:
     """Remove the rows that `where` excludes and those of evaluation, and return the names of the deciding columns."""
     used = []
+    for column, wanted in _conditions(choices):
+        if not table.has(column):
+            raise InputError(f"{table.file}: has no column '{column}'{nearest(column, filter(None, table.names))}")
+        _keep(table, table.place(column), wanted, account)
+        used.append(table.names[table.place(column)])
+    for place, name in enumerate(table.names):
+        if name in used:
+            continue
+        values = _phases(table, place)
+        training = [*filter(TRAINING.fullmatch, values)]
+        others = [value for value in values if EVALUATION.fullmatch(value) or value == "checkpoint"]
+        if not others:
+            continue
+        if choices.literal:
+            only = choices.spell("where", f"{name}={','.join(training)}")
+            account.warn(f"rows with {name} = {listed(others)} are read as training steps; {only} drops them")
+        else:
+            every = choices.spell("where", f"{name}={','.join(values)}")
+            account.warn(f"only rows with {name} = {listed(training)} are read as steps; {every} keeps all")
+            _keep(table, place, training, account)
+        used.append(name)
+    return used
+
+
+def evaluation_rows(table: Table) -> list[Line]:
+    """Return the rows that are labelled as evaluation, or have a metric such as `val_loss` and no training loss."""
+    labels = {place: {*filter(EVALUATION.fullmatch, _phases(table, place))} for place in range(len(table.names))}
+    labels = {place: values for place, values in labels.items() if values}
+    names = [owner_and_metric(name)[1] for name in table.names]
+    metrics = [place for place, name in enumerate(names) if EVALUATION_METRIC.fullmatch(name)]
+    losses = [place for place, name in enumerate(names) if "loss" in name.lower() and place not in metrics]
+
+    def has_value(row: Line, places: list[int]) -> bool:
+        return any(row.cells[place].lower() not in MISSING for place in places)
+
+    if not any(has_value(row, losses) for row in table.rows):
+        metrics = []
+    if not labels and not metrics:
+        return []
+    return [
+        row
+        for row in table.rows
+        if any(row.cells[place] in values for place, values in labels.items())
+        or (has_value(row, metrics) and not has_value(row, losses))
+    ]
+
+
+def keeps_evaluation(choices: LogChoices) -> bool:
+    """Return whether `where` asks for rows of evaluation."""
+    return any(EVALUATION.fullmatch(value) for _, wanted in _conditions(choices) for value in wanted)
+
+
+def _conditions(choices: LogChoices) -> Iterator[tuple[str, list[str]]]:
+    """Yield the column and the accepted values of each condition in `where`."""
     for condition in filter(str.strip, (choices.where or "").split(";")):
         column, equals, wanted = map(str.strip, condition.partition("="))
         if not equals:
             raise InputError(f"{choices.spell.name('where')} {condition}: must be COLUMN=VALUE, as in mode=train")
-        if not table.has(column):
-            raise InputError(f"{table.file}: has no column '{column}'{nearest(column, filter(None, table.names))}")
-        _keep(table, table.place(column), [*map(str.strip, wanted.split(","))], account)
-        used.append(table.names[table.place(column)])
-    for place, name in enumerate(table.names):
-        if name in used or not name or readings(table.rows[0].cells[place]):
-            continue
-        values = [*dict.fromkeys(table.strings(place))]
-        training, others = [*filter(TRAINING.fullmatch, values)], [*filter(EVALUATION.fullmatch, values)]
-        if training and others:
-            only, every = (choices.spell("where", f"{name}={','.join(kept)}") for kept in (training, values))
-            if choices.literal:
-                account.warn(f"rows with {name} = {listed(others)} are read as training steps; {only} drops them")
-            else:
-                account.warn(f"only rows with {name} = {listed(training)} are read as steps; {every} keeps all")
-                _keep(table, place, training, account)
-            used.append(name)
-    return used
+        yield column, [*map(str.strip, wanted.split(","))]
+
+
+def _phases(table: Table, place: int) -> list[str]:
+    """Return the distinct values of a column if one of them names training, and otherwise no values."""
+    if not table.names[place] or readings(table.rows[0].cells[place]):
+        return []
+    values = [*dict.fromkeys(table.strings(place))]
+    return values if any(map(TRAINING.fullmatch, values)) else []
 
 
 def _keep(table: Table, place: int, values: Sequence[str], account: Account) -> None:
-    wanted, name = {value.casefold() for value in values}, table.names[place]
+    wanted = {value.casefold() for value in values}
+    name = table.names[place]
     others = [cell or "(empty)" for cell in table.strings(place) if cell.casefold() not in wanted]
     if len(others) == len(table.rows):
         raise InputError(f"{table.file}: has no row with {name} = {' or '.join(values)}, only {listed(others)}")
@@ -87,7 +139,9 @@ def hidden_groups(
             continue
         codes = np.fromiter(map({value: code for code, value in enumerate(values)}.__getitem__, cells), int)
         groups = np.split(seconds[codes.argsort(kind="stable")], np.bincount(codes).cumsum()[:-1])
-        low, high = min(medians := [float(np.median(group)) for group in groups]), max(medians)
+        medians = [float(np.median(group)) for group in groups]
+        low = min(medians)
+        high = max(medians)
         if not workers or high > GROUP_TOLERANCE * low:
             yield (
                 f"{name} is ignored, although it divides the rows into {len(values)} groups, with median steps of "

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from decimal import Decimal
 from typing import NamedTuple
 
 from ..errors import InputError, nearest
@@ -14,7 +15,8 @@ from .numerals import RANK
 from .step_columns import RUN, Role, meaning_of, named, owner_and_metric
 from .table import Table
 
-GLOBAL, RANKS = r"(global|world) ?rank", r"(rank|worker|process|replica|client)( ?(id|name|index|idx))?"
+GLOBAL = r"(global|world) ?rank"
+RANKS = r"(rank|worker|process|replica|client)( ?(id|name|index|idx))?"
 HOSTS = r"(host|node|machine|server|instance|pod)( ?(name|id|rank|index))?"
 DEVICES = r"local ?rank|(gpu|device)( ?(id|index))?"
 """Patterns for the folded names of the columns that identify workers."""
@@ -32,13 +34,19 @@ def split_by_owner(table: Table, choices: LogChoices, account: Account) -> dict[
 
     If the step times are in one column, the result is the whole table, under the name "".
     """
-    owned, shared, chosen = dict[str, list[int]](), list[int](), choices.column or choices.clock
+    owned = dict[str, list[int]]()
+    shared = list[int]()
+    chosen = choices.column or choices.clock
     if chosen and not named(table.names, chosen):  # a list of columns
         places = {part: table.place(part) for part in map(str.strip, chosen.split(","))}
         shared = [at for at in range(len(table.names)) if at not in places.values()]
         return {owner_and_metric(name)[0] or name: table.part([at], shared) for name, at in places.items()}
     for at, name in enumerate(table.names):
-        (owned.setdefault(owner, []) if (owner := owner_and_metric(name)[0]) else shared).append(at)
+        owner = owner_and_metric(name)[0]
+        if owner:
+            owned.setdefault(owner, []).append(at)
+        else:
+            shared.append(at)
     is_chart = any(map(RUN.fullmatch, table.names))
     if chosen:
         times = named(table.names, chosen)
@@ -64,7 +72,8 @@ def split_by_owner(table: Table, choices: LogChoices, account: Account) -> dict[
 
 
 def _is_duration(name: str) -> bool:
-    return (meaning := meaning_of(name)) is not None and meaning.role < Role.CLOCK
+    meaning = meaning_of(name)
+    return meaning is not None and meaning.role < Role.CLOCK
 
 
 def _is_numbered(run: str) -> bool:
@@ -84,7 +93,8 @@ def workers_of_rows(table: Table, owner: str, choices: LogChoices) -> tuple[list
         for form in (GLOBAL, RANKS, HOSTS, DEVICES)
     }
     host = max(found[HOSTS], key=lambda name: len({*table.strings(name)}), default=None)
-    hosts, used = _names(table, host) if host else [""] * count, [host] if host else []
+    hosts = _names(table, host) if host else [""] * count
+    used = [host] if host else []
     column = next(iter([*found[GLOBAL], *found[RANKS]]), None)
     if owner:
         return _pairs(hosts, [owner] * count), used
@@ -98,7 +108,8 @@ def workers_of_rows(table: Table, owner: str, choices: LogChoices) -> tuple[list
 
 def _chosen_workers(table: Table, owner: str, choices: LogChoices) -> tuple[list[Worker], list[str]]:
     assert choices.worker is not None
-    count, parts = len(table.rows), [choices.worker] if table.has(choices.worker) else choices.worker.split(",")
+    count = len(table.rows)
+    parts = [choices.worker] if table.has(choices.worker) else choices.worker.split(",")
     if choices.literal and table.has(choices.worker):
         return _pairs([""] * count, [*map(str, table.integers(choices.worker, RANK))]), parts
     columns = [[owner] * count] if owner and parts != ["none"] else []
@@ -131,4 +142,4 @@ def natural_order(names: Sequence[str]) -> list[str]:
     """Sort names that differ only in their numbers by those. Other names keep their order."""
     if len({re.sub(r"\d+", "", name) for name in names}) > 1:
         return list(names)
-    return sorted(names, key=lambda name: [*map(int, re.findall(r"\d+", name))])
+    return sorted(names, key=lambda name: [*map(Decimal, re.findall(r"\d+", name))])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -12,13 +13,15 @@ import numpy as np
 from ..errors import InputError
 from ..schema.quantities import step_unit
 from .account import Account, listed
+from .formats import LOG_BYTES
 from .header import fold_name
 from .log_choices import LogChoices
 from .log_steps import read_steps
-from .log_table import open_log
+from .log_table import open_log, open_text, warn_of_mixed_lines
 from .log_workers import Worker, natural_order, split_by_owner
 from .slow_steps import cleaned
 from .step_rows import StepRows, Steps
+from .table import Table
 from .text_logs import MatchedTable
 
 LOCAL = re.compile(r"(cuda:|(gpu|rank|worker|device)[ _-]?)?\d+", re.IGNORECASE)
@@ -44,39 +47,18 @@ class MachineTimes(NamedTuple):
 def read_machine_times(files: Sequence[Path | str], choices: LogChoices | None = None) -> MachineTimes:
     """Read the step times in these files. The same name on two hosts means two machines. Raises InputError."""
     choices = choices or LogChoices()
-    choices = choices._replace(column=None) if choices.clock == choices.column else choices
+    if choices.clock == choices.column:
+        choices = choices._replace(column=None)
     _check(files, choices)
     choices = choices._replace(unit=choices.unit and step_unit(choices.unit))
-    parts, accounts = dict[Worker, list[Steps]](), list[Account]()
-    first_in, spelled = dict[Worker, str](), dict[tuple[str, ...], Worker]()
-    stems = [Path(file).stem for file in files]
-    for file in map(str, files):
-        by_worker, columns, account = _read_file(file, choices)
-        accounts.append(account)
-        for worker, steps in by_worker.items():
-            if not worker.name and len(files) > 1 and choices.worker is None:
-                worker = Worker(*[Path(file).stem if len({*stems}) == len(stems) else file] * 2)
-                account.used.append(f"the file as the worker {worker.name}")
-            written, worker = worker, spelled.setdefault(tuple(map(fold_name, worker)), worker)
-            if written != worker:
-                names = " and ".join("/".join(dict.fromkeys(filter(None, one))) for one in (worker, written))
-                account.warn(f"{names} differ only in spelling, and are read as the same machine; if not, rename one")
-            is_local = choices.worker is None and not worker.host and LOCAL.fullmatch(worker.name)
-            if is_local and first_in.setdefault(worker, file) != file:
-                apart, joined = (
-                    choices.spell("worker", ",".join(key)) for key in (["file", *columns], columns or ["none"])
-                )
-                raise InputError(
-                    f"{file}: has '{worker.name}', and so does {first_in[worker]}; if these are two machines, add "
-                    f"{apart}" + f", and if they are parts of one log, {joined}" * bool(columns)
-                )
-            parts.setdefault(worker, []).append(steps)
+    parts, accounts = _read_files([*map(str, files)], choices)
     summary = accounts[0] if len(files) == 1 else Account(listed([*map(str, files)]), "together")
     seconds = cleaned({worker: _joined(steps) for worker, steps in parts.items()}, choices, summary)
     if not all(map(len, seconds.values())):
         raise InputError(f"{summary.file}: has no step times left for a worker; {'; '.join(summary.drops())}")
     _warn_of_similar_names([*parts], summary)
-    accounts += [summary] if len(files) > 1 and (summary.warnings or summary.drops()) else []
+    if len(files) > 1 and (summary.warnings or summary.drops()):
+        accounts.append(summary)
     is_unique = len({worker.name for worker in parts}) == len(parts)
     by_name = {worker.name if is_unique else "/".join(worker): worker for worker in parts}
     by_name = {name: by_name[name] for name in natural_order([*by_name])}
@@ -86,6 +68,50 @@ def read_machine_times(files: Sequence[Path | str], choices: LogChoices | None =
         accounts,
         {name: parts[worker][0].line for name, worker in by_name.items()},
     )
+
+
+def _read_files(files: Sequence[str], choices: LogChoices) -> tuple[dict[Worker, list[Steps]], list[Account]]:
+    """Return each worker's step times in each file that has some, and how the files were read."""
+    parts = dict[Worker, list[Steps]]()
+    accounts = list[Account]()
+    first_in = dict[Worker, str]()
+    spelled = dict[tuple[str, ...], Worker]()
+    stems_differ = len({Path(file).stem for file in files}) == len(files)
+    for file in files:
+        try:
+            table, account = open_log(file, choices, partial(_try_pattern, file, choices))
+            by_worker, columns = _read_table(table, account, choices)
+        except MemoryError:
+            raise InputError(f"{file}: does not fit into the memory; {LOG_BYTES.remedy}") from None
+        accounts.append(account)
+        for written, steps in by_worker.items():
+            if not written.name and len(files) > 1 and choices.worker is None:
+                name = Path(file).stem if stems_differ else file
+                written = Worker(name, name)
+                account.used.append(f"the file as the worker {name}")
+            worker = spelled.setdefault(tuple(map(fold_name, written)), written)
+            if written != worker:
+                names = " and ".join("/".join(dict.fromkeys(filter(None, one))) for one in (worker, written))
+                account.warn(f"{names} differ only in spelling, and are read as the same machine; if not, rename one")
+            is_local = choices.worker is None and not worker.host and LOCAL.fullmatch(worker.name)
+            if is_local and first_in.setdefault(worker, file) != file:
+                message = (
+                    f"{file}: has '{worker.name}', and so does {first_in[worker]}; if these are two machines, add "
+                )
+                message += choices.spell("worker", ",".join(["file", *columns]))
+                if columns:
+                    message += f", and if they are parts of one log, {choices.spell('worker', ','.join(columns))}"
+                raise InputError(message)
+            parts.setdefault(worker, []).append(steps)
+    return parts, accounts
+
+
+def _try_pattern(file: str, choices: LogChoices, pattern: str, lines: list[str]) -> tuple[np.ndarray, Account]:
+    """Return the step times of all workers that a pattern finds in these lines, and how they were read."""
+    choices = LogChoices(unit=choices.unit, steps_per_row=choices.steps_per_row, spell=choices.spell)
+    table, account = open_text(file, lines, pattern, choices)
+    steps, _ = _read_table(table, account, choices)
+    return np.concatenate([one.seconds for one in steps.values()]), account
 
 
 def _check(files: Sequence[Path | str], choices: LogChoices) -> None:
@@ -107,27 +133,33 @@ def _warn_of_similar_names(workers: Sequence[Worker], account: Account) -> None:
     first: dict[tuple[str, str], str] = {}
     for host, name in (worker for worker in workers if worker.name[:1].isalpha() and "/" not in worker.name):
         words = re.findall(r"[^\W\d_]+|\d+", re.sub(r"(\.[a-z][\w-]*)+$", "", name.lower()))
-        key = host * (host != name), " ".join(word.lstrip("0") for word in words)
+        key = "" if host == name else host, " ".join(word.lstrip("0") for word in words)
         if first.setdefault(key, name) != name:
             account.warn(f"{first[key]} and {name} are read as two machines; if they are the same machine, rename one")
 
 
-def _read_file(file: str, choices: LogChoices) -> tuple[dict[Worker, Steps], list[str], Account]:
-    """Return the step times in one file, the columns that identify its workers, and how it was read."""
-    table, account = open_log(file, choices)
+def _read_table(table: Table, account: Account, choices: LogChoices) -> tuple[dict[Worker, Steps], list[str]]:
+    """Return the step times in the table of one file, and the columns that identify its workers."""
     if isinstance(table, MatchedTable) and table.time and not (choices.column or choices.clock):
         choices = choices._replace(column=table.time)
-    steps, used, columns, is_whole = dict[Worker, Steps](), set[str](), list[str](), False
+    steps = dict[Worker, Steps]()
+    used = set[str]()
+    columns = list[str]()
+    is_whole = False
     for owner, part in split_by_owner(table, choices, account).items():
         if not part.rows:
             account.warn(f"{owner} has no values, and is left out")
             continue
         rows = StepRows(part, owner, choices, account)
+        if isinstance(part, MatchedTable):
+            warn_of_mixed_lines(part, account, choices)
         for worker, times in read_steps(rows).items():
             steps[worker] = _joined([steps[worker], times]) if worker in steps else times
-        used, columns, is_whole = used | {*rows.used}, rows.worker_columns, rows.is_clock
+        used.update(rows.used)
+        columns = rows.worker_columns
+        is_whole = rows.is_clock
     if not steps:
-        raise InputError(f"{file}: has no step times")
+        raise InputError(f"{table.file}: has no step times")
     if (is_whole or isinstance(table, MatchedTable)) and choices.subtract is None:
         example = f"{min(times.seconds.min() for times in steps.values()) * 100:.1g}"
         account.warn(
@@ -138,9 +170,12 @@ def _read_file(file: str, choices: LogChoices) -> tuple[dict[Worker, Steps], lis
     ignored = [name for name in table.names if name and name not in used]
     account.ignored = sorted(ignored, key=lambda name: name.endswith(("__MIN", "__MAX")))
     account.warnings = [*dict.fromkeys([*table.notes, *account.warnings])]
-    return steps, columns, account
+    return steps, columns
 
 
 def _joined(parts: Sequence[Steps]) -> Steps:
-    seconds, spans = np.concatenate([part.seconds for part in parts]), np.concatenate([part.spans for part in parts])
-    return parts[0]._replace(seconds=seconds, spans=spans)
+    return parts[0]._replace(
+        seconds=np.concatenate([part.seconds for part in parts]),
+        spans=np.concatenate([part.spans for part in parts]),
+        numbers=np.concatenate([part.numbers for part in parts]),
+    )

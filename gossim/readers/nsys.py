@@ -6,6 +6,7 @@ import re
 
 from ..errors import InputError
 from ..schema.violations import short
+from .formats import require_log_size
 from .header import Wanted
 from .profiler_steps import DURATION, INSTANT, Profile, ProfiledStep, in_order, on_device
 from .table import Table
@@ -25,16 +26,19 @@ def read_nsys(file: str, name: str) -> Profile:
     Raises:
         InputError: If the file has another format, has no such range, or has ranges of several threads.
     """
+    require_log_size(file)
     table = Table(file, *ON_CPU, "Name", "PID", "TID")
     names = table.strings("Name")
-    matches = [re.fullmatch(rf":?{re.escape(name)}[\s#_:-]*(\d*)", range_name) for range_name in names]
+    matches = [re.fullmatch(rf":?{re.escape(name)}[\s#_:-]*(\d{{0,18}})", range_name) for range_name in names]
     table.rows = [row for row, match in zip(table.rows, matches, strict=True) if match]
     if not table.rows:
         seen = ", ".join(dict.fromkeys(range_name.removeprefix(":") for range_name in names[:1000]))
         raise InputError(f"{file}: has no range '{name}'; it has {short(seen)}")
-    if (threads := len({*zip(table.strings("PID"), table.strings("TID"), strict=True)})) > 1:
+    threads = len({*zip(table.strings("PID"), table.strings("TID"), strict=True)})
+    if threads > 1:
         raise InputError(f"{file}: has ranges '{name}' of {threads} threads: each rank needs a separate file")
-    ranges, numbers = _ranges_s(table, *ON_CPU), [int(match[1]) for match in matches if match and match[1]]
+    ranges = _ranges_s(table, *ON_CPU)
+    numbers = [int(match[1]) for match in matches if match and match[1]]
     if 0 < len(numbers) < len(ranges):
         raise InputError(f"{file}: some of its ranges '{name}' are numbered and some are not")
     chronological = {span: index for index, span in enumerate(sorted(ranges))}

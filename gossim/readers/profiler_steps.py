@@ -69,7 +69,8 @@ def on_device(steps: Sequence[ProfiledStep], spans_s: Mapping[int, tuple[float, 
     for step in steps:
         if step.number not in spans_s:
             return None
-        (begins_s, ends_s), before = spans_s[step.number], spans_s.get(step.number - 1)
+        begins_s, ends_s = spans_s[step.number]
+        before = spans_s.get(step.number - 1)
         timed.append(step._replace(seconds=ends_s - before[1] if before else max(step.seconds, ends_s - begins_s)))
     return timed if all(step.seconds > 0 for step in timed) else None
 
@@ -80,7 +81,8 @@ def by_rank(profiles: Sequence[Profile]) -> list[Profile]:
     Raises:
         InputError: If two files have the same step of a rank, or if only some files state their rank.
     """
-    ranked, unranked = ([item for item in profiles if (item.rank is None) == unknown] for unknown in (False, True))
+    ranked = [profile for profile in profiles if profile.rank is not None]
+    unranked = [profile for profile in profiles if profile.rank is None]
     if ranked and unranked:
         raise InputError(f"{unranked[0].file}: does not state its rank, but {ranked[0].file} does")
     if other := next((item for item in ranked if item.world_size != ranked[0].world_size), None):
@@ -92,7 +94,8 @@ def by_rank(profiles: Sequence[Profile]) -> list[Profile]:
         if other is None:
             merged[key] = profile
         elif {step.number for step in other.steps}.isdisjoint(step.number for step in profile.steps):  # another cycle
-            steps, warnings = sorted(other.steps + profile.steps), other.warnings + profile.warnings
+            steps = sorted(other.steps + profile.steps)
+            warnings = other.warnings + profile.warnings
             merged[key] = other._replace(file=f"{other.file}, {profile.file}", steps=steps, warnings=warnings)
         elif ranked:
             raise InputError(f"{profile.file}: has rank {profile.rank}, and so does {other.file}, with the same steps")

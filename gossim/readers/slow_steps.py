@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from statistics import median_high
 from typing import TypeVar
 
 import numpy as np
@@ -12,13 +13,17 @@ from .account import Account, counted, readable_time
 from .log_choices import LogChoices
 from .step_rows import Steps
 
-WARM_UP_STEPS, WARM_UP_FACTOR, STILL_SLOW, MAX_WARM_UP = 3, 10, 1.5, 20
+WARM_UP_STEPS = 3
+WARM_UP_FACTOR = 10
+STILL_SLOW = 1.5
+MAX_WARM_UP = 20
 """A log has warm-up if one of its first WARM_UP_STEPS steps takes more than WARM_UP_FACTOR times the median.
 
 Warm-up lasts while such steps follow as closely, and for up to MAX_WARM_UP more of STILL_SLOW times the median.
 """
 
-STALL_FACTOR, NOTICEABLE = 10, 0.02
+STALL_FACTOR = 10
+NOTICEABLE = 0.02
 """A step of over STALL_FACTOR times the median is a stall. Slow steps are reported if they raise the mean this much."""
 
 MAX_EXPANDED = 10_000
@@ -32,6 +37,12 @@ def cleaned(steps: dict[Key, Steps], choices: LogChoices, account: Account) -> d
     count = _warm_up(steps.values(), choices, account) if choices.warm_up is None else choices.warm_up
     account.dropped[f"as warm-up (the first {count} of each worker)"] += count * len(steps)
     kept = {key: np.arange(len(one.seconds)) >= count for key, one in steps.items()}
+    if choices.warm_up is None and not choices.literal:
+        for key, one in steps.items():
+            restarts = _start_ups(one) & kept[key]
+            if (kept[key] & ~restarts).any():
+                account.dropped["whose times include the start-up of a resumed job"] += int(restarts.sum())
+                kept[key] &= ~restarts
     if choices.drop_above is not None:
         limit_s = step_seconds(choices.drop_above, f"{choices.spell.name('drop_above')} {choices.drop_above}")
         short = {key: one.seconds <= limit_s for key, one in steps.items()}
@@ -51,7 +62,12 @@ def _warm_up(logs: Collection[Steps], choices: LogChoices, account: Account) -> 
     """Return the number of leading rows to drop, and warn about the other reading."""
     certain, possible = map(max, zip(*map(_slow_start, logs), strict=True))
     shortest = min(len(log.seconds) for log in logs)
-    count = 0 if choices.literal or shortest <= max(WARM_UP_STEPS, certain) else certain
+    count = 0 if shortest <= max(WARM_UP_STEPS, certain) else certain
+    if shortest > 2 and any(_start_ups(log)[0] for log in logs):
+        certain = max(certain, 2)
+        count = max(count, 2)
+    if choices.literal:
+        count = 0
 
     def mean_s(first: int) -> float:
         return max(float(np.average(log.seconds[first:], weights=log.spans[first:])) for log in logs)
@@ -62,6 +78,8 @@ def _warm_up(logs: Collection[Steps], choices: LogChoices, account: Account) -> 
             f"{choices.spell('warm_up', 0)} keeps it, for a mean of {readable_time(mean_s(0))}"
         )
         return count
+    if any(len(log.seconds) == 2 and log.seconds[0] > WARM_UP_FACTOR * log.seconds[1] for log in logs):
+        account.warn("has only two times, of which the first is far longer; both may include the start-up, so log more")
     slow = certain if choices.literal else possible
     if slow < shortest / 2 and mean_s(0) > (1 + NOTICEABLE) * mean_s(slow):
         account.warn(
@@ -69,6 +87,33 @@ def _warm_up(logs: Collection[Steps], choices: LogChoices, account: Account) -> 
             f"{readable_time(mean_s(0))}; if that is warm-up, add {choices.spell('warm_up', slow)}"
         )
     return count
+
+
+def _start_ups(log: Steps) -> np.ndarray:
+    """Return whether each row includes the start-up of a job that logs means over several steps.
+
+    Such a job may log its first step too, without resetting its timer, as Megatron does. The slow row before the first
+    regular one is then a part of that row as well, and makes it slower by a known amount.
+    """
+    flags = np.zeros(len(log.seconds), dtype=bool)
+    gaps = np.diff(log.numbers)
+    if len(gaps) < 2 or not np.isfinite(gaps).all():
+        return flags
+    interval = median_high(gaps[1:].tolist())
+    if interval < 2:
+        return flags
+    is_regular = log.numbers % interval == 0
+    firsts = np.flatnonzero(~is_regular[:-1] & is_regular[1:] & (gaps > 0))
+    is_steady = is_regular.copy()
+    is_steady[firsts + 1] = False
+    if not is_steady.any():
+        return flags
+    usual_s = np.median(log.seconds[is_steady])
+    for first in firsts:
+        share_s = (log.seconds[first] - usual_s) / (gaps[first] + 1)
+        if log.seconds[first] > STILL_SLOW * usual_s and log.seconds[first + 1] - usual_s > share_s / 2:
+            flags[first : first + 2] = True
+    return flags
 
 
 def _slow_start(log: Steps) -> tuple[int, int]:
@@ -102,7 +147,8 @@ def _evenly_weighted(seconds: np.ndarray, spans: np.ndarray) -> np.ndarray:
 def _report_stalls(logs: Collection[np.ndarray], choices: LogChoices, account: Account) -> None:
     limit_s = float(f"{STALL_FACTOR * max(np.median(log) for log in logs):.2g}")
     log = max(logs, key=lambda log: log[log > limit_s].sum() / log.sum())
-    stalls, usual_s = log[log > limit_s], float(log[log <= limit_s].mean())
+    stalls = log[log > limit_s]
+    usual_s = float(log[log <= limit_s].mean())
     if log.mean() > (1 + NOTICEABLE) * usual_s:
         account.warn(
             f"the mean step of a worker is {readable_time(log.mean())} with its {counted(len(stalls), 'stall')} of up "

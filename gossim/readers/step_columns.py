@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 from enum import IntEnum
 from functools import lru_cache
+from pathlib import Path
 from typing import NamedTuple
 
 from ..schema.quantities import STEPS_PER_S
@@ -130,3 +131,22 @@ def step_column(names: Sequence[str]) -> int | None:
     """Return the index of the column that counts steps, or None."""
     folded = [fold_name(owner_and_metric(name)[1]) for name in names]
     return next((at for form in STEP_NUMBERS for at, name in enumerate(folded) if re.fullmatch(form, name)), None)
+
+
+class Tag(NamedTuple):
+    """The `metric` in an export of TensorBoard, and what its column `Step` counts if that is not steps, or ""."""
+
+    metric: str
+    axis: str
+
+
+def tensorboard_tag(file: str, names: Sequence[str]) -> Tag | None:
+    """Return what the name of a file says about it if it has the columns of TensorBoard's export, or else None."""
+    if [name.lower() for name in names if name][-3:] != ["wall time", "step", "value"]:
+        return None
+    tag = re.sub(r".*tag-| ?\(\d+\)$", "", Path(file).stem)
+    # Megatron writes `lm loss vs samples`, and DeepSpeed writes `Train/Samples/train_loss`.
+    axis = re.search(r"[ _-]vs?\.?[ _-](samples|tokens|examples|epochs?)$|^train_(samples|tokens)_(?!per)", tag, re.I)
+    if axis is None:
+        return Tag(tag, "")
+    return Tag(tag.replace(axis[0], ""), (axis[1] or axis[2]).lower())

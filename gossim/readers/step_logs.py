@@ -38,11 +38,7 @@ def step_log_warnings(
     if workers is None:
         worker = next(filter(table.has, WORKERS), None)
         workers = table.strings(worker) if worker else [""] * len(table.rows)
-    by_worker: dict[Hashable, list[float]] = {}
-    for name, time in zip(workers, times, strict=True):
-        by_worker.setdefault(name, []).append(time)
-    rises = [before < after for durations in by_worker.values() for before, after in pairwise(durations)]
-    if len(rises) >= RISING and sum(rises) >= 0.9 * len(rises):
+    if rises_like_a_clock(workers, times):
         yield (
             f"{table.file}: {column} grows from row to row, like a timestamp, but is read as the "
             f"duration of each step; if it is not, {remedy}"
@@ -58,6 +54,15 @@ def step_log_warnings(
             yield f"{table.file}: {name} separates forward from backward, but each row is read as a step; add them up"
             return
     yield from _repeated_step(table, workers)
+
+
+def rises_like_a_clock(workers: Sequence[Hashable], times: Sequence[float]) -> bool:
+    """Return whether nearly every time is greater than the previous one of its worker."""
+    by_worker: dict[Hashable, list[float]] = {}
+    for name, time in zip(workers, times, strict=True):
+        by_worker.setdefault(name, []).append(time)
+    rises = [before < after for durations in by_worker.values() for before, after in pairwise(durations)]
+    return len(rises) >= RISING and sum(rises) >= 0.9 * len(rises)
 
 
 def _repeated_step(table: Table, worker_ids: Sequence[Hashable]) -> Iterator[str]:

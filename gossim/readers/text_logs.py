@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections import Counter
+from collections.abc import Iterator
 from itertools import groupby
 from statistics import median_low
 from typing import NamedTuple
 
 from ..errors import InputError
-from ..schema.quantities import STEPS_PER_S
+from ..limits import Limit
 from .account import listed
-from .cells import Line, text_lines
-from .step_columns import Role, meaning_of, step_column
+from .cells import Line
+from .log_choices import LogChoices
+from .log_search import SearchStopped, Spans, search_lines
+from .log_tokens import SCANNED, other_work_in, quoted, rank_in, step_in, token_at, whole_count, whole_time
+from .step_columns import Role, meaning_of, named, step_column
 from .table import Table
 
 
@@ -52,16 +57,15 @@ PRESETS = {
     ),
 }
 
-RANK = re.compile(r"(?:\b[Rr]ank|\bRANK|\[default)[ =:]*(\d+)")
-"""Matches the rank in a line, such as the prefix `[rank3]:` that torchrun adds."""
+PATTERN_TIME = Limit(
+    3,
+    "seconds",
+    "the search for a pattern in one line of a log",
+    r"avoid a repetition within a repetition, such as (\w+ ?)+, and begin the pattern with the words before the time",
+)
 
-UNIT_AFTER = re.compile(r" ?((?:[mµμun]?s|secs?|seconds?)(?:/(?:it|iter|step|batch))?|(?:it|steps?|batch)/s)(?![\w/])")
-NUMBER = r"(\d+\.?\d*(?:[eE][-+]?\d+)?)"
-KEY_BEFORE = re.compile(r"""((?:[A-Za-z_/()]+ ){0,3}[A-Za-z_/()]+)(["']?\s*[:=]?)\s*$""")
-
-STEP = re.compile(r"\b(?:[Ss]tep|[Ii]ter(?:ation)?)\W{1,3}(?P<step>\d+)\b")
-BAR = re.compile(r"\d/(\d+) \[\d")
-"""Matches the total of a progress bar of tqdm, as in `12/500 [00:24<16:16, 2.00s/it]`."""
+BAR = re.compile(r"\d(?:/(\d+)|it) \[\d")
+"""Matches a progress bar of tqdm and its total, if it has one, as in `12/500 [00:24<16:16, 2.00s/it]`."""
 
 SAMPLED_LINES = 300
 
@@ -74,59 +78,170 @@ def preset_of(text: str) -> str | None:
 class MatchedTable(Table):
     """The lines of a text that match a pattern, with one column for each named group.
 
-    A pattern without named groups must have one group, the time. Unless the pattern captures them, the rank is taken
-    from words such as `[rank3]`, and the unit from the text next to the time.
+    A pattern without named groups must have one group, the time. A group only locates a time or a step number: its
+    cell has the whole number, with its unit. Unless the pattern captures them, the column `rank` is taken from words
+    such as `[rank3]`, and the column `phase` from words such as `validation`.
 
     Attributes:
+        lines: All lines of the text.
+        preset: The preset that was used, or None.
         skipped: The number of non-empty lines that do not match.
         time: The column that must be the time, because the pattern has no other candidate; otherwise None.
-        bars: The number of matching lines of each progress bar, by its total.
-        lines_per_step: The usual number of consecutive lines with one step number, if the pattern captures neither it
-            nor a worker; otherwise 1.
+        evaluations: The numbers of the lines that report an evaluation, whether they match or not.
 
     Raises:
-        InputError: If the pattern is invalid, or matches no line.
+        InputError: If the pattern is invalid, takes too long, or matches no line.
     """
 
-    def __init__(self, file: str, text: str, pattern: str):
-        self.file, self.notes, self._wanted, self.separator = file, [], {}, ","
+    def __init__(self, file: str, lines: list[str], pattern: str, choices: LogChoices):
+        self.file = file
+        self.lines = lines
+        self.notes = []
+        self.rows = []
+        self.separator = ","
+        self._wanted = {}
         preset = PRESETS.get(pattern.lower())
-        form = _compile(preset.pattern if preset else pattern)
-        groups = dict(form.groupindex) or {"time": 1}
-        self.names, self.rows, self.skipped = [*groups], [], 0
-        step = step_column(self.names)
-        rest = [name for at, name in enumerate(groups) if at != step and name not in ("unit", "rank", "worker", "host")]
-        self.time = rest[0] if len(rest) == 1 and not meaning_of(rest[0]) else None
-        timed = groups[rest[0]] if len(rest) == 1 and "unit" not in groups and not preset else None
-        ranks, units, damaged = list[str](), list[str](), list[str]()
-        self.bars, first_steps = Counter[str](), list[str]()
-        for number, line in enumerate(text_lines(text), 1):
-            if not (match := form.search(line)):
-                self.skipped += bool(line.strip())
-                if preset and re.search(preset.marker, line) and "validate" not in line:
-                    damaged.append(str(number))
-                continue
-            self.rows.append(Line(number, [(match[group] or "").strip() for group in groups.values()]))
-            ranks.append(_rank_in(line))
-            if ("s/it" in line or "it/s" in line) and (bar := BAR.search(line)):
-                self.bars[bar[1]] += 1
-            elif len(self.rows) <= SAMPLED_LINES and (found := STEP.search(line)):
-                first_steps.append(found[1])
-            if timed:
-                units.append(_unit_beside(line, *match.span(timed)))
+        self.preset = preset
+        self._pattern = preset.pattern if preset else pattern
+        self._groups = dict(_compile(self._pattern).groupindex) or {"time": 1}
+        self.names = list(self._groups)
+        self._find_roles(choices)
+        starts, unmatched = self._match()
         if not self.rows:
             needs = f"; a {preset.title} log needs lines with {preset.needs}" if preset else ""
             raise InputError(f"{file}: has no line that matches the pattern {pattern}{needs}")
-        if damaged:
-            self.notes.append(f"{file}: steps that cannot be read are left out, in line {listed(damaged)}")
-        if not {"rank", "worker"} & {*groups} and (all(ranks) or len({*ranks}) > 2):
-            self._add_column("rank", ranks)
-        if units and all(units):
-            self._add_column("unit", units)
+        self.skipped = len(unmatched)
+        if preset:
+            self._note_damaged_steps(preset, unmatched)
+        else:
+            self._note_other_notations(starts, unmatched)
+        self._add_ranks()
+        self._add_phases(starts, unmatched, choices)
         self.header = list(self.names)
-        repeats = [len(list(same)) for _, same in groupby(first_steps)]
-        is_unchecked = step is None and not {"rank", "worker", "host"} & {*self.names}
-        self.lines_per_step = median_low(repeats) if is_unchecked and len(repeats) > 1 else 1
+
+    def text_of(self, row: int) -> str:
+        """Return the line of a row."""
+        return self.lines[self.rows[row].number - 1]
+
+    def bars(self) -> Counter[str]:
+        """Count the rows of each progress bar, by its total, which is "" if it is unknown."""
+        lines = map(self.text_of, range(len(self.rows)))
+        return Counter(total for total in map(total_of_bar, lines) if total is not None)
+
+    def lines_per_step(self) -> int:
+        """Return the usual number of consecutive rows with one step number, or 1 if a column tells them apart."""
+        if self._step is not None or {"rank", "worker", "host"} & {*self.names}:
+            return 1
+        lines = map(self.text_of, range(min(len(self.rows), SAMPLED_LINES)))
+        steps = [step_in(line) for line in lines if total_of_bar(line) is None]
+        repeats = [len(list(same)) for step, same in groupby(steps) if not math.isnan(step)]
+        return median_low(repeats) if len(repeats) > 1 else 1
+
+    def _find_roles(self, choices: LogChoices) -> None:
+        """Find the groups that have the step number, times and timestamps."""
+        step = step_column(self.names)
+        self._step = None if step is None else self.names[step]
+        rest = [name for name in self.names if name not in (self._step, "unit", "rank", "worker", "host")]
+        meanings = {name: meaning for name in rest if (meaning := meaning_of(name))}
+        self.time = rest[0] if len(rest) == 1 and not meanings else None
+        self._clocks = {name for name, meaning in meanings.items() if meaning.role == Role.CLOCK}
+        self._times = {*meanings, self.time}
+        for chosen in filter(None, (choices.column, choices.clock, choices.subtract)):
+            self._times.update(self.names[place] for place in named(self.names, chosen))
+
+    def _match(self) -> tuple[list[int], list[int]]:
+        """Fill the rows. Return the index in each row's line at which its last time begins, and the other lines."""
+        starts = []
+        unmatched = []
+        times = [group for name, group in self._groups.items() if name in self._times - self._clocks]
+        for number, (line, spans) in enumerate(zip(self.lines, self._search(), strict=True), 1):
+            if spans:
+                self.rows.append(
+                    Line(number, [self._cell(name, line, *spans[at]) for name, at in self._groups.items()])
+                )
+                starts.append(max([spans[group][0] for group in times], default=len(line)))
+            elif line.strip():
+                unmatched.append(number)
+        return starts, unmatched
+
+    def _search(self) -> Iterator[Spans | None]:
+        try:
+            yield from search_lines(self._pattern, self.lines, PATTERN_TIME.maximum)
+        except SearchStopped as stopped:
+            raise InputError(
+                f"{self.file}: the pattern {self._pattern} is too slow, and was stopped at or after line "
+                f"{stopped.index + 1}, {quoted(self.lines[stopped.index])}: {PATTERN_TIME.exceeded()}"
+            ) from None
+        except OSError as error:
+            raise InputError(f"{self.file}: cannot be searched for the pattern {self._pattern}: {error}") from None
+
+    def _cell(self, name: str, line: str, start: int, end: int) -> str:
+        captured = line[start:end]
+        text = captured.strip()
+        if not text:
+            return ""
+        if len(text) < len(captured):
+            start += captured.index(text)
+            end = start + len(text)
+        if name == self._step:
+            return whole_count(line, start, end, self._pattern)
+        if name in self._times and not (name in self._clocks and text.count(":") > 1):
+            return whole_time(line, start, end, self._pattern)
+        return text
+
+    def _note_damaged_steps(self, preset: Preset, unmatched: list[int]) -> None:
+        marked = [number for number in unmatched if re.search(preset.marker, self.lines[number - 1])]
+        damaged = [str(number) for number in marked if "validate" not in self.lines[number - 1]]
+        if damaged:
+            self.notes.append(f"{self.file}: steps that cannot be read are left out, in line {listed(damaged)}")
+
+    def _note_other_notations(self, starts: list[int], unmatched: list[int]) -> None:
+        """Warn if the pattern misses times because they are written differently, as `1,020ms` is among `980ms`."""
+        lead = re.split(r"\d", self.text_of(0)[: starts[0]])[-1][-12:].rstrip()
+        if not unmatched or sum(map(str.isalpha, lead)) < 2:
+            return
+        lead = re.sub(r"^[a-z]*\W+(?=\w)", "", lead)  # the unit of the number before
+        before_time = re.compile(rf"{re.escape(lead)}\s*(?=\d)")
+
+        def notation(line: str) -> str | None:
+            found = before_time.search(line)
+            token = token_at(line, found.end()) if found else None
+            return re.sub(r"\d+", "0", line[token.start : token.end]) if token else None
+
+        missed = {number: form for number in unmatched if (form := notation(self.lines[number - 1]))}
+        known = {notation(self.text_of(row)) for row in range(len(self.rows))} if missed else set()
+        numbers = [number for number, form in missed.items() if form not in known]
+        if numbers:
+            self.notes.append(
+                f"{self.file}, line {listed([*map(str, numbers)])}: is left out, because the pattern does not match "
+                f"{quoted(self.lines[numbers[0] - 1])}; if that is a step, end the pattern with the time's group, "
+                r"and write that as (\d+)"
+            )
+
+    def _add_ranks(self) -> None:
+        if {"rank", "worker"} & {*self.names}:
+            return
+        ranks = [rank_in(self.text_of(row)) for row in range(len(self.rows))]
+        if all(ranks) or len({*ranks}) > 2:
+            self._add_column("rank", ranks)
+
+    def _add_phases(self, starts: list[int], unmatched: list[int], choices: LogChoices) -> None:
+        """Label the lines of evaluation and checkpoints. Words that all rows have, as in a job's name, are ignored."""
+        counts = [other_work_in(self.text_of(row), start) for row, start in enumerate(starts)]
+        usual_evaluation, usual_saving = map(min, zip(*counts, strict=True))
+        phases = []
+        for evaluation, saving in counts:
+            if evaluation > usual_evaluation:
+                phases.append("eval")
+            elif saving > usual_saving:
+                phases.append("checkpoint")
+            else:
+                phases.append("train")
+        matched = [row.number for row, phase in zip(self.rows, phases, strict=True) if phase == "eval"]
+        others = [number for number in unmatched if _reports_evaluation(self.lines[number - 1], usual_evaluation)]
+        self.evaluations = sorted(matched + others)
+        if "phase" not in self.names and (len({*phases}) > 1 or "phase" in (choices.where or "")):
+            self._add_column("phase", phases)
 
     def _add_column(self, name: str, cells: list[str]) -> None:
         self.names.append(name)
@@ -134,9 +249,11 @@ class MatchedTable(Table):
             row.cells.append(cell)
 
 
-def _rank_in(line: str) -> str:
-    rank = RANK.search(line) if "ank" in line or "ANK" in line or "[default" in line else None  # the search is slow
-    return rank[1] if rank else ""
+def _reports_evaluation(line: str, usual: int) -> bool:
+    """Return whether a line that is not a step reports an evaluation, also after the loss on the training set."""
+    return (
+        other_work_in(line)[0] > usual or re.search(r"train.loss.{0,40}\bval\w{0,7}.loss", line[:SCANNED]) is not None
+    )
 
 
 def _compile(pattern: str) -> re.Pattern[str]:
@@ -152,52 +269,15 @@ def _compile(pattern: str) -> re.Pattern[str]:
     return form
 
 
-def _unit_beside(line: str, start: int, end: int) -> str:
-    """Return the unit that follows a number in a line, or that the words before it state, or else ""."""
-    if after := UNIT_AFTER.match(line, end):
-        return after[1]
-    key = _time_key(line[max(0, start - 60) : start])
-    return (meaning.unit or "") if key and (meaning := meaning_of(key[0])) else ""
-
-
-def _time_key(before: str) -> tuple[str, str] | None:
-    """Return the last words of a text if they name a step time, as in `iter time (ms):`, and the marks after them."""
-    match = KEY_BEFORE.search(before)
-    words = match[1].split() if match else []
-    for key in (" ".join(words[first:]) for first in range(len(words))):
-        if match and (meaning := meaning_of(key)) and meaning.role < Role.UNIT:
-            return key, match[2]
-    return None
-
-
-def likely_patterns(text: str) -> list[tuple[str, str]]:
-    """Return the patterns that seem to find step times in a text log, each with an excerpt that it matches."""
-    lines = [line for line in text_lines(text) if line.strip()]
-    counts, excerpts = Counter[str](), dict[str, str]()
-    sample = lines[:: len(lines) // SAMPLED_LINES + 1]
-    for line in (line[:1000] for line in sample):
-        for number in re.finditer(NUMBER, line):
-            unit, key = UNIT_AFTER.match(line, number.end()), _time_key(line[: number.start()][-60:])
-            if unit and unit[1] in ("s/it", STEPS_PER_S):  # tqdm switches between the two
-                pattern, excerpt = f"{NUMBER} ?(?:s/it|it/s)", number[0] + unit[0]
-            elif unit and "/" in unit[1]:
-                pattern, excerpt = f"{NUMBER} ?{unit[1]}", number[0] + unit[0]
-            elif key and not line.startswith((":", "-"), number.end()):  # not a date or a time of day
-                escaped = re.sub(r"[()]", r"\\\g<0>", words := "".join(key).strip())
-                pattern, excerpt = rf"(?<![\w/]){escaped}\s*{NUMBER}", f"{words} {number[0]}"
-            elif number[0] == line.strip() and re.fullmatch(NUMBER, sample[0].strip()):  # numbers without a header
-                pattern, excerpt = rf"^\s*{NUMBER}\s*$", number[0]
-            else:
-                continue
-            counts[pattern] += 1
-            excerpts.setdefault(pattern, excerpt)
-    if likely := [(pattern, excerpts[pattern]) for pattern, count in counts.most_common(3) if count > 1]:
-        return likely
-    clocked = f"{TIMESTAMP}.*?{STEP.pattern}"
-    matches = [match for line in sample if (match := re.search(clocked, line[:1000]))]
-    return [(clocked, matches[0][0][:60])] if len(matches) > 1 else []
+def total_of_bar(line: str) -> str | None:
+    """Return the total of the progress bar in a line, "" if it has no total, or None if the line has no bar."""
+    bar = BAR.search(line) if "s/it" in line or "it/s" in line else None
+    if bar is None:
+        return None
+    return bar[1] or ""
 
 
 def pattern_of_bar(total: str) -> str:
     """Return the pattern of the rates of the progress bars with this total."""
-    return rf"\d/{total} \[[^,]*, *{NUMBER} ?(?:s/it|it/s)"
+    count = f"/{total}" if total else "it"
+    return rf"\d{count} \[[^,]*, *([\d.]+) ?(?:s/it|it/s)"

@@ -303,7 +303,9 @@ def test_the_documented_dry_run_prints_what_the_page_shows(folder):
 def test_the_progress_bar_of_evaluation_is_told_from_that_of_training(dry_run):
     training = "".join(f" {n}%|#| {n}/100 [00:10<01:00,  2.00s/it]\n" for n in range(20))
     log = training + "100%|#| 5/5 [00:00<00:00, 40.00it/s]\n" * 5 + training
-    mixed = dry_run(log, f"--workers 2 {hints(dry_run(log, '--workers 2'))[0]}")
+    suggested = [dry_run(log, f"--workers 2 {hint}") for hint in hints(dry_run(log, "--workers 2"))]
+    assert [means(done) for done in suggested] == [["2 s"], ["25 ms"]]
+    mixed = dry_run(log, r"--workers 2 --pattern '([\d.]+)(?:s/it|it/s)'")
     assert "2 progress bars are mixed" in mixed.stderr
     chosen = [dry_run(log, f"--workers 2 {hint}") for hint in hints(mixed) if hint.startswith("--pattern")]
     assert [means(done) for done in chosen] == [["2 s"], ["25 ms"]]

@@ -103,7 +103,7 @@ RANK_0 = {"distributedInfo": {"rank": 0, "world_size": 2}}
         (None, "error: a.json: cannot be read: No such file"),
         (b"\xff\xfe", "a.json: cannot be read"),
         ("rank,seconds\n", "a.json: is not valid JSON"),
-        ("[" * 100_000, "a.json: is not valid JSON"),
+        ("[" * 100_000, "a.json: is nested too deeply"),
         ("[1]", "a.json: is not a trace of PyTorch's profiler"),
         ('{"traceEvents": 1}', "a.json: is not a trace of PyTorch's profiler"),
         (trace(), "a.json: has no ProfilerStep# event"),
