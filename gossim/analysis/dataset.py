@@ -6,13 +6,14 @@ from ..errors import InputError
 from ..problems.data import Dataset
 from ..problems.labels import labelled_data
 from ..scenario.arm import Arm
+from ..scenario.sources import Source, single_arm
 
 
-def load_dataset(arm: Arm) -> Dataset:
+def load_dataset(arm: Arm | Source) -> Dataset:
     """Load the data set that an arm trains on, before it is partitioned among the workers.
 
     Args:
-        arm: An arm of a scenario, such as `scenario.arms["allreduce"]`.
+        arm: An arm of a scenario, such as `scenario.arms["allreduce"]`, or a scenario with one arm.
 
     Returns:
         An object with the read-only NumPy arrays `train_x`, `train_y`, `test_x` and `test_y`. Their first axis is the
@@ -24,6 +25,7 @@ def load_dataset(arm: Arm) -> Dataset:
     Raises:
         InputError: If the arm has no data set, or if the data cannot be read.
     """
+    arm = single_arm(arm)
     if arm.problem is None or arm.problem.data is None:
         raise InputError("load_dataset: the arm has no data set, because `problem.data` is not set")
     return labelled_data(arm.problem)

@@ -9,6 +9,7 @@ from enum import StrEnum
 from ..files.guards import require_regular_file
 from ..limits import Limit
 from .cells import decode_file, require_file_size
+from .ping import MARKERS as PING_MARKERS
 from .text_logs import preset_of
 
 _SHORTEN = "keep only the lines of the steps, or those of a part of the run"
@@ -30,13 +31,7 @@ class Content(StrEnum):
 
 MARKERS = {
     Content.PROFILE: ['"traceEvents"'],
-    Content.PING: [
-        r"icmp_seq[= ]\d",
-        "min/avg/max.* ms",
-        r"PING \S+ ?\(",
-        r"Reply from \S+: .*time[=<]",
-        r"Pinging \S+ ",
-    ],
+    Content.PING: PING_MARKERS,
     Content.IPERF: [r"bits/sec\b", r"Bytes/sec\b", '"bits_per_second"', "iperf3: ", r'"version":\s*"iperf'],
     Content.NCCL: [r"algbw\s+busbw"],
     Content.MEASURE: ["point_to_point", r"(?i)\A.{0,500}(operation\W.{0,500}size|size.{0,500}\Woperation)"],

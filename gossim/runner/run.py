@@ -15,7 +15,8 @@ from ..estimates.limits import affordable_jobs, default_jobs, likely_device, req
 from ..process.call_cache import one_call
 from ..profiling import NullStopwatch, Stopwatch
 from ..results import Results
-from ..scenario.scenario import Scenario, load
+from ..scenario.scenario import Scenario
+from ..scenario.sources import Source, scenario_of
 from ..scenario.typed_code import reject_redefined_classes
 from ..scenario.vary import vary_arms
 from ..scenario.warnings import log_warnings, real_run_warnings
@@ -32,7 +33,7 @@ from .task_store import TaskStore, check_arms
 
 @one_call()
 def run(
-    scenario: Scenario | Mapping[str, Any] | str | Path,
+    scenario: Source,
     out: str | Path | None = None,
     *,
     vary: Mapping[str, Sequence[Any]] | None = None,
@@ -304,7 +305,7 @@ def usable_directory(out: str | Path | None) -> RunDirectory | None:
 
 def _load(source: Any, vary: Mapping[str, Sequence[Any]] | None, device: str | None, quiet: bool) -> Scenario:
     """Return the scenario to run. Running a scenario implies trusting the code and files that it names."""
-    scenario = source.trusted() if isinstance(source, Scenario) else load(source)
+    scenario = scenario_of(source)
     scenario = vary_arms(scenario, vary) if vary else scenario
     log_warnings([] if quiet else scenario.warnings)
     return scenario if device is None else scenario.override({"device": device})

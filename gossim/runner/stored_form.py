@@ -12,8 +12,9 @@ from pathlib import Path
 from ..analysis.search import Search
 from ..errors import InputError
 from ..files.trust import Trust, trusting
-from ..scenario.forms import Source, earlier_forms
+from ..scenario.forms import earlier_forms
 from ..scenario.scenario import Scenario, load
+from ..scenario.sources import Source
 from ..scenario.sweep import Sweep
 from ..scenario.warnings import log_warnings
 from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory

@@ -17,9 +17,9 @@ from ..process.memory import is_out_of_memory
 from ..process.signals import signals_deferred
 from ..results import SweepResults
 from ..scenario.scenario import Scenario
+from ..scenario.sources import Source, content_of
 from ..scenario.sweep import Point, Sweep
 from ..scenario.warnings import log_warnings
-from ..scenario.yaml_file import read_scenario
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages
@@ -97,11 +97,8 @@ def sweep(
     return results
 
 
-def _sweep_of(scenario: Scenario | Mapping[str, Any] | str | Path, over: Mapping[str, list[Any]] | None) -> Sweep:
-    if isinstance(scenario, str | Path):
-        data, source = read_scenario(scenario), str(scenario)
-    else:
-        data, source = scenario.written() if isinstance(scenario, Scenario) else dict(scenario), "scenario"
+def _sweep_of(scenario: Source, over: Mapping[str, list[Any]] | None) -> Sweep:
+    data, source = content_of(scenario)
     return Sweep.parse(data if over is None else {**data, "sweep": dict(over)}, source)
 
 

@@ -21,7 +21,8 @@ from ..files.atomic import atomic_path
 from ..process.call_cache import one_call
 from ..process.console import new_console, show_warnings
 from ..results import Results
-from ..scenario.scenario import Scenario, load
+from ..scenario.scenario import Scenario
+from ..scenario.sources import Source, scenario_of
 from ..scenario.vary import Values, Variant
 from ..scenario.warnings import log_warnings
 from ..tables.run_directory import TRIALS, TRIALS_TABLE, RunDirectory
@@ -67,7 +68,7 @@ class Tuned:
 
 @one_call()
 def tune(
-    scenario: Scenario | Mapping[str, Any] | str | Path,
+    scenario: Source,
     over: Values | None = None,
     out: str | Path | None = None,
     *,
@@ -127,8 +128,8 @@ def tune(
         RunError: If a run cannot finish or, with `strict`, a task of the final run diverges or fails.
     """
     if not (force or controls):
-        scenario = form_of_search(scenario, out, lambda form: Search(_loaded(form), over or {}, seeds, metric))
-    base = _loaded(scenario)
+        scenario = form_of_search(scenario, out, lambda form: Search(scenario_of(form), over or {}, seeds, metric))
+    base = scenario_of(scenario)
     log_warnings([] if quiet else base.warnings)
     check_backend(cluster, jobs)
     if prune and cluster is not None:
@@ -208,10 +209,6 @@ def tune_rates(
     trials, best = stages.trials(search.keys, search.can_prune)
     chosen = trials[trials["name"].isin({variant.name for variant in best.values()})]
     return search.final(best), chosen, search.warnings(best, trials, untuned=False)
-
-
-def _loaded(source: Scenario | Mapping[str, Any] | str | Path) -> Scenario:
-    return source if isinstance(source, Scenario) else load(source)
 
 
 def _default_bars() -> Bars:

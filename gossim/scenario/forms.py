@@ -19,11 +19,9 @@ from ..errors import InputError
 from ..files import yaml12
 from ..files.shipped import scenario_file
 from .scenario import Scenario
+from .sources import Source
 
 RECORD = Path(__file__).with_name("forms.json")
-
-Source = Scenario | Mapping[str, Any] | str | Path
-"""Anything that `gossim.run` accepts as a scenario."""
 
 
 class Form(NamedTuple):
@@ -54,7 +52,7 @@ def earlier_forms(source: Source) -> Iterator[Form]:
                     yield Form(name, version, _overridden(data, overrides) if isinstance(source, Scenario) else data)
 
 
-def _content(source: Mapping[str, Any] | str | Path, record: Mapping[str, Any]) -> Any:
+def _content(source: Source, record: Mapping[str, Any]) -> Any:
     """Return the content of a file that has the name of a shipped scenario, or None. Loading reports its errors."""
     with suppress(OSError, ValueError, RuntimeError, yaml.YAMLError):
         if isinstance(source, str | Path) and Path(source).stem in record:

@@ -14,6 +14,7 @@ from typing import Any
 from ..errors import InputError
 from ..problems import DataSpec, ModelSpec, ProblemSettings
 from ..problems.data import load_data, outputs_of
+from ..problems.labels import labelled_data
 from ..process.call_cache import call_cache
 from .arm import Arm
 from .code_hashes import code_digests, file_digest
@@ -21,6 +22,9 @@ from .scenario import Scenario
 
 PARTIAL = "partial "
 """Prefix of the digest of a `Dataset` of which only some samples were read."""
+
+LARGE_START_BYTES = 2**28
+"""The size from which the header of `problem.start_from` is checked before the file is hashed."""
 
 
 def inputs(scenario: Scenario) -> dict[str, str]:
@@ -49,6 +53,8 @@ def inputs(scenario: Scenario) -> dict[str, str]:
             elif key == "directory":
                 paths = (path for pattern in ("*.bin", "*-ubyte", "*-ubyte.gz") for path in Path(text).rglob(pattern))
                 files |= {path.as_posix(): path for path in paths}
+            elif key == "start_from" and arm.problem and _is_large_and_unfit(arm.problem, text):
+                continue
             elif os.path.isfile(text):
                 files[text] = Path(text)
         files |= {
@@ -128,7 +134,23 @@ def _factory_digests(problem: ProblemSettings, data: DataSpec) -> dict[str, str]
                 call_cache()["samples", digest] = samples
         if ":" in problem.model.name:
             digests[_format_call(problem.model)] = _layers_digest(problem)
+            if labelled_data(problem).keeps_labels:  # version 0.3.0 renumbered them, so its runs must not continue
+                name = f"gossim's numbering of the labels for {_format_call(problem.model)}"
+                digests[name] = hashlib.sha256(repr(load_data(data).original_labels).encode()).hexdigest()
     return digests
+
+
+def _is_large_and_unfit(problem: ProblemSettings, path: str) -> bool:
+    """Return whether a start file would take long to hash, although its header shows that the run will reject it."""
+    if not os.path.isfile(path) or os.path.getsize(path) < LARGE_START_BYTES:
+        return False
+    from ..problems.model_file import check_start  # imports torch
+
+    try:
+        check_start(problem.built(), path)
+    except InputError:
+        return True
+    return False
 
 
 def _format_call(part: DataSpec | ModelSpec) -> str:

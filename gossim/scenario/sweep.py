@@ -12,6 +12,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from ..cluster.topology.from_python import with_plain_topologies
 from ..errors import ScenarioError, nearest
 from ..files.trust import trusting
 from ..problems.data._targets import Tasks, inferred_tasks
@@ -92,6 +93,7 @@ class Sweep:
             raise ScenarioError(
                 source, ["sweep: is required, as in `sweep: {workers: [4, 8]}`; for a single run, use `gossim run`"]
             )
+        data = with_plain_topologies(data)  # `plain_copy` would drop the labels of a series
         base = with_names(plain_copy(data))
         grid = base.pop("sweep")
         errors = _grid_violations(grid, base)

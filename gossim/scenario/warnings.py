@@ -21,6 +21,7 @@ from ..files import trust
 from ..problems.data._base import ReadSpec
 from ..problems.metrics import MaskedMetric
 from ..readers.from_file import FromFile
+from ..readers.labels import LabelsWorkers, label_conflicts
 from ..schema.violations import Violation
 from .arm import Arm
 from .compared import Compared
@@ -35,6 +36,7 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
         *empty_selections(scenario),
         *_absent_workers(scenario),
         *(_in_arms(scenario, _file_warnings) if trust.current_trust().files else ()),
+        *(_in_arms(scenario, _label_warnings) if trust.current_trust().files else ()),
         *(_in_arms(scenario, _weight_warnings) if trust.current_trust().files else ()),
         *(_in_arms(scenario, _cautions) if trust.current_trust().files else ()),
         *_in_arms(scenario, _without_effect),
@@ -107,6 +109,21 @@ def _file_warnings(section: Any, path: tuple[str, ...] = ()) -> Iterator[Violati
     elif isinstance(section, tuple) and section and isinstance(section[0], BaseModel):
         for number, inner in enumerate(section):
             yield from _file_warnings(inner, (*path, str(number)))
+
+
+def _label_warnings(arm: Arm) -> Iterator[Violation]:
+    """Warn if the labels in an arm's files suggest different numberings of the workers."""
+    for conflict in label_conflicts(_labelled_inputs(arm)):
+        yield Violation(("workers",), None, conflict)
+
+
+def _labelled_inputs(section: BaseModel) -> dict[str, tuple[str, ...]]:
+    """Return the labels of the workers in each file of a section and its subsections."""
+    inputs = section.labelled_inputs() if isinstance(section, LabelsWorkers) else {}
+    for _, inner in section:
+        if isinstance(inner, BaseModel):
+            inputs |= _labelled_inputs(inner)
+    return inputs
 
 
 def _weight_warnings(arm: Arm) -> Iterator[Violation]:

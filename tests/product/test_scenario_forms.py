@@ -8,6 +8,7 @@ import yaml
 
 import gossim
 from gossim import InputError
+from gossim.analysis import load_dataset
 from gossim.testing import events, trajectory
 from support.scenarios import BASE
 
@@ -43,6 +44,10 @@ def test_advise_reads_each_form_alike_and_leaves_it_unchanged(forms):
     [
         (trajectory, [DATA | {"arms": {"a": PUSH, "b": PUSH}}], r"2 arms.*scenario.arms\['a'\]"),
         (trajectory, [[DATA]], "type list, but must be a Scenario, a dictionary"),
+        (gossim.run, [5], "type int, but must be a Scenario"),
+        (gossim.sweep, [5], "type int, but must be a Scenario"),
+        (gossim.tune, [5], "type int, but must be a Scenario"),
+        (load_dataset, [DATA], "has no data set"),
         (gossim.advise, [["a.log", "b.log"]], "type list, but each must be the path of a file"),
         (gossim.advise, [DATA, "straggler"], "at most one scenario"),
     ],

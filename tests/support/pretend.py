@@ -20,7 +20,6 @@ LIMITS = {
     "steps_to_share": ["estimates.grouping.MIN_GROUPED_STEPS"],
     "step_s_to_share": ["estimates.grouping.MAX_GROUPED_STEP_S"],
     "bytes_of_a_large_table": ["readers.plain_table.LARGE_BYTES"],
-    "characters_of_a_line": ["readers.cells.LONGEST_LINE"],
     "flows_of_a_crowd": ["sim.network.fair_links.CROWD"],
     "drawn_probes": ["plots.thinning.MAX_DRAWN_PROBES"],
     "animation_characters": ["report.animation.MAX_ANIMATION_CHARACTERS"],

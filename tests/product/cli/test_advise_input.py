@@ -237,6 +237,7 @@ VALUES = {
     "pings_of_two_senders": ("--latency f.txt", logs.ping(2) + logs.ping(8), "latency", ["4 ms", "1 ms"]),
     "macos_ping": ("--latency f.txt", "round-trip min/avg/max/stddev = 7.1/8.0/9.3/0.4 ms\n", "latency", ["4 ms"]),
     "windows_ping": ("--latency f.txt", "Reply from 192.0.2.2: bytes=32 time=6ms TTL=64\n", "latency", ["3 ms"]),
+    "translated_ping": ("--latency f.txt", "Risposta da 192.0.2.2: byte=32 durata=6ms TTL=64\n", "latency", ["3 ms"]),
     "iperf": ("--bandwidth f.txt", logs.iperf(), "bandwidth", ["800 Mbit/s"]),
     "iperf_bytes": ("--bandwidth f.txt", logs.iperf("100 MBytes/sec"), "bandwidth", ["838.9 Mbit/s"]),
     "iperf_interrupted": ("--bandwidth f.txt", logs.iperf("0.00 bits/sec"), "bandwidth", ["820 Mbit/s"]),

@@ -159,3 +159,25 @@ def test_a_frame_of_latencies_is_told_to_be_a_file():
         scenario(network={"latency_s": {"matrix": frame}, "bandwidth_bytes_per_s": None})
     with pytest.raises(InputError, match="is a data frame; save it with to_csv"):
         gossim.advise(step_time=1, workers=3, model_size=1, latency=frame, bandwidth=1, dry_run=True)
+
+
+def test_files_that_number_the_same_names_differently_cause_a_warning(folder):
+    def warnings(sites):
+        Path("v.csv").write_text("".join(f"{site},1\n" for site in sites))
+        sections = {"topology": {"name": "edge_list", "file": "g.txt"}, **averaging({"file": "v.csv"})}
+        network = {"latency_s": {"matrix": "l.csv"}, "bandwidth_bytes_per_s": None}
+        return str(scenario(workers=3, algorithm={"name": "dpsgd"}, network=network, **sections).warnings)
+
+    Path("g.txt").write_text("elm oak\noak yew\n")
+    Path("l.csv").write_text("ms,Elm,Oak,Yew\nElm,0,1,1\nOak,1,0,1\nYew,1,1,0\n")
+    assert "matched by position" not in warnings(["elm", "oak", "yew"])
+    conflicts = warnings(["oak", "elm", "yew"])
+    assert "'oak' is worker 0 in v.csv, but worker 1 in g.txt" in conflicts
+    assert "'oak' is worker 0 in v.csv, but worker 1 in l.csv" in conflicts
+
+
+def test_the_labels_of_a_series_survive_a_sweep():
+    data = scenario(**averaging([1, 2, 3]), algorithm={"name": "dpsgd"}, topology="chain").written()
+    expected = gossim.sweep(data, {"compute.time_s": [0.5]}).table.consensus_distance
+    data["problem"]["model"]["values"] = pd.Series([3, 1, 2], [2, 0, 1])
+    assert gossim.sweep(data, {"compute.time_s": [0.5]}).table.consensus_distance.equals(expected)
