@@ -22,6 +22,7 @@ import pandas as pd
 from ..algorithms._by_path import Unimported
 from ..errors import InputError, RunError, nearest
 from ..files.trust import Trust, trusting
+from ..limits import TAPE_SIZE
 from ..optimizers import OptimizerSettings
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, steps_limit
@@ -30,7 +31,7 @@ from ..sim.state.recipe import Recipe
 from ..sim.world import World
 from ..tables.run_data import RunData
 from .replay import RecordedRun, require_repeated, timing_tables, why_unfinished
-from .tape import MAX_TAPE_SIZE, NoWeights, Tape
+from .tape import NoWeights, Tape
 
 
 class Unrolled(NamedTuple):
@@ -71,7 +72,7 @@ class GradientWeights(NamedTuple):
     initial: float
 
 
-def unroll(arm: Arm, seed: int, limit: int = MAX_TAPE_SIZE) -> Unrolled:
+def unroll(arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum) -> Unrolled:
     """Replay the timing plane of an arm and run a backward pass over its program.
 
     Args:
@@ -116,7 +117,7 @@ def rate(optimizer: OptimizerSettings, worker: int, step: int, used_s: float) ->
     return optimizer.of_worker(worker).learning_rate * optimizer.schedule.at(step, now_s)
 
 
-def gradient_weights(name: str, arm: Arm, seed: int, limit: int = MAX_TAPE_SIZE) -> GradientWeights:
+def gradient_weights(name: str, arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum) -> GradientWeights:
     """Compute the gradient weights of an arm.
 
     Raises:
@@ -150,7 +151,7 @@ def of_run(results: RunData, name: str, seed: int) -> GradientWeights:
     return _weight_tables(name, arm, seed, unrolled)
 
 
-def _unroll_task(name: str, arm: Arm, seed: int, limit: int = MAX_TAPE_SIZE) -> Unrolled:
+def _unroll_task(name: str, arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum) -> Unrolled:
     try:
         return unroll(arm, seed, limit)
     except (InputError, RunError) as error:

@@ -9,14 +9,8 @@ from statistics import fmean
 
 from ..algorithms._compression import FragmentFunction
 from ..errors import InputError
+from ..limits import TAPE_SIZE
 from ..program import INITIAL_ROW, Apply, Combine, Grad, Op, Probe, expanded
-
-MAX_TAPE_SIZE = 20_000_000
-"""The maximum total number of operations and terms.
-
-For GoSGD this corresponds to 4.6 million gradients. At that size, the tape was measured to need 0.4 GB on top of Python
-and its libraries (0.7 GB with the tables) and one to two minutes.
-"""
 
 NONLINEAR = "an operation that is not linear in parameters and gradients, so gradient weights are undefined"
 
@@ -35,7 +29,7 @@ class Tape:
         fragments: The number of model fragments that are exchanged separately.
     """
 
-    def __init__(self, parameters: Collection[int], limit: int = MAX_TAPE_SIZE):
+    def __init__(self, parameters: Collection[int], limit: int = TAPE_SIZE.maximum):
         self.parameters = frozenset(parameters)
         self.limit = limit
         self.outs = array("i")

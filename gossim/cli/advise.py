@@ -95,7 +95,7 @@ def advise_command(
     given = {name: arguments[name] for name in Options.__annotations__ if name in arguments}
     options = Options(**given | {"files": files or []}, overrides=parse_set_option(changes), spell=OPTIONS)
     changed = parse_set_option(what_if, "--what-if")
-    question = ask(options, out, changed)
+    question = ask(options, out, changed, seeds)
     if not quiet:
         print(question.understood.text(warnings=False), end="\n\n", flush=True)
     show_warnings([*map(printable, question.understood.warnings)], quiet)

@@ -10,22 +10,22 @@ from typing import Annotated, Literal, NamedTuple
 from pydantic import Discriminator, Tag, WithJsonSchema
 
 from ..errors import InputError
+from ..limits import BUCKETS
 from ..schema.fields import must
 from ..schema.violations import short
 
-MAX_BUCKETS = 10_000
 DDP_FIRST_BYTES, DDP_BYTES = 2**20, 25 * 2**20
 
 NumberOrBytes = Annotated[
     int | float,
     must(
         "a bucket count (an integer from 1 to 10,000) or a bucket size in bytes (a positive float such as 25e6)",
-        lambda value: 1 <= value <= MAX_BUCKETS if isinstance(value, int) else value > 0,
+        lambda value: 1 <= value <= BUCKETS.maximum if isinstance(value, int) else value > 0,
     ),
     WithJsonSchema(
         {
             "anyOf": [
-                {"type": "integer", "minimum": 1, "maximum": MAX_BUCKETS},
+                {"type": "integer", "minimum": 1, "maximum": BUCKETS.maximum},
                 {"type": "number", "exclusiveMinimum": 0},
             ]
         }
@@ -73,12 +73,13 @@ class Overlap(NamedTuple):
         else:
             count = math.ceil(size_bytes / self.buckets)
             ends = [
-                min(size_bytes, math.ceil(self.buckets * number)) for number in range(1, min(count, MAX_BUCKETS) + 1)
+                min(size_bytes, math.ceil(self.buckets * number))
+                for number in range(1, min(count, BUCKETS.maximum) + 1)
             ]
-        if count > min(MAX_BUCKETS, size_bytes):
+        if count > min(BUCKETS.maximum, size_bytes):
             raise InputError(
                 f"algorithm.buckets = {short(self.buckets)}: would split {size_bytes:,} bytes into {count:,} buckets; "
-                f"the limit is {min(MAX_BUCKETS, size_bytes):,}"
+                f"the limit is {min(BUCKETS.maximum, size_bytes):,}"
             )
         begins = [0, *ends[:-1]]
         forward = 1 - self.backward_share

@@ -11,6 +11,7 @@ from typing import Annotated, ClassVar, Literal, NamedTuple
 from pydantic import model_validator
 
 from ..errors import InputError, RunError
+from ..limits import OVERLAPPING_OUTAGES
 from ..readers.column_units import unit_validator
 from ..readers.from_file import FromFile, Reading, cache_by_file
 from ..readers.header import Wanted
@@ -222,9 +223,6 @@ def _reject_outage_after_permanent(file: str, rows: Sequence[_Row]) -> None:
             lost[row.worker] = row
 
 
-MAX_MERGED_OUTAGES = 10_000
-"""The maximum number of consecutive overlapping outages that are merged into one."""
-
 FAULTS: dict[str, type[Fault]] = {"crash": Crash, "churn": Churn, "failures": Failures, "availability": Availability}
 
 
@@ -250,7 +248,7 @@ def outages_of(
         if following and following.down_s <= current.up_s:
             last = max(current, following, key=lambda outage: outage.up_s)
             current, joined = Outage(current.down_s, last.up_s, last.parameters), joined + 1
-            if joined > MAX_MERGED_OUTAGES:
+            if joined > OVERLAPPING_OUTAGES.maximum:
                 raise RunError(f"worker {worker}: its outages keep overlapping, so it never recovers")
         else:
             yield current

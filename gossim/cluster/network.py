@@ -6,6 +6,7 @@ from typing import Annotated, Any
 
 from pydantic import GetJsonSchemaHandler, ValidationInfo, field_validator, model_validator
 
+from ..limits import MESSAGE_BYTES
 from ..schema.bounds import Bounds
 from ..schema.fields import (
     AS_INTEGER,
@@ -58,7 +59,7 @@ class NetworkSettings(Frozen):
     sharing: Annotated[str, named("sharing", SHARINGS)] | None = None
     message_overhead_s: Quantity = 0.0
     after_idle_s: Quantity = 0.0
-    message_bytes: Annotated[int, Bounds("from 1 to 2**40", ge=1, le=2**40), AS_INTEGER] | None = None
+    message_bytes: Annotated[int, Bounds("from 1 to 2**40", ge=1, le=MESSAGE_BYTES.maximum), AS_INTEGER] | None = None
     loss: AnyLoss | None = None
     partitions: Annotated[tuple[NetworkPartition, ...], AS_TUPLE] = ()
     resend: bool = False

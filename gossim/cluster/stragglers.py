@@ -10,6 +10,7 @@ from typing import Annotated, Any, ClassVar, Literal
 from pydantic import Discriminator, Tag
 
 from ..errors import RunError
+from ..limits import BURSTY_INTERVALS
 from ..rng import Purpose, draw_uniform, in_blocks, stream
 from ..schema.bounds import Bounds
 from ..schema.chosen import ChosenBy
@@ -61,10 +62,6 @@ class RandomSlowdown(Straggler):
         return lambda work_s, now_s: work_s * self.factor if drawn() < self.probability else work_s
 
 
-MAX_INTERVALS = 300_000
-"""The maximum number of slow and normal intervals that one gradient computation may span."""
-
-
 class Bursty(Straggler):
     """Workers alternate between normal and slow intervals; in a slow interval, work takes `factor` times as long.
 
@@ -100,10 +97,11 @@ class Bursty(Straggler):
                     break
                 work_s -= (end_s - at_s) / pace
                 at_s = end_s
-                if place >= MAX_INTERVALS:
+                if place >= BURSTY_INTERVALS.maximum:
                     raise RunError(
-                        f"a gradient that starts at {now_s:g} s spans more than {MAX_INTERVALS:,} intervals of a "
-                        f"bursty straggler, with {work_s:g} s of work left: they are too short for this compute time"
+                        f"a gradient that starts at {now_s:g} s spans more than {BURSTY_INTERVALS.maximum:,} "
+                        f"intervals of a bursty straggler, with {work_s:g} s of work left: they are too short for this "
+                        "compute time"
                     )
             return at_s + work_s * pace - now_s
 

@@ -65,7 +65,7 @@ def advise(
     temporary = tempfile.TemporaryDirectory(prefix="gossim-advice-") if out is None and not dry_run else None
     folder = Path(temporary.name if temporary else out or "")
     try:
-        question = ask(Options(files, **options), folder, what_if)
+        question = ask(Options(files, **options), folder, what_if, seeds)
         if not quiet:
             print(question.understood.text(), file=sys.stderr)
         if dry_run:

@@ -14,6 +14,7 @@ from ..cluster.link_rates import LinkRates
 from ..cluster.over_time import LatencyOverTime
 from ..cluster.replay import Replay
 from ..errors import InputError
+from ..estimates.limits import require_feasible
 from ..files.shipped import shipped_scenarios
 from ..readers.account import Account, readable_rate, readable_time, with_prefix
 from ..readers.formats import Content, contents_of
@@ -34,13 +35,14 @@ MAX_GROUPS = 256
 """The range of the links is reported for at most this many differently connected workers."""
 
 
-def ask(options: Options, out: Path, what_if: Mapping[str, Any] | None = None) -> Question:
+def ask(options: Options, out: Path, what_if: Mapping[str, Any] | None = None, seeds: int | None = None) -> Question:
     """Read and check all input. Nothing is written until `Question.save` is called.
 
     Args:
         options: The files and values.
         out: The directory in which the question will be saved.
         what_if: Changes that are checked too.
+        seeds: The number of seeds that the user has asked for, which counts against the limits.
 
     Raises:
         InputError: If the input is invalid or incomplete, or has two readings of which neither is the usual one.
@@ -69,7 +71,7 @@ def ask(options: Options, out: Path, what_if: Mapping[str, Any] | None = None) -
     question.complete()
     for key, value in late.items():
         question.set(key, value)
-    _check(question, options, links, what_if or {})
+    _check(question, options, links, what_if or {}, seeds or 1)
     return question
 
 
@@ -116,7 +118,7 @@ def _check_log_options(options: Options, logs: list[str]) -> None:
         raise InputError(f"{spell.name(stated[0])}: {rule}")
 
 
-def _check(question: Question, options: Options, links: AskedLinks, what_if: Mapping[str, Any]) -> None:
+def _check(question: Question, options: Options, links: AskedLinks, what_if: Mapping[str, Any], seeds: int) -> None:
     """Validate the question and the changes as scenarios, and record the values that will be simulated."""
     sections = plain_copy(question.sections)
     if "step times" in question.understood.facts:  # the log has been checked, and may be long
@@ -127,8 +129,12 @@ def _check(question: Question, options: Options, links: AskedLinks, what_if: Map
                 (copy := Path(folder, Path(file).name)).write_text(question.files[file], encoding="utf-8")
                 sections["network"][key]["matrix"] = str(copy)
         cluster = _scenario(sections, "advise")
+        _require_feasible(sections, cluster, seeds)
         if what_if:
-            workers = _scenario(changed_sections(sections, cluster, what_if), "--what-if").workers
+            changed = changed_sections(sections, cluster, what_if)
+            changed_cluster = _scenario(changed, "--what-if")
+            _require_feasible(changed, changed_cluster, seeds)
+            workers = changed_cluster.workers
             if 0 < len(question.machines) < workers and "compute.time_s" not in what_if:
                 raise InputError(
                     f"--what-if: needs {workers} workers, but the log has {len(question.machines)}; "
@@ -152,6 +158,15 @@ def _scenario(sections: dict[str, Any], source: str) -> Scenario:
     arms = {"push": {"algorithm": {"name": "gosgd_push", "push_probability": 0}}}
     run = {"target": None, "repeats": 1, "until": {"gradient_steps": 1}, "probe": {"every_s": 1e9}, "arms": arms}
     return Scenario.parse(sections | run, source)
+
+
+def _require_feasible(sections: dict[str, Any], cluster: Scenario, seeds: int) -> None:
+    """Raise InputError if even the shortest timing-only run of the advice exceeds the limits."""
+    until = {"gradient_steps": cluster.workers}
+    if cluster.problem or get_path(sections, "until.gradient_steps"):  # otherwise the stated length is not used
+        until = sections.get("until") or until
+    shortest = Scenario.parse(cluster.written() | {"until": until, "repeats": seeds}, "advise")
+    require_feasible(shortest, gradients=False, has_override=False)
 
 
 def _record(question: Question, arm: Arm) -> None:

@@ -15,6 +15,7 @@ from ..cluster.calibration import network_section, predicted_times, through_larg
 from ..cluster.collectives import RingCollective
 from ..cluster.measured_network import LINK_TESTS, MeasuredNetwork, measured_network
 from ..errors import InputError
+from ..limits import LINK_MATRIX_CELLS
 from ..readers.account import Account, counted, listed, readable_rate, readable_time, with_prefix
 from ..readers.cells import require_table_size
 from ..readers.formats import Content, contents_of
@@ -23,7 +24,7 @@ from ..readers.header import fold_name
 from ..readers.labels import are_distinct, misplaced_label
 from ..readers.link_tests import Links, read_links
 from ..readers.log_workers import natural_order
-from ..readers.matrix import LINK_MATRIX_CELLS, Matrix
+from ..readers.matrix import Matrix
 from ..readers.numerals import number_or_nan
 from ..scenario.overrides import get_path
 from ..schema.unit_names import UNITS

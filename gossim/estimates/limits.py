@@ -80,7 +80,7 @@ def require_feasible(
     return f"{needs}; most events are {dominant}" if seconds > LONG_S else None
 
 
-def require_feasible_cluster(scenario: Scenario, gradients: bool = True, has_override: bool = True) -> None:
+def require_feasible_cluster(scenario: Scenario, gradients: bool = True) -> None:
     """Check the limits for the shared sections of a scenario, with workers that never communicate.
 
     Call it before arms are derived from these sections, which takes time and memory in proportion to the cluster.
@@ -91,7 +91,7 @@ def require_feasible_cluster(scenario: Scenario, gradients: bool = True, has_ove
     data = scenario.written() | {"arms": {"no_communication": {"algorithm": {"name": "sgd"}}}}
     with trusting(scenario.trust):
         cheapest = Scenario.parse(data, "the shared sections", alone=False)
-    require_feasible(cheapest, gradients, stored=True, has_override=has_override)
+    require_feasible(cheapest, gradients, stored=True)
 
 
 def _require_memory(memory: Mapping[str, Amounts], available: float, owner: str, hint: str) -> float:

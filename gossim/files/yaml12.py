@@ -12,6 +12,8 @@ from typing import Any
 
 import yaml
 
+from ..limits import YAML_CHARACTERS, YAML_DIGITS, YAML_NESTING, YAML_VALUES
+
 try:
     from yaml.cyaml import CParser
 except ImportError:  # PyYAML was built without libyaml
@@ -41,11 +43,9 @@ def _resolvers() -> dict[str, list[tuple[str, re.Pattern[str]]]]:
 _MERGE = object()
 """Sentinel for the merge key `<<`, which is distinct from the quoted string "<<"."""
 
-MAX_CHARACTERS, MAX_VALUES, MAX_DEPTH, MAX_DIGITS = 2**20, 50_000, 50, 1000
-"""Limits per file: characters, values (counted again for each alias), nesting depth, and digits in a number.
 
-A scenario that lists a bandwidth for each of ten thousand workers uses a fifth of the allowed values.
-"""
+class TooLarge(yaml.YAMLError):
+    """A document exceeds a limit. It may be valid YAML."""
 
 
 class _Loader(yaml.SafeLoader):
@@ -62,15 +62,15 @@ class _Loader(yaml.SafeLoader):
         alias = self.check_event(yaml.AliasEvent)
         event, before = self.peek_event(), self._values
         self._depth += 1
-        if self._depth > MAX_DEPTH:
-            raise _error(f"more than {MAX_DEPTH} levels of nesting", event)
+        if self._depth > YAML_NESTING.maximum:
+            raise _too_large(YAML_NESTING.exceeded(), event)
         node = super().compose_node(parent, index)
         self._depth -= 1
         if alias and id(node) not in self._sizes:
             raise _error("an anchored value cannot contain its own alias", event)
         self._values += self._sizes[id(node)] if alias else 1
-        if self._values > MAX_VALUES:
-            raise _error(f"more than {MAX_VALUES:,} values, including those repeated by aliases", event)
+        if self._values > YAML_VALUES.maximum:
+            raise _too_large(YAML_VALUES.exceeded(), event)
         self._sizes[id(node)] = self._values - before
         return node
 
@@ -99,8 +99,8 @@ class _Loader(yaml.SafeLoader):
 
     def construct_int(self, node: Any) -> int:
         text = self.construct_scalar(node)
-        if len(text) > MAX_DIGITS:
-            raise _error(f"a number of {len(text):,} digits, more than {MAX_DIGITS:,} allowed", node)
+        if len(text) > YAML_DIGITS.maximum:
+            raise _too_large(YAML_DIGITS.exceeded(len(text)), node)
         return int(text, 0) if text[:2] in ("0x", "0o") else int(text)
 
 
@@ -166,6 +166,10 @@ def _error(message: str, node: yaml.Node | yaml.Event) -> yaml.MarkedYAMLError:
     return yaml.constructor.ConstructorError(None, None, message, node.start_mark)
 
 
+def _too_large(rule: str, node: yaml.Node | yaml.Event) -> TooLarge:
+    return TooLarge(f"line {node.start_mark.line + 1}: {rule}" if node.start_mark else rule)
+
+
 def _reject_too_many_values(text: str) -> None:
     """Reject a document with too many values before it is loaded. Aliases are not expanded for this count.
 
@@ -176,19 +180,19 @@ def _reject_too_many_values(text: str) -> None:
         for event in yaml.parse(text, getattr(yaml, "CLoader", yaml.SafeLoader)):
             values += isinstance(event, yaml.NodeEvent)
             depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-            if values > MAX_VALUES or depth > MAX_DEPTH:
+            if values > YAML_VALUES.maximum or depth > YAML_NESTING.maximum:
                 break
     except yaml.YAMLError:
         return
-    if values > MAX_VALUES:
-        raise yaml.YAMLError(f"has more than {MAX_VALUES:,} values")
+    if values > YAML_VALUES.maximum:
+        raise TooLarge(YAML_VALUES.exceeded())
 
 
 def read(text: str) -> Any:
     """Parse a YAML document. Raises `yaml.YAMLError`, whose `problem_mark`, if present, gives the position."""
-    if len(text) > MAX_CHARACTERS:
-        raise yaml.YAMLError(f"has {len(text):,} characters; at most {MAX_CHARACTERS:,} are allowed")
-    if len(text) > MAX_VALUES:
+    if len(text) > YAML_CHARACTERS.maximum:
+        raise TooLarge(YAML_CHARACTERS.exceeded(len(text)))
+    if len(text) > YAML_VALUES.maximum:
         _reject_too_many_values(text)
     if CParser is not None and not _READ_DIFFERENTLY.search(text):
         with suppress(Exception):

@@ -17,7 +17,7 @@ from safetensors import SafetensorError
 from torch import nn
 
 from ..errors import InputError, closest, error_line
-from ..limits import Limit
+from ..limits import SAFETENSORS_HEADER
 from .tolerance import same_values
 
 METADATA_KEY = "gossim"
@@ -25,8 +25,6 @@ METADATA_KEY = "gossim"
 
 HEADER_LENGTH_BYTES = 8
 
-HEADER = Limit(100_000_000, "bytes", "the header of a safetensors file")
-"""The limit that the safetensors library has too."""
 
 RENAMED_HINT = (
     "if a library wrote the file under other names, as save_pretrained does for some models, remove start_from and "
@@ -218,8 +216,8 @@ def _stored_shapes(path: str, source: str) -> Shapes:
     """Read only the header of a file, and return the shape of each tensor. Raises OSError or InputError."""
     with open(path, "rb") as file:
         length = int.from_bytes(file.read(HEADER_LENGTH_BYTES), "little")
-        if length > HEADER.maximum:
-            raise _not_safetensors(source, f"its header {HEADER.exceeded(length)}")
+        if length > SAFETENSORS_HEADER.maximum:
+            raise _not_safetensors(source, f"its header {SAFETENSORS_HEADER.exceeded(length)}")
         text = file.read(length)
     try:
         header: Any = json.loads(text)

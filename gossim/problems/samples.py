@@ -11,6 +11,7 @@ import numpy as np
 import torch
 
 from ..errors import InputError
+from ..limits import EVALUATED_SAMPLES
 from .data import Dataset, DataSpec, load_data
 from .data._conversion import is_mapped
 from .data._fields import main_key
@@ -24,9 +25,6 @@ from .memory_mapped import Inputs as Inputs
 from .partition import RedrawnShare, Share
 from .threads import one_thread
 from .views import apply_views, center_view
-
-MAX_EVALUATED = 2**24
-"""The largest split of a `Dataset` that is evaluated whole by default. Reading it takes minutes at each probe."""
 
 VIEW_CHUNK = 1000
 """The number of images that are transformed at a time for evaluation."""
@@ -155,7 +153,7 @@ class Samples:
         """
         for name, part in self.measured.items():
             count = counts[f"{name}_samples"]
-            if count is None and part.on_demand and part.size > MAX_EVALUATED:
+            if count is None and part.on_demand and part.size > EVALUATED_SAMPLES.maximum:
                 raise InputError(
                     f"problem.evaluate.{name}_samples: is required, because that split has {part.size:,} samples, too "
                     "many to read at each probe; set it to a number such as 1000"

@@ -14,12 +14,7 @@ import numpy as np
 
 from ..errors import InputError
 from ..files.guards import require_regular_file
-from ..limits import Limit
-
-ARRAY_NUMBERS = Limit(
-    2**27, "numbers", "a .npy or .npz file", "save a large mixing matrix as a sparse one, with scipy.sparse.save_npz"
-)
-ARRAYS_IN_FILE = Limit(100_000, "arrays", "a .npz file")
+from ..limits import ARRAY_NUMBERS, ARRAYS_IN_FILE
 
 
 @contextmanager

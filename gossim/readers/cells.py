@@ -16,15 +16,12 @@ from typing import NamedTuple
 
 from ..errors import InputError
 from ..files.guards import require_regular_file
-from ..limits import Limit
+from ..limits import LINE_CHARACTERS, NUMBERS_BYTES, TEXT_BYTES, Limit
 from .numerals import readings
 
 SEPARATORS = ";\t,| "
 """The separators, in the order in which they are tried. With semicolons or tabs, a comma is part of a number."""
 
-TEXT_BYTES = Limit(2**31, "bytes", "a text file", "keep only the lines that are needed")
-NUMBERS_BYTES = Limit(2**29, "bytes", "a text file with a matrix, a graph or values")
-LINE_CHARACTERS = Limit(2**23, "characters", "a line of a table", "use numpy.savez")
 
 COMMENT = re.compile(r"\s*(#(?!N/A|NV|[A-Z/0]+[!?])|%|//)")
 """Matches the start of a comment. `#N/A` and `#DIV/0!` are spreadsheet error values, not comments."""

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
 from ..errors import InputError
-from ..limits import Limit
+from ..limits import EDGE_LIST_CELLS
 from .cells import Line, TableText, require_table_size
 from .from_file import Reading, cache_by_file
 from .graph_files import is_graph_file, numbered_links, read_graph, worker_numbers
@@ -16,8 +16,6 @@ from .header import HEADER_SEARCH_LINES, fold_name
 from .labels import Labelled, as_integer, as_integers, have_same_labels, is_numbering, named_ends, order_note
 from .numerals import RANK, number_or_nan, readings
 from .weights import is_weight, weight_of, weights_in
-
-EDGE_LIST_CELLS = Limit(10_000_000, "cells", "an edge list", "give a sparse mixing matrix, or use a built-in topology")
 
 NUMBERING = ("", "id", "index", "edge", "edge id", "unnamed: 0")
 """Accepted names for a first column that only numbers the links."""

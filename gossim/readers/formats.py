@@ -7,14 +7,10 @@ from contextlib import suppress
 from enum import StrEnum
 
 from ..files.guards import require_regular_file
-from ..limits import Limit
+from ..limits import LOG_BYTES, LOG_LINES
 from .cells import decode_file, require_file_size
 from .ping import MARKERS as PING_MARKERS
 from .text_logs import preset_of
-
-_SHORTEN = "keep only the lines of the steps, or those of a part of the run"
-LOG_BYTES = Limit(500_000_000, "bytes", "a log or another text file of measurements", _SHORTEN)
-LOG_LINES = Limit(5_000_000, "lines", "a log or another text file of measurements", _SHORTEN)
 
 CHUNK_BYTES = 2**22
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from xml.etree import ElementTree
 
 from ..errors import InputError
-from ..limits import Limit
+from ..limits import GRAPH_BYTES, GRAPH_NESTING
 from .cells import decode_file, require_file_size
 from .from_file import cache_by_file
 from .labels import Labelled, worker_order
@@ -18,8 +18,6 @@ from .labels import Labelled, worker_order
 if TYPE_CHECKING:
     import networkx as nx
 
-GRAPH_BYTES = Limit(2**27, "bytes", "a GraphML or GML file", "save it with networkx.write_edgelist")
-GRAPH_NESTING = Limit(100, "levels of nesting", "a GraphML or GML file")
 
 GRAPHML_NAMESPACE = "{http://graphml.graphdrawing.org/xmlns}"
 

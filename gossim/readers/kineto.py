@@ -15,13 +15,10 @@ import numpy as np
 
 from ..errors import InputError
 from ..files.guards import require_regular_file
-from ..limits import Limit
+from ..limits import TRACE_BYTES, TRACE_NESTING
 from ..schema.violations import short
 from .numerals import Rule, number_or_nan, require
 from .profiler_steps import DURATION, INSTANT, Profile, ProfiledStep, in_order, on_device
-
-TRACE_BYTES = Limit(2_000_000_000, "bytes", "an unpacked trace of PyTorch's profiler", "profile fewer steps")
-TRACE_NESTING = Limit(100, "levels of nesting", "a trace of PyTorch's profiler")
 
 CHUNK_BYTES = 2**22
 

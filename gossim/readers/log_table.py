@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from itertools import islice
 
 from ..errors import InputError
-from ..limits import Limit
+from ..limits import LOG_CELLS, LOG_COLUMNS
 from .account import Account, listed
 from .cells import SEPARATORS, TableText, decode_file, text_lines
 from .formats import require_log_size
@@ -17,9 +17,6 @@ from .log_patterns import Trial, advice_for_text, advice_without_pattern, is_tex
 from .step_columns import RUN, TIMED, named, owner_and_metric, time_columns
 from .table import Table
 from .text_logs import PRESETS, MatchedTable, pattern_of_bar, preset_of
-
-LOG_COLUMNS = Limit(50_000, "columns", "a log that is a table", "export only the columns of the step times")
-LOG_CELLS = Limit(100_000_000, "cells", "a log that is a table", "export only the columns of the step times")
 
 
 def open_log(file: str, choices: LogChoices, trial: Trial) -> tuple[Table, Account]:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple, TypeVar
 
 from ..errors import InputError
-from ..limits import Limit
+from ..limits import LINK_MATRIX_CELLS
 from ..schema.unit_names import UNITS, normalise_unit, unit_key
 from .account import listed
 from .cells import TableText, require_table_size
@@ -25,9 +25,6 @@ from .triangles import mirrored, with_blank_half_mirrored, zero_half
 
 T = TypeVar("T")
 
-LINK_MATRIX_CELLS = Limit(
-    10_000_000, "cells", "a matrix of latencies or bandwidths", "describe a larger cluster with `regions`"
-)
 
 LONG_S = 1.0
 SLOW_BYTES_PER_S = 1e5

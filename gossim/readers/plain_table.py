@@ -11,14 +11,13 @@ from typing import Any, TextIO
 
 import numpy as np
 
-from ..limits import Limit
-from .cells import LINE_CHARACTERS, require_file_size
+from ..limits import LINE_CHARACTERS, SAMPLES_BYTES
+from .cells import require_file_size
 from .numerals import Rule, numbers_in, without_unit
 from .table import SUMMARY, Table
 
 LARGE_BYTES = 2**19
 
-SAMPLES_BYTES = Limit(2**34, "bytes", "a table of samples", "load it in a custom data set")
 
 WORD = re.compile(r"[\w.+-]+( [\w.+-]+)*")
 

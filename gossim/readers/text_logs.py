@@ -11,7 +11,7 @@ from statistics import median_low
 from typing import NamedTuple
 
 from ..errors import InputError
-from ..limits import Limit
+from ..limits import PATTERN_TIME
 from .account import listed
 from .cells import Line
 from .log_choices import LogChoices
@@ -57,12 +57,6 @@ PRESETS = {
     ),
 }
 
-PATTERN_TIME = Limit(
-    3,
-    "seconds",
-    "the search for a pattern in one line of a log",
-    r"avoid a repetition within a repetition, such as (\w+ ?)+, and begin the pattern with the words before the time",
-)
 
 BAR = re.compile(r"\d(?:/(\d+)|it) \[\d")
 """Matches a progress bar of tqdm and its total, if it has one, as in `12/500 [00:24<16:16, 2.00s/it]`."""

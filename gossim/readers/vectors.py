@@ -13,7 +13,7 @@ from typing import NamedTuple
 import numpy as np
 
 from ..errors import InputError, nearest
-from ..limits import Limit
+from ..limits import VALUE_CELLS
 from .arrays import array_errors, array_names, load_arrays
 from .cells import Line, TableText, require_table_size, without_trailing_comment
 from .from_file import Reading, cache_by_file
@@ -33,7 +33,6 @@ from .table import is_row_of_units, without_summary_rows
 
 FINITE = Rule("a finite number", math.isfinite)
 
-VALUE_CELLS = Limit(10_000_000, "cells", "a table of values", "save the values with numpy.save")
 
 WORKER_COLUMN = re.compile(r"((global|world) ?)?(worker|rank)( ?(id|index|idx|number|no|name))?")
 ID_COLUMN = re.compile(r"(node|agent|client|peer|machine|host|process)( ?(id|index|idx|number|no|name))?|(.+ )?id|name")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ..errors import InputError
-from ..limits import Limit
+from ..limits import MIXING_ROWS, MIXING_SEQUENCE, MIXING_TABLE_CELLS, MIXING_WEIGHTS
 from ..schema.fields import LARGEST_NUMBER
 from .arrays import array_errors, array_names, load_arrays, require_array_size
 from .cells import Line, TableText, require_table_size, without_trailing_comment
@@ -33,12 +33,6 @@ if TYPE_CHECKING:
     from scipy.sparse import csr_array
 
 WEIGHT = Rule("a number, such as 0, 0.25 or 1/3", lambda x: abs(x) <= LARGEST_NUMBER)
-
-SPARSE_FORMAT = "save it as a sparse matrix, with scipy.sparse.save_npz"
-MIXING_TABLE_CELLS = Limit(10_000_000, "cells", "a mixing matrix in a text table", SPARSE_FORMAT)
-MIXING_ROWS = Limit(10_000_000, "rows", "a mixing matrix")
-MIXING_WEIGHTS = Limit(2**25, "stored weights", "a mixing matrix", "use a built-in topology, such as `complete`")
-MIXING_SEQUENCE = Limit(100_000, "matrices", "a sequence of mixing matrices")
 
 
 def fraction_or_nan(text: str) -> float:

@@ -16,7 +16,7 @@ from ..analysis.controls import rate_grids, with_controls
 from ..analysis.grid import MAX_ROUNDS
 from ..analysis.search import Search, SortKey
 from ..errors import InputError, RunError
-from ..estimates.limits import likely_device, require_feasible
+from ..estimates.limits import likely_device, require_feasible, require_feasible_cluster
 from ..files.atomic import atomic_path
 from ..process.call_cache import one_call
 from ..process.console import new_console, show_warnings
@@ -135,8 +135,11 @@ def tune(
     if prune and cluster is not None:
         raise InputError("--prune: runs on the processes of one machine, so it accepts neither --cluster nor torchrun")
     over, notes, rates = dict(over or {}), list[str](), dict[str, list[float]]()
+    if limits:
+        require_feasible(base, stored=out is not None)
     if controls:
-        arms, (base, notes) = base.arms, with_controls(base.trusted())
+        arms = base.arms
+        base, notes = _with_feasible_controls(base.trusted(), limits, gradients=True)
         rates = rate_grids(base, [name for name in base.arms if name not in arms or not over], over)
     search = Search(base, over | rates, seeds, metric)
     if limits:
@@ -179,7 +182,7 @@ def tune_controls(
         InputError: If the controls cannot be added, or `out` holds another run.
     """
     check_backend(None, jobs)
-    controlled, notes = with_controls(scenario)
+    controlled, notes = _with_feasible_controls(scenario, limits, gradients)
     if not (gradients and scenario.problem):
         return controlled, notes
     added = [name for name in controlled.arms if name not in scenario.arms]
@@ -330,6 +333,12 @@ def _has_results(folder: RunDirectory, scenario: Scenario) -> bool:
     """Return whether the folder holds all tasks of this run. Raises InputError if it holds a different run."""
     state = stored_state(folder, scenario, Identity.of(scenario))
     return state != "none" and has_all_tasks(folder.manifest(), scenario)
+
+
+def _with_feasible_controls(scenario: Scenario, limits: bool, gradients: bool) -> tuple[Scenario, list[str]]:
+    if limits:
+        require_feasible_cluster(scenario, gradients)
+    return with_controls(scenario)
 
 
 def _require_feasible_trials(search: Search) -> None:

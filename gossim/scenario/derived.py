@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ..errors import InputError
+from ..limits import MESSAGE_BYTES
 from .arm import Arm
 
 WINDOW_GRADIENTS = 128
@@ -13,8 +14,6 @@ A window closes earlier if it would free more than WINDOW_BYTES of rows.
 
 WINDOW_BYTES = 2**28
 
-LARGEST_MESSAGE = 2**40
-"""The maximum message size in bytes, as for `network.message_bytes`, because tables count bytes in 64 bits."""
 
 MAX_WINDOW_GRADIENTS, MIN_WORKER_GRADIENTS = 2**20, 4
 """The cap on the total number of gradients in a window, and the minimum per worker, which takes precedence.
@@ -36,14 +35,14 @@ def message_bytes(arm: Arm) -> int:
     """Return the size of one parameter vector on the network: `network.message_bytes`, or else the model's size.
 
     Raises:
-        InputError: If the model has to be built and this fails, or if it is larger than LARGEST_MESSAGE.
+        InputError: If the model has to be built and this fails, or if it is larger than a message may be.
     """
     if arm.network is not None and arm.network.message_bytes is not None:
         return arm.network.message_bytes
     if arm.problem is None:
         return 0  # only for a single worker; several need network.message_bytes
     size = parameter_bytes(arm)
-    if size > LARGEST_MESSAGE:
+    if size > MESSAGE_BYTES.maximum:
         raise InputError(f"problem.model: its parameters take {size:,} bytes, but a message is limited to 2**40")
     return size
 

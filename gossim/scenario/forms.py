@@ -18,6 +18,7 @@ import yaml
 from ..errors import InputError
 from ..files import yaml12
 from ..files.shipped import scenario_file
+from ..limits import YAML_CHARACTERS
 from .scenario import Scenario
 from .sources import Source
 
@@ -57,7 +58,7 @@ def _content(source: Source, record: Mapping[str, Any]) -> Any:
     with suppress(OSError, ValueError, RuntimeError, yaml.YAMLError):
         if isinstance(source, str | Path) and Path(source).stem in record:
             path = Path(scenario_file(source)).expanduser()
-            if path.is_file() and path.stat().st_size <= yaml12.MAX_CHARACTERS:
+            if path.is_file() and path.stat().st_size <= YAML_CHARACTERS.maximum:
                 return yaml12.read(path.read_text(encoding="utf-8"))
     return None
 

@@ -9,6 +9,7 @@ from pydantic import model_validator
 
 from ..errors import nearest
 from ..files.schema_version import SCHEMA_VERSION, SUPPORTED
+from ..limits import NAME_CHARACTERS, TITLE_CHARACTERS
 from ..problems.metrics import of_mean_model, part_of
 from ..schema.bounds import Bounds
 from ..schema.fields import AS_INTEGER, must, named
@@ -18,8 +19,6 @@ from ..settings import Settings, Target
 MAX_SEED = 2**62
 """The maximum seed. Tables store seeds as signed 64-bit integers."""
 
-MAX_NAME_LENGTH, MAX_TITLE_LENGTH = 200, 1000
-"""The maximum lengths of an arm name and a title, in characters, so that they fit in a figure."""
 
 UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]")
 """Characters that are not allowed in names.
@@ -35,10 +34,12 @@ def _is_writable_line(text: str) -> bool:
 
 
 def _is_valid_title(text: str) -> bool:
-    return _is_writable_line(re.sub("[\t\n]", " ", text)) and len(text) <= MAX_TITLE_LENGTH
+    return _is_writable_line(re.sub("[\t\n]", " ", text)) and len(text) <= TITLE_CHARACTERS.maximum
 
 
-TITLE_RULE = f"a string of at most {MAX_TITLE_LENGTH:,} characters, without lone surrogates or control characters"
+TITLE_RULE = (
+    f"a string of at most {TITLE_CHARACTERS.maximum:,} characters, without lone surrogates or control characters"
+)
 
 
 class Shared(Settings):
@@ -78,11 +79,11 @@ class Shared(Settings):
 
 ARM_RULE = (
     "must be a string without $, [, ], \\, line breaks, surrogates or control characters, and with at most "
-    f"{MAX_NAME_LENGTH} characters, because it is shown in tables and figures"
+    f"{NAME_CHARACTERS.maximum} characters, because it is shown in tables and figures"
 )
 
 
 def is_valid_arm_name(name: Any) -> bool:
-    if not isinstance(name, str) or not name.strip() or len(name) > MAX_NAME_LENGTH:
+    if not isinstance(name, str) or not name.strip() or len(name) > NAME_CHARACTERS.maximum:
         return False
     return _is_writable_line(name) and not set(name) & set("$[]\\")

@@ -15,6 +15,7 @@ from typing import Any
 from ..cluster.topology.from_python import with_plain_topologies
 from ..errors import ScenarioError, nearest
 from ..files.trust import trusting
+from ..limits import SWEEP_POINTS
 from ..problems.data._targets import Tasks, inferred_tasks
 from ..process.call_cache import one_call
 from ..schema.quantities import convert_grid_values
@@ -26,9 +27,6 @@ from .unused import unused_settings
 from .user_objects import with_names
 from .warnings import scenario_warnings
 from .yaml_file import read_scenario
-
-MAX_POINTS = 10_000
-"""The maximum number of points, because each is parsed, validated and written separately."""
 
 FIXED = {
     "seed": "for more seeds use repeats",
@@ -203,8 +201,8 @@ def _grid_violations(grid: Any, base: Mapping[str, Any]) -> list[Violation]:
             errors.append(Violation(path, None, f"unknown arm '{rest[0]}'{nearest(rest[0], map(str, arms))}"))
         if not isinstance(values, list) or not values:
             errors.append(Violation(path, values, "must be a list of values"))
-    if not errors and (size := math.prod(len(values) for values in grid.values())) > MAX_POINTS:
-        errors.append(Violation(("sweep",), None, f"has {size:,} points; at most {MAX_POINTS:,} are allowed"))
+    if not errors and (size := math.prod(len(values) for values in grid.values())) > SWEEP_POINTS.maximum:
+        errors.append(Violation(("sweep",), None, f"has {size:,} points; at most {SWEEP_POINTS.maximum:,} are allowed"))
     return errors
 
 

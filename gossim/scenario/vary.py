@@ -13,15 +13,13 @@ from typing import Any, NamedTuple
 
 from ..errors import ScenarioError, nearest
 from ..files.trust import trusting
+from ..limits import VARIED_ARMS
 from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation
 from ..settings import Settings
 from .overrides import difference, get_path, overlapping_keys, plain_copy, split_path
 from .scenario import Scenario
 from .user_objects import with_names
-
-MAX_ARMS = 200
-"""The maximum number of arms after expansion. Figures and tables with more would be unreadable."""
 
 Values = Mapping[str, Sequence[Any]]
 
@@ -132,8 +130,9 @@ def _grid_violations(scenario: Scenario, grid: Values) -> Iterator[Violation]:
             yield Violation((key,), None, f"cannot be varied together with {other}: one contains the other")
         if not isinstance(values, list) or not values:
             yield Violation((key,), values, "must have at least one value to vary over")
-    if size > MAX_ARMS:
-        yield Violation((" × ".join(grid),), None, f"gives {size:,} arms; at most {MAX_ARMS} are allowed: use a sweep")
+    if size > VARIED_ARMS.maximum:
+        rule = f"gives {size:,} arms; at most {VARIED_ARMS.maximum} are allowed: use a sweep"
+        yield Violation((" × ".join(grid),), None, rule)
 
 
 def _affected_arms(scenario: Scenario, key: str, values: Sequence[Any], source: str) -> set[str]:

@@ -15,6 +15,7 @@ import yaml
 from ..errors import ScenarioError, closest
 from ..files import trust, yaml12
 from ..files.shipped import scenario_file, shipped_scenarios
+from ..limits import YAML_CHARACTERS
 
 FILE_KEYS = ("file", "matrix", "replay", "directory")
 
@@ -72,6 +73,8 @@ def _parse(path: str, suggest: bool) -> tuple[str, Any]:
         raise ScenarioError(path, [f"cannot be read: {error.strerror}{hint}"]) from None
     except UnicodeDecodeError:  # refers to the content; a path may have any encoding
         raise ScenarioError(path, ["is not UTF-8 text"]) from None
+    except yaml12.TooLarge as error:
+        raise ScenarioError(path, [str(error)]) from None
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark
         place = f"line {mark.line + 1}, column {mark.column + 1}: " if mark else ""
@@ -113,7 +116,8 @@ def _read_text(path: Path) -> str:
             raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR))
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             raise yaml.YAMLError("it is not a regular file")
-        content = file.read(4 * yaml12.MAX_CHARACTERS + 1)  # at most four bytes per character
-    if len(content) > 4 * yaml12.MAX_CHARACTERS:
-        raise yaml.YAMLError(f"it is larger than {4 * yaml12.MAX_CHARACTERS:,} bytes")
+        most_bytes = 4 * YAML_CHARACTERS.maximum  # a character has at most four bytes
+        content = file.read(most_bytes + 1)
+    if len(content) > most_bytes:
+        raise yaml12.TooLarge(YAML_CHARACTERS.exceeded())
     return content.decode("utf-8").replace("\r\n", "\n").replace("\r", "\n")

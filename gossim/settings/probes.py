@@ -38,10 +38,6 @@ class Until(Frozen):
         return self
 
 
-MAX_PAIRED_WORKERS = 256
-"""The largest number of workers for `probe.pairwise`, which adds a row per pair at each probe."""
-
-
 class RunningAverageSettings(Frozen):
     """The running average of the models that the probes score.
 

@@ -20,6 +20,7 @@ from ..cluster.times_of import Kind, TimesOf
 from ..cluster.topology import AnyTopology, Complete
 from ..cluster.work_time import ByOperations, PerSample, WorkTime
 from ..files import trust
+from ..limits import PAIRWISE_WORKERS
 from ..optimizers import AnyOptimizer
 from ..problems import ProblemSettings
 from ..problems.metrics import Measure
@@ -31,7 +32,7 @@ from ..schema.fields import (
     named,
 )
 from ..schema.violations import MISSING, broken_at
-from .probes import AGREEMENT, MAX_PAIRED_WORKERS, ProbeSettings, Until
+from .probes import AGREEMENT, ProbeSettings, Until
 
 
 def _none_is_null(value: Any) -> Any:
@@ -117,8 +118,8 @@ class Settings(Frozen):
     def _check_probe(self) -> None:
         if self.probe.running_average and self.problem and not self.problem.measures:
             raise broken_at(("probe", "running_average"), True, "this model has no loss to evaluate")
-        if self.probe.pairwise and self.workers > MAX_PAIRED_WORKERS:
-            rule = f"adds a row for each pair at each probe, and allows at most {MAX_PAIRED_WORKERS} workers"
+        if self.probe.pairwise and self.workers > PAIRWISE_WORKERS.maximum:
+            rule = f"adds a row for each pair at each probe, and allows at most {PAIRWISE_WORKERS.maximum} workers"
             raise broken_at(("probe", "pairwise"), True, rule)
         if self.probe.modes and (reason := self.topology.unfit_for_modes(self.workers)):
             raise broken_at(("probe", "modes"), True, reason)

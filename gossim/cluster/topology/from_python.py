@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 import numpy as np
 
 from ...errors import InputError
-from ...files.yaml12 import MAX_CHARACTERS
+from ...limits import YAML_CHARACTERS
 from ...readers.frames import frame_links, frame_matrix, frame_values, is_frame, is_series, lists_links
 from ...readers.graph_files import numbered_links
 from ...readers.labels import Labelled, is_numbering, label_conflicts, order_note
@@ -63,7 +63,7 @@ def with_plain_topologies(data: Any) -> Any:
     """
     findings = Findings()
     plain = _converted(data, (), findings)
-    if (size := sum(map(len, set(_packed_strings(plain))))) > 0.9 * MAX_CHARACTERS:
+    if (size := sum(map(len, set(_packed_strings(plain))))) > 0.9 * YAML_CHARACTERS.maximum:
         raise InputError(
             f"topology: takes {size:,} characters, too many to store in the scenario; save it with numpy.save, "
             "scipy.sparse.save_npz or networkx.write_edgelist, and give its name as `file`"

@@ -10,12 +10,13 @@ from typing import TYPE_CHECKING, Protocol
 import numpy as np
 
 from ...errors import RunError
+from ...limits import SPECTRUM_WORKERS
 from .mixing import symmetric
 
 if TYPE_CHECKING:
     from scipy.sparse import csr_array
 
-DENSE = 1024
+DENSE = SPECTRUM_WORKERS.maximum
 """Up to this number of workers, a dense solver computes all eigenvalues, which is exact and takes about a second. For
 more workers, ARPACK computes only the eigenvalues that are needed.
 """

@@ -13,6 +13,7 @@ import numpy as np
 
 from ...errors import InputError
 from ...files import trust
+from ...limits import SPLIT_SAMPLES
 from ...schema.violations import short
 from ..task import Task
 from ._base import TEST_SHARE
@@ -36,10 +37,6 @@ from ._targets import (
 
 Pair = tuple[Any, Any]
 """Inputs `(n, ...)` and targets: labels `(n,)`, real values `(n,)` or `(n, outputs)`, or tokens `(n, length)`."""
-
-
-MAX_SPLIT = 2**24
-"""The largest number of samples of a `Dataset` from which a test split is held out."""
 
 
 def require_readable(file: str) -> None:
@@ -116,7 +113,7 @@ def _test_split(place: str, inputs: Any) -> list[np.ndarray]:
 
     if len(inputs) < 2:
         raise InputError(f"{place}: one sample is too few to hold out a test split")
-    if isinstance(inputs, OnDemand) and len(inputs) > MAX_SPLIT:
+    if isinstance(inputs, OnDemand) and len(inputs) > SPLIT_SAMPLES.maximum:
         raise InputError(f"{place}: {len(inputs):,} samples are too many to split at random; return a test split")
     return list(train_test_split(np.arange(len(inputs)), test_size=TEST_SHARE, random_state=0))
 

@@ -21,6 +21,7 @@ from ...estimates.machine import cores
 from ...execute.planes import Gradients
 from ...execute.recorder import Recorder
 from ...execute.runtime import repeatable
+from ...limits import LOCAL_PROCESSES
 from ...problems.problem import Problem
 from ...problems.threads import one_thread
 from ...process.global_rng import GLOBAL_RNG_LOCK
@@ -43,9 +44,6 @@ from ..task import Identity, Outcome, Resources, Task
 from .base import Order, ThisProcess
 from .processes import begin_process, preload_packages, process_context, same_task_here, starting_processes
 
-MAX_LOCAL_MEMBERS = 64
-"""The maximum number of members on a machine with fewer cores. Each has two threads and three connections per peer."""
-
 
 class RealProcesses(ThisProcess):
     """This process is the controller. The members are its children, or those of the `launched` ranks."""
@@ -67,7 +65,7 @@ class RealProcesses(ThisProcess):
         )
         if self.launched and self.launched.size != arm.processes + 1:
             raise InputError(f"--real needs {needs}; {self.launched.size} were started")
-        if not self.launched and arm.processes > max(MAX_LOCAL_MEMBERS, cores()):
+        if not self.launched and arm.processes > max(LOCAL_PROCESSES.maximum, cores()):
             raise InputError(f"--real needs {needs}, too many for this machine; use torchrun or srun on several")
         if self.verifies and not with_gradients:
             raise InputError("--verify: compares parameters, and this run has no gradients")

@@ -179,8 +179,8 @@ def test_a_scenario_is_a_mapping(data: Any) -> None:
         ("", "must be a mapping"),
         ("? [1, 2]\n: 3", "not valid YAML: a key must be a word or a number"),
         ("seed: !!int abc", "not valid YAML"),
-        ("seed: " + "9" * 5000, "not valid YAML"),
-        ("seed: " + "[" * 5000, "not valid YAML"),
+        ("seed: " + "9" * 5000, "has 5,000 digits, but the limit"),
+        ("seed: " + "[" * 5000, "is 50 levels of nesting"),
         ("!!python/object:os.system {}", "not valid YAML: could not determine a constructor"),
     ],
 )

@@ -83,7 +83,7 @@ def test_alias_bombs_are_rejected_before_they_are_expanded(tmp_path: Path) -> No
     file, begun_s = tmp_path / "bomb.yaml", time.process_time()
     lines = [f"a{n}: &a{n} {{{', '.join(f'k{k}: *a{n - 1}' for k in range(10))}}}" for n in range(1, 30)]
     file.write_text("a0: &a0 {k: 1}\n" + "\n".join(lines))
-    with pytest.raises(InputError, match="more than 50,000 values, including those repeated by aliases"):
+    with pytest.raises(InputError, match="is 50,000 values, including those repeated by aliases"):
         load(file)
     assert time.process_time() - begun_s < UNIT_S
 

@@ -53,5 +53,5 @@ def test_merged_mappings_may_have_the_same_keys() -> None:
 def test_ordinary_and_overlong_documents_avoid_the_python_parser(monkeypatch):
     monkeypatch.setattr(yaml.scanner.Scanner, "fetch_more_tokens", lambda _: pytest.fail("it is six times as slow"))
     assert yaml12.read("a: &x [1]\nb: *x") == {"a": [1], "b": [1]}
-    with pytest.raises(yaml.YAMLError, match="has more than .* values"):
+    with pytest.raises(yaml.YAMLError, match="is 50,000 values"):
         yaml12.read("[" + "[], " * 100_001 + "]")
