@@ -103,7 +103,7 @@ class Float32Only(nn.Sequential):
     """A model that converts its inputs to float32, and creates a float32 tensor to write into."""
 
     def forward(self, x):
-        converted = torch.zeros(x.shape) + x.float()
+        converted = torch.zeros(x.shape, device=x.device) + x.float()
         converted[:, 0] += 0.5
         return super().forward(converted)
 
