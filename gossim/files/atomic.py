@@ -22,7 +22,9 @@ from typing import Any
 from ..errors import RunError
 from .guards import reject_special_file
 
-TEMPORARY_NAME = re.compile(r"\.[\w.+-]+-[a-z0-9_]{8}\.(csv|html|json|parquet|part|pdf|png|safetensors|svg|yaml)")
+TEMPORARY_NAME = re.compile(
+    r"\..+-[a-z0-9_]{8}\.(csv|html|json|parquet|part|pdf|png|safetensors|svg|yaml)|\.advice-[a-z0-9_]{8}\.txt"
+)
 """Matches the temporary files that `atomic_path` creates in an output directory, which a killed process leaves."""
 
 REPLACE_TIMEOUT_S = 3.0 if sys.platform == "win32" else 0.0

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from ..errors import InputError, RunError
+from ..files.atomic import WriteFailed
 from ..files.schema_version import SCHEMA_VERSION
 from ..process.call_cache import call_cache
 from ..results import Results
@@ -134,7 +135,7 @@ def has_all_tasks(manifest: Mapping[str, Any], scenario: Scenario) -> bool:
 def finished_results(error: RunError, scenario: Scenario) -> Results:
     """Return the results of a run that raised `error` only because tasks diverged or failed. Otherwise raise it."""
     results: Results | None = error.results
-    if results is None or not is_finished(results.manifest, scenario):
+    if results is None or isinstance(error, WriteFailed) or not is_finished(results.manifest, scenario):
         raise error
     return results
 

@@ -111,7 +111,7 @@ def test_files_that_are_cut_off(home, name):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["run", "sweep", "rank"])
 def test_a_failure_at_each_deletion_of_force(home, name):
-    first = undisturbed(home, name)
+    first = undisturbed(home, name, "--force")
     command = undisturbed(home, name, "--force")
     assert differences(first.expected, command.expected) == []
     deletions = [number for number, (change, _) in enumerate(command.changes) if change in ("unlink", "rmdir")]
