@@ -121,12 +121,12 @@ def test_a_failure_at_each_deletion_of_force(home, name):
 
 @pytest.mark.slow
 def test_advice_is_not_given_from_a_pilot_run_that_could_not_be_written(home):
-    """One arm of the pilot has finished, which is enough if the others have only diverged."""
-    manifests = []
+    """The first arm of the pilot has finished its last seed, which is enough if the others have only diverged."""
+    failed = []
 
     def fail_once(change, path):
-        if change == "replace" and path.name == "1-3.part" and not manifests:
-            manifests.append(path.parents[1] / "manifest.json")
+        if change == "replace" and path.name == "0-4.part" and not failed:
+            failed.append(path)
             raise OSError(28, "No space left")
 
     with before_changes(home / "out", fail_once):
