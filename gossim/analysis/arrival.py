@@ -23,26 +23,59 @@ def is_higher_better(scenario: Scenario, measure: str) -> bool:
     return known.better == "higher" if known else measure == "test_accuracy"
 
 
-def missed_until_s(scenario: Scenario, name: str, ends_s: pd.Series) -> pd.Series:
-    """Return the times before which tasks of an arm that end without the target are known not to reach it.
+def missed_until_s(ends_s: Any, target: Target, every_s: float) -> Any:
+    """Return the time before which a task that ends without the target is known not to reach it.
 
     A target that must hold may already be met in the last probes.
+
+    Args:
+        ends_s: The time at which the task ended, or a series of such times.
+        target: The target that it missed.
+        every_s: The interval between its probes.
     """
-    assert scenario.target is not None
-    return (ends_s - (scenario.target.hold_probes - 1) * scenario.arms[name].probe.every_s).clip(lower=0)
+    return np.maximum(ends_s - (target.hold_probes - 1) * every_s, 0)
+
+
+class Streak:
+    """Counts the consecutive probes that meet a target. This class alone decides when a target is reached.
+
+    Args:
+        target: The goal, and the number of probes for which it must hold.
+        higher: Whether higher values of its measure are better.
+
+    Attributes:
+        length: The number of the latest probes that have all met the goal.
+    """
+
+    def __init__(self, target: Target, higher: bool):
+        self.goal = target.goal
+        self.hold_probes = target.hold_probes
+        self.higher = higher
+        self.length = 0
+
+    def add(self, value: float) -> None:
+        """Count the next probe, at which the measure has this value, or NaN if it has none."""
+        is_met = value >= self.goal if self.higher else value <= self.goal
+        self.length = self.length + 1 if is_met else 0
+
+    @property
+    def is_held(self) -> bool:
+        """Whether the target is reached. Its time is that of the first probe of the streak."""
+        return self.length >= self.hold_probes
 
 
 class Arrival:
-    """Searches a task's probes, piece by piece, for the first `target.hold_probes` in a row that meet the target.
+    """Searches a task's probes, piece by piece, for the first `Streak` that reaches the target.
 
     Attributes:
-        probe: The first of these probes, by column, or None if they have not been found.
+        probe: The first probe of that streak, by column, or None if it has not been found.
     """
 
     def __init__(self, target: Target, higher: bool, pieces: Iterable[pd.DataFrame] = ()):
-        self.target, self.higher = target, higher
+        self.measure = target.measure
         self.probe: dict[Any, Any] | None = None
-        self._streak: pd.DataFrame | None = None  # the last probes, if they all meet the target
+        self._streak = Streak(target, higher)
+        self._first: dict[Any, Any] | None = None  # the first probe of the current streak
         for piece in pieces:
             self.add(piece)
 
@@ -50,15 +83,17 @@ class Arrival:
         """Continue with the next probes."""
         if self.probe is not None or probes.empty:
             return
-        probes = probes if self._streak is None else pd.concat([self._streak, probes])
-        measured = probes[self.target.measure].to_numpy(dtype=float)
-        met = measured >= self.target.goal if self.higher else measured <= self.target.goal
-        places = np.arange(len(met))
-        starts = np.maximum.accumulate(np.where(met, 0, places + 1))  # where the streak up to each probe began
-        held = np.flatnonzero(places + 1 - starts >= self.target.hold_probes)
-        if held.size:
-            self.probe = probes.iloc[starts[held[0]]].to_dict()
-        self._streak = probes.iloc[starts[-1] :] if met[-1] and not held.size else None
+        streak = self._streak
+        counted = 0
+        for value in probes[self.measure].to_numpy(dtype=float).tolist():
+            streak.add(value)
+            counted += 1
+            if streak.is_held:
+                break
+        if 0 < streak.length <= counted:  # it began in this piece
+            self._first = probes.iloc[counted - streak.length].to_dict()
+        if streak.is_held:
+            self.probe = self._first
 
     def spent(self, column: str) -> float:
         """Return the value of a column of `probes` at the target, or NaN if it has not been reached."""

@@ -120,7 +120,7 @@ def compare(results: RunData) -> pd.DataFrame:
         target = results.scenario.target
         if target and not both.empty and not results.scenario.unlike(target.measure, (first, second)):
             for name, end in ((first, "time_s_1"), (second, "time_s_2")):
-                both[end] = missed_until_s(results.scenario, name, both[end])
+                both[end] = missed_until_s(both[end], target, results.scenario.arms[name].probe.every_s)
             rows.append({**label, "measure": TIME_TO_TARGET, "kind": "ratio", **_time_ratio(both, target.measure)})
     return pd.DataFrame(rows, columns=list(COLUMNS)).astype(COLUMNS)
 

@@ -12,9 +12,11 @@ from ..errors import InputError, nearest
 from ..scenario.scenario import Scenario
 from ..tables.run_data import RunData
 from .arrival import is_higher_better, missed_until_s
+from .communication import AgainstControls, against_controls
 from .comparison import finished_tasks
+from .controls import WITHOUT_COMMUNICATION
 from .summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed_with_notes
-from .verdicts import Verdict, median, verdict
+from .verdicts import Times, Verdict, compare_times, ended_early, median, verdict
 
 STANDINGS = ["arm", "measure", "median", "seeds", "reached", *Verdict._fields]
 
@@ -61,54 +63,55 @@ class PairedTasks:
         return max(self.scenario.arms[arm].probe.every_s for arm in arms)
 
     def verdict(self, arm: str, reference: str, measure: str, comparisons: int) -> Verdict:
-        """Compare the `signed` values of two arms: times by their ratio, and other measures by their difference.
-
-        If one arm `ended_early`, a difference must also hold with the other's times after that end counted as misses.
-        """
+        """Compare the `signed` values of two arms: times by their ratio, and other measures by their difference."""
+        if measure == self.time:
+            return compare_times(self._times(arm, reference), self._times(reference, arm), comparisons)
         values, others = (self.signed(rows, measure) for rows in self.paired(arm, reference))
-        if measure != self.time:
-            return verdict(values, others, comparisons, ratio=False)
-        resolution_s = self.resolution_s(arm, reference)
-        found = verdict(values, others, comparisons, resolution_s)
-        if (early := self.ended_early(arm, reference, measure)) is None:
-            return found
-        end_s = self._first_miss_s(early, arm if early == reference else reference)
-        if early == reference:
-            values = np.where(values > end_s, math.inf, values)
-        else:
-            others = np.where(others > end_s, math.inf, others)
-        if verdict(values, others, comparisons, resolution_s).outcome == found.outcome != "unresolved":
-            return found
-        return found._replace(outcome="unresolved", seeds_needed=None)
+        return verdict(values, others, comparisons, ratio=False)
 
-    def ended_early(self, first: str, second: str, measure: str) -> str | None:
-        """Return the arm with the higher median time if it ended without the target before the other had its model.
-
-        It might still have been the sooner one. This happens with `until.gradient_steps`, or with a long final average.
-        """
+    def ended_early(self, first: str, second: str, measure: str) -> bool:
+        """Return whether one of two arms ended without the target before the other had its model."""
         if measure != self.time:
-            return None
-        times = dict(zip((first, second), (rows[measure] for rows in self.paired(first, second)), strict=True))
-        sooner, later = sorted((first, second), key=lambda arm: median(times[arm]))
-        is_ahead = median(times[sooner]) < median(times[later])
-        return later if is_ahead and (times[sooner] > self._first_miss_s(later, sooner)).any() else None
+            return False
+        one = self._times(first, second)
+        other = self._times(second, first)
+        return ended_early(one, other) or ended_early(other, one)
 
     def least_median_s(self, arm: str, other: str) -> float:
         """Return a lower bound on an arm's median time, in the seeds of both: a miss counts as the end of its run."""
         rows = self.paired(arm, other)[0]
-        return median(rows[self.time].fillna(missed_until_s(self.scenario, arm, rows["time_s"])))
+        return median(rows[self.time].fillna(self._missed_until_s(arm, rows["time_s"])))
 
-    def _first_miss_s(self, arm: str, other: str) -> float:
-        """Return until when all misses of an arm are certain, in the seeds of both. A divergence is a miss forever."""
+    def _times(self, arm: str, other: str) -> Times:
+        """Return the times of an arm in the seeds that it shares with `other`. A divergence is a miss forever."""
         rows = self.paired(arm, other)[0]
         ends_s = rows.loc[rows[TIME_TO_TARGET].isna(), "time_s"].dropna()
-        return min(missed_until_s(self.scenario, arm, ends_s), default=math.inf)
+        first_miss_s = min(self._missed_until_s(arm, ends_s), default=math.inf)
+        return Times(rows[self.time].to_numpy(dtype=float), self.resolution_s(arm), first_miss_s)
+
+    def _missed_until_s(self, arm: str, ends_s: pd.Series) -> pd.Series:
+        assert self.scenario.target is not None
+        return missed_until_s(ends_s, self.scenario.target, self.resolution_s(arm))
 
     def rivals(self, reference: str) -> dict[str, str]:
         """Return the arms that can be compared with `reference`, each with its measure, in the order of the medians."""
         measures = {arm: self.measure(reference, arm) for arm in self.scenario.arms if arm != reference}
         comparable = {arm: measure for arm, measure in measures.items() if measure}
         return dict(sorted(comparable.items(), key=lambda pair: self.place(*pair)))
+
+    def against_controls(self) -> AgainstControls:
+        """Compare the arms with the controls that do not communicate. Arms with another measure are left out."""
+        controls = [name for name in WITHOUT_COMMUNICATION if name in self.scenario.arms]
+        reference = controls[0] if controls else next(iter(self.scenario.arms))
+        measure = self.measure(reference, reference)
+        if measure is None:
+            return AgainstControls([], {})
+        arms = [reference, *(arm for arm, shared in self.rivals(reference).items() if shared == measure)]
+
+        def compare(arm: str, control: str, comparisons: int) -> Verdict:
+            return self.verdict(arm, control, measure, comparisons)
+
+        return against_controls(arms, controls, compare)
 
     def place(self, arm: str, measure: str) -> tuple[str, float, int]:
         """Return the key that orders arms: by the median of a measure, and then by the seeds without a value."""

@@ -5,13 +5,12 @@ They are derived from the shared sections of a scenario, and are ordinary arms w
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 import numpy as np
 
-from ..cluster.stragglers import Persistent
 from ..errors import InputError, RunError, ScenarioError
 from ..files.trust import trusting
 from ..scenario.arm import Arm
@@ -19,12 +18,18 @@ from ..scenario.compared import unlike
 from ..scenario.overrides import plain_copy
 from ..scenario.scenario import Scenario
 from ..settings import Settings
-from .subcluster import relative_step_times, renumbered_rules, subcluster
-from .synchronous import best_allreduce, best_backup
+from .subcluster import fast_subcluster
+from .synchronous import best_allreduce, best_backup, fast_workers, fastest_worker
 
-NO_COMMUNICATION, ONE_WORKER = "no_communication", "one_worker"
-SYNC_BEST, SYNC_BACKUP, SYNC_WITHOUT_SLOW = SYNCHRONOUS = "sync_best", "sync_backup", "sync_without_slow"
-CONTROLS = (NO_COMMUNICATION, ONE_WORKER, *SYNCHRONOUS)
+NO_COMMUNICATION = "no_communication"
+ONE_WORKER = "one_worker"
+SYNC_BEST = "sync_best"
+SYNC_BACKUP = "sync_backup"
+SYNC_WITHOUT_SLOW = "sync_without_slow"
+
+WITHOUT_COMMUNICATION = (NO_COMMUNICATION, ONE_WORKER)
+SYNCHRONOUS = (SYNC_BEST, SYNC_BACKUP, SYNC_WITHOUT_SLOW)
+CONTROLS = (*WITHOUT_COMMUNICATION, *SYNCHRONOUS)
 
 LEARNING_RATE = "optimizer.learning_rate"
 
@@ -65,13 +70,17 @@ def control_arms(scenario: Scenario) -> Controls:
     fixed: Sections = {"reduction_s_per_byte": reduction} if reduction else {}
 
     def with_backups() -> Sections | None:
-        backup, gain = best_backup(cluster, **fixed)
-        is_wanted = cluster.compute.stragglers or gain >= WORTH_BACKUPS
-        return {"algorithm": best_allreduce(cluster, backup=backup, **fixed)} if is_wanted else None
+        backup = best_backup(cluster, **fixed)
+        if not cluster.compute.stragglers and backup.gain < WORTH_BACKUPS:
+            return None
+        return {"algorithm": best_allreduce(cluster, backup=backup.count, **fixed)}
 
     def without_slow() -> Sections | None:
-        fast = _without_slow_workers(cluster)
-        return fast and fast | {"algorithm": best_allreduce(_parsed(scenario, fast | alone), **fixed)}
+        members = fast_workers(cluster)
+        if members is None:
+            return None
+        fast = fast_subcluster(cluster, members, None)
+        return fast | {"algorithm": best_allreduce(_parsed(scenario, fast | alone), **fixed)}
 
     builders: dict[str, Callable[[], Sections | None]] = {
         NO_COMMUNICATION: lambda: alone,
@@ -188,46 +197,13 @@ def _fairness_notes(scenario: Scenario) -> Iterable[str]:
         yield f"the data are not IID, but the controls with fewer workers, such as {ONE_WORKER}, still get all of them"
 
 
-def _drawn_slow(cluster: Settings) -> list[Persistent]:
-    """Return the rules that slow down a random part of the workers for the whole run."""
-    rules = (rule for rule in cluster.compute.stragglers if isinstance(rule, Persistent))
-    return [
-        rule for rule in rules if rule.factor > 1 and rule.fraction and rule.count(cluster.workers) < cluster.workers
-    ]
-
-
-def _only(cluster: Settings, members: Sequence[int], without: Sequence[Persistent]) -> Sections:
-    """Return the sections of an arm that has only `members`, and not the straggler rules `without`."""
-    sections = subcluster(cluster, members, None)
-    if without:
-        rules = [rule.model_dump(mode="json") for rule in cluster.compute.stragglers if rule not in without]
-        sections["compute"] = sections.get("compute", {}) | {"stragglers": renumbered_rules(rules, members)}
-    return sections
-
-
 def _one_fast_worker(cluster: Settings, notes: list[str]) -> Sections:
-    """Return the sections for the fastest worker among those that the fewest fault and straggler rules name."""
-    times, rules = relative_step_times(cluster), cluster.compute.stragglers
-    faults = np.zeros(cluster.workers)
-    np.add.at(faults, [worker for fault in cluster.faults for worker in fault.workers or ()], 1)
-    named = np.zeros(cluster.workers)
-    np.add.at(named, [worker for rule in rules for worker in rule.workers or ()], 1)
-    best = int(np.lexsort((named, times, faults))[0])
+    """Return the sections for the fastest worker alone, or for worker 0 if files would have to be rewritten."""
+    best = fastest_worker(cluster)
     assert cluster.network is not None
     links = {"latency_s": 0.0, "bandwidth_bytes_per_s": None, "places": None, "partitions": ()}
     unconnected = cluster.model_copy(update={"network": cluster.network.model_copy(update=links)})  # it sends nothing
     with suppress(InputError):
-        return _only(unconnected, [best], _drawn_slow(cluster))
+        return fast_subcluster(unconnected, [best], None)
     notes.append(f"{ONE_WORKER} is worker 0, although worker {best} is faster or fails less: files number the workers")
-    return _only(unconnected, [0], _drawn_slow(cluster))
-
-
-def _without_slow_workers(cluster: Settings) -> Sections | None:
-    """Return the sections for the fastest workers with which a round computes most gradients per second, if not all."""
-    times, drawn = relative_step_times(cluster), _drawn_slow(cluster)
-    order = np.argsort(times, kind="stable")
-    count = cluster.workers - int(np.argmax((np.arange(1, cluster.workers + 1) / times[order])[::-1]))
-    if drawn and cluster.network and cluster.network.has_heterogeneous_links:
-        raise InputError("the slow workers are drawn for each seed, and their links differ")
-    count -= sum(rule.count(count) for rule in drawn)
-    return _only(cluster, sorted(order[:count].tolist()), drawn) if 1 < count < cluster.workers else None
+    return fast_subcluster(unconnected, [0], None)

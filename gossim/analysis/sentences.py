@@ -7,9 +7,10 @@ from collections.abc import Callable
 
 import pandas as pd
 
+from ..settings import Settings
 from ..tables.run_data import RunData
 from .contest import Contest
-from .controls import CONTROLS, NO_COMMUNICATION, ONE_WORKER, unequal_sections
+from .controls import CONTROLS, NO_COMMUNICATION, unequal_sections
 from .shown_table import VISIBLE_CHARGE
 from .summary import TIME_TO_TARGET
 from .verdicts import MAX_SEEDS, ROUNDING, Verdict, median
@@ -25,58 +26,63 @@ def sentences(results: RunData) -> list[str]:
     arms are not comparable, it uses the first comparable metric. If there is no such metric, the arm is omitted.
     Further sentences say why a final average is not charged, and what the controls show.
     """
-    contest, first = Contest(results), next(iter(results.scenario.arms))
+    contest = Contest(results)
+    first = next(iter(results.scenario.arms))
     rivals = contest.rivals(first)
     lines = [_Pair(contest, first, arm, measure, len(rivals)).sentence() for arm, measure in rivals.items()]
     for reason in dict.fromkeys(contest.unknown.values()):
         arms = ", ".join(arm for arm, why in contest.unknown.items() if why == reason)
         lines.append(f"These times omit the final average, which is unknown for {arms}: {reason}.")
-    return lines + list(filter(None, [_controls_sentence(contest, len(rivals))]))
+    about_controls = _controls_sentence(contest)
+    return [*lines, about_controls] if about_controls else lines
 
 
-def _controls_sentence(contest: Contest, comparisons: int) -> str | None:
+def _controls_sentence(contest: Contest) -> str | None:
     """Say whether some arm beats both no communication and one worker. Returns None if the run has no controls."""
     arms = contest.scenario.arms
-    if NO_COMMUNICATION not in arms or not (rivals := contest.rivals(NO_COMMUNICATION)):
+    is_timing_only = contest.runs["consensus_distance"].isna().all()
+    if NO_COMMUNICATION not in arms or is_timing_only:
         return None
-    if contest.runs["consensus_distance"].isna().all():  # a timing-only run says nothing about learning
+    found = contest.against_controls()
+    own = [arm for arm in found.verdicts if arm not in CONTROLS]
+    if not own:
         return None
-    trivial = [name for name in (NO_COMMUNICATION, ONE_WORKER) if name in arms]
-    verdicts = {
-        arm: [contest.verdict(arm, control, measure, comparisons) for control in trivial]
-        for arm, measure in rivals.items()
-        if arm not in trivial and all(contest.measure(arm, control) == measure for control in trivial)
-    }
-    if not (own := [arm for arm in verdicts if arm not in CONTROLS]):
-        return None
-    both = f"{'both ' * (len(trivial) > 1)}{' and '.join(trivial)}"
-    winners = [arm for arm, found in verdicts.items() if all(each.outcome == "lower" for each in found)]
-    unequal = {  # other links cannot help without communication
-        arm: [f"`{name}`" for name in unequal_sections(arms[arm], arms[NO_COMMUNICATION]) if name != "network"]
-        for arm in winners
-        if arm in own
-    }
-    fair = [arm for arm in winners if not unequal.get(arm)]
+    controls = " and ".join(found.controls)
+    if len(found.controls) > 1:
+        controls = f"both {controls}"
+    unequal = {arm: _other_causes(arms[arm], arms[NO_COMMUNICATION]) for arm in found.winners if arm in own}
+    fair = [arm for arm in found.winners if not unequal.get(arm)]
     beat = f"{', '.join(fair)} {'beat' if len(fair) > 1 else 'beats'}"
     if set(fair) & set(own):
-        return f"Communication matters on this task: {beat} {both}."
-    synchronous = f" Among the controls, {beat} {both}, so communication can help here." if fair else ""
+        return f"Communication matters on this task: {beat} {controls}."
+    synchronous = f" Among the controls, {beat} {controls}, so communication can help here." if fair else ""
     if unequal:
         arm, sections = next(iter(unequal.items()))
         cause = f"but also differs in {' and '.join(sections)}, so communication may not be the cause"
-        return f"{arm} beats {both}, {cause}.{synchronous}"
-    cannot = f"task cannot tell the algorithms apart: no arm of the scenario is shown to beat {both}."
-    best, measure = own[0], rivals[own[0]]
-    if any(contest.place(best, measure)[1] >= contest.place(control, measure)[1] for control in trivial):
-        return f"This {cannot}{synchronous}"
-    for control, found in zip(trivial, verdicts[best], strict=True):
-        if found.outcome == "unresolved" and contest.ended_early(best, control, measure):
-            return f"With these runs, this {cannot} For {best}, {_longer_runs(control)}.{synchronous}"
+        return f"{arm} beats {controls}, {cause}.{synchronous}"
+    return _why_no_winner(contest, own[0], found.verdicts[own[0]], controls) + synchronous
+
+
+def _other_causes(arm: Settings, control: Settings) -> list[str]:
+    """Return the quoted sections in which an arm differs from a control. Its links matter only for communication."""
+    return [f"`{name}`" for name in unequal_sections(arm, control) if name != "network"]
+
+
+def _why_no_winner(contest: Contest, best: str, verdicts: dict[str, Verdict], controls: str) -> str:
+    """Say whether the task, the length of the runs or the number of seeds keeps the `best` arm from winning."""
+    cannot = f"task cannot tell the algorithms apart: no arm of the scenario is shown to beat {controls}."
+    measure = contest.measure(NO_COMMUNICATION, best)
+    assert measure is not None
+    if any(contest.place(best, measure)[1] >= contest.place(control, measure)[1] for control in verdicts):
+        return f"This {cannot}"
+    unresolved = {control: found for control, found in verdicts.items() if found.outcome == "unresolved"}
+    for control in unresolved:
+        if contest.ended_early(best, control, measure):
+            return f"With these runs, this {cannot} For {best}, {_longer_runs(control)}."
     seeds = len(contest.paired(best, NO_COMMUNICATION)[0])
-    unresolved = (found for found in verdicts[best] if found.outcome == "unresolved")
-    hardest = max(unresolved, key=lambda found: found.seeds_needed or math.inf)
+    hardest = max(unresolved.values(), key=lambda found: found.seeds_needed or math.inf)
     closest = f"{best} has the better median, and {_seeds_needed(hardest, seeds)}"
-    return f"With {_seed_count(seeds)}, this {cannot} {closest}.{synchronous}"
+    return f"With {_seed_count(seeds)}, this {cannot} {closest}."
 
 
 class _Pair:

@@ -115,6 +115,24 @@ def subcluster(cluster: Settings, members: Sequence[int], folder: Path | None) -
     return sections
 
 
+def fast_subcluster(cluster: Settings, members: Sequence[int], folder: Path | None) -> dict[str, Any]:
+    """Like `subcluster`, for members that are chosen for their speed, so that none is among the `drawn_stragglers`."""
+    sections = subcluster(cluster, members, folder)
+    drawn = drawn_stragglers(cluster)
+    if drawn:
+        rules = [rule.model_dump(mode="json") for rule in cluster.compute.stragglers if rule not in drawn]
+        sections["compute"] = sections.get("compute", {}) | {"stragglers": renumbered_rules(rules, members)}
+    return sections
+
+
+def drawn_stragglers(cluster: Settings) -> list[Persistent]:
+    """Return the rules that slow down a random part of the workers for the whole run."""
+    rules = (rule for rule in cluster.compute.stragglers if isinstance(rule, Persistent))
+    return [
+        rule for rule in rules if rule.factor > 1 and rule.fraction and rule.count(cluster.workers) < cluster.workers
+    ]
+
+
 def _fixed_numbering(cluster: Settings) -> str | None:
     """Return the name of a section that refers to workers in a way that `subcluster` does not rewrite."""
     network = cluster.network

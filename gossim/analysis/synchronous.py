@@ -1,10 +1,16 @@
-"""Configure synchronous SGD for a cluster as a good engineer would, from short timing-only simulations."""
+"""The synchronous baselines: the collective, the buckets, the backup workers, and the workers to leave out.
+
+The controls, the advice, the ranking and the map all take them from here. Choices that have no formula are made in
+short timing-only simulations.
+"""
 
 from __future__ import annotations
 
 import math
 from collections import deque
-from typing import Any
+from typing import Any, NamedTuple
+
+import numpy as np
 
 from ..algorithms.allreduce import AllReduce
 from ..cluster.buckets import DDP_BYTES
@@ -14,14 +20,18 @@ from ..cluster.topology import Complete
 from ..errors import InputError
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, window_size
-from ..settings import ProbeSettings, Until
+from ..settings import ProbeSettings, Settings, Until
 from ..sim.world import World
 from .final_average import lean_collectives, simulate_collective
+from .subcluster import drawn_stragglers, relative_step_times
 
 BUCKET_COUNTS = (4, 16, 32)
 
-ROUNDS, BACKUP_STEPS = 4, 1600
-"""The rounds that compare collectives, and the steps that compare numbers of backup workers, which depend on luck."""
+ROUNDS = 4
+"""The rounds that compare collectives."""
+
+BACKUP_STEPS = 1600
+"""The gradient steps that compare numbers of backup workers, whose gain depends on luck."""
 
 CLEAR_GAIN = 1.01
 """A less common configuration is chosen only if it is faster by this factor."""
@@ -47,19 +57,18 @@ def best_allreduce(arm: Arm, overlap: bool = True, **fixed: Any) -> dict[str, An
     assert arm.network is not None
     if arm.network.share_lost == 1:
         raise InputError("the network loses every message")
-    size_bytes, counts = message_bytes(arm), list[Any]()
-    if overlap and not (arm.faults or fixed.get("backup")):
-        counts = ["ddp"] * (size_bytes <= max(BUCKET_COUNTS) * DDP_BYTES) + [
-            n for n in BUCKET_COUNTS if n <= size_bytes
-        ]
-    sizes = [size_bytes, *([math.ceil(size_bytes / 16)] if counts else [])]
-    collectives = dict.fromkeys(_fastest_collective(arm, size) for size in sizes)
-    candidates = [
-        {"name": "allreduce", "collective": _written(collective), **({"buckets": count} if count else {}), **fixed}
-        for count in (None, *counts)
-        for collective in collectives
-    ]
-    speeds = [steps_per_s(arm, algorithm, ROUNDS * arm.workers) for algorithm in candidates]
+    size_bytes = message_bytes(arm)
+    can_overlap = overlap and not arm.faults and not fixed.get("backup")
+    bucket_choices = _bucket_choices(size_bytes) if can_overlap else []
+    collectives = [_fastest_collective(arm, size_bytes)]
+    if bucket_choices:  # a bucket is smaller, which may favour another collective
+        collectives.append(_fastest_collective(arm, math.ceil(size_bytes / 16)))
+    candidates = []
+    for buckets in (None, *bucket_choices):
+        for collective in dict.fromkeys(collectives):
+            overlapping = {"buckets": buckets} if buckets else {}
+            candidates.append({"name": "allreduce", "collective": _written(collective), **overlapping, **fixed})
+    speeds = [allreduce_steps_per_s(arm, algorithm, ROUNDS * arm.workers) for algorithm in candidates]
     best = next(each for each, speed in zip(candidates, speeds, strict=True) if CLEAR_GAIN * speed >= max(speeds))
     if arm.faults and not arm.restart:
         round_s = (arm.workers - fixed.get("backup", 0)) / max(speeds)
@@ -67,21 +76,62 @@ def best_allreduce(arm: Arm, overlap: bool = True, **fixed: Any) -> dict[str, An
     return best
 
 
-def best_backup(arm: Arm, **fixed: Any) -> tuple[int, float]:
-    """Return the number of backup workers with which most gradients are used per second, and the gain over none."""
-    algorithm, workers = best_allreduce(arm, overlap=False, **fixed), arm.workers
-    counts = {1, 2, 3, workers // 16, workers // 8, workers // 4, workers // 2}
+class Backup(NamedTuple):
+    """A number of backup workers.
+
+    Attributes:
+        count: The number, at least 1, with which all-reduce uses most gradients per second.
+        gain: The factor by which it uses more gradients per second than without backup workers.
+    """
+
+    count: int
+    gain: float
+
+
+def best_backup(arm: Arm, **fixed: Any) -> Backup:
+    """Choose the number of backup workers of `allreduce` on an arm's cluster. `fixed` is as in `best_allreduce`."""
+    algorithm = best_allreduce(arm, overlap=False, **fixed)
+    workers = arm.workers
+    counts = {0, 1, 2, 3, workers // 16, workers // 8, workers // 4, workers // 2}
     counts |= {rule.count(workers) for rule in arm.compute.stragglers}
     steps = max(BACKUP_STEPS, ROUNDS * workers)
     if arm.network and arm.network.has_jitter_or_loss:  # every message is simulated
         steps = max(steps // workers, ROUNDS * workers)
-    speeds = {k: steps_per_s(arm, algorithm | {"backup": k}, steps) for k in sorted(counts | {0}) if k < workers}
+    speeds = {k: allreduce_steps_per_s(arm, algorithm | {"backup": k}, steps) for k in sorted(counts) if k < workers}
     without = speeds.pop(0)
     best = max(speeds, key=speeds.__getitem__)
-    return best, speeds[best] / without
+    return Backup(best, speeds[best] / without)
 
 
-def steps_per_s(arm: Arm, algorithm: dict[str, Any], steps: int) -> float:
+def fast_workers(cluster: Settings) -> list[int] | None:
+    """Return the workers with which a round computes most gradients per second, or None if these are all, or one.
+
+    Pass them to `fast_subcluster`. If the slow workers are drawn for each seed, only their number has a meaning.
+
+    Raises:
+        InputError: If the slow workers are drawn, and the workers are not interchangeable.
+    """
+    times = relative_step_times(cluster)
+    drawn = drawn_stragglers(cluster)
+    if drawn and cluster.network and cluster.network.has_heterogeneous_links:
+        raise InputError("the slow workers are drawn for each seed, and their links differ")
+    order = np.argsort(times, kind="stable")
+    throughputs = np.arange(1, cluster.workers + 1) / times[order]
+    count = cluster.workers - int(np.argmax(throughputs[::-1]))  # of equal throughputs, the one with most workers
+    count -= sum(rule.count(count) for rule in drawn)
+    return sorted(order[:count].tolist()) if 1 < count < cluster.workers else None
+
+
+def fastest_worker(cluster: Settings) -> int:
+    """Return the fastest of the workers that the fewest faults name. In a tie, it has the fewest straggler rules."""
+    faults = np.zeros(cluster.workers)
+    np.add.at(faults, [worker for fault in cluster.faults for worker in fault.workers or ()], 1)
+    rules = np.zeros(cluster.workers)
+    np.add.at(rules, [worker for rule in cluster.compute.stragglers for worker in rule.workers or ()], 1)
+    return int(np.lexsort((rules, relative_step_times(cluster), faults))[0])
+
+
+def allreduce_steps_per_s(arm: Arm, algorithm: dict[str, Any], steps: int) -> float:
     """Return the gradients that an `allreduce` uses per second in its first `steps`, without faults or partitions."""
     quiet = _undisturbed(arm).model_copy(
         update={"until": Until(gradient_steps=steps), "probe": ProbeSettings(every_s=1e9)}
@@ -92,6 +142,14 @@ def steps_per_s(arm: Arm, algorithm: dict[str, Any], steps: int) -> float:
     return world.gradient_steps / world.clock.now_s
 
 
+def _bucket_choices(size_bytes: int) -> list[int | str]:
+    """Return the values of `buckets` to try for a model of this size."""
+    choices: list[int | str] = [count for count in BUCKET_COUNTS if count <= size_bytes]
+    if size_bytes <= max(BUCKET_COUNTS) * DDP_BYTES:
+        choices.insert(0, "ddp")
+    return choices
+
+
 def _undisturbed(arm: Arm) -> Arm:
     assert arm.network is not None
     network = arm.network.model_copy(update={"partitions": ()})
@@ -99,9 +157,11 @@ def _undisturbed(arm: Arm) -> Arm:
 
 
 def _fastest_collective(arm: Arm, size_bytes: int) -> Collective:
-    network, members = arm.network, list(range(arm.workers))
+    network = arm.network
     assert network is not None
-    events, regions = network.has_jitter_or_loss, network.regions()
+    members = list(range(arm.workers))
+    events = network.has_jitter_or_loss
+    regions = network.regions()
     collectives = [*lean_collectives(network, arm.workers), RecursiveDoubling(events=events)]
     if regions:
         first = sum(regions.get(member) == regions.get(0) for member in members)

@@ -64,6 +64,20 @@ class Standing(NamedTuple):
     verdict: Verdict | None
 
 
+class Times(NamedTuple):
+    """The times that an arm needs to reach a target.
+
+    Attributes:
+        seconds: The time in each seed. NaN or infinity marks a missed target.
+        resolution_s: The step in which the times were measured, which is the interval between probes.
+        missed_until_s: The time until which all misses are certain, because their runs lasted that long.
+    """
+
+    seconds: ArrayLike
+    resolution_s: float = 0.0
+    missed_until_s: float = math.inf
+
+
 @np.errstate(over="ignore", invalid="ignore")
 def median(values: ArrayLike) -> float:
     """Return the median, counting NaN as infinity. It is infinite if at least half of the values are missing."""
@@ -153,32 +167,72 @@ def verdict(
     return Verdict(estimate, low, high, "unresolved", needed and max(needed, seeds + 1))
 
 
-def standings(by_arm: Mapping[str, ArrayLike], reference: str | None = None, resolution: float = 0.0) -> list[Standing]:
-    """Order arms by their median, and compare each with a reference by ratio.
+def ended_early(arm: Times, other: Times) -> bool:
+    """Return whether `arm` has the higher median, but ended without the target before `other` had its model.
+
+    It might then still have been the sooner one. This happens with `until.gradient_steps` or a long final average.
+    """
+    is_behind = median(other.seconds) < median(arm.seconds)
+    return is_behind and bool(np.greater(other.seconds, arm.missed_until_s).any())
+
+
+def compare_times(arm: Times, reference: Times, comparisons: int = 1) -> Verdict:
+    """Compare the times of an arm with those of a reference, by their ratio.
+
+    If one of them `ended_early`, a difference must also hold with the other's times after that end counted as misses.
+    """
+    resolution_s = max(arm.resolution_s, reference.resolution_s)
+    found = verdict(arm.seconds, reference.seconds, comparisons, resolution_s)
+    if ended_early(reference, arm):
+        censored = verdict(_until(arm, reference.missed_until_s), reference.seconds, comparisons, resolution_s)
+    elif ended_early(arm, reference):
+        censored = verdict(arm.seconds, _until(reference, arm.missed_until_s), comparisons, resolution_s)
+    else:
+        return found
+    if censored.outcome == found.outcome != "unresolved":
+        return found
+    return found._replace(outcome="unresolved", seeds_needed=None)
+
+
+def standings(by_arm: Mapping[str, Times], reference: str | None = None) -> list[Standing]:
+    """Order arms by their median time, and compare each with a reference.
 
     Args:
-        by_arm: The values of each arm, on the same seeds. NaN or infinity marks a missed target.
+        by_arm: The times of each arm, on the same seeds.
         reference: The name of the reference. By default it is the arm with the lowest median. Any arm could have been
             that one, so the correction is then for all pairs.
-        resolution: The step in which the values were measured.
 
     Returns:
-        The arms, best first. Equal medians are ordered by the number of missed targets, and then by the mean.
+        The arms, in the order of `by_median`.
     """
-    values = {arm: _missing_as_infinite(by_seed) for arm, by_seed in by_arm.items()}
-    present = {arm: by_seed[np.isfinite(by_seed)] for arm, by_seed in values.items()}
-    order = sorted(values, key=lambda arm: (median(values[arm]), -present[arm].size, present[arm].sum()))
-    comparisons = math.comb(len(order), 2) if reference is None else len(order) - 1
-    chosen = next(iter(order), "") if reference is None else reference
-    return [
-        Standing(
-            arm,
-            median(values[arm]),
-            present[arm].size,
-            None if arm == chosen else verdict(values[arm], values[chosen], comparisons, resolution),
-        )
-        for arm in order
-    ]
+    order = by_median({arm: times.seconds for arm, times in by_arm.items()})
+    comparisons = len(order) - 1
+    if reference is None:
+        comparisons = math.comb(len(order), 2)
+        reference = next(iter(order), "")
+    rows = []
+    for arm in order:
+        times = by_arm[arm]
+        reached = int(np.isfinite(times.seconds).sum())
+        found = None if arm == reference else compare_times(times, by_arm[reference], comparisons)
+        rows.append(Standing(arm, median(times.seconds), reached, found))
+    return rows
+
+
+def by_median(by_arm: Mapping[str, ArrayLike]) -> list[str]:
+    """Return the arms, lowest median first. Ties are ordered by the number of missing values, and then by the mean."""
+
+    def key(arm: str) -> tuple[float, int, float]:
+        values = _missing_as_infinite(by_arm[arm])
+        present = values[np.isfinite(values)]
+        return median(values), -present.size, float(present.sum())
+
+    return sorted(by_arm, key=key)
+
+
+def _until(times: Times, end_s: float) -> np.ndarray:
+    """Return the times with those after `end_s` counted as misses."""
+    return np.where(np.greater(times.seconds, end_s), math.inf, times.seconds)
 
 
 def _missing_as_infinite(values: ArrayLike) -> np.ndarray:

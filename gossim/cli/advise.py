@@ -101,7 +101,7 @@ def advise_command(
     show_warnings([*map(printable, question.understood.warnings)], quiet)
     if dry_run:
         return
-    from ..decide.advise import give_advice
+    from ..decide.give import give_advice
     from .tables import show, terminal_table
 
     question.save()

@@ -6,12 +6,10 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 from ..estimates.machine import cores
 from ..process.call_cache import one_call
-from ..process.console import new_console
-from ..runner.progress_bars import StageProgress
 from ..runner.tune import Bars
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes
@@ -26,7 +24,7 @@ from .question import Question
 from .timing import Timing
 from .training import PILOT_ROUNDS, Training, training_work_s
 from .what_if import changed_sections, describe_change
-from .workspace import HALF, PILOT, RUN, TIMING, WHAT_IF, Workspace
+from .workspace import HALF, RUN, TIMING, WHAT_IF, Workspace
 
 SEEDS, STAND_IN_TIMING_SEEDS = 10, 3
 """The default number of seeds, and that of the timing-only runs beside a stand-in model."""
@@ -34,26 +32,6 @@ SEEDS, STAND_IN_TIMING_SEEDS = 10, 3
 OVERLOAD = re.compile("but can carry only|were also overloaded")
 
 Cases = dict[str, tuple[Sections, Candidates]]
-
-
-def give_advice(
-    question: Question,
-    out: Path,
-    *,
-    what_if: Mapping[str, Any],
-    seeds: int | None = None,
-    minutes: float = 10.0,
-    jobs: int | None = None,
-    force: bool = False,
-    quiet: bool = False,
-) -> Answer:
-    """Answer a question that has been saved in `out`, and write the answer there. Progress goes to standard error."""
-    console = new_console(stderr=True, quiet=quiet, highlight=False, markup=False)
-    advisor = Advisor(question, out, seeds or SEEDS, minutes, jobs, force, may_reduce_seeds=seeds is None)
-    advisor.on_stage, advisor.bars = console.print, lambda scenario: StageProgress(scenario, console)
-    answer = advisor.answer(what_if)
-    answer.write(out)
-    return answer
 
 
 @dataclass
@@ -82,6 +60,12 @@ class Advisor:
     on_stage: Callable[[str], None] = lambda stage: None
     may_reduce_seeds: bool = False
 
+    SELECTOR: ClassVar[type[Lineup]] = Lineup
+    TRAINING: ClassVar[type[Training]] = Training
+    TIMING: ClassVar[type[Timing]] = Timing
+    CAVEATS: ClassVar[tuple[str, ...]] = ()
+    """The rules of an earlier release replace these three classes, and say what is wrong with them."""
+
     @one_call()
     def answer(self, what_if: Mapping[str, Any]) -> Answer:
         """Return the answer for the cluster and, if `what_if` has changes, for the changed cluster.
@@ -89,7 +73,7 @@ class Advisor:
         If a key of `what_if` ends in `*`, its value multiplies the current one.
         """
         workspace = Workspace(self.out, self.jobs, self.force, self.bars, self.on_stage, list(self.question.assumed))
-        lineup = Lineup(self.question.sections, self.question.reduction_s_per_byte, workspace.holds_released_advice())
+        lineup = self.SELECTOR(self.question.sections, self.question.reduction_s_per_byte)
         versions = self._versions(lineup, what_if, workspace.assumed)
         if self.force:
             workspace.discard_answer()
@@ -99,7 +83,7 @@ class Advisor:
         workspace.assumed += lineup.notes
         stand_in: dict[str, Outcome] = {}
         if training is None:
-            outcomes = Timing(workspace, cases, self.seeds, self.may_reduce_seeds, lineup.released).outcomes()
+            outcomes = self.TIMING(workspace, cases, self.seeds, self.may_reduce_seeds).outcomes()
         elif message_bytes(lineup.cluster) == parameter_bytes(lineup.cluster):
             outcomes = _train(training, cases)
         else:
@@ -130,11 +114,7 @@ class Advisor:
             assumed.append(f"what_if/ and what_if.yaml in {self.out} belong to an earlier question.")
         assumed += [*self.question.warnings_of(cluster), *(describe_change(self.question, *c) for c in what_if.items())]
         assumed.append("Communication intervals were derived from step and link times; they were not tuned.")
-        if lineup.released:
-            assumed.append(
-                "gossim 0.2.0 began this advice, so it has only the candidates of that version, and all-reduce without "
-                "overlap is a weak baseline. For DDP, the plain remedies and DiLoCo, pass --force or another --out."
-            )
+        assumed += self.CAVEATS
         return versions
 
     def _training(self, workspace: Workspace, lineup: Lineup, versions: int) -> Training | None:
@@ -147,7 +127,7 @@ class Advisor:
         def is_affordable(steps: float | None = None) -> bool:
             seeds = self.seeds * (versions + (sizes[0] == sizes[1]))  # the user's own model is also run with 16 bits
             minutes = training_work_s(sections, versions, seeds, steps) / 60 / (self.jobs or cores())
-            fits = (self.out / PILOT).exists() if lineup.released else minutes <= self.minutes
+            fits = self._has_time_for(minutes)
             if not fits:
                 workspace.assumed.append(
                     f"{model} was not trained, which would take {'about' if steps else 'at least'} {minutes:,.1f} "
@@ -158,7 +138,7 @@ class Advisor:
 
         if not is_affordable():
             return None
-        training = Training(workspace, sections, lineup.algorithms[ALLREDUCE].arm, self.seeds, lineup.released)
+        training = self.TRAINING(workspace, sections, lineup.algorithms[ALLREDUCE].arm, self.seeds)
         if not is_affordable(training.pilot.steps):
             return None
         workspace.assumed += training.notes
@@ -169,12 +149,15 @@ class Advisor:
             )
         return training
 
+    def _has_time_for(self, minutes: float) -> bool:
+        return minutes <= self.minutes
+
     def _with_16_bits(self, lineup: Lineup, sections: Sections, candidates: Candidates, assumed: list[str]) -> Cases:
         """Return the case in which every candidate sends 16-bit numbers, unless they have those or gain nothing."""
         cluster: Arm = lineup.cluster
         assert cluster.network is not None
         bits = self.question.message_bits or (32 if cluster.network.message_bytes else cluster.number_bits)
-        if lineup.released or bits <= 16:
+        if bits <= 16:
             return {}
         if lineup.round_s < MIN_GAIN * (lineup.round_s - lineup.averaging_s * (1 - 16 / bits)):
             assumed.append(f"16-bit messages would shorten a step by less than {MIN_GAIN - 1:.0%}, and are not listed.")

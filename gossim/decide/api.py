@@ -70,7 +70,7 @@ def advise(
             print(question.understood.text(), file=sys.stderr)
         if dry_run:
             return question.understood
-        from .advise import give_advice  # imports the simulator
+        from .give import give_advice  # imports the simulator
 
         question.save()
         answer = give_advice(

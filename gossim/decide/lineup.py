@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..algorithms import ALGORITHMS
 from ..analysis import synchronous
 from ..analysis.controls import NO_COMMUNICATION
-from ..analysis.subcluster import regions_of, relative_step_times, subcluster
+from ..analysis.subcluster import drawn_stragglers, fast_subcluster, regions_of, relative_step_times, subcluster
 from ..analysis.synchronous import CLEAR_GAIN
 from ..cluster.buckets import DDP_BYTES
 from ..errors import InputError, RunError
@@ -36,105 +37,130 @@ from .candidates import (
     timing_scenario,
     with_timeout,
 )
-from .remedies import balanced_batches, name_workers, without_slowest
+from .remedies import balanced_batches, name_workers
 from .short_runs import accumulation_of
 
-MIN_PERIOD, MAX_PERIOD = 4, 200
+MIN_PERIOD = 4
+MAX_PERIOD = 200
 """The bounds on the shorter period of local SGD."""
 
-MODERATE_ACCUMULATION, SHORT_PERIOD = 8, 32
+MODERATE_ACCUMULATION = 8
+SHORT_PERIOD = 32
 """Up to these numbers of steps, gradient accumulation and local SGD count as small changes to the training."""
 
 OUTER = {"name": "sgd", "learning_rate": 0.7, "momentum": 0.9, "nesterov": True}
 """The outer optimizer of DiLoCo, as in arXiv:2311.08105."""
 
 TUNED = "ddp_buckets"
+BACKUP = "backup"
+WITHOUT_SLOWEST = "without_slowest"
+
+Named = Iterator[tuple[str, Candidate]]
+
+
+class Part(NamedTuple):
+    """Some `members` of a cluster that train without the others, and the `label` of that candidate.
+
+    `sections_of` is `subcluster` or `fast_subcluster`, and returns the sections of its arm.
+    """
+
+    members: list[int]
+    label: str
+    sections_of: Callable[[Arm, list[int], Path], Sections]
 
 
 class Lineup:
     """The candidates for a cluster, and for changed versions of it.
 
+    The synchronous candidates are those of `gossim.analysis.synchronous`, like the controls of a run.
+
     Args:
         sections: The cluster and the training problem, from which intervals and collectives are derived.
         reduction_s_per_byte: The measured time that a collective spends on summing.
-        released: Whether to offer only the candidates of gossim 0.2.0, so that its runs are found again.
 
     Attributes:
         notes: Sentences on candidates that are omitted or inexact.
         round_s: The seconds per step of all-reduce without overlap.
         averaging_s: The part of `round_s` that its collective takes.
+        algorithms: The candidates that are the same for all versions of the cluster.
 
     Raises:
         InputError: If all-reduce cannot run on the cluster.
     """
 
-    def __init__(self, sections: Sections, reduction_s_per_byte: float = 0.0, released: bool = False):
-        self.cluster = cluster = settings_of(sections)
-        if cluster.workers < 2 or cluster.network is None:
+    def __init__(self, sections: Sections, reduction_s_per_byte: float = 0.0):
+        self.cluster = settings_of(sections)
+        if self.cluster.workers < 2 or self.cluster.network is None:
             raise InputError("workers = 1: comparing algorithms needs at least 2 workers")
-        self.released, self.reduction_s_per_byte, self.notes = released, reduction_s_per_byte, list[str]()
+        self.reduction_s_per_byte = reduction_s_per_byte
+        self.notes: list[str] = []
         self.is_iid = get_path(sections, "problem.data.partition") in (None, "iid", {"name": "iid"})
-        self.step_s = mean_gradient_s(cluster, math.inf)
-        per_message = cluster.network.has_jitter_or_loss
-        collective, self.round_s, self.averaging_s, ring_s = _usual_collective(sections, per_message)
-        if ring_s > self.round_s:
+        self.step_s = mean_gradient_s(self.cluster, math.inf)
+        usual = _usual_allreduce(sections, self.cluster.network.has_jitter_or_loss)
+        self.round_s = usual.round_s
+        self.averaging_s = usual.averaging_s
+        if usual.ring_s > self.round_s:
             self.notes.append(
                 f"All-reduce uses a faster collective than a ring. If your library uses a ring, as NCCL and Gloo often "
-                f"do, a step without overlap takes about {format_3_digits(ring_s)} s."
+                f"do, a step without overlap takes about {format_3_digits(usual.ring_s)} s."
             )
-        self.algorithms = self._runnable(sections, dict(self._algorithms(collective)))
+        self.algorithms = self._runnable(sections, dict(self._algorithms(usual.collective)))
+
+    @property
+    def interval(self) -> int:
+        """The steps between two exchanges at which communication takes at most about half of the time."""
+        return min(max(1, math.ceil(self.averaging_s / self.step_s)), MAX_PERIOD)
+
+    @property
+    def short_period(self) -> int:
+        """The shorter period of local SGD, and the number of accumulated gradients."""
+        return max(self.interval, MIN_PERIOD)
 
     def candidates(self, sections: Sections, folder: Path, trains: bool) -> Candidates:
         """Return the algorithms, the remedies that apply to this version of the cluster and, in training, the controls.
 
         Logs and matrices of a part of the cluster are written to `folder`.
         """
-        if self.released:
-            alone = Candidate({"algorithm": {"name": "sgd"}, "workers": 1}, "worker 0 alone")
-            return self.algorithms | self._runnable(sections, {ALONE: alone} if trains and self.is_iid else {})
-        cluster = settings_of(sections)
-        more = dict(self._remedies(sections, cluster, folder, trains))
+        more = dict(self._remedies(sections, settings_of(sections), folder, trains))
         if trains:
-            more[NO_COMMUNICATION] = Candidate({"algorithm": {"name": "sgd"}}, "no communication", Change.CONTROL)
+            more[NO_COMMUNICATION] = algorithm_candidate("no communication", Change.CONTROL, "sgd")
         together = self.algorithms | self._runnable(sections, more)
         return dict(sorted(together.items(), key=lambda pair: pair[1].change != Change.NONE))
 
-    def _algorithms(self, usual: Any) -> Iterator[tuple[str, Candidate]]:
-        """Yield the algorithms, with intervals at which communication takes at most about half of the time."""
+    def _algorithms(self, usual: Any) -> Named:
+        """Yield the candidates that are the same for all versions of the cluster. `usual` is a library's collective."""
+        collective = self._best(self.cluster, overlap=False)["collective"]
+        yield ALLREDUCE, algorithm_candidate("all-reduce without overlap", Change.NONE, "allreduce", collective=usual)
+        yield from self._overlapping(self.short_period)
+        yield from self._local_sgd(collective)
+        period = 4 * self.short_period
+        diloco = {"outer": dict(OUTER), "period": period, "collective": collective}
+        yield "diloco", algorithm_candidate(f"DiLoCo every {period} steps", Change.OUTER_OPTIMIZER, "diloco", **diloco)
+        yield from self._gossip()
 
-        def candidate(label: str, change: Change, name: str, **parameters: Any) -> Candidate:
-            return Candidate({"algorithm": {"name": name, **parameters}}, label, change)
-
-        steps_per_average = self.averaging_s / self.step_s
-        interval = min(max(1, math.ceil(steps_per_average)), MAX_PERIOD)
-        short = max(interval, MIN_PERIOD)
-        collective = usual if self.released else self._best(self.cluster, overlap=False)["collective"]
-        yield ALLREDUCE, candidate("all-reduce without overlap", Change.NONE, "allreduce", collective=usual)
-        if not self.released:
-            yield from self._overlapping(short)
-        if self.is_iid and self.cluster.workers > 2:
-            label = "all-reduce without the slowest gradient"
-            yield "backup", candidate(label, Change.NONE, "allreduce", collective=collective, backup=1)
-        for period in (short, 4 * short):
+    def _local_sgd(self, collective: Any) -> Named:
+        for period in (self.short_period, 4 * self.short_period):
             label = f"local SGD averaging every {period} steps"
             drift = Change.SHORT_DRIFT if period <= SHORT_PERIOD else Change.LONG_DRIFT
-            yield f"local_{period}", candidate(label, drift, "local_sgd", period=period, collective=collective)
-        if not self.released:
-            label, diloco = f"DiLoCo every {4 * short} steps", {"period": 4 * short, "collective": collective}
-            yield "diloco", candidate(label, Change.OUTER_OPTIMIZER, "diloco", outer=dict(OUTER), **diloco)
-        every = f" every {interval} steps" if interval > 1 else ""
-        probability = float(f"{1 / max(10, 2 * steps_per_average):.1g}")
-        yield "gosgd_push", candidate("push gossip", Change.GOSSIP, "gosgd_push", push_probability=probability)
-        yield "adpsgd", candidate(f"pairwise gossip{every}", Change.GOSSIP, "adpsgd", local_steps=interval)
-        ring = candidate(f"gossip on a ring{every}", Change.GOSSIP, "dpsgd", local_steps=interval)
+            candidate = algorithm_candidate(label, drift, "local_sgd", period=period, collective=collective)
+            yield f"local_{period}", candidate
+
+    def _gossip(self) -> Named:
+        steps = self.interval
+        every = f" every {steps} steps" if steps > 1 else ""
+        probability = float(f"{1 / max(10, 2 * (self.averaging_s / self.step_s)):.1g}")
+        push = algorithm_candidate("push gossip", Change.GOSSIP, "gosgd_push", push_probability=probability)
+        yield "gosgd_push", push
+        yield "adpsgd", algorithm_candidate(f"pairwise gossip{every}", Change.GOSSIP, "adpsgd", local_steps=steps)
+        ring = algorithm_candidate(f"gossip on a ring{every}", Change.GOSSIP, "dpsgd", local_steps=steps)
         yield "dpsgd", ring._replace(arm=ring.arm | {"topology": "ring"})
 
-    def _best(self, cluster: Arm, overlap: bool = True) -> Sections:
+    def _best(self, cluster: Arm, overlap: bool = True, **fixed: Any) -> Sections:
         """Return the fastest all-reduce on a cluster. It gets its timeout later, by the rule of all candidates."""
-        best = synchronous.best_allreduce(cluster, overlap, reduction_s_per_byte=self.reduction_s_per_byte)
+        best = synchronous.best_allreduce(cluster, overlap, reduction_s_per_byte=self.reduction_s_per_byte, **fixed)
         return {key: value for key, value in best.items() if key not in ("timeout_s", "reduction_s_per_byte")}
 
-    def _overlapping(self, accumulated: int) -> Iterator[tuple[str, Candidate]]:
+    def _overlapping(self, accumulated: int) -> Named:
         """Yield the baseline, the same with smaller buckets if those help, and with gradient accumulation."""
         best = self._best(self.cluster)
         baseline, gain = _with_default_buckets(self.cluster, best)
@@ -153,12 +179,13 @@ class Lineup:
         arm = {"algorithm": best if gain >= MIN_GAIN else baseline, "optimizer": optimizer}
         yield f"accumulate_{accumulated}", Candidate(arm, f"DDP accumulating {accumulated} gradients", change)
 
-    def _remedies(
-        self, sections: Sections, cluster: Arm, folder: Path, trains: bool
-    ) -> Iterator[tuple[str, Candidate]]:
+    def _remedies(self, sections: Sections, cluster: Arm, folder: Path, trains: bool) -> Named:
         """Yield the ways to keep synchronous SGD and avoid slow machines or links, where they can help."""
-        times = relative_step_times(cluster)
-        if balanced := balanced_batches(sections, cluster, times):
+        if self.is_iid:
+            with self._left_out_on_error(BACKUP):
+                yield from self._backup(cluster)
+        balanced = balanced_batches(sections, cluster, relative_step_times(cluster))
+        if balanced:
             ddp = self.algorithms.get(TUNED, self.algorithms[BASELINE])
             arm = {"algorithm": dict(ddp.arm["algorithm"]), **balanced}
             self.notes.append(
@@ -167,30 +194,64 @@ class Lineup:
             yield "balanced", Candidate(arm, "DDP with balanced batches")
         if not self.is_iid:
             return
+        for name, part in self._parts(cluster, trains).items():
+            with self._left_out_on_error(name):
+                arm = part.sections_of(cluster, part.members, folder)
+                algorithm = self._best(settings_of(sections, arm)) if len(part.members) > 1 else {"name": "sgd"}
+                yield name, Candidate({"algorithm": algorithm, **arm}, part.label)
+
+    def _backup(self, cluster: Arm) -> Named:
+        """Yield all-reduce with the best number of backup workers. Of two workers, one is a backup only if it helps."""
+        backup = synchronous.best_backup(cluster, reduction_s_per_byte=self.reduction_s_per_byte)
+        if cluster.workers > 2 or backup.gain > 1:
+            dropped = "slowest gradient" if backup.count == 1 else f"{backup.count} slowest gradients"
+            arm = {"algorithm": self._best(cluster, backup=backup.count)}
+            yield BACKUP, Candidate(arm, f"all-reduce without the {dropped}")
+
+    def _parts(self, cluster: Arm, trains: bool) -> dict[str, Part]:
+        """Return the parts of the cluster that may be faster than all of it, by the name of their arm."""
         parts = {}
-        if 1 < len(fast := without_slowest(times)) < cluster.workers:
-            slow = sorted({*range(cluster.workers)} - {*fast})
-            parts["without_slowest"] = fast, f"DDP without {name_workers(slow, 'slowest')}"
+        with self._left_out_on_error(WITHOUT_SLOWEST):
+            fast = self._fast_workers(cluster)
+            if fast is not None:
+                parts[WITHOUT_SLOWEST] = fast
+        times = relative_step_times(cluster)
         regions = regions_of(cluster, message_bytes(cluster))
         region = max(regions, key=lambda members: len(members) / times[members].max())
-        if 1 < len(region) < cluster.workers and region != fast:
-            parts["one_region"] = region, f"DDP on {name_workers(region, 'closely linked')} alone"
-        fastest = int(times.argmin())
-        alone_s = cluster.workers * (self.round_s - self.averaging_s) * times[fastest] / times.max()
+        if 1 < len(region) < cluster.workers and region not in [part.members for part in parts.values()]:
+            parts["one_region"] = Part(region, f"DDP on {name_workers(region, 'closely linked')} alone", subcluster)
+        alone = self._one_worker(cluster)
+        alone_s = cluster.workers * (self.round_s - self.averaging_s) * times[alone.members[0]] / times.max()
         if trains or MIN_GAIN * alone_s < self.round_s:
-            parts[ALONE] = [fastest], f"worker {fastest} alone"
-        for name, (members, label) in parts.items():
-            try:
-                arm = subcluster(cluster, members, folder)
-                algorithm = self._best(settings_of(sections, arm)) if len(members) > 1 else {"name": "sgd"}
-            except InputError as error:
-                self.notes.append(f"{name} is left out: {error_summary(error)}")
-            else:
-                yield name, Candidate({"algorithm": algorithm, **arm}, label)
+            parts[ALONE] = alone
+        return parts
+
+    def _fast_workers(self, cluster: Arm) -> Part | None:
+        members = synchronous.fast_workers(cluster)
+        if members is None:
+            return None
+        slow = sorted(set(range(cluster.workers)) - set(members))
+        if not drawn_stragglers(cluster):
+            return Part(members, f"DDP without {name_workers(slow, 'slowest')}", fast_subcluster)
+        dropped = "slowest worker" if len(slow) == 1 else f"{len(slow)} slowest workers"
+        return Part(members, f"DDP without the {dropped}", fast_subcluster)
+
+    def _one_worker(self, cluster: Arm) -> Part:
+        fastest = synchronous.fastest_worker(cluster)
+        return Part([fastest], f"worker {fastest} alone", fast_subcluster)
+
+    @contextmanager
+    def _left_out_on_error(self, name: str) -> Iterator[None]:
+        """Turn the reason why a candidate cannot be set up into a note."""
+        try:
+            yield
+        except (InputError, RunError) as error:
+            self.notes.append(f"{name} is left out: {error_summary(error)}")
 
     def _runnable(self, sections: Sections, candidates: Candidates) -> Candidates:
         """Give the candidates the reduction time and timeouts that the cluster needs, and return those that run."""
-        cluster, runnable = self.cluster, {}
+        cluster = self.cluster
+        runnable = {}
         assert cluster.network is not None
         for name, candidate in candidates.items():
             algorithm = candidate.arm["algorithm"]
@@ -214,18 +275,33 @@ class Lineup:
         return runnable
 
 
-def _usual_collective(sections: Sections, per_message: bool) -> tuple[Any, float, float, float]:
-    """Return the collective of the arm `allreduce`, and the seconds of its step, its collective and a ring's step."""
+def algorithm_candidate(label: str, change: Change, name: str, **parameters: Any) -> Candidate:
+    """Return a candidate whose arm has only the algorithm `name` with these parameters."""
+    return Candidate({"algorithm": {"name": name, **parameters}}, label, change)
+
+
+class _UsualAllReduce(NamedTuple):
+    """All-reduce without overlap: its collective, and the seconds of a step, of the collective and of a ring's step."""
+
+    collective: Any
+    round_s: float
+    averaging_s: float
+    ring_s: float
+
+
+def _usual_allreduce(sections: Sections, per_message: bool) -> _UsualAllReduce:
+    """Time the arm `allreduce`. It stands for an untuned library, and is not one of the best synchronous baselines."""
     names = ("ring", "direct" if sections["workers"] <= 64 else "rabenseifner")
     collectives = {name: {"name": name, "events": True} if per_message else name for name in names}
     arms = {
         name: {"algorithm": {"name": "allreduce", "collective": collective}} for name, collective in collectives.items()
     }
     results = run(timing_scenario(sections | {"faults": []}, arms, 10), gradients=False, quiet=True)
-    round_s, sending_s = results.summary()["time_s"] / 10, results.activities.groupby("arm")["sending_s"].mean() / 10
+    round_s = results.summary()["time_s"] / 10
+    sending_s = results.activities.groupby("arm")["sending_s"].mean() / 10
     # Prefer the ring, which libraries implement, unless the alternative is clearly faster.
     best = names[1] if round_s[names[1]] < 0.9 * round_s["ring"] else "ring"
-    return collectives[best], round_s[best], sending_s[best], round_s["ring"]
+    return _UsualAllReduce(collectives[best], round_s[best], sending_s[best], round_s["ring"])
 
 
 def _with_default_buckets(cluster: Arm, best: Sections) -> tuple[Sections, float]:
@@ -236,12 +312,13 @@ def _with_default_buckets(cluster: Arm, best: Sections) -> tuple[Sections, float
     if not isinstance(best.get("buckets"), int) or message_bytes(cluster) > max(synchronous.BUCKET_COUNTS) * DDP_BYTES:
         return best, 1.0
     variants = (best, best | {"buckets": "ddp"}, best | {"buckets": None})
-    tuned, default, without = (synchronous.steps_per_s(cluster, one, 2 * cluster.workers) for one in variants)
+    tuned, default, without = (synchronous.allreduce_steps_per_s(cluster, one, 2 * cluster.workers) for one in variants)
     return (variants[1], tuned / default) if MIN_GAIN * default >= without else (best, 1.0)
 
 
 def _describe(allreduce: Sections, has_faults: bool) -> str:
-    collective, buckets = allreduce["collective"], allreduce.get("buckets")
+    collective = allreduce["collective"]
+    buckets = allreduce.get("buckets")
     start = f"the collective {collective if isinstance(collective, str) else collective['name']} and"
     if buckets is None:
         reason = "is not simulated with failures" if has_faults else f"would gain at most {CLEAR_GAIN - 1:.0%} here"

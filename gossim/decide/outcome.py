@@ -9,8 +9,10 @@ from functools import cached_property
 
 import numpy as np
 
+from ..analysis.arrival import missed_until_s
+from ..analysis.communication import against_controls
 from ..analysis.controls import NO_COMMUNICATION
-from ..analysis.verdicts import Verdict, median, standings, verdict
+from ..analysis.verdicts import Times, Verdict, by_median, compare_times, median
 from ..results import Results
 from .candidates import ALLREDUCE, ALONE, BASELINE, MIN_GAIN, Candidates, Change
 
@@ -71,19 +73,19 @@ class Outcome:
 
     def versus(self, arm: str, other: str) -> Verdict:
         """Compare the times of two arms, with a correction for comparing all arms with one."""
-        arms = self.results.scenario.arms
-        resolution = min(arms[arm].probe.every_s, arms[other].probe.every_s) if self.is_trained else 0.0
-        found = verdict(self.times[arm], self.times[other], len(self.times) - 1, resolution)
-        if found.outcome == "unresolved":
-            return found
-        ahead, behind = (arm, other) if found.outcome == "lower" else (other, arm)
-        # A run that missed the target shows only that it needs longer than it lasted. Later times are no sooner.
-        late = np.greater(self.times[ahead], end_s := self.end_of_misses_s(behind))
-        if late.any():
-            both = (np.where(np.greater(self.times[one], end_s), np.nan, self.times[one]) for one in (ahead, behind))
-            if verdict(next(both), next(both), len(self.times) - 1, resolution).outcome != "lower":
-                return found._replace(outcome="unresolved", seeds_needed=None)
-        return found
+        return self._compare(arm, other, len(self.times) - 1)
+
+    def _compare(self, arm: str, other: str, comparisons: int) -> Verdict:
+        return compare_times(self.times_of(arm), self.times_of(other), comparisons)
+
+    def times_of(self, arm: str) -> Times:
+        """Return the times of an arm, with their resolution and the ends of its runs if these are times to a target."""
+        if not self.is_trained:
+            return Times(self.times[arm])
+        scenario = self.results.scenario
+        assert scenario.target is not None
+        every_s = scenario.arms[arm].probe.every_s
+        return Times(self.times[arm], every_s, missed_until_s(self.end_of_misses_s(arm), scenario.target, every_s))
 
     def end_of_misses_s(self, arm: str) -> float:
         """Return the time at which the runs of an arm that missed the target ended; infinite if there are none.
@@ -120,7 +122,7 @@ class Outcome:
     @cached_property
     def order(self) -> list[str]:
         """The arms by their median time."""
-        return [standing.arm for standing in standings(self.times, ALLREDUCE)]
+        return by_median(self.times)
 
     @cached_property
     def synchronous(self) -> list[str]:
@@ -171,8 +173,7 @@ class Outcome:
     @cached_property
     def tells_apart(self) -> bool:
         """Whether some candidate that communicates is clearly faster in training than all controls."""
-        communicating = (arm for arm in self.times if arm not in self.controls)
-        return any(all(self.is_faster(arm, control) for control in self.controls) for arm in communicating)
+        return bool(against_controls(list(self.times), self.controls, self._compare).winners)
 
     @cached_property
     def choice(self) -> str | None:

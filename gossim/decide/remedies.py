@@ -1,4 +1,4 @@
-"""The remedies for slow machines that keep synchronous SGD: leave them out, or give them smaller batches."""
+"""The remedy for slow machines that keeps them in synchronous SGD: smaller batches."""
 
 from __future__ import annotations
 
@@ -12,14 +12,6 @@ from .candidates import MIN_GAIN, Sections
 
 NOMINAL_BATCH = 100
 """The batch size that is divided among the workers if none is known."""
-
-
-def without_slowest(times: np.ndarray) -> list[int]:
-    """Return the workers that compute most gradients per second in lockstep; all, unless that gains MIN_GAIN."""
-    order = np.argsort(times, kind="stable")
-    rates = np.arange(1, len(times) + 1) / times[order]
-    count = int(rates.argmax()) + 1 if rates.max() >= MIN_GAIN * rates[-1] else len(times)
-    return sorted(order[:count].tolist())
 
 
 def balanced_batches(sections: Sections, cluster: Arm, times: np.ndarray) -> Sections | None:

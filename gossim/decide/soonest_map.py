@@ -20,7 +20,7 @@ from ..analysis.final_average import average_over_links
 from ..analysis.search import sort_key
 from ..analysis.summary import TIME_TO_MODEL
 from ..analysis.synchronous import TIMEOUT_ROUNDS
-from ..analysis.verdicts import median, standings
+from ..analysis.verdicts import by_median, median
 from ..errors import InputError, RunError, ScenarioError
 from ..estimates.cost import mean_gradient_s
 from ..estimates.limits import require_feasible
@@ -236,21 +236,22 @@ def _run_cell(entrants: Entrants, out: Path, **options: Any) -> tuple[Results, l
 
 def _decide(results: Results) -> dict[str, Any]:
     """Return the row of a cell. Its leader is resolved if it is shown to be sooner than both other families."""
-    contest, arms = Contest(results), results.scenario.arms
+    contest = Contest(results)
+    arms = results.scenario.arms
     times = dict(iter(contest.runs.groupby("arm")[TIME_TO_MODEL]))
-    families, controls = [name for name in arms if name in FAMILIES], [name for name in arms if name not in FAMILIES]
-    leader, *others = standings({name: times[name] for name in families})
+    families = [name for name in arms if name in FAMILIES]
+    leader, *others = by_median({name: times[name] for name in families})
     pairs = max(1, math.comb(len(families), 2))  # any family could have been the leader
-    verdicts = [contest.verdict(other.arm, leader.arm, TIME_TO_MODEL, pairs) for other in others]
+    verdicts = [contest.verdict(other, leader, TIME_TO_MODEL, pairs) for other in others]
     needed = [found.seeds_needed for found in verdicts if found.outcome == "unresolved"]
-    to_controls = (contest.verdict(leader.arm, name, TIME_TO_MODEL, len(families)) for name in controls)
+    has_reached = median(times[leader]) < math.inf
     columns = {name: name.lower().replace(" ", "_") for name in arms}
     return {
-        "soonest": leader.arm if leader.median < math.inf else "none",
-        "resolved": leader.median < math.inf and not needed,
+        "soonest": leader if has_reached else "none",
+        "resolved": has_reached and not needed,
         "lead": verdicts[0].estimate if verdicts else math.nan,
         "seeds_needed": max(filter(None, needed)) if needed and all(needed) else None,
-        "beats_controls": all(found.outcome == "lower" for found in to_controls),
+        "beats_controls": leader in contest.against_controls().winners,
         **{f"{columns[name]}_s": median(times[name]) for name in arms},
         **{columns[name]: describe_control(arms[name]) for name in families},
     }

@@ -57,6 +57,11 @@ def min_rounds(arms: Iterable[Sections]) -> int:
     return 1 + max(ROUNDS, EXCHANGES * max(arm["algorithm"].get("period", 1) for arm in arms))
 
 
+def stated_rounds(sections: Sections) -> int:
+    """Return the steps per worker that the user has set, or 0."""
+    return int(get_path(sections, "until.gradient_steps") or 0) // int(sections["workers"])
+
+
 class Timing:
     """The timing-only runs of several versions of a cluster, on the same seeds.
 
@@ -65,7 +70,6 @@ class Timing:
         cases: The sections and the candidates of each version, by folder.
         seeds: The number of seeds.
         may_reduce_seeds: Whether a large cluster, or one without randomness, may use fewer.
-        released: Whether to give all arms the same, full length, as gossim 0.2.0 did.
     """
 
     def __init__(
@@ -74,17 +78,30 @@ class Timing:
         cases: Mapping[str, tuple[Sections, Candidates]],
         seeds: int,
         may_reduce_seeds: bool = False,
-        released: bool = False,
     ):
-        self.workspace, self.cases, self.released, self.plans = workspace, cases, released, dict[str, ShortRuns]()
+        self.workspace = workspace
+        self.cases = cases
         self.accumulate = settings_of(next(iter(cases.values()))[0]).accumulate
-        for name, (sections, candidates) in cases.items():
-            has_length = get_path(sections, "until.gradient_steps") or released
-            if name != HALF and not has_length and can_shorten(cluster := settings_of(sections)):
-                self.plans[name] = ShortRuns(cluster, min_rounds(arms_of(candidates).values()))
-        self.is_repeatable = not released and all(is_repeatable(settings_of(case[0])) for case in cases.values())
-        needed = [plan.seeds(seeds) for plan in self.plans.values()] + [MIN_SEEDS] * self.is_repeatable
-        self.seeds = min([seeds, *needed]) if may_reduce_seeds else seeds
+        self.plans = self._short_plans()
+        self.is_repeatable = all(is_repeatable(settings_of(sections)) for sections, _ in cases.values())
+        self.seeds = self._needed_seeds(seeds) if may_reduce_seeds else seeds
+
+    def _short_plans(self) -> dict[str, ShortRuns]:
+        """Return the run lengths of the versions that are large and steady, unless the user has set a length."""
+        plans = {}
+        for name, (sections, candidates) in self.cases.items():
+            if name == HALF or get_path(sections, "until.gradient_steps"):
+                continue
+            cluster = settings_of(sections)
+            if can_shorten(cluster):
+                plans[name] = ShortRuns(cluster, min_rounds(arms_of(candidates).values()))
+        return plans
+
+    def _needed_seeds(self, at_most: int) -> int:
+        needed = [at_most, *(plan.seeds(at_most) for plan in self.plans.values())]
+        if self.is_repeatable:
+            needed.append(MIN_SEEDS)
+        return min(needed)
 
     def outcomes(self) -> dict[str, Outcome]:
         """Run each version. The one with 16-bit messages has the lengths of the first, and must come after it."""
@@ -120,12 +137,11 @@ class Timing:
 
     def _full_scenario(self, name: str, notes: list[str]) -> Sections:
         sections, candidates = self.cases[name]
-        arms, workers = arms_of(candidates), sections["workers"]
-        stated = int(get_path(sections, "until.gradient_steps") or 0) // workers
+        arms = arms_of(candidates)
+        workers = sections["workers"]
+        stated = stated_rounds(sections)
         at_least = max(min_rounds(arms.values()), stated)
         rounds, covering = cover_log(sections, arms, at_least, self.seeds, notes)
-        if self.released:
-            return self._scenario(sections, covering, rounds, steps_per_s(sections, arms, at_least))
         if rounds == at_least:
             cluster, lengths = settings_of(sections), dict.fromkeys(arms, RunLength(rounds))
             for arm in arms if not stated and is_steady(cluster) else ():
@@ -167,10 +183,12 @@ class Timing:
     def _scenario(self, sections: Sections, arms: dict[str, Sections], rounds: int, rates: pd.Series) -> Sections:
         """Run the arms for `rounds`, unless they have their own `until`. `rates` estimates their steps per second."""
         steps = {arm: get_path(arms[arm], "until.gradient_steps") or rounds * sections["workers"] for arm in arms}
-        probes = {arm: 50 if self.released or "collective" not in arms[arm]["algorithm"] else 10 for arm in arms}
-        every_s = {arm: round_2_digits(steps[arm] / rates[arm] / probes[arm]) for arm in arms}
+        every_s = {arm: round_2_digits(steps[arm] / rates[arm] / self._probe_count(arms[arm])) for arm in arms}
         probed = {arm: arms[arm] | {"probe": {"every_s": every_s[arm]}} for arm in arms}
         return timing_scenario(sections, probed, rounds, self.seeds)
+
+    def _probe_count(self, arm: Sections) -> int:
+        return 10 if "collective" in arm["algorithm"] else 50
 
     def _measure(self, name: str, data: Sections) -> Outcome:
         results = self.workspace.run(name, data, gradients=False)

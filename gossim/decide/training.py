@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from statistics import geometric_mean
+from collections.abc import Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -23,7 +23,6 @@ from ..scenario.derived import parameter_bytes
 from ..scenario.overrides import get_path
 from ..scenario.scenario import Scenario
 from ..schema.violations import short
-from ..units import format_3_digits
 from .candidates import (
     ALLREDUCE,
     BASELINE,
@@ -54,9 +53,6 @@ TARGET_PROGRESS = 0.95
 
 FACTORS, PROBES, TRIAL_SEEDS = (1 / 8, 1 / 4, 1 / 2, 1, 2), 100, 2
 """The first learning rates, as multiples of the pilot's best one, the probes per run, and the seeds per rate."""
-
-RELEASED_FACTORS, RELEASED_PROBES = (1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4), 150
-"""The fixed grid and the probes of gossim 0.2.0."""
 
 MAX_TIME_FACTOR, MIN_STEPS_FACTOR, MAX_STEPS_FACTOR = 3, 2, 12
 """A run lasts this multiple of the baseline's time, within these multiples of the samples that the baseline needs."""
@@ -102,6 +98,22 @@ class Pilot(NamedTuple):
     steps: float
 
 
+class SearchRules(NamedTuple):
+    """How the candidates are tuned and evaluated.
+
+    Attributes:
+        rate_factors: The first learning rates, as multiples of the pilot's best one.
+        widens: Whether the grid is widened while its best rate lies at an edge.
+        probes: The probes per run.
+        min_steps_factor: A run processes at least this multiple of the samples that the baseline needs.
+    """
+
+    rate_factors: Sequence[float]
+    widens: bool
+    probes: int
+    min_steps_factor: float
+
+
 class Training:
     """Trains the candidates on versions of one cluster, to the same target. Creating it runs the pilot.
 
@@ -110,16 +122,20 @@ class Training:
         sections: The cluster and the training problem.
         allreduce: The arm of the pilot.
         seeds: The number of seeds of the final runs.
-        released: Whether to search as gossim 0.2.0 did, so that its trials are found again.
 
     Raises:
         InputError: If all-reduce cannot reach the target.
     """
 
-    def __init__(self, workspace: Workspace, sections: Sections, allreduce: Sections, seeds: int, released: bool):
-        self.workspace, self.seeds, self.released = workspace, seeds, released
+    def __init__(self, workspace: Workspace, sections: Sections, allreduce: Sections, seeds: int):
+        self.workspace = workspace
+        self.seeds = seeds
         self.notes: list[str] = []
         self.pilot = self._pilot(sections, allreduce)
+
+    @property
+    def rules(self) -> SearchRules:
+        return SearchRules(FACTORS, widens=True, probes=PROBES, min_steps_factor=MIN_STEPS_FACTOR)
 
     def outcome(self, name: str, sections: Sections, candidates: Candidates, tuned: Outcome | None = None) -> Outcome:
         """Tune and evaluate the candidates in the folder `name`, or evaluate them with the rates of `tuned`."""
@@ -131,10 +147,10 @@ class Training:
         baseline_s = steps / speeds.get(BASELINE, speeds[ALLREDUCE])
         for arm, speed in speeds.items():
             own_s = steps / accumulation_of(arms[arm]) / speed
-            at_least_s = 0 if self.released else MIN_STEPS_FACTOR * own_s
+            at_least_s = self.rules.min_steps_factor * own_s
             end_s = round_2_digits(min(max(MAX_TIME_FACTOR * baseline_s, at_least_s), MAX_STEPS_FACTOR * own_s))
             until = {"time_s": end_s} if log_totals is None else {"gradient_steps": math.ceil(end_s * speed)}
-            every_s = round_2_digits(end_s / (RELEASED_PROBES if self.released else PROBES))
+            every_s = round_2_digits(end_s / self.rules.probes)
             arms[arm] |= {"until": until, "probe": {"every_s": every_s}}
         shared = {"until": arms[ALLREDUCE]["until"], "probe": (sections.get("probe") or {}) | arms[ALLREDUCE]["probe"]}
         data = sections | shared | {"target": self.pilot.target, "repeats": self.seeds, "arms": arms}
@@ -143,8 +159,6 @@ class Training:
         data["arms"] = {arm: arms[arm] | {"optimizer": optimizers[arm]} for arm in arms}
         results = results or self._run_despite_divergence(name, data)
         self.workspace.write(name, data)
-        if self.released:
-            self.workspace.note(name, _as_released(results))
         runs = per_seed(results).set_index(["arm", "seed"])
         spent, averages = dict[str, BySeed](), {}
         for key in cost_columns(results):
@@ -161,20 +175,18 @@ class Training:
     def _speeds(self, sections: Sections, arms: dict[str, Sections]) -> pd.Series:
         """Return each arm's gradient steps per second."""
         rounds = min_rounds(arms.values())
-        if not self.released:
-            lengths = {arm: RunLength(rounds if period_of(arms[arm]) > 1 else STEPWISE_ROUNDS) for arm in arms}
-            arms = with_lengths(arms, lengths, sections["workers"])
-        return steps_per_s(sections, arms, rounds)
+        lengths = {arm: RunLength(rounds if period_of(arms[arm]) > 1 else STEPWISE_ROUNDS) for arm in arms}
+        return steps_per_s(sections, with_lengths(arms, lengths, sections["workers"]), rounds)
 
     def _tune(self, name: str, data: Sections) -> tuple[Results, dict[str, float]]:
         workspace = self.workspace
-        grid = [round_2_digits(self.pilot.rate * factor) for factor in (RELEASED_FACTORS if self.released else FACTORS)]
+        grid = [round_2_digits(self.pilot.rate * factor) for factor in self.rules.rate_factors]
         tuned = tune(
             data,
             {LEARNING_RATE: grid},
             workspace.out / name,
             seeds=TRIAL_SEEDS,
-            widen=not self.released,
+            widen=self.rules.widens,
             prune=True,
             force=workspace.force,
             progress=workspace.bars,
@@ -184,7 +196,7 @@ class Training:
             strict=False,
         )
         optimizer = tuned.results.scenario.to_data()["optimizer"]["name"]
-        widened = "" if self.released else " The grid was widened where its edge was best."
+        widened = " The grid was widened where its edge was best." if self.rules.widens else ""
         workspace.note(
             name,
             f"Each candidate was tuned over {len(grid)} learning rates for {optimizer}, from {grid[0]:g} to "
@@ -259,15 +271,6 @@ class Training:
             f"{pilot.probes['gradient_steps'].max():,} steps. A different target may change the ranking."
         )
         return {loss: goal}
-
-
-def _as_released(results: Results) -> str:
-    """Relate the times to those that gossim 0.2.0 printed for the same runs."""
-    means = {
-        arm: geometric_mean(times) for arm, times in spent_to_target(results, "time_s").items() if np.min(times) > 0
-    }
-    listed = ", ".join(f"{arm} {format_3_digits(mean)} s" for arm, mean in means.items())
-    return f"The table has medians. gossim 0.2.0 listed geometric means, without the final average: {listed}."
 
 
 def _to_target(results: Results, column: str, log_totals: pd.DataFrame | None) -> dict[str, list[float]]:

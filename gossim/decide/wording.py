@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 
 from ..analysis.final_average import average_over_links
-from ..analysis.verdicts import fewest_seeds, median, verdict
+from ..analysis.verdicts import compare_times, fewest_seeds, median
 from ..units import format_3_digits, readable_bytes
 from .answer_tables import percent
 from .candidates import ALLREDUCE, ALONE, MIN_GAIN, Change
@@ -173,8 +173,7 @@ def change(now: Outcome, what_if: Outcome) -> str:
     if math.isfinite(now.time_s(baseline) + what_if.time_s(baseline)):
         factor = what_if.time_s(baseline) / now.time_s(baseline)
         effect = f" The time of the baseline changes by {percent(factor)}"
-        resolution = max(one.results.scenario.arms[baseline].probe.every_s for one in (now, what_if))
-        found = verdict(what_if.times[baseline], now.times[baseline], resolution=resolution * now.is_trained)
+        found = compare_times(what_if.times_of(baseline), now.times_of(baseline))
         is_open = found.outcome == "unresolved" and (now.is_trained or found.low < 1 < found.high)
         effect += ", which is unresolved." if is_open else "."
     if what_if.is_trained:

@@ -26,6 +26,14 @@ With a stand-in model, the timing-only runs of the first two are in `timing` and
 """
 
 
+def begun_by(out: Path) -> str | None:
+    """Return the version of gossim that began the advice in `out`, or None if there is none."""
+    for name in (PILOT, RUN):
+        with suppress(InputError):
+            return str(RunDirectory(out / name).manifest()["versions"]["gossim"])
+    return None
+
+
 @dataclass
 class Workspace:
     """Runs scenarios in the folders of an advice. Repeating a run in the same folder resumes it.
@@ -46,13 +54,6 @@ class Workspace:
     on_stage: Callable[[str], None] = lambda stage: None
     assumed: list[str] = field(default_factory=list)
 
-    def holds_released_advice(self) -> bool:
-        """Return whether gossim 0.2.0 has begun an advice here, which is to be continued under its rules."""
-        for name in () if self.force else (PILOT, RUN):
-            with suppress(InputError):
-                return bool(RunDirectory(self.out / name).manifest()["versions"]["gossim"].startswith("0.2."))
-        return False
-
     def discard_answer(self) -> None:
         """Mark the advice as incomplete before its runs are replaced. Raises InputError if any of them is read-only."""
         for name in (RUN, WHAT_IF, HALF, PILOT, TIMING, f"{TIMING}_{WHAT_IF}"):
@@ -60,6 +61,9 @@ class Workspace:
         if (self.out / ADVICE_FILE).exists():
             write_text(self.out / ADVICE_FILE, "", lasting=True)
             delete(self.out / REPORT_FILE)
+        pilot = RunDirectory(self.out / PILOT)
+        if pilot.begun:  # the new advice may not train, and `begun_by` must not find the old version
+            pilot.delete()
 
     def run(self, name: str, data: Sections, gradients: bool = True) -> Results:
         """Run a scenario in the folder `name`."""

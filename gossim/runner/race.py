@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pandas as pd
 
-from ..analysis.arrival import is_higher_better
+from ..analysis.arrival import Streak, is_higher_better
 from ..analysis.search import SortKey, sort_key
 from ..errors import Diverged, RunError
 from ..estimates.grouping import batching_key, groups_of
@@ -153,14 +153,18 @@ class _Trial:
 
     Attributes:
         state: `running`, `reached` or `missed` (the target), or `out` if its variant cannot win.
-        streak: The number of its latest probes that have all met the target.
+        streak: Its latest probes that have all met the target.
         final_loss: The loss at its end, if it has missed the target.
     """
 
     def __init__(self, task: Task, target: Target, higher: bool, loss: str):
-        self.task, self.loss, self.column, self.goal = task, loss, target.measure, target.goal
-        self.higher, self.hold_probes, self.streak = higher, target.hold_probes, 0
-        self.state, self.course, self.final_loss = "running", Course(), math.nan
+        self.task = task
+        self.loss = loss
+        self.column = target.measure
+        self.streak = Streak(target, higher)
+        self.state = "running"
+        self.course = Course()
+        self.final_loss = math.nan
         self.first: dict[str, float] = {}  # the first probe of the streak
         self.evaluated: Any = None
         self.recorder: Any = None
@@ -174,7 +178,8 @@ class _Trial:
         if not self.column.startswith("averaged_"):
             probe = probe.model_copy(update={"running_average": None})
         scored = () if of_mean == self.column else probe.scored_workers(arm.workers, seed)
-        self.streak, self.course = 0, Course()
+        self.streak.length = 0
+        self.course = Course()
         self.evaluated = _OnePart(problem, part_of(of_mean) or "train")
         self.recorder = Recorder(self.evaluated, Observations(self.task.name, seed), probe, scored, arm.own_measures)
         return self.measure
@@ -182,7 +187,7 @@ class _Trial:
     def measure(self, rows: Rows, stats: ProbeStats) -> None:
         if self.state != "running":
             return
-        if not self.streak:
+        if not self.streak.length:
             self.course.time_s, self.course.steps = stats.time_s, stats.gradient_steps
         try:
             measured = self.recorder.measured_alone(rows, stats)
@@ -191,10 +196,10 @@ class _Trial:
             self.evaluated.last = scored
         except Diverged as error:  # the full trial checks the same numbers and more, so it diverges too
             return self.fail(error)
-        is_met = value is not None and (value >= self.goal if self.higher else value <= self.goal)
-        self.streak = self.streak + 1 if is_met else 0
-        self.course.curve.append((stats.time_s, math.nan if value is None else value))
-        if self.streak == 1:
+        value = math.nan if value is None else value
+        self.streak.add(value)
+        self.course.curve.append((stats.time_s, value))
+        if self.streak.length == 1:
             self.course.members = stats.participants
             self.first = {
                 "time_s": stats.time_s,
@@ -202,7 +207,7 @@ class _Trial:
                 "bytes_sent": stats.bytes_sent,
             }
             self.first["consensus_max"] = max(measured.distances[worker] for worker in stats.participants)
-        if self.streak == self.hold_probes:
+        if self.streak.is_held:
             self.course.arrival = self.first
             self.stop("reached")
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import gossim
@@ -138,3 +140,40 @@ def test_the_page_fits_a_phone_and_plots_the_step_times(advise, folder):
     assert "<figcaption>Time per step</figcaption>" in page
     assert "<span>all-reduce without overlap</span><b>3 s</b>" in page
     assert measured(folder / "advice", ["report.html"], [390], folder / "browser")[0]["scrolls"] <= 0
+
+
+def drawn_cluster(number):
+    """Return a cluster with some kind of straggler. In number 0, an eighth of 16 gradients are slow."""
+    rng = np.random.default_rng(number)
+    workers = int(rng.choice([2, 3, 5, 8, 16, 24])) if number else 16
+    factor = float(rng.choice([1.3, 2, 5, 20])) if number else 5
+    slow = rng.choice(workers, max(1, workers // 4), replace=False).tolist()
+    stragglers = [
+        [{"name": "random_slowdown", "probability": 0.125, "factor": factor}],
+        [{"workers": slow, "factor": factor}],
+        [{"fraction": 0.3, "factor": factor}],
+        [{"workers": slow, "factor": factor}, {"name": "random_slowdown", "probability": 0.3, "factor": 3}],
+        [],
+    ][number % 5]
+    spread = float(rng.choice([0.01, 0.25] if stragglers else [0.5, 1])) if number else 0.01
+    size_bytes = int(rng.choice([1e6, 3e7, 1e8])) if number else 10**6
+    return {
+        "workers": workers,
+        "compute": {"time_s": {"distribution": "lognorm", "s": spread, "scale": 0.1}, "stragglers": stragglers},
+        "network": {"latency_s": 1e-4, "bandwidth_bytes_per_s": 1.25e9, "sharing": "fair", "message_bytes": size_bytes},
+    }
+
+
+@pytest.mark.sample(0)
+@pytest.mark.parametrize("number", range(20))
+def test_no_synchronous_control_is_clearly_faster_than_the_reference(advise, number):
+    """Both run on the same step times, which the advice has not seen. It keeps its baseline unless 5% is gained."""
+    cluster = drawn_cluster(number)
+    Path("cluster.yaml").write_text(json.dumps(cluster))
+    advice = advise("cluster.yaml", seeds=3)
+    reference = advice.results.scenario.written()["arms"][advice.reference]
+    reference = {key: value for key, value in reference.items() if key not in ("until", "probe")}
+    sections = {"seed": 100, "until": {"time_s": 300 if number else 30}, "probe": {"every_s": 300}, "unused": "warn"}
+    scenario = cluster | sections | {"problem": "none", "arms": {"reference": reference}}
+    speeds = gossim.run(scenario, controls=True, gradients=False, quiet=True).summary()["steps_per_s"]
+    assert speeds.filter(like="sync_").max() < 1.05**2 * speeds["reference"]

@@ -8,12 +8,11 @@ from itertools import takewhile
 
 import numpy as np
 
-from ...analysis.controls import NO_COMMUNICATION, ONE_WORKER, SYNCHRONOUS
-from ...analysis.verdicts import Standing, median, seeds_needed, spread, verdict
+from ...analysis.communication import against_controls
+from ...analysis.controls import SYNCHRONOUS, WITHOUT_COMMUNICATION
+from ...analysis.verdicts import Standing, Verdict, compare_times, median, seeds_needed, spread
 from ...units import format_3_digits
 from .score import LEADERS, Score, Scores, order
-
-TRIVIAL = (NO_COMMUNICATION, ONE_WORKER)
 
 
 def format_time(score: Score) -> str:
@@ -49,20 +48,24 @@ def headline(scores: Scores) -> str:
 def control_times(scores: Scores) -> str:
     """Give the times of the soonest synchronous control and of the trivial ones, or nothing if there are none."""
     ranked = [each.arm for each in order(scores)]
-    names = [name for name in ranked if name in SYNCHRONOUS][:1] + [name for name in TRIVIAL if name in ranked]
-    return f"Controls: {', '.join(f'{name} {format_time(scores[name])}' for name in names)}." if names else ""
+    names = [name for name in ranked if name in SYNCHRONOUS][:1]
+    names += [name for name in WITHOUT_COMMUNICATION if name in ranked]
+    times = [f"{name} {format_time(scores[name])}" for name in names]
+    return f"Controls: {', '.join(times)}." if times else ""
 
 
 def warning(scores: Scores) -> str:
-    """Warn unless the soonest entrant that communicates is shown to beat both trivial controls."""
-    ranked = [each.arm for each in order(scores)]
-    others, controls = [name for name in ranked if name not in TRIVIAL], [name for name in TRIVIAL if name in ranked]
-    if not others:
+    """Warn unless some entrant is shown to beat both controls that do not communicate."""
+
+    def compare(name: str, control: str, comparisons: int) -> Verdict:
+        return compare_times(scores[name].times(), scores[control].times(), comparisons)
+
+    found = against_controls([each.arm for each in order(scores)], WITHOUT_COMMUNICATION, compare)
+    if found.winners or not found.verdicts:
         return ""
-    best = scores[others[0]]  # any of the others could have been the best, hence the correction
-    verdicts = {name: verdict(best.times_s, scores[name].times_s, len(others), best.resolution_s) for name in controls}
-    unbeaten = " or ".join(name for name, found in verdicts.items() if found.outcome != "lower")
-    return unbeaten and f"No entrant is shown to beat {unbeaten}, so this benchmark cannot tell the algorithms apart."
+    soonest = next(iter(found.verdicts))
+    unbeaten = " or ".join(found.unbeaten(soonest))
+    return f"No entrant is shown to beat {unbeaten}, so this benchmark cannot tell the algorithms apart."
 
 
 def summary(scores: Scores) -> list[str]:
@@ -74,12 +77,14 @@ def further(scores: Scores, retuned: Scores) -> Iterator[str]:
     """Yield sentences on the bytes sent, the power of the comparisons, and the effect of repeated tuning."""
     standings = order(scores)
     times = {each.arm: each.median for each in standings}
-    limit_s = min((times[name] for name in TRIVIAL if name in times), default=math.inf)
+    limit_s = min((times[name] for name in WITHOUT_COMMUNICATION if name in times), default=math.inf)
     sizes = {name: median(scores[name].sizes_bytes) for name, time_s in times.items() if time_s < limit_s}
-    if sizes := {name: size for name, size in sizes.items() if size}:
-        name, among = min(sizes, key=sizes.__getitem__), f" and have a lower median time than {' and '.join(TRIVIAL)}"
+    sizes = {name: size for name, size in sizes.items() if size}
+    if sizes:
+        name = min(sizes, key=sizes.__getitem__)
+        among = f" and have a lower median time than {' and '.join(WITHOUT_COMMUNICATION)}"
         yield (
-            f"Of the entrants that communicate{among * (limit_s < math.inf)}, {name} sends the fewest bytes: "
+            f"Of the entrants that communicate{among if limit_s < math.inf else ''}, {name} sends the fewest bytes: "
             f"{format_3_digits(sizes[name] / 1e6)} MB. Every entrant is tuned for time, not for bytes."
         )
     if needed := seeds_for_factor(scores, standings):

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+import numpy as np
+
+from ...analysis.arrival import missed_until_s
 from ...analysis.summary import TIME_TO_MODEL
-from ...analysis.verdicts import Standing, standings
+from ...analysis.verdicts import Standing, Times, standings
+from ...settings import Target
 from ..candidates import Sections
 
 AT_TARGET = ("time_s", "gradient_steps", "bytes_sent")
@@ -48,9 +53,16 @@ class Score(NamedTuple):
         """The bytes sent in `times_s`."""
         return self.spent.get(BYTES_TO_MODEL) or self.spent["bytes_sent"]
 
-    @property
-    def resolution_s(self) -> float:
-        return float(self.scenario["probe"]["every_s"])
+    def times(self) -> Times:
+        """Return the times by which the entrant is compared with others."""
+        every_s = float(self.scenario["probe"]["every_s"])
+        missed = np.isnan(self.spent["time_s"])
+        ends_s = [curve[0][-1] for curve, is_miss in zip(self.curves, missed, strict=False) if is_miss and curve]
+        # The score does not say which runs diverged. Those that did not ended at the limit, which is the latest end.
+        end_s = self.scenario["until"].get("time_s") or max(ends_s, default=math.inf)
+        if not missed.any():
+            end_s = math.inf
+        return Times(self.times_s, every_s, float(missed_until_s(end_s, Target(**self.scenario["target"]), every_s)))
 
 
 Scores = Mapping[str, Score]
@@ -59,6 +71,4 @@ Scores = Mapping[str, Score]
 
 def order(scores: Scores) -> list[Standing]:
     """Return the entrants that can run, by their median time. Each is compared with the first."""
-    ran = {name: score for name, score in scores.items() if score.spent}
-    resolution_s = max((score.resolution_s for score in ran.values()), default=0.0)
-    return standings({name: score.times_s for name, score in ran.items()}, resolution=resolution_s)
+    return standings({name: score.times() for name, score in scores.items() if score.spent})

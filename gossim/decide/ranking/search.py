@@ -20,6 +20,7 @@ from ...errors import InputError
 from ...runner.race import UNBOUNDED, Heat, race_here
 from ...scenario.overrides import plain_copy, set_path
 from ...scenario.scenario import Scenario
+from ...scenario.warnings import scenario_warnings
 from ..candidates import LEARNING_RATE, Sections
 from .score import AT_TARGET, BYTES_TO_MODEL, Score
 
@@ -101,7 +102,7 @@ def evaluate(data: Sections) -> Score:
         rows.append(row)
     spent = {column: [row[column] for row in rows] for column in rows[0]}
     errors = [f"Seed {seed}: {each.error}" for seed, each in zip(scenario.seeds, courses, strict=True) if each.error]
-    warnings = [text for text in scenario.warnings if not text.startswith(CLUSTER_SECTIONS)]
+    warnings = [str(warning) for warning in scenario_warnings(scenario) if warning.path[0] not in CLUSTER_SECTIONS]
     return Score(data, spent, [np.transpose(course.curve).tolist() for course in courses], warnings + errors)
 
 

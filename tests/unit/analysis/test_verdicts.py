@@ -9,7 +9,7 @@ import pytest
 from scipy import stats
 
 from gossim.analysis.grid import beyond, edge
-from gossim.analysis.verdicts import fewest_seeds, median, seeds_needed, spread, standings, verdict
+from gossim.analysis.verdicts import Times, fewest_seeds, median, seeds_needed, spread, standings, verdict
 
 ARMS = 11
 
@@ -38,7 +38,7 @@ def false_alarms(kind: str, seeds: int, runs: int, reference: str | None) -> flo
     rng, alarms = np.random.default_rng(seeds), 0
     for _ in range(runs):
         times, resolution = equal_arms(kind, rng, seeds)
-        found = standings({str(arm): row for arm, row in enumerate(times)}, reference, resolution)
+        found = standings({str(arm): Times(row, resolution) for arm, row in enumerate(times)}, reference)
         alarms += any(arm.verdict and arm.verdict.outcome != "unresolved" for arm in found)
     return alarms / runs
 
@@ -92,7 +92,7 @@ def test_the_seeds_needed_detect_a_factor_four_times_in_five():
 def test_neither_variance_nor_one_missed_seed_decides_the_order():
     steady = np.linspace(9.5, 11, 10)
     by_arm = {"erratic": np.geomspace(3, 75, 10), "slow": 2 * steady, "missed once": [*steady[:9], math.nan]}
-    found = standings(by_arm | {"never": [math.nan] * 10}, "slow")
+    found = standings({arm: Times(times) for arm, times in (by_arm | {"never": [math.nan] * 10}).items()}, "slow")
     assert [(arm.arm, arm.reached, arm.verdict and arm.verdict.outcome) for arm in found] == [
         ("missed once", 9, "lower"), ("erratic", 10, "unresolved"), ("slow", 10, None), ("never", 0, "higher"),
     ]  # fmt: skip

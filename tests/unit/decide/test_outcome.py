@@ -32,7 +32,7 @@ def outcome(times, *, trained=True, ends=None, diverged=(), step_s=None, cost=No
     ]
     probes = pd.DataFrame([run | {"time_s": (ends or {}).get(run["arm"], 1000), "gradient_steps": 100} for run in runs])
     arms = dict.fromkeys(times, SimpleNamespace(probe=SimpleNamespace(every_s=0.1)))
-    scenario = SimpleNamespace(arms=arms, seeds=seeds, repeats=len(seeds))
+    scenario = SimpleNamespace(arms=arms, seeds=seeds, repeats=len(seeds), target=SimpleNamespace(hold_probes=1))
     results = SimpleNamespace(scenario=scenario, probes=probes, manifest={"runs": runs})
     candidates = {arm: Candidate({}, arm, CHANGES.get(arm, Change.NONE)) for arm in times}
     spent = {"time_s": times} | ({"cost": cost} if cost else {})

@@ -149,7 +149,7 @@ def test_other_data_and_step_times_can_be_set():
 
 
 def scores(**times):
-    scenario = {"probe": {"every_s": 0.01}}
+    scenario = {"probe": {"every_s": 0.01}, "until": {"time_s": 1000}, "target": {"train_loss": 1}}
     return {name: Score(scenario, {key: list(each) for key in AT_TARGET}, [], []) for name, each in times.items()}
 
 
@@ -178,3 +178,12 @@ def test_moves_are_counted_among_the_retuned_leaders():
     assert "change by up to 300%" in list(findings.further(first, again))[-1]
     at_once = scores(a=0 * BASE, b=0 * BASE)
     assert "change by up to 0%" in list(findings.further(at_once, at_once))[-1]
+
+
+@pytest.mark.parametrize(("end_s", "outcome"), [(20, "higher"), (5, "unresolved")])
+def test_a_miss_does_not_lose_to_a_model_that_came_after_the_time_limit(end_s, outcome):
+    """A long final average can end after the limit that all entrants share."""
+    entrants = scores(averages=BASE, misses=[math.nan] * 12)
+    for score in entrants.values():
+        score.scenario["until"] = {"time_s": end_s}
+    assert order(entrants)[1].verdict.outcome == outcome
