@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,6 +14,7 @@ from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes
 from ..scenario.scenario import Scenario
 from ..schema.violations import short
+from ..tables.manifest import WarningKind, warnings_of
 from ..units import readable_bytes
 from .answer import Answer
 from .candidates import ALLREDUCE, MIN_GAIN, Candidates, Change, Sections, arms_of, timing_scenario
@@ -29,7 +29,6 @@ from .workspace import HALF, RUN, TIMING, WHAT_IF, Workspace
 SEEDS, STAND_IN_TIMING_SEEDS = 10, 3
 """The default number of seeds, and that of the timing-only runs beside a stand-in model."""
 
-OVERLOAD = re.compile("but can carry only|were also overloaded")
 
 Cases = dict[str, tuple[Sections, Candidates]]
 
@@ -194,7 +193,8 @@ def _run_warnings(outcome: Outcome) -> list[str]:
     for entry in outcome.results.manifest["runs"]:
         # A worker that waits for its exchanges cannot overload a link: the excess is what is in flight at the end.
         never_waits = "push_probability" in outcome.candidates[entry["arm"]].arm["algorithm"]
-        warnings = [text for text in entry.get("warnings") or () if never_waits or not OVERLOAD.search(text)]
+        ignored = () if never_waits else (WarningKind.OVERLOAD, None)  # older simulations rarely have another kind
+        warnings = [text for kind, text in warnings_of(entry) if kind not in ignored]
         if note := entry.get("error") or next(iter(warnings), None):
             by_arm[entry["arm"]] = note
     return [f"{arm}: {note}" for arm, note in by_arm.items()]

@@ -22,6 +22,7 @@ from ..sim.core.summary import Summary
 from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..sim.network.transport import Machines
 from ..sim.world import World
+from ..tables.manifest import WarningKind, add_warnings
 from ..tables.parts import Part
 from ..tables.recording import Recording
 from ..tables.utilisation import overload_warnings
@@ -65,7 +66,7 @@ def simulate(
         if resources.parts:
             delete(resources.parts.checkpoint(task.place, task.seed))
         again = simulate(task, resources, progress)
-        again.entry.setdefault("warnings", []).insert(0, RESTARTED)
+        add_warnings(again.entry, WarningKind.RESTART, [RESTARTED], first=True)
         return again
     except Diverged as error:
         entry |= _diverged(task, error)
@@ -290,5 +291,4 @@ def add_totals(summary: Summary, entry: dict[str, Any]) -> None:
     entry["messages_lost"] = summary.messages_lost
     steps = summary.gradient_steps
     entry["messages_per_step"] = summary.messages_sent / steps if steps else None
-    if warnings := overload_warnings(summary):
-        entry["warnings"] = warnings
+    add_warnings(entry, WarningKind.OVERLOAD, overload_warnings(summary))

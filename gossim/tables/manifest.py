@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from enum import StrEnum
+from itertools import zip_longest
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
@@ -120,3 +122,25 @@ def unknown_tasks(data: dict[str, Any], arms: Iterable[str], seeds: range) -> li
     known = set(arms)
     tasks = [(entry["arm"], entry["seed"]) for entry in data["runs"]]
     return [f"arm {arm!r} with seed {seed}" for arm, seed in tasks if arm not in known or seed not in seeds]
+
+
+class WarningKind(StrEnum):
+    """What a warning about a task concerns. Code branches on this, and never on the text."""
+
+    OVERLOAD = "overload"
+    RESTART = "restart"
+    REAL_RUN = "real_run"
+
+
+def add_warnings(entry: dict[str, Any], kind: WarningKind, texts: Sequence[str], first: bool = False) -> None:
+    """Add warnings of one kind to a task's entry in the manifest, after the others or, with `first`, before them."""
+    if not texts:
+        return
+    for key, added in (("warnings", list(texts)), ("warning_kinds", [kind.value] * len(texts))):
+        earlier = entry.get(key, [])
+        entry[key] = added + earlier if first else earlier + added
+
+
+def warnings_of(entry: Mapping[str, Any]) -> list[tuple[str | None, str]]:
+    """Return the kind and the text of each warning in a task's entry. gossim 0.3 and earlier recorded no kinds."""
+    return list(zip_longest(entry.get("warning_kinds") or (), entry.get("warnings") or ()))

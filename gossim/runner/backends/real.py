@@ -35,6 +35,7 @@ from ...scenario.scenario import Scenario
 from ...scenario.typed_code import define_code, packed_code, reject_redefined_classes
 from ...tables.columns import TIMES
 from ...tables.frames import concat_tables, table
+from ...tables.manifest import WarningKind, add_warnings
 from ...tables.pieces import PIECE_ROWS
 from ...tables.recording import Recording
 from ...units import readable_bytes
@@ -164,7 +165,7 @@ def _add_timing(controller: Controller, record: Recording, entry: dict[str, Any]
         )
     if controller.crowded[True] > controller.crowded[False]:
         warnings.append("snapshots were due faster than they could be sent, which slowed the run: raise probe.every_s")
-    entry |= {"warnings": warnings} if warnings else {}
+    add_warnings(entry, WarningKind.REAL_RUN, warnings)
 
 
 def _add_probes(controller: Controller, record: Recording, recorder: Recorder | None) -> None:
