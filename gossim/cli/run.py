@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from rich.console import Console
 
     from ..results import Results
-    from ..runner.run import RunPlan
+    from ..runner.plan import RunPlan
     from ..scenario.scenario import Scenario
     from ..tables.run_directory import RunDirectory
 
@@ -108,7 +108,7 @@ def run_command(
         show_warnings(loaded.warnings, quiet)
         if not no_limits:
             require_memory_for_ranks(loaded, not no_gradients, split or real)
-        from ..runner.run import plan_run
+        from ..runner.plan import plan_run
 
         if controls:
             options: dict[str, Any] = {
@@ -150,7 +150,7 @@ def _in_stored_form(path: Path, load: Callable[..., Scenario], out: Path, times_
     """Load the scenario, or the earlier form of it with which the run in `out` began."""
     if not os.path.isdir(out):  # bad input is then reported before the slow imports
         return load()
-    from ..runner.run import with_times_of
+    from ..runner.plan import with_times_of
     from ..runner.stored_form import form_of_run
 
     return load(form_of_run(path, out, lambda form: with_times_of(load(form), times_of)))
@@ -163,7 +163,7 @@ def _with_tuned_controls(
     from ..analysis.controls import describe_control
     from ..analysis.trackers import require_trackers
     from ..runner.progress_bars import LiveProgress
-    from ..runner.tune import tune_controls
+    from ..runner.stages import tune_controls
 
     require_trackers(log)
     console, notes = new_console(quiet=quiet), new_console(stderr=True, quiet=quiet)

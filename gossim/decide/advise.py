@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 
 from ..estimates.machine import cores
 from ..process.call_cache import one_call
-from ..runner.tune import Bars
+from ..runner.stages import Bars
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes
 from ..scenario.scenario import Scenario

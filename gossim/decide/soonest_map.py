@@ -30,7 +30,7 @@ from ..process.call_cache import one_call
 from ..results import Results
 from ..runner.manifest import finished_results
 from ..runner.run import run
-from ..runner.tune import tune_rates
+from ..runner.stages import tune_rates
 from ..scenario.derived import message_bytes
 from ..scenario.scenario import Scenario
 from ..scenario.vary import Variant, with_arms

@@ -12,7 +12,7 @@ from ..files import yaml12
 from ..files.atomic import delete, write_text
 from ..results import Results
 from ..runner.run import run
-from ..runner.tune import Bars
+from ..runner.stages import Bars
 from ..scenario.overrides import plain_copy
 from ..scenario.scenario import Scenario
 from ..tables.run_directory import RunDirectory

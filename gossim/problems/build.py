@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 import numpy as np
 import torch
 
 from ..errors import InputError
 from .checks.check import check_gradients as check_gradients
+from .closed_form import AverageProblem, NoiseProblem, QuadraticProblem
 from .data import load_data, worker_indices
 from .data._precision import check_float32_points, require_float32_precision
 from .device import device_named as device_named
@@ -18,6 +19,12 @@ from .labels import label_cautions, labelled_data, renumbering
 from .minibatches import Reshuffled
 from .model_file import ShapeMismatchError
 from .models._formula import Formula
+from .models.average import Average
+from .models.noise import Noise
+from .models.objective import Objective
+from .models.quadratic import Quadratic
+from .objective_problem import ObjectiveProblem
+from .points import Points
 from .problem import Problem
 from .samples import Samples, evenly_spaced
 from .settings import ProblemSettings
@@ -63,7 +70,7 @@ def build(
     spec = settings.model
     torch_dtype = DTYPES[dtype]
     if isinstance(spec, Formula):
-        return spec.problem(settings.batch_sizes(workers), seed, torch_dtype, device, given_start(settings))
+        return _formula_problem(spec, settings.batch_sizes(workers), seed, torch_dtype, device, given_start(settings))
     assert settings.data is not None
     settings.require_samples()
     autocast = getattr(torch, settings.autocast) if settings.autocast else None
@@ -133,3 +140,23 @@ def _given_points(settings: ProblemSettings, dim: int, workers: int, seed: int) 
         together = np.concatenate(list(sets.values()))
         sets[" and ".join(sets)] = together
     return sets
+
+
+def _formula_problem(
+    spec: Formula, batch_sizes: Sequence[int], seed: int, dtype: torch.dtype, device: torch.device, start: Points | None
+) -> Problem:
+    """Build the problem of a model without data, for one worker per batch size. By default, the workers start at 0."""
+    workers = len(batch_sizes)
+    match spec:
+        case Average():
+            assert start is not None
+            return AverageProblem(start.rows(workers, seed), seed, dtype, device)
+        case Noise():
+            return NoiseProblem(spec, workers, seed, dtype, device).starting_at(start, workers, seed)
+        case Quadratic():
+            return QuadraticProblem(spec, batch_sizes, workers, seed, dtype, device).starting_at(start, workers, seed)
+        case Objective():
+            problem = ObjectiveProblem(spec, workers, seed, dtype, device).starting_at(start, workers, seed)
+            problem.check()
+            return problem
+    raise TypeError(f"the model '{spec.name}' has no problem class")

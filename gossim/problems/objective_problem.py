@@ -12,8 +12,9 @@ import torch
 from ..errors import InputError, error_line
 from ..process.global_rng import seeded
 from ..rng import Purpose
+from .closed_form import FormulaProblem
 from .counter_random import StepKeys
-from .problem import FormulaProblem, Losses, Numbers
+from .problem import Losses, Numbers
 from .tolerance import identical
 
 if TYPE_CHECKING:

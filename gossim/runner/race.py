@@ -34,8 +34,8 @@ from ..sim.state.probe_stats import ProbeStats
 from ..sim.world import World
 from ..tables.probe_rows import Observations
 from .checkpoint import rows_in_use
+from .plan import plan_run
 from .progress import NoProgress
-from .run import plan_run
 from .simulate import Job, new_world, task_threads, with_rates
 from .task import OutOfMemory, Resources, Task
 

@@ -24,9 +24,9 @@ from ..scenario.vary import Variant
 from ..tables.run_directory import SCENARIO, RunDirectory
 from .backends.base import Backend
 from .manifest import stale_weights
+from .plan import RunPlan
 from .progress import NoProgress, Progress, announce
 from .race import UNBOUNDED, Heat, HeatResult, heat_size, run_heat
-from .run import RunPlan
 from .scheduler import POLL_S, PROCESS_DIED, open_backend
 from .task import Identity, Resources, Task, list_changes, warn_of_another_gossim
 

@@ -180,7 +180,7 @@ class Pretend:
 
     def gradients_are_counted(self, counts=None):
         """Return a list that gets the number of gradients of a quadratic whenever some are computed."""
-        kind, counts = resolve_name("gossim.problems.problem.QuadraticProblem"), [] if counts is None else counts
+        kind, counts = resolve_name("gossim.problems.closed_form.QuadraticProblem"), [] if counts is None else counts
         real = kind.gradients
 
         def gradients(problem, x, workers, steps):

@@ -9,8 +9,8 @@ import numpy as np
 import torch
 
 from gossim.execute.reference import Reference
+from gossim.problems.closed_form import QuadraticProblem
 from gossim.problems.models.quadratic import Quadratic
-from gossim.problems.problem import QuadraticProblem
 from gossim.sim.world import World
 from gossim.testing import trajectory
 from support.scenarios import CPU, only_arm

@@ -2,17 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from ...schema.fields import Count
 from ..points import Points
 from ._base import ModelSpec
-
-if TYPE_CHECKING:
-    import torch
-
-    from ..problem import FormulaProblem
 
 
 class Formula(ModelSpec):
@@ -41,9 +35,3 @@ class Formula(ModelSpec):
         """Return a key that is incompatible with this number of workers, and why, or None if all keys fit."""
         reasons = ((key, points and points.unfit(workers)) for key, points in self.points().items())
         return next(((key, reason) for key, reason in reasons if reason), None)
-
-    def problem(
-        self, batch_sizes: Sequence[int], seed: int, dtype: torch.dtype, device: torch.device, start: Points | None
-    ) -> FormulaProblem:
-        """Build the problem for one worker per batch size. Without a `start`, the workers start at 0."""
-        raise NotImplementedError

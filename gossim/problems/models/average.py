@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, ClassVar, Literal
+from typing import ClassVar, Literal
 
 from pydantic import model_validator
 
@@ -11,11 +10,6 @@ from ...rng import Purpose
 from ...schema.fields import Count
 from ..points import AnyPoints, Points, shape_of
 from ._formula import Formula
-
-if TYPE_CHECKING:
-    import torch
-
-    from ..problem import FormulaProblem
 
 
 class Average(Formula):
@@ -51,11 +45,3 @@ class Average(Formula):
             each = "number" if self.dim == 1 else f"list of {self.dim:,} numbers"
             return "values", f"must have one {each} for each of {workers:,} workers"
         return super().unfit_workers(workers)
-
-    def problem(
-        self, batch_sizes: Sequence[int], seed: int, dtype: torch.dtype, device: torch.device, start: Points | None
-    ) -> FormulaProblem:
-        from ..problem import AverageProblem
-
-        assert start is not None
-        return AverageProblem(start.rows(len(batch_sizes), seed), seed, dtype, device)

@@ -2,16 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, ClassVar, Literal
+from typing import ClassVar, Literal
 
-from ..points import Points
 from ._formula import Formula
-
-if TYPE_CHECKING:
-    import torch
-
-    from ..problem import FormulaProblem
 
 
 class Noise(Formula):
@@ -23,10 +16,3 @@ class Noise(Formula):
 
     measures: ClassVar[tuple[str, ...]] = ()
     name: Literal["noise"] = "noise"
-
-    def problem(
-        self, batch_sizes: Sequence[int], seed: int, dtype: torch.dtype, device: torch.device, start: Points | None
-    ) -> FormulaProblem:
-        from ..problem import NoiseProblem
-
-        return NoiseProblem(self, len(batch_sizes), seed, dtype, device).starting_at(start, len(batch_sizes), seed)

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
+from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import ConfigDict, model_validator
 
@@ -15,11 +14,6 @@ from ...schema.violations import broken_at
 from ..imported import import_named
 from ..points import AnyPoints, Points
 from ._formula import Formula
-
-if TYPE_CHECKING:
-    import torch
-
-    from ..problem import FormulaProblem
 
 OFFERED = ("worker", "workers", "seed", "training")
 """The arguments that the function receives if it has parameters with these names."""
@@ -73,12 +67,3 @@ class Objective(Formula):
 
     def points(self) -> dict[str, Points | None]:
         return {"start": None if self.start is None else Points(self.start, self.dim, Purpose.START)}
-
-    def problem(
-        self, batch_sizes: Sequence[int], seed: int, dtype: torch.dtype, device: torch.device, start: Points | None
-    ) -> FormulaProblem:
-        from ..objective_problem import ObjectiveProblem
-
-        problem = ObjectiveProblem(self, len(batch_sizes), seed, dtype, device)
-        problem.starting_at(start, len(batch_sizes), seed).check()
-        return problem

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, Annotated, ClassVar, Literal
+from typing import Annotated, ClassVar, Literal
 
 import numpy as np
 from pydantic import model_validator
@@ -15,11 +14,6 @@ from ...schema.fields import Count, NonNegative
 from ...schema.violations import broken_at
 from ..points import AnyPoints, Drawn, Points, Spaced, array_of, shape_of
 from ._formula import Formula
-
-if TYPE_CHECKING:
-    import torch
-
-    from ..problem import FormulaProblem
 
 ROUNDING = 1e-6
 """The error, relative to its largest entry, up to which a Hessian counts as symmetric and positive semidefinite."""
@@ -104,11 +98,3 @@ class Quadratic(Formula):
         if len(shape) == 3 and shape[0] != workers:
             return "hessian", f"must have one matrix for each of {workers:,} workers, but has {shape[0]:,}"
         return super().unfit_workers(workers)
-
-    def problem(
-        self, batch_sizes: Sequence[int], seed: int, dtype: torch.dtype, device: torch.device, start: Points | None
-    ) -> FormulaProblem:
-        from ..problem import QuadraticProblem
-
-        workers = len(batch_sizes)
-        return QuadraticProblem(self, batch_sizes, workers, seed, dtype, device).starting_at(start, workers, seed)

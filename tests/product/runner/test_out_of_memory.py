@@ -37,7 +37,7 @@ def described(**sections):
 
 def exhaust_memory(patch, after, failure=FAILURES["gpu"], times=NEVER):
     """Make `times` gradient computations fail once `after` gradients have been computed in a process."""
-    problem, failures = resolve_name("gossim.problems.problem.QuadraticProblem"), itertools.count()
+    problem, failures = resolve_name("gossim.problems.closed_form.QuadraticProblem"), itertools.count()
     gradients, computed = problem.gradients, 0
 
     def failing(self, x, workers, steps):

@@ -1,0 +1,195 @@
+"""Validate the options of a run, and execute the resulting plan."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import nullcontext
+from dataclasses import dataclass
+from pathlib import Path
+
+from ..analysis.trackers import require_trackers
+from ..errors import InputError, RunError
+from ..estimates.limits import affordable_jobs, default_jobs, likely_device, require_feasible
+from ..profiling import NullStopwatch, Stopwatch
+from ..results import Results
+from ..scenario.scenario import Scenario
+from ..scenario.typed_code import reject_redefined_classes
+from ..tables.run_directory import RunDirectory
+from .backends.processes import preload_packages, select_gpu
+from .manifest import stored_state, task_errors
+from .progress import Progress
+from .scheduler import AnyCluster, check_backend, collect, open_backend
+from .task import CHECKPOINT_EVERY_S, REAL, Identity, Resources, parse_executor
+from .task_store import TaskStore, check_arms
+
+
+def plan_run(
+    scenario: Scenario,
+    out: str | Path | None,
+    *,
+    force: bool,
+    limits: bool,
+    jobs: int | None,
+    executor: str = "batched",
+    gradients: bool = True,
+    stopwatch: Stopwatch | None = None,
+    checkpoint_every_s: float = CHECKPOINT_EVERY_S,
+    log: Sequence[str] = (),
+    cluster: AnyCluster = None,
+    real: bool = False,
+    verify: bool = False,
+    times_of: str | Path | None = None,
+) -> RunPlan:
+    """Validate the options of `run` and this machine's limits, without writing anything. Raises InputError."""
+    executor, real = parse_executor(REAL if real else executor)
+    if verify and not real:
+        raise InputError("--verify: checks a real run, so it needs --real")
+    if not real:
+        check_backend(cluster, jobs)
+    directory = checked_directory(out, log, checkpoint_every_s)
+    for start in (arm.problem.start_from for arm in scenario.arms.values() if arm.problem):
+        if directory and start and directory.model_files.holds(Path(start)):
+            raise InputError(f"problem.start_from = {start!r}: a run in {out} would delete it; choose another --out")
+    scenario = with_times_of(scenario, times_of, directory)
+    identity = Identity.of(scenario, gradients, executor, real)
+    if real:
+        cluster = _real_processes(scenario, identity, cluster, jobs, verify)
+    is_stored = directory is not None and not force and stored_state(directory, scenario, identity) == "finished"
+    estimate = None
+    if limits and not is_stored:
+        estimate = require_feasible(scenario, identity.with_gradients, directory is not None)
+    resources = Resources(checkpoint_every_s=checkpoint_every_s, stopwatch=stopwatch)
+    return RunPlan(scenario, identity, directory, resources, cluster, jobs, force, limits, verify, is_stored, estimate)
+
+
+@dataclass(frozen=True)
+class RunPlan:
+    """A run whose options have been validated. The attributes not listed below are those options.
+
+    Attributes:
+        is_stored: Whether `directory` already holds the finished run.
+        estimate: A description of the expected cost, if the run takes more than an hour of work.
+    """
+
+    scenario: Scenario
+    identity: Identity
+    directory: RunDirectory | None
+    resources: Resources
+    cluster: AnyCluster
+    jobs: int | None
+    force: bool
+    limits: bool
+    verify: bool
+    is_stored: bool
+    estimate: str | None
+
+    def execute(self, progress: Progress) -> Results:
+        """Run the remaining tasks. A RunError or KeyboardInterrupt carries the partial results as `results`."""
+        directory = self.directory
+        if directory and self.is_stored:
+            directory.delete_leftovers()
+            return Results.of(directory.read(imports=True))
+        with (self.resources.stopwatch or NullStopwatch()).share("preparing"):
+            store, jobs = self.prepare(progress)
+        on_gpu = store.identity.device == "cuda"
+        with open_backend(self.cluster, jobs, on_gpu) as backend, directory.reserved() if directory else nullcontext():
+            if directory and not self.force:  # another process may have started this run in the meantime
+                state = stored_state(directory, store.scenario, store.identity)
+                if state == "finished":
+                    return Results.of(directory.read(imports=True))
+                store.resumes = state == "unfinished"
+            try:
+                collect([store], backend, progress, _raise_error)
+            except (RunError, KeyboardInterrupt) as error:
+                vars(error)["results"] = store.results()
+                raise
+        return store.results()
+
+    def require_success(self, results: Results) -> Results:
+        """Return the results. Raises RunError if a task failed, and InputError if a stored run lacks verification."""
+        if errors := task_errors(results.manifest):
+            raise RunError(errors, results)
+        arms, entries = results.scenario.arms, results.manifest["runs"]
+        if self.verify and any("verified" not in entry and arms[entry["arm"]].problem for entry in entries):
+            path = self.directory and self.directory.path
+            raise InputError(f"{path}: ran without --verify, so its program was not kept; --force runs it again")
+        return results
+
+    def prepare(self, progress: Progress) -> tuple[TaskStore, int]:
+        """Build and check each arm's problem. Returns the task store and the number of processes."""
+        scenario, identity = self.scenario, self.identity
+        expected_device = likely_device(scenario, identity.with_gradients)
+        if self._jobs_on(expected_device)[1] > 1:  # early, so that their imports overlap with the checks
+            reject_redefined_classes(scenario)
+            preload_packages(identity.with_gradients)
+        if expected_device == "cuda":
+            select_gpu()  # `gossim rank` executes whole runs in pool processes
+        is_remote = self.cluster is not None and not identity.real
+        device = check_arms(scenario, identity, self.limits, self.directory is not None, is_remote)
+        requested, jobs = self._jobs_on(device[0])
+        if jobs < requested:
+            progress.warn(f"running {jobs} at a time instead of {requested}: there is not enough memory for more")
+        if jobs > 1:
+            reject_redefined_classes(scenario)
+        return TaskStore(scenario, identity, device, self.directory, self.resources), jobs
+
+    def _jobs_on(self, device: str) -> tuple[int, int]:
+        """Return the number of local processes wanted for this device type, and how many of them fit into memory."""
+        scenario, gradients = self.scenario, self.identity.with_gradients
+        wanted = 1 if self.cluster else self.jobs or default_jobs(scenario, gradients, device)
+        wanted = min(wanted, len(scenario.arms) * scenario.repeats)
+        return wanted, affordable_jobs(scenario, gradients, wanted) if self.limits and wanted > 1 else wanted
+
+
+def with_times_of(scenario: Scenario, times_of: str | Path | None, out: RunDirectory | None = None) -> Scenario:
+    """Return the scenario with the times measured in a real run, if one is given. Raises InputError."""
+    if times_of is None:
+        return scenario
+    source = Path(times_of)
+    _, is_real = parse_executor(RunDirectory(source).manifest().get("executor", "batched"))
+    if not is_real:
+        raise InputError(f"--times-of {source}: is a simulation; use `gossim run --real` to measure times")
+    if out and out.path.resolve() == source.resolve():
+        raise InputError(f"--times-of {source}: the simulation would replace it; choose another directory with --out")
+    data = scenario.written()
+    arms = {
+        name: {**arm, "times_of": {"file": str(source / "times.parquet"), "arm": name}}
+        for name, arm in data["arms"].items()
+    }
+    return Scenario.parse({**data, "arms": arms}, f"--times-of {source}")
+
+
+def _real_processes(
+    scenario: Scenario, identity: Identity, cluster: AnyCluster, jobs: int | None, verify: bool
+) -> AnyCluster:
+    """Return the backend of a real run. Raises InputError if it cannot run the scenario."""
+    from .backends.real import RealProcesses  # imports torch
+
+    processes = cluster or RealProcesses(verify)
+    if not isinstance(processes, RealProcesses) or jobs not in (None, 1):
+        raise InputError("--real: starts one process per worker, so it accepts neither --jobs nor --cluster")
+    processes.check(scenario, identity.with_gradients)
+    return processes
+
+
+def checked_directory(out: str | Path | None, log: Sequence[str], checkpoint_every_s: float) -> RunDirectory | None:
+    """Validate the options that concern the run directory, and return it."""
+    if not checkpoint_every_s >= 0:
+        raise InputError(f"checkpoint_every_s = {checkpoint_every_s!r}: must be a number of seconds >= 0")
+    require_trackers(log)
+    if log and out is None:
+        raise InputError(f"log = {log!r}: needs `out`, the run directory to which the logs are written")
+    return usable_directory(out)
+
+
+def usable_directory(out: str | Path | None) -> RunDirectory | None:
+    """Return the run directory at `out`, or None without `out`. Raises InputError if it cannot be used."""
+    directory = None if out is None else RunDirectory(Path(out))
+    if directory:
+        directory.require_usable()
+    return directory
+
+
+def _raise_error(store: TaskStore) -> None:
+    if store.error:
+        raise store.error
