@@ -13,6 +13,7 @@ from ..problems.threads import one_thread
 from ..profiling import NullStopwatch, Stopwatch
 from ..program import INITIAL_ROW, Apply, Combine, Grad, LocalSteps, Op
 from ..program.lanes import ByLane, fields_in_lane
+from .executor import Executor
 from .functions import apply
 from .large_rows import LargeRows
 from .recorder import OnProbe
@@ -163,7 +164,7 @@ class ParameterBuffer:
         self.used = max(self.used, used)
 
 
-class Batched:
+class Batched(Executor):
     """Executes the windows of one program, in a parameter buffer that it does not share."""
 
     def __init__(self, problem: Problem, measure: OnProbe, watch: Stopwatch | NullStopwatch | None = None):

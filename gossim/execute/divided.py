@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any, NamedTuple, Protocol
 
 import torch
 
 from ..errors import Diverged, RunError, error_line
-from ..problems.problem import Problem
 from ..process.memory import is_out_of_memory
 from ..program import Op, Probe
 from ..tables.probe_rows import Measurements
 from .division import Division, Transfer
+from .executor import Executor, ExecutorFactory
 from .recorder import Recorder
 
 
@@ -47,7 +47,7 @@ class WindowResult(NamedTuple):
     out_of_memory: bool = False
 
 
-class Divided:
+class Divided(Executor):
     """Runs this process's part of each window.
 
     All processes call the same methods in the same order, and raise the same errors.
@@ -61,7 +61,7 @@ class Divided:
 
     def __init__(
         self,
-        executor: Callable[[Problem, Callable[[torch.Tensor, Any], None]], Any],
+        executor: ExecutorFactory,
         recorder: Recorder,
         workers: int,
         exchange: RowExchange,

@@ -14,6 +14,7 @@ from typing import Any
 import torch
 from torch import nn
 
+from ..algorithms._aggregation import ClippedMeanFunction, TrimmedMeanFunction
 from ..algorithms._averages import NormFunction, ProductFunction, UnitFunction
 from ..algorithms._blocks import BlockTopKFunction, CosineFunction, InverseCosineFunction, NonzeroFunction, Tiling
 from ..algorithms._compression import (
@@ -28,9 +29,10 @@ from ..optimizers.adam import AdamStep, SquaredAverage
 from ..optimizers.base import ClipNorm
 from ..optimizers.muon import MuonStep
 from ..problems.counter_random import mix, uniforms
+from ..problems.starts import InitialWeightsFunction, PointFunction
 from ..program.piecewise import UNCHANGED, Piecewise, WeightedSum
-from .consensus_functions import CONSENSUS_FUNCTIONS
-from .optimizer_functions import clip_norm, muon_step
+from ..sim.nodes.byzantine import NoiseFunction
+from .kernels import clip_norm, clipped_mean, initial_weights, muon_step, noise, point, trimmed_mean
 
 DCT_ERROR_EPS = 32
 """The error bound of a DCT and its inverse, in units of machine epsilon times the largest entry of a block."""
@@ -231,6 +233,10 @@ FUNCTIONS: dict[type, Callable[..., torch.Tensor]] = {
     CosineFunction: cosine,
     BlockTopKFunction: block_top_k,
     InverseCosineFunction: inverse_cosine,
-    **CONSENSUS_FUNCTIONS,
+    PointFunction: point,
+    InitialWeightsFunction: initial_weights,
+    NoiseFunction: noise,
+    TrimmedMeanFunction: trimmed_mean,
+    ClippedMeanFunction: clipped_mean,
 }
 """The implementation of each function type. It must not modify its arguments, which may be views of live rows."""

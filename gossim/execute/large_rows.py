@@ -24,6 +24,7 @@ from ..profiling import NullStopwatch, Stopwatch
 from ..program import INITIAL_ROW, Apply, Combine, Grad, Op, Probe, expanded
 from ..program.piecewise import Piecewise
 from .division import rows_of
+from .executor import Executor
 from .functions import apply
 from .recorder import OnProbe
 from .tiled import KERNELS, UNDIVIDED, Kernel, combine
@@ -61,11 +62,13 @@ class _Value:
         self.readers: list[int] = []  # positions in the window of the operations that wait for it
 
 
-class LargeRows:
+class LargeRows(Executor):
     """Executes the windows of one program, with the interface of `Batched`.
 
     `measure` receives the probed rows as a list of tensors, which it must neither change nor keep.
     """
+
+    has_large_rows = True
 
     def __init__(self, problem: Problem, measure: OnProbe, watch: Stopwatch | NullStopwatch | None = None):
         self.problem, self.measure, self.watch = problem, measure, watch or NullStopwatch()

@@ -23,6 +23,7 @@ if TYPE_CHECKING:  # these import torch
     from ..problems.checks.check import Unused
     from ..problems.problem import Problem
     from .divided import RowExchange
+    from .executor import Executor, ExecutorFactory
 
 
 class Snapshot(NamedTuple):
@@ -104,7 +105,7 @@ class Gradients:
         from .reference import Reference
 
         self.exchange = exchange
-        executors: dict[str, Any] = {"batched": batched_executor, "reference": Reference}
+        executors: dict[str, ExecutorFactory] = {"batched": batched_executor, "reference": Reference}
         if executor not in executors:
             raise InputError(f"executor = {executor!r}: must be one of {', '.join(executors)}")
         self.executor = executors[executor]
@@ -228,29 +229,13 @@ class Executed:
     These settings are process-wide, so threads that run scenarios concurrently take turns, one window at a time.
     """
 
-    def __init__(self, problem: Problem, executor: Any, dtype: str):
-        self.problem, self.executor, self.dtype = problem, executor, dtype
+    def __init__(self, problem: Problem, executor: Executor, dtype: str):
+        self.problem = problem
+        self.executor = executor
+        self.dtype = dtype
 
-    @contextmanager
-    def tuned(self) -> Iterator[None]:
-        """Pause garbage collection in a `with` block. Raises RunError if a custom model or loss changed during it."""
-        before = self._fingerprint()
-        with collector_resting():
-            yield
-        if before is not None and not self.problem.is_repetition(before, self._fingerprint()):
-            raise RunError(
-                "problem: the model or loss gives different numbers than before the run for the same parameters and "
-                "samples, so these results differ from those of a plain PyTorch loop; neither may depend on "
-                "earlier calls"
-            )
-
-    def _fingerprint(self) -> Any:
-        from ..problems.checks.check import fingerprint
-        from ..problems.threads import one_thread
-        from .runtime import repeatable
-
-        with GLOBAL_RNG_LOCK, one_thread(), repeatable(self.problem.device, self.dtype):
-            return fingerprint(self.problem)
+    def tuned(self) -> AbstractContextManager[None]:
+        return training_context(self.problem, self.dtype)
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         from .runtime import repeatable, threads_for
@@ -259,7 +244,7 @@ class Executed:
             self.executor.run(ops, live)
 
     def snapshot(self, rows: Sequence[int]) -> Snapshot:
-        if not hasattr(self.executor, "copies"):
+        if not self.executor.has_large_rows:
             return Snapshot({}, [self.executor.values(rows).cpu().numpy()])
         copies = self.executor.copies(rows)
         return Snapshot(copies, (self.executor.values([row]).cpu().numpy() for row in rows if row not in copies))
@@ -267,8 +252,30 @@ class Executed:
     def restore(self, rows: Sequence[int], values: np.ndarray) -> None:
         import torch
 
-        from .large_rows import LargeRows
+        restored = torch.from_numpy(values)
+        if not self.executor.has_large_rows:
+            restored = restored.to(self.problem.device)
+        self.executor.restore(rows, restored)
 
-        on_host = torch.from_numpy(values)
-        copies_by_row = isinstance(self.executor, LargeRows)  # a GPU then never holds the rows twice
-        self.executor.restore(rows, on_host if copies_by_row else on_host.to(self.problem.device))
+
+@contextmanager
+def training_context(problem: Problem, dtype: str) -> Iterator[None]:
+    """Pause garbage collection in a `with` block. Raises RunError if a custom model or loss changed during it."""
+    before = _fingerprint(problem, dtype)
+    with collector_resting():
+        yield
+    if before is not None and not problem.is_repetition(before, _fingerprint(problem, dtype)):
+        raise RunError(
+            "problem: the model or loss gives different numbers than before the run for the same parameters and "
+            "samples, so these results differ from those of a plain PyTorch loop; neither may depend on "
+            "earlier calls"
+        )
+
+
+def _fingerprint(problem: Problem, dtype: str) -> Any:
+    from ..problems.checks.check import fingerprint
+    from ..problems.threads import one_thread
+    from .runtime import repeatable
+
+    with GLOBAL_RNG_LOCK, one_thread(), repeatable(problem.device, dtype):
+        return fingerprint(problem)

@@ -14,6 +14,7 @@ import torch
 from ..problems.problem import Factor, Losses, Numbers, Problem, Tensors
 from ..profiling import Stopwatch
 from .batched import batched_executor
+from .executor import Executor
 from .recorder import OnProbe, Rows
 from .reference import Reference
 
@@ -55,7 +56,7 @@ class TimedGradients(Problem):
         return self.problem.losses(x)
 
 
-def profiled(executor: str, watch: Stopwatch, problem: Problem, measure: OnProbe) -> Any:
+def profiled(executor: str, watch: Stopwatch, problem: Problem, measure: OnProbe) -> Executor:
     """Return the executor with this name, `batched` or `reference`, timed by a stopwatch."""
     timed = TimedGradients(settle_with(watch, problem.device), problem), _timed(watch, measure)
     return batched_executor(*timed, watch) if executor == "batched" else Reference(*timed)

@@ -17,10 +17,11 @@ from ..program import (
     Probe,
     expanded,
 )
+from .executor import Executor
 from .functions import apply
 
 
-class Reference:
+class Reference(Executor):
     """Executes one operation at a time.
 
     `measure` is called at each probe with the probed rows, `(workers, dim)`, and the probe statistics.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from typing import Any
 
 from ..errors import Diverged
@@ -12,7 +13,7 @@ from ..profiling import Stopwatch
 from ..program import Op
 from ..scenario.arm import Arm
 from .batched import ParameterBuffer
-from .planes import Executed, Gradients, Snapshot, require_gradients
+from .planes import Gradients, Snapshot, require_gradients, training_context
 from .profiled import TimedGradients, settle_with
 from .recorder import OnProbe, Rows
 from .runtime import repeatable, threads_for
@@ -55,7 +56,7 @@ class SharedBuffer:
         self.problem, self.dtype = problems[0].joined(problems), dtype
         for arm, seed, _ in clocks:
             require_gradients(self.problem, arm, seed)
-        self.tuned = Executed(problems[0], None, dtype).tuned
+        self.tuned = partial(training_context, problems[0], dtype)
         self.buffer = ParameterBuffer(
             TimedGradients(stopwatch, self.problem) if stopwatch else self.problem, len(clocks[0][2])
         )

@@ -15,7 +15,7 @@ from ..optimizers.adam import AdamStep, SquaredAverage
 from ..optimizers.base import ClipNorm
 from ..optimizers.muon import MuonStep
 from ..program.piecewise import UNCHANGED, Piecewise, WeightedSum
-from .optimizer_functions import clip_factor, norms, orthogonal_update
+from .kernels import clip_factor, norms, orthogonal_update
 
 MANY_TERMS = 4
 """A linear combination with more terms is computed as a matrix product."""
