@@ -16,10 +16,10 @@ from typing import Any
 import torch
 
 import gossim
-from gossim.decide.candidates import LEARNING_RATE
 from gossim.decide.ranking.entrants import read_entrants
 from gossim.decide.ranking.rules_0_2 import FACTORS, PROBES, ReleasedRules
 from gossim.runner.progress import NoProgress
+from gossim.scenario.overrides import LEARNING_RATE
 
 CASES = [("even", "gosgd_push"), ("slow_worker", "allreduce"), ("two_regions", "diloco"), ("failures", "dpsgd")]
 

@@ -98,14 +98,6 @@ MANY = 20
 """The maximum number of valid names that an error message lists."""
 
 
-def format_workers(workers: Iterable[int]) -> str:
-    """Format worker numbers for a message, such as `workers 2, 3`. At most eight are listed."""
-    numbers = sorted(workers)
-    if len(numbers) == 1:
-        return f"worker {numbers[0]}"
-    return f"workers {', '.join(map(str, numbers[:8]))}{' and others' if len(numbers) > 8 else ''}"
-
-
 SYNONYMS = {
     "fp32": "float32",
     "f32": "float32",
@@ -166,3 +158,8 @@ def nearest(name: object, valid: Iterable[str]) -> str:
     if len(names) > MANY:
         return f"; `gossim list` shows the {len(names)} valid ones"
     return f"; valid: {', '.join(names)}" if names else ""
+
+
+def error_summary(error: InputError | RunError) -> str:
+    """Return the message of an error, without the heading that a ScenarioError puts above its problems."""
+    return "; ".join(error.problems) if isinstance(error, ScenarioError) else str(error)

@@ -6,7 +6,6 @@ They need no test runner: a violation raises an error, with a note that describe
 from __future__ import annotations
 
 import math
-import warnings
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from functools import partial
@@ -17,6 +16,7 @@ import numpy as np
 from .algorithms import Algorithm
 from .cluster.bandwidth import Rates
 from .cluster.link_rates import only_workers
+from .deprecated import warn_deprecated
 from .errors import InputError
 from .scenario.arm import Arm
 from .scenario.derived import message_bytes, steps_limit
@@ -242,7 +242,7 @@ def trajectory(
     from .execute.recorder import stacked
 
     if "learns" in more:
-        warnings.warn("the option learns is deprecated: use with_gradients", DeprecationWarning, stacklevel=2)
+        warn_deprecated("the option learns")
         more["with_gradients"] = more.pop("learns")
     arm = single_arm(arm)
     problem = problem or _problem_of(arm, seed)

@@ -11,11 +11,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ..errors import InputError, RunError, ScenarioError
+from ..errors import InputError, RunError, error_summary
 from ..files.trust import trusting
+from ..formatting import round_significant
 from ..scenario.arm import Arm
 from ..scenario.compared import unlike
-from ..scenario.overrides import plain_copy
+from ..scenario.overrides import LEARNING_RATE, Sections, plain_copy
 from ..scenario.scenario import Scenario
 from ..settings import Settings
 from .subcluster import fast_subcluster
@@ -31,7 +32,6 @@ WITHOUT_COMMUNICATION = (NO_COMMUNICATION, ONE_WORKER)
 SYNCHRONOUS = (SYNC_BEST, SYNC_BACKUP, SYNC_WITHOUT_SLOW)
 CONTROLS = (*WITHOUT_COMMUNICATION, *SYNCHRONOUS)
 
-LEARNING_RATE = "optimizer.learning_rate"
 
 RATE_FACTORS = (0.5, 0.7, 1.0, 1.4, 2.0)
 """The first grid of learning rates, relative to an arm's own. It is twice as high for the synchronous controls."""
@@ -41,8 +41,6 @@ WORTH_BACKUPS = 1.1
 
 CONDITIONS = ("workers", "compute", "network", "faults", "byzantine", "problem", "optimizer", "until")
 """The sections that must be equal for a fair comparison with the controls, apart from the learning rate."""
-
-Sections = dict[str, Any]
 
 
 class Controls(NamedTuple):
@@ -98,8 +96,7 @@ def control_arms(scenario: Scenario) -> Controls:
                     require_same_objective(cluster, _parsed(scenario, sections))
                 controls.arms[name] = sections
         except (InputError, RunError) as error:
-            reason = "; ".join(error.problems) if isinstance(error, ScenarioError) else error
-            controls.notes.append(f"the control {name} is left out: {reason}")
+            controls.notes.append(f"the control {name} is left out: {error_summary(error)}")
     return controls
 
 
@@ -149,7 +146,9 @@ def rate_grids(scenario: Scenario, names: Iterable[str], over: Mapping[str, Any]
         rate = float(np.mean(optimizer.learning_rate)) * (1 + (name in SYNCHRONOUS)) if optimizer else 0
         if not (rate or is_usable):
             raise InputError(f"{key}: must be above 0, because the rates to try are multiples of it")
-        grids[key] = over.get(key, shared if is_usable else [float(f"{rate * factor:.2g}") for factor in RATE_FACTORS])
+        grids[key] = over.get(
+            key, shared if is_usable else [round_significant(rate * factor, 2) for factor in RATE_FACTORS]
+        )
     return grids
 
 

@@ -6,6 +6,8 @@ import math
 from collections.abc import Sequence
 from typing import Any, Literal
 
+from ..formatting import round_significant
+
 MAX_ROUNDS = 8
 """The maximum number of times that a grid is widened. An optimum beyond that suggests a different problem."""
 
@@ -30,4 +32,4 @@ def beyond(values: Sequence[Any], best: Any) -> float | None:
     extrapolated = last * (last / before) if min(values) > 0 else last + (last - before)
     if all(isinstance(value, int) for value in values):
         return round(extrapolated) if round(extrapolated) != last else None
-    return float(f"{extrapolated:.6g}") if math.isfinite(extrapolated) else None
+    return round_significant(extrapolated, 6) if math.isfinite(extrapolated) else None

@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 import pandas as pd
 
+from ..formatting import counted, format_seconds
 from ..settings import Settings
 from ..tables.run_data import RunData
 from .contest import Contest
@@ -82,7 +83,7 @@ def _why_no_winner(contest: Contest, best: str, verdicts: dict[str, Verdict], co
     seeds = len(contest.paired(best, NO_COMMUNICATION)[0])
     hardest = max(unresolved.values(), key=lambda found: found.seeds_needed or math.inf)
     closest = f"{best} has the better median, and {_seeds_needed(hardest, seeds)}"
-    return f"With {_seed_count(seeds)}, this {cannot} {closest}."
+    return f"With {counted(seeds, 'seed')}, this {cannot} {closest}."
 
 
 class _Pair:
@@ -113,12 +114,12 @@ class _Pair:
     def _finals(self, words: str) -> str:
         (first, second), found, sign = self.names, self.verdict, self.contest.sign(self.measure)
         failures = [
-            f"{name}: {text} of {_seed_count(self.seeds)}" for name in self.names if (text := self._failures(name))
+            f"{name}: {text} of {counted(self.seeds, 'seed')}" for name in self.names if (text := self._failures(name))
         ]
         if math.isnan(found.estimate):
             return f"{first} and {second} cannot be compared ({'; '.join(failures) or f'no finite {words}'})."
         if not failures and self.runs[first][self.measure].equals(self.runs[second][self.measure]):
-            return f"{first} and {second} have the same final {words} ({_seed_count(self.seeds)})."
+            return f"{first} and {second} have the same final {words} ({counted(self.seeds, 'seed')})."
         difference = -sign * found.estimate  # first − second
         direction = -sign * (-1 if difference < 0 else 1)
         interval = self._interval(direction * found.low, direction * found.high, "{:.3g}".format)
@@ -167,14 +168,14 @@ class _Pair:
 
     def _time_notes(self) -> list[str]:
         """Return the medians, and whatever a reader needs to know about them."""
-        shown = [_format_seconds(time_s) if time_s < math.inf else "none" for time_s in self.medians.values()]
+        shown = [format_seconds(time_s) if time_s < math.inf else "none" for time_s in self.medians.values()]
         notes = [f"{'medians ' if self.seeds > 1 else ''}{' and '.join(shown)}"]
         for name, runs in self.runs.items():
             charges = (runs[self.measure] - runs[TIME_TO_TARGET]).dropna()
             if len(charges) and charges.median() == math.inf:
                 notes.append(f"{name} cannot average its workers' parameters")
             elif len(charges) and charges.median() > VISIBLE_CHARGE * self.medians[name]:
-                notes.append(f"{name} spends {_format_seconds(charges.median())} on the final average")
+                notes.append(f"{name} spends {format_seconds(charges.median())} on the final average")
             if len(charges) < self.seeds:
                 notes.append(self._reached(name, "it"))
         every_s = self.contest.resolution_s(*self.names)
@@ -182,7 +183,7 @@ class _Pair:
 
     def _interval(self, one: float, other: float, formatter: Callable[[float], str]) -> str:
         if math.isnan(one):
-            return _seed_count(self.seeds)
+            return counted(self.seeds, "seed")
         low, high = map(formatter, sorted((one, other)))
         if low == high:
             return f"the same in all {self.seeds} paired seeds"
@@ -191,7 +192,7 @@ class _Pair:
     def _reached(self, name: str, goal: str) -> str:
         runs, failures = self.runs[name], self._failures(name)
         by = f" by {self._end(name)}" if runs["time_s"].count() else ""
-        count = f"{runs[TIME_TO_TARGET].count()} of {_seed_count(self.seeds)}"
+        count = f"{runs[TIME_TO_TARGET].count()} of {counted(self.seeds, 'seed')}"
         return f"{name} reached {goal} in {count}{by}{f', and {failures}' if failures else ''}"
 
     def _failures(self, name: str) -> str:
@@ -202,7 +203,7 @@ class _Pair:
 
     def _end(self, name: str) -> str:
         """Describe the simulated time at which the arm's completed tasks finished."""
-        first, last = (_format_seconds(end_s) for end_s in self.runs[name]["time_s"].agg(["min", "max"]))
+        first, last = (format_seconds(end_s) for end_s in self.runs[name]["time_s"].agg(["min", "max"]))
         return last if first == last else f"the end of its runs, at {first.removesuffix(' s')} to {last}"
 
 
@@ -215,10 +216,6 @@ def _seeds_needed(found: Verdict, seeds: int) -> str:
 
 def _longer_runs(name: str) -> str:
     return f"a verdict needs longer runs of {name} (raise `until`)"
-
-
-def _format_seconds(seconds: float) -> str:
-    return f"{float(f'{seconds:.3g}'):,.12g} s"
 
 
 def _ratio_decimals(ratio: float) -> int:
@@ -239,7 +236,3 @@ def _format_ratio(ratio: float) -> str:
     if ratio >= 10:
         return f"{ratio:,.0f}" if ratio < 1e6 else f"{ratio:.2g}"
     return f"{ratio:.1f}" if ratio > 1 else f"{ratio:.2g}"
-
-
-def _seed_count(seeds: int) -> str:
-    return "1 seed" if seeds == 1 else f"{seeds} seeds"

@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
+from ..formatting import byte_unit
 from ..problems.metrics import of_mean_model, on_part, part_of
 from ..scenario.scenario import Scenario
-from ..units import byte_unit
 from .summary import SPENT, TIME_TO_MODEL, TIME_TO_TARGET, format_counts
 
 _MEASURES = {

@@ -12,14 +12,18 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from ..algorithms import ALGORITHMS
+from ..algorithms._by_path import algorithm_class, is_path
 from ..algorithms.allreduce import AllReduce
 from ..cluster.buckets import DDP_BYTES
 from ..cluster.collective import Collective
 from ..cluster.collectives import HierarchicalCollective, RecursiveDoubling
 from ..cluster.topology import Complete
 from ..errors import InputError
+from ..formatting import round_significant
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, window_size
+from ..scenario.overrides import Sections
 from ..settings import ProbeSettings, Settings, Until
 from ..sim.world import World
 from .final_average import lean_collectives, simulate_collective
@@ -72,7 +76,7 @@ def best_allreduce(arm: Arm, overlap: bool = True, **fixed: Any) -> dict[str, An
     best = next(each for each, speed in zip(candidates, speeds, strict=True) if CLEAR_GAIN * speed >= max(speeds))
     if arm.faults and not arm.restart:
         round_s = (arm.workers - fixed.get("backup", 0)) / max(speeds)
-        best["timeout_s"] = float(f"{TIMEOUT_ROUNDS * round_s:.2g}")
+        best["timeout_s"] = round_significant(TIMEOUT_ROUNDS * round_s, 2)
     return best
 
 
@@ -173,3 +177,10 @@ def _fastest_collective(arm: Arm, size_bytes: int) -> Collective:
 def _written(collective: Collective) -> Any:
     parameters = collective.model_dump(mode="json", exclude_defaults=True)
     return {"name": collective.name, **parameters} if parameters else collective.name
+
+
+def with_timeout(algorithm: Sections, timeout_s: float) -> Sections:
+    """Return the algorithm's section with a default `timeout_s`, if the algorithm has that parameter."""
+    name = str(algorithm.get("name"))
+    kind = algorithm_class(name) if is_path(name) else ALGORITHMS.get(name)
+    return {"timeout_s": timeout_s, **algorithm} if kind and "timeout_s" in kind.model_fields else algorithm

@@ -44,8 +44,8 @@ def map_command(
     store = out or Path("runs") / f"{default_name(scenario, changes)},map"
     from ..decide.map_figure import cell_text, draw_map
     from ..decide.soonest_map import soonest_map
+    from ..formatting import readable_bytes
     from ..plots.figure_files import write_figures
-    from ..units import readable_bytes
 
     show = partial(new_console(quiet=quiet).print, highlight=False, markup=False)
     note = partial(new_console(stderr=True, quiet=quiet).print, highlight=False, markup=False)

@@ -14,6 +14,7 @@ from typing import NamedTuple
 import numpy as np
 
 from ..errors import InputError
+from ..formatting import round_significant
 from ..readers.message_times import MeasuredCase
 from .collectives import Collective, Link, RingCollective
 
@@ -146,4 +147,4 @@ def network_section(fitted: Fit, nominal_bytes_per_s: float | None = None) -> di
 
 
 def _round_to_four_digits(value: float) -> float:
-    return float(f"{value:.4g}")
+    return round_significant(value, 4)

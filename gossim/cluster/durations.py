@@ -11,7 +11,7 @@ import numpy as np
 from pydantic import AfterValidator, ConfigDict, PrivateAttr, model_validator
 
 from ..errors import RunError, nearest
-from ..readers.account import counted
+from ..formatting import counted
 from ..readers.column_units import stated_units, unit_validator
 from ..readers.from_file import Reading, cache_by_file, try_reading
 from ..readers.numerals import POSITIVE

@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from ..errors import InputError
-from ..readers.account import Account, listed
+from ..formatting import listed
+from ..readers.account import Account
 from ..readers.formats import Content, contents_of
 from ..readers.hints import Spelling
 from ..readers.link_tests import read_links

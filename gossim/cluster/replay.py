@@ -7,7 +7,7 @@ from typing import Annotated, Any, NamedTuple
 import numpy as np
 from pydantic import AfterValidator
 
-from ..readers.account import listed
+from ..formatting import listed
 from ..readers.from_file import FromFile, Reading, cache_by_file
 from ..readers.log_choices import LogChoices
 from ..readers.machine_times import read_machine_times

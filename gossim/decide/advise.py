@@ -8,16 +8,17 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from ..estimates.machine import cores
+from ..formatting import readable_bytes
 from ..process.call_cache import one_call
 from ..runner.stages import Bars
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes
+from ..scenario.overrides import Sections
 from ..scenario.scenario import Scenario
 from ..schema.violations import short
 from ..tables.manifest import WarningKind, warnings_of
-from ..units import readable_bytes
 from .answer import Answer
-from .candidates import ALLREDUCE, MIN_GAIN, Candidates, Change, Sections, arms_of, timing_scenario
+from .candidates import ALLREDUCE, MIN_GAIN, Candidates, Change, arms_of, timing_scenario
 from .lineup import Lineup
 from .outcome import Outcome
 from .question import Question

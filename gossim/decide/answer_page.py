@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ..analysis.shown_table import ShownTable
+from ..formatting import format_3_digits
 from ..report.curves import arm_lines, target_chart
 from ..report.page import chart_containers, write_report
-from ..units import format_3_digits
 from .candidates import Change
 from .outcome import Outcome
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 def write_page(answer: Answer, path: Path) -> None:
     """Write the advice, with a plot of the measure that decided, above the report of the folder `run`."""
-    now, results = answer.now, answer.results
+    now, results = answer.outcome, answer.results
     curves = [chart._replace(key="advice_curve") for chart in [target_chart(results)] if chart]
     legend = "".join(
         f'<span><i style="border-color:{line["color"]}"></i>{escape(line["name"])}</span>'
@@ -41,7 +41,7 @@ def write_page(answer: Answer, path: Path) -> None:
 def _about_the_rest(answer: Answer) -> str:
     if answer.stand_in:
         return "The rest of this page is about the stand-in. Its comparisons may not hold for your model."
-    runs = "training runs" if answer.now.is_trained else "timing-only runs, whose lengths differ"
+    runs = "training runs" if answer.outcome.is_trained else "timing-only runs, whose lengths differ"
     return f"The rest of this page is about the {runs}."
 
 

@@ -9,7 +9,7 @@ import numpy as np
 
 from ..analysis.shown_table import ShownTable
 from ..analysis.verdicts import fewest_seeds, median
-from ..units import format_3_digits
+from ..formatting import format_3_digits
 from .candidates import ALLREDUCE, Change
 from .outcome import Outcome
 

@@ -80,5 +80,5 @@ def advise(
         if temporary:
             temporary.cleanup()
         raise
-    answer.keep = temporary
+    answer.temporary_directory = temporary
     return answer

@@ -16,7 +16,8 @@ from ..cluster.replay import Replay
 from ..errors import InputError
 from ..estimates.limits import require_feasible
 from ..files.shipped import shipped_scenarios
-from ..readers.account import Account, readable_rate, readable_time, with_prefix
+from ..formatting import readable_rate, readable_time, with_prefix
+from ..readers.account import Account
 from ..readers.formats import Content, contents_of
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes

@@ -15,8 +15,9 @@ from ..cluster.calibration import network_section, predicted_times, through_larg
 from ..cluster.collectives import RingCollective
 from ..cluster.measured_network import LINK_TESTS, MeasuredNetwork, measured_network
 from ..errors import InputError
+from ..formatting import counted, listed, readable_rate, readable_time, with_prefix
 from ..limits import LINK_MATRIX_CELLS
-from ..readers.account import Account, counted, listed, readable_rate, readable_time, with_prefix
+from ..readers.account import Account
 from ..readers.cells import require_table_size
 from ..readers.formats import Content, contents_of
 from ..readers.frames import is_frame

@@ -8,7 +8,8 @@ import numpy as np
 
 from ..cluster.places import Places
 from ..errors import InputError
-from ..readers.account import Account, counted, listed, numbered, step_statistics
+from ..formatting import counted, listed
+from ..readers.account import Account, numbered, step_statistics
 from ..readers.formats import Content
 from ..readers.kineto import read_kineto
 from ..readers.log_choices import LogChoices

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import InputError
-from ..readers.account import readable_rate, with_prefix
+from ..formatting import readable_rate, with_prefix
 from ..schema.quantities import WITH_UNIT, price_per_hour
 from ..schema.unit_names import size_unit_key
 from .options import Options, parsed

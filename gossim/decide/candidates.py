@@ -3,25 +3,20 @@
 from __future__ import annotations
 
 from enum import IntEnum
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import pandas as pd
 
-from ..algorithms import ALGORITHMS
-from ..algorithms._by_path import algorithm_class, is_path
 from ..analysis.summary import per_seed
-from ..errors import InputError, RunError, ScenarioError
 from ..runner.progress import NoProgress
 from ..runner.run import run
 from ..scenario.arm import Arm
+from ..scenario.overrides import Sections
 from ..scenario.scenario import Scenario
-
-Sections = dict[str, Any]
 
 ALLREDUCE, BASELINE, ALONE = "allreduce", "ddp", "alone"
 """The arms of all-reduce without overlap, of all-reduce as PyTorch's DDP runs it, and of a single worker."""
 
-LEARNING_RATE = "optimizer.learning_rate"
 
 ROUNDS = 100
 """The default steps per worker in a timing-only run."""
@@ -63,11 +58,6 @@ class _SilentProgress(NoProgress):
         """Ignore the warning: in a very short run, any link may appear overloaded."""
 
 
-def round_2_digits(number: float) -> float:
-    """Round to two significant digits."""
-    return float(f"{number:.2g}")
-
-
 def timing_scenario(sections: Sections, arms: dict[str, Sections], rounds: int, seeds: int = 1) -> Sections:
     """Return a scenario without a target that runs for `rounds` steps per worker, on average."""
     until = {"gradient_steps": rounds * sections["workers"] if type(sections["workers"]) is int else rounds}
@@ -83,18 +73,6 @@ def timing_totals(sections: Sections, arms: dict[str, Sections], rounds: int) ->
 def steps_per_s(sections: Sections, arms: dict[str, Sections], rounds: int = ROUNDS) -> pd.Series:
     """Return the total gradient steps per second over all workers, by arm."""
     return timing_totals(sections, arms, rounds)["steps_per_s"]
-
-
-def with_timeout(algorithm: Sections, timeout_s: float) -> Sections:
-    """Return the algorithm's section with a default `timeout_s`, if the algorithm has that parameter."""
-    name = str(algorithm.get("name"))
-    kind = algorithm_class(name) if is_path(name) else ALGORITHMS.get(name)
-    return {"timeout_s": timeout_s, **algorithm} if kind and "timeout_s" in kind.model_fields else algorithm
-
-
-def error_summary(error: InputError | RunError) -> str:
-    """Return the message of an error, without the heading that a ScenarioError puts above its problems."""
-    return "; ".join(error.problems) if isinstance(error, ScenarioError) else str(error)
 
 
 def arms_of(candidates: Candidates) -> dict[str, Sections]:

@@ -12,15 +12,15 @@ from ..algorithms import ALGORITHMS
 from ..analysis import synchronous
 from ..analysis.controls import NO_COMMUNICATION
 from ..analysis.subcluster import drawn_stragglers, fast_subcluster, regions_of, relative_step_times, subcluster
-from ..analysis.synchronous import CLEAR_GAIN
+from ..analysis.synchronous import CLEAR_GAIN, with_timeout
 from ..cluster.buckets import DDP_BYTES
-from ..errors import InputError, RunError
+from ..errors import InputError, RunError, error_summary
 from ..estimates.cost import mean_gradient_s
+from ..formatting import format_3_digits, format_workers, round_significant
 from ..runner.run import run
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes
-from ..scenario.overrides import get_path
-from ..units import format_3_digits
+from ..scenario.overrides import Sections, get_path
 from .candidates import (
     ALLREDUCE,
     ALONE,
@@ -29,15 +29,11 @@ from .candidates import (
     Candidate,
     Candidates,
     Change,
-    Sections,
-    error_summary,
-    round_2_digits,
     settings_of,
     steps_per_s,
     timing_scenario,
-    with_timeout,
 )
-from .remedies import balanced_batches, name_workers
+from .remedies import balanced_batches
 from .short_runs import accumulation_of
 
 MIN_PERIOD = 4
@@ -148,7 +144,7 @@ class Lineup:
     def _gossip(self) -> Named:
         steps = self.interval
         every = f" every {steps} steps" if steps > 1 else ""
-        probability = float(f"{1 / max(10, 2 * (self.averaging_s / self.step_s)):.1g}")
+        probability = round_significant(1 / max(10, 2 * (self.averaging_s / self.step_s)), 1)
         push = algorithm_candidate("push gossip", Change.GOSSIP, "gosgd_push", push_probability=probability)
         yield "gosgd_push", push
         yield "adpsgd", algorithm_candidate(f"pairwise gossip{every}", Change.GOSSIP, "adpsgd", local_steps=steps)
@@ -219,7 +215,7 @@ class Lineup:
         regions = regions_of(cluster, message_bytes(cluster))
         region = max(regions, key=lambda members: len(members) / times[members].max())
         if 1 < len(region) < cluster.workers and region not in [part.members for part in parts.values()]:
-            parts["one_region"] = Part(region, f"DDP on {name_workers(region, 'closely linked')} alone", subcluster)
+            parts["one_region"] = Part(region, f"DDP on {format_workers(region, 'closely linked')} alone", subcluster)
         alone = self._one_worker(cluster)
         alone_s = cluster.workers * (self.round_s - self.averaging_s) * times[alone.members[0]] / times.max()
         if trains or MIN_GAIN * alone_s < self.round_s:
@@ -232,7 +228,7 @@ class Lineup:
             return None
         slow = sorted(set(range(cluster.workers)) - set(members))
         if not drawn_stragglers(cluster):
-            return Part(members, f"DDP without {name_workers(slow, 'slowest')}", fast_subcluster)
+            return Part(members, f"DDP without {format_workers(slow, 'slowest')}", fast_subcluster)
         dropped = "slowest worker" if len(slow) == 1 else f"{len(slow)} slowest workers"
         return Part(members, f"DDP without the {dropped}", fast_subcluster)
 
@@ -257,13 +253,13 @@ class Lineup:
             algorithm = candidate.arm["algorithm"]
             if self.reduction_s_per_byte and "collective" in algorithm:
                 if "reduction_s_per_byte" in ALGORITHMS[algorithm["name"]].model_fields:
-                    algorithm["reduction_s_per_byte"] = float(f"{self.reduction_s_per_byte:.4g}")
+                    algorithm["reduction_s_per_byte"] = round_significant(self.reduction_s_per_byte, 4)
                 else:
                     self.notes.append(f"{name} does not include the measured reduction time, so it appears too fast.")
             can_stall = cluster.faults or cluster.network.can_lose_messages
             if can_stall and not (cluster.restart and "collective" in algorithm) and not algorithm.get("buckets"):
                 steps = algorithm.get("period") or algorithm.get("local_steps") or accumulation_of(candidate.arm)
-                timeout_s = round_2_digits(3 * (self.round_s + steps * self.step_s))
+                timeout_s = round_significant(3 * (self.round_s + steps * self.step_s), 2)
                 candidate.arm["algorithm"] = with_timeout(algorithm, timeout_s)
             try:
                 steps_per_s(sections | {"unused": "warn"}, {name: candidate.arm}, 1)

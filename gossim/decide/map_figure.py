@@ -10,11 +10,11 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.patches import Patch, Rectangle
 
+from ..formatting import readable_bytes
 from ..plots.fitting import finish_figure
 from ..plots.names import as_text
 from ..plots.style import inches, points, style
 from ..scenario.scenario import Scenario
-from ..units import readable_bytes
 from .soonest_map import FAMILIES, KINDS
 
 COLOURS = dict(zip(FAMILIES, ("#9ecae9", "#ffbf79", "#9fd8a6"), strict=True))

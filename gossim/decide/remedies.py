@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 import numpy as np
 
 from ..cluster.work_time import WorkTime
 from ..scenario.arm import Arm
-from .candidates import MIN_GAIN, Sections
+from ..scenario.overrides import Sections
+from .candidates import MIN_GAIN
 
 NOMINAL_BATCH = 100
 """The batch size that is divided among the workers if none is known."""
@@ -34,12 +33,3 @@ def balanced_batches(sections: Sections, cluster: Arm, times: np.ndarray) -> Sec
     factors = sizes / before
     rules = [{"workers": np.flatnonzero(factors == f).tolist(), "factor": f} for f in np.unique(factors).tolist()]
     return balanced | {"compute": {"stragglers": [*sections["compute"].get("stragglers", []), *rules]}}
-
-
-def name_workers(members: Sequence[int], kind: str) -> str:
-    """Name some workers by their numbers or, if there are many, by their `kind`."""
-    if len(members) > 2 and members[-1] - members[0] == len(members) - 1:
-        return f"workers {members[0]} to {members[-1]}"
-    if len(members) > 4:
-        return f"the {len(members)} {kind} workers"
-    return f"worker{'s' * (len(members) > 1)} {', '.join(map(str, members))}"

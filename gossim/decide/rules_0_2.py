@@ -10,9 +10,10 @@ import numpy as np
 import pandas as pd
 
 from ..analysis.comparison import spent_to_target
-from ..units import format_3_digits
+from ..formatting import format_3_digits
+from ..scenario.overrides import Sections
 from .advise import Advisor, Cases
-from .candidates import ALLREDUCE, ALONE, Candidate, Candidates, Change, Sections, arms_of, steps_per_s
+from .candidates import ALLREDUCE, ALONE, Candidate, Candidates, Change, arms_of, steps_per_s
 from .lineup import Lineup, Named, algorithm_candidate
 from .outcome import Outcome
 from .rules_0_3 import Selector03

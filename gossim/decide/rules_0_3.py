@@ -7,11 +7,11 @@ from typing import Any
 import numpy as np
 
 from ..analysis.subcluster import relative_step_times, subcluster
+from ..formatting import format_workers
 from ..scenario.arm import Arm
 from .advise import Advisor
 from .candidates import MIN_GAIN, Change
 from .lineup import BACKUP, Lineup, Named, Part, algorithm_candidate
-from .remedies import name_workers
 
 
 class Selector03(Lineup):
@@ -37,7 +37,7 @@ class Selector03(Lineup):
         if count == 1 or throughputs.max() < MIN_GAIN * throughputs[-1]:
             return None
         slow = sorted(order[count:].tolist())
-        return Part(sorted(order[:count].tolist()), f"DDP without {name_workers(slow, 'slowest')}", subcluster)
+        return Part(sorted(order[:count].tolist()), f"DDP without {format_workers(slow, 'slowest')}", subcluster)
 
     def _one_worker(self, cluster: Arm) -> Part:
         fastest = int(relative_step_times(cluster).argmin())

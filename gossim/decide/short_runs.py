@@ -18,8 +18,8 @@ import pandas as pd
 from ..cluster.durations import Distribution
 from ..cluster.replay import Replay
 from ..cluster.stragglers import Persistent
+from ..scenario.overrides import Sections
 from ..settings import Settings
-from .candidates import Sections
 from .run_length import STANDARD_ERROR, StepLog
 
 MAX_SMALL_CLUSTER = 32

@@ -26,12 +26,14 @@ from ..estimates.cost import mean_gradient_s
 from ..estimates.limits import require_feasible
 from ..files.atomic import delete, delete_drafts, write_text
 from ..files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
+from ..formatting import round_significant
 from ..process.call_cache import one_call
 from ..results import Results
 from ..runner.manifest import finished_results
 from ..runner.run import run
 from ..runner.stages import tune_rates
 from ..scenario.derived import message_bytes
+from ..scenario.overrides import Sections
 from ..scenario.scenario import Scenario
 from ..scenario.vary import Variant, with_arms
 
@@ -47,8 +49,6 @@ TRANSFER_STEPS = (10, 1, 0.1, 0.01)
 
 SLOW_SHARE = 1 / 8
 """The fraction of the workers that are slow. Random stragglers slow down the same fraction of all gradients."""
-
-Sections = dict[str, Any]
 
 
 class Cell(NamedTuple):
@@ -162,7 +162,9 @@ def _alone(data: Sections, source: str) -> Scenario:
 def _default_bandwidths(scenario: Scenario) -> list[float]:
     data = scenario.written()
     arm = _alone(data | {"compute": data["compute"] | {"stragglers": []}}, "the map").arms["alone"]
-    return [float(f"{message_bytes(arm) / (steps * mean_gradient_s(arm, math.inf)):.1g}") for steps in TRANSFER_STEPS]
+    return [
+        round_significant(message_bytes(arm) / (steps * mean_gradient_s(arm, math.inf)), 1) for steps in TRANSFER_STEPS
+    ]
 
 
 def _entrants(scenario: Scenario, cell: Cell, seeds: int) -> Entrants:
@@ -186,7 +188,7 @@ def _entrants(scenario: Scenario, cell: Cell, seeds: int) -> Entrants:
 
     def waiting(steps: int, is_needed: bool) -> Sections:
         return (
-            {"timeout_s": float(f"{TIMEOUT_ROUNDS * (steps * step_s * cell.factor + average_s):.2g}")}
+            {"timeout_s": round_significant(TIMEOUT_ROUNDS * (steps * step_s * cell.factor + average_s), 2)}
             if is_needed
             else {}
         )

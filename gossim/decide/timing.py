@@ -13,19 +13,9 @@ import pandas as pd
 
 from ..analysis.summary import per_seed
 from ..cluster.prices import of_all
-from ..scenario.overrides import get_path
-from .candidates import (
-    ALLREDUCE,
-    ROUNDS,
-    Candidates,
-    Change,
-    Sections,
-    arms_of,
-    round_2_digits,
-    settings_of,
-    steps_per_s,
-    timing_scenario,
-)
+from ..formatting import round_significant
+from ..scenario.overrides import Sections, get_path
+from .candidates import ALLREDUCE, ROUNDS, Candidates, Change, arms_of, settings_of, steps_per_s, timing_scenario
 from .outcome import Outcome, cost_columns
 from .run_length import MIN_PERIODS, rounds_for_log
 from .short_runs import (
@@ -183,7 +173,7 @@ class Timing:
     def _scenario(self, sections: Sections, arms: dict[str, Sections], rounds: int, rates: pd.Series) -> Sections:
         """Run the arms for `rounds`, unless they have their own `until`. `rates` estimates their steps per second."""
         steps = {arm: get_path(arms[arm], "until.gradient_steps") or rounds * sections["workers"] for arm in arms}
-        every_s = {arm: round_2_digits(steps[arm] / rates[arm] / self._probe_count(arms[arm])) for arm in arms}
+        every_s = {arm: round_significant(steps[arm] / rates[arm] / self._probe_count(arms[arm]), 2) for arm in arms}
         probed = {arm: arms[arm] | {"probe": {"every_s": every_s[arm]}} for arm in arms}
         return timing_scenario(sections, probed, rounds, self.seeds)
 

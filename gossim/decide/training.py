@@ -14,23 +14,21 @@ from ..analysis.summary import per_seed
 from ..cluster.replay import Replay
 from ..errors import InputError, RunError
 from ..estimates.cost import cost
+from ..formatting import round_significant
 from ..problems.metrics import on_part, part_of
 from ..results import Results
 from ..runner.manifest import finished_results
 from ..runner.run import run
 from ..runner.tune import tune
 from ..scenario.derived import parameter_bytes
-from ..scenario.overrides import get_path
+from ..scenario.overrides import LEARNING_RATE, Sections, get_path
 from ..scenario.scenario import Scenario
 from ..schema.violations import short
 from .candidates import (
     ALLREDUCE,
     BASELINE,
-    LEARNING_RATE,
     Candidates,
-    Sections,
     arms_of,
-    round_2_digits,
     settings_of,
     steps_per_s,
     timing_scenario,
@@ -148,9 +146,9 @@ class Training:
         for arm, speed in speeds.items():
             own_s = steps / accumulation_of(arms[arm]) / speed
             at_least_s = self.rules.min_steps_factor * own_s
-            end_s = round_2_digits(min(max(MAX_TIME_FACTOR * baseline_s, at_least_s), MAX_STEPS_FACTOR * own_s))
+            end_s = round_significant(min(max(MAX_TIME_FACTOR * baseline_s, at_least_s), MAX_STEPS_FACTOR * own_s), 2)
             until = {"time_s": end_s} if log_totals is None else {"gradient_steps": math.ceil(end_s * speed)}
-            every_s = round_2_digits(end_s / self.rules.probes)
+            every_s = round_significant(end_s / self.rules.probes, 2)
             arms[arm] |= {"until": until, "probe": {"every_s": every_s}}
         shared = {"until": arms[ALLREDUCE]["until"], "probe": (sections.get("probe") or {}) | arms[ALLREDUCE]["probe"]}
         data = sections | shared | {"target": self.pilot.target, "repeats": self.seeds, "arms": arms}
@@ -180,7 +178,7 @@ class Training:
 
     def _tune(self, name: str, data: Sections) -> tuple[Results, dict[str, float]]:
         workspace = self.workspace
-        grid = [round_2_digits(self.pilot.rate * factor) for factor in self.rules.rate_factors]
+        grid = [round_significant(self.pilot.rate * factor, 2) for factor in self.rules.rate_factors]
         tuned = tune(
             data,
             {LEARNING_RATE: grid},
@@ -237,13 +235,13 @@ class Training:
         self.workspace.on_stage("finding a target and the range of learning rates")
         rates = {
             f"rate {rate:g}": rate
-            for rate in (round_2_digits(np.mean(get_path(sections, LEARNING_RATE)) * f) for f in PILOT_FACTORS)
+            for rate in (round_significant(np.mean(get_path(sections, LEARNING_RATE)) * f, 2) for f in PILOT_FACTORS)
         }
         arms = {name: allreduce | {"optimizer": {"learning_rate": rate}} for name, rate in rates.items()}
         data = timing_scenario(sections, arms, PILOT_ROUNDS, TRIAL_SEEDS)
         data |= {"seed": sections.get("seed", 0) + self.seeds, "until": sections.get("until") or data["until"]}
         timing = run(data | {"arms": {ALLREDUCE: allreduce}, "repeats": 1}, gradients=False, quiet=True)
-        probe = {"every_s": round_2_digits(timing.probes["time_s"].max() / PILOT_PROBES)}
+        probe = {"every_s": round_significant(timing.probes["time_s"].max() / PILOT_PROBES, 2)}
         results = self._run_despite_divergence(PILOT, data | {"probe": probe})
         target = sections.get("target") or self._target(results)
         with_target = Results(**vars(results) | {"scenario": _with_target(results.scenario, target)})
@@ -264,7 +262,7 @@ class Training:
         loss = "validation_loss" if "validation_loss" in pilot.probes else "train_loss"
         first = pilot.probes.groupby(["arm", "seed"])[loss].first().min()
         best = pilot.probes.groupby(["arm", "seed"])[loss].min().groupby("arm").max().min()
-        goal = float(f"{first - TARGET_PROGRESS * (first - best):.3g}")
+        goal = round_significant(first - TARGET_PROGRESS * (first - best), 3)
         self.notes.append(
             f"The target is a {loss.replace('_', ' ')} of {goal:g}: {TARGET_PROGRESS:.0%} of the way from "
             f"{first:.3g} to {best:.3g}, the best loss of all-reduce in "

@@ -6,7 +6,8 @@ from dataclasses import dataclass, field
 from html import escape
 
 from ..errors import printable
-from ..readers.account import Account, listed
+from ..formatting import listed
+from ..readers.account import Account
 
 TITLE = "What was understood"
 

@@ -7,12 +7,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..errors import InputError
-from ..scenario.overrides import get_path, plain_copy, set_path
+from ..scenario.overrides import Sections, get_path, plain_copy, set_path
 from ..scenario.scenario import Scenario
 from ..schema.violations import short
 from .question import Question, matrix_machines
-
-Sections = dict[str, Any]
 
 ALIASES = {
     "latency": "network.latency_s",

@@ -6,7 +6,7 @@ import math
 
 from ..analysis.final_average import average_over_links
 from ..analysis.verdicts import compare_times, fewest_seeds, median
-from ..units import format_3_digits, readable_bytes
+from ..formatting import duration, format_3_digits, readable_bytes
 from .answer_tables import percent
 from .candidates import ALLREDUCE, ALONE, MIN_GAIN, Change
 from .outcome import Outcome
@@ -222,12 +222,6 @@ def left_out(now: Outcome, has_16_bits: bool) -> list[str]:
         "Evaluation, checkpoints, and the slowdown of computation while messages are sent.",
         "The memory for message buffers and DiLoCo's outer optimizer, and the work of making and tuning a change.",
     ]
-
-
-def duration(seconds: float) -> str:
-    """Format a time in seconds, minutes or hours."""
-    size, unit = (3600, "hours") if seconds >= 7200 else (60, "minutes") if seconds >= 300 else (1, "s")
-    return f"{format_3_digits(seconds / size)} {unit}"
 
 
 def _step(outcome: Outcome, arm: str) -> str:

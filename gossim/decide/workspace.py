@@ -13,10 +13,9 @@ from ..files.atomic import delete, write_text
 from ..results import Results
 from ..runner.run import run
 from ..runner.stages import Bars
-from ..scenario.overrides import plain_copy
+from ..scenario.overrides import Sections, plain_copy
 from ..scenario.scenario import Scenario
 from ..tables.run_directory import RunDirectory
-from .candidates import Sections
 from .question import ADVICE_FILE, REPORT_FILE
 
 RUN, WHAT_IF, HALF, PILOT, TIMING = "run", "what_if", "16_bit", "pilot", "timing"

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable, Iterable, Mapping
 from itertools import accumulate
 
+from ..deprecated import warn_deprecated
 from ..errors import InputError
 from ..files.trust import trusting
+from ..formatting import readable_bytes
 from ..limits import BYTES_SENT, EVENTS
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point
-from ..units import readable_bytes
 from .cost import Amounts, cost
 from .machine import cores, gpu_bytes, machine_bytes, under_torchrun, visible_gpus
 
@@ -144,11 +144,7 @@ def work_s(scenario: Scenario, gradients: bool = True) -> float:
 
 def arms_s(scenario: Scenario, gradients: bool = True) -> dict[str, float]:
     """Estimate the wall time of each arm with one seed, in seconds, by name. Deprecated: use `work_s`."""
-    warnings.warn(
-        "arms_s is deprecated: LiveProgress no longer needs it, and gossim.estimates.limits.work_s estimates a run",
-        DeprecationWarning,
-        stacklevel=2,
-    )
+    warn_deprecated("gossim.estimates.limits.arms_s")
     return {name: cost(arm, 1, gradients).work_s for name, arm in scenario.arms.items()}
 
 

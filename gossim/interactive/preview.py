@@ -13,6 +13,7 @@ from ..errors import InputError, RunError
 from ..estimates.cost import cost
 from ..estimates.limits import work_s
 from ..files.trust import trusting
+from ..formatting import round_significant
 from ..report.curves import Chart, over_time
 from ..report.page import animation_page
 from ..results import Results
@@ -238,7 +239,7 @@ def _base_and_arm_mappings(data: dict[str, Any]) -> Iterator[dict[str, Any]]:
 def _scale_limit(key: str, value: Any, share: float) -> Any:
     if value is None or share == 1:
         return value
-    return max(1, round(value * share)) if key == "gradient_steps" else float(f"{value * share:.2g}")
+    return max(1, round(value * share)) if key == "gradient_steps" else round_significant(value * share, 2)
 
 
 def _has_samples(scenario: Scenario) -> bool:

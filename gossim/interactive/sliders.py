@@ -7,10 +7,10 @@ from typing import Any, NamedTuple
 
 from ..errors import InputError, nearest
 from ..files.trust import trusting
+from ..formatting import readable_bytes, round_significant
 from ..problems.models._formula import Formula
 from ..scenario.overrides import get_path, merged_arm, plain_copy, set_path
 from ..scenario.scenario import Scenario
-from ..units import readable_bytes
 from .graphs import GRAPH, WEIGHTS, graph_choices, set_graph
 
 PROBABILITIES = ("push_probability", "pull_probability")
@@ -175,7 +175,9 @@ def _lists_workers(scenario: Scenario) -> bool:
 
 
 def _make_slider(key: str, label: str, values: Sequence[float], start: float) -> Slider:
-    rounded = {float(f"{value:.6g}") for value in values if float(f"{value:.6g}") != float(f"{start:.6g}")}
+    rounded = {
+        round_significant(value, 6) for value in values if round_significant(value, 6) != round_significant(start, 6)
+    }
     return Slider(key, label, tuple(sorted({*rounded, start})), start)
 
 

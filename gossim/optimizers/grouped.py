@@ -7,10 +7,11 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from ..errors import InputError
+from ..formatting import listed
 from ..program import Apply, Combine, NoProgram, Program
 from ..program.piecewise import UNCHANGED, Piece, Piecewise, WeightedSum
 from .base import Optimizer, OptimizerSettings, SimulatedClock
-from .groups import Shapes, group_numbers, listed
+from .groups import Shapes, group_numbers
 
 
 class Layout(NamedTuple):

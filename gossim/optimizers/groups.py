@@ -9,6 +9,7 @@ from typing import Annotated, Any
 from pydantic import BeforeValidator, WithJsonSchema, model_validator
 
 from ..errors import InputError
+from ..formatting import listed
 from ..schema.fields import Frozen, Index, NonNegative, must
 from ..schema.violations import broken_at, rule_error, short
 from .schedules import AnySchedule
@@ -133,8 +134,3 @@ def check_ties(groups: Sequence[Group], shapes: Shapes, ties: Ties, path: str) -
 
 def _group_of(groups: Sequence[Group], name: str, shape: tuple[int, ...]) -> int:
     return next((number for number, group in enumerate(groups) if group.matches(name, shape)), len(groups))
-
-
-def listed(names: list[str]) -> str:
-    """Join names for a message. Of a long list, only both ends are shown."""
-    return ", ".join(names if len(names) <= 10 else [*names[:6], "…", *names[-3:]])

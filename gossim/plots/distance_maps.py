@@ -15,6 +15,7 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, MaxNLocator
 
 from ..analysis.contraction import rounding_floor
+from ..formatting import round_significant
 from ..tables.run_data import RunData
 from .axes import axis_number
 from .fitting import finish_figure
@@ -124,7 +125,7 @@ def _snapshots(results: RunData, name: str, count: int) -> dict[float, pd.DataFr
 def _heat_map(axes: Axes, cells: pd.DataFrame, norm: Normalize, colour_bar: dict[str, Any]) -> None:
     import seaborn as sns  # slow to import
 
-    numbers = FuncFormatter(lambda value, _: axis_number(float(f"{value:.6g}")))
+    numbers = FuncFormatter(lambda value, _: axis_number(round_significant(value, 6)))
     sns.heatmap(
         cells,
         ax=axes,

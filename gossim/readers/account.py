@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 import numpy as np
 
-MAX_NAMES = 12
+from ..formatting import counted, listed, readable_time
 
 
 @dataclass
@@ -54,45 +53,12 @@ class Account:
         return [f"dropped: {counted(rows, 'row')} {reason}" for reason, rows in self.dropped.items() if rows]
 
 
-def listed(names: Sequence[str], separator: str = ", ") -> str:
-    """Join the distinct names, or the first MAX_NAMES of them."""
-    names = list(dict.fromkeys(names))
-    text = separator.join(names[:MAX_NAMES])
-    if len(names) > MAX_NAMES:
-        return f"{text} and {len(names) - MAX_NAMES:,} more"
-    return text
-
-
-def counted(count: int, noun: str) -> str:
-    return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
-
-
 def numbered(number: int, name: str) -> str:
     """Return the number of a worker, followed by its name if that says more."""
     return str(number) if name in ("", str(number)) else f"{number} ({name})"
-
-
-def readable_time(seconds: float) -> str:
-    """Format a duration in s, ms or µs."""
-    if seconds >= 1 or not seconds:
-        return f"{seconds:.4g} s"
-    if seconds >= 1e-3:
-        return f"{seconds / 1e-3:.4g} ms"
-    return f"{seconds / 1e-6:.4g} µs"
 
 
 def step_statistics(seconds: np.ndarray) -> str:
     """Describe the median, the tail, the mean and the number of step times."""
     median, tail, longest, mean = map(readable_time, (*np.percentile(seconds, [50, 99, 100]), seconds.mean()))
     return f"median {median}, p99 {tail}, max {longest}, mean {mean}; {counted(len(seconds), 'time')}"
-
-
-def readable_rate(bytes_per_s: float) -> str:
-    """Format a rate in both bits and bytes per second, because they are often confused."""
-    return f"{with_prefix(8 * bytes_per_s, 'bit/s')} ({with_prefix(bytes_per_s, 'B/s')})"
-
-
-def with_prefix(number: float, unit: str) -> str:
-    """Format a number with the largest decimal prefix that leaves it at least 1, as in `1.75 GB`."""
-    power = max((power for power in range(5) if number >= 1000**power), default=0)
-    return f"{number / 1000**power:.4g} {' kMGT'[power].strip()}{unit}"

@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from ..errors import InputError
-from .account import Account, counted, readable_rate
+from ..formatting import counted, readable_rate
+from .account import Account
 from .cells import decode_file, text_lines
 
 LONGEST_LINE = 1000

@@ -12,7 +12,7 @@ from itertools import combinations
 from typing import Generic, NamedTuple, Protocol, TypeVar, runtime_checkable
 
 from ..errors import InputError
-from .account import listed
+from ..formatting import listed
 from .header import fold_name
 from .numerals import number_or_nan
 

@@ -7,7 +7,8 @@ from collections.abc import Sequence
 from statistics import median
 from typing import NamedTuple
 
-from .account import Account, readable_rate, readable_time
+from ..formatting import readable_rate, readable_time
+from .account import Account
 from .hints import Spelling
 from .iperf import read_iperf
 from .ping import read_ping

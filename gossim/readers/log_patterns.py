@@ -11,9 +11,10 @@ from typing import NamedTuple
 import numpy as np
 
 from ..errors import InputError
+from ..formatting import readable_time
 from ..schema.quantities import STEPS_PER_S, step_unit
 from ..schema.unit_names import size_unit_key
-from .account import Account, readable_time
+from .account import Account
 from .hints import Spelling
 from .log_steps import GROSS_TOLERANCE
 from .log_tokens import (

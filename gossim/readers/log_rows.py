@@ -8,7 +8,8 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from ..errors import InputError, nearest
-from .account import Account, listed, readable_time
+from ..formatting import listed, readable_time
+from .account import Account
 from .cells import Line
 from .log_choices import LogChoices
 from .log_values import MISSING

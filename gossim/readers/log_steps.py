@@ -8,8 +8,8 @@ from itertools import compress
 import numpy as np
 
 from ..errors import InputError, nearest
+from ..formatting import readable_time
 from ..schema.quantities import WITH_UNIT, step_seconds
-from .account import readable_time
 from .log_clock import Comparison, Readings, compare
 from .log_rows import hidden_groups
 from .log_tokens import progress_in, timestamp_in

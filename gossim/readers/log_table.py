@@ -7,8 +7,9 @@ from collections.abc import Sequence
 from itertools import islice
 
 from ..errors import InputError
+from ..formatting import listed
 from ..limits import LOG_CELLS, LOG_COLUMNS
-from .account import Account, listed
+from .account import Account
 from .cells import SEPARATORS, TableText, decode_file, text_lines
 from .formats import require_log_size
 from .header import HEADER_SEARCH_LINES, ColumnError, Wanted, likely_header

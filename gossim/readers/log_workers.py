@@ -8,7 +8,8 @@ from decimal import Decimal
 from typing import NamedTuple
 
 from ..errors import InputError, nearest
-from .account import Account, listed
+from ..formatting import listed
+from .account import Account
 from .header import fold_name
 from .log_choices import LogChoices
 from .numerals import RANK

@@ -11,9 +11,10 @@ from typing import NamedTuple
 import numpy as np
 
 from ..errors import InputError
+from ..formatting import listed
 from ..limits import LOG_BYTES
 from ..schema.quantities import step_unit
-from .account import Account, listed
+from .account import Account
 from .header import fold_name
 from .log_choices import LogChoices
 from .log_steps import read_steps

@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import NamedTuple, TypeVar
 
 from ..errors import InputError
+from ..formatting import listed
 from ..limits import LINK_MATRIX_CELLS
 from ..schema.unit_names import UNITS, normalise_unit, unit_key
-from .account import listed
 from .cells import TableText, require_table_size
 from .formats import Content, contents_of
 from .from_file import Reading, cache_by_file

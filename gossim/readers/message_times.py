@@ -8,7 +8,8 @@ from statistics import median
 from typing import NamedTuple
 
 from ..errors import InputError, nearest
-from .account import Account, counted, listed
+from ..formatting import counted, listed
+from .account import Account
 from .cells import decode_file
 from .formats import Content, contents_of
 from .from_file import Reading, cache_by_file

@@ -13,7 +13,8 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from ..errors import InputError
-from .account import Account, counted, listed
+from ..formatting import counted, listed
+from .account import Account
 from .cells import text_lines
 from .hints import Spelling
 from .numerals import number_or_nan

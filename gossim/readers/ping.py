@@ -15,8 +15,9 @@ from statistics import fmean, median
 from typing import NamedTuple
 
 from ..errors import InputError
+from ..formatting import readable_time
 from ..schema.unit_names import UNITS, normalise_unit, time_unit_key
-from .account import Account, readable_time
+from .account import Account
 from .cells import decode_file, text_lines
 from .hints import Spelling
 

@@ -8,8 +8,9 @@ from typing import TypeVar
 
 import numpy as np
 
+from ..formatting import counted, readable_time, round_significant
 from ..schema.quantities import step_seconds
-from .account import Account, counted, readable_time
+from .account import Account
 from .log_choices import LogChoices
 from .step_rows import Steps
 
@@ -145,7 +146,7 @@ def _evenly_weighted(seconds: np.ndarray, spans: np.ndarray) -> np.ndarray:
 
 
 def _report_stalls(logs: Collection[np.ndarray], choices: LogChoices, account: Account) -> None:
-    limit_s = float(f"{STALL_FACTOR * max(np.median(log) for log in logs):.2g}")
+    limit_s = round_significant(STALL_FACTOR * max(np.median(log) for log in logs), 2)
     log = max(logs, key=lambda log: log[log > limit_s].sum() / log.sum())
     stalls = log[log > limit_s]
     usual_s = float(log[log <= limit_s].mean())

@@ -5,7 +5,8 @@ from __future__ import annotations
 import numpy as np
 
 from ..errors import InputError
-from .account import Account, readable_time
+from ..formatting import readable_time
+from .account import Account
 from .column_units import stem
 from .log_values import DATES, UNIX_S
 from .step_columns import Role, meaning_of, named, tensorboard_tag

@@ -11,8 +11,8 @@ from statistics import median_low
 from typing import NamedTuple
 
 from ..errors import InputError
+from ..formatting import listed
 from ..limits import PATTERN_TIME
-from .account import listed
 from .cells import Line
 from .log_choices import LogChoices
 from .log_search import SearchStopped, Spans, search_lines

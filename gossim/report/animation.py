@@ -11,6 +11,7 @@ import pandas as pd
 
 from ..errors import RunError
 from ..files.trust import Trust, trusting
+from ..formatting import round_significant
 from ..plots.losses import shown_loss
 from ..plots.style import of_first_seed
 from ..scenario.arm import Arm
@@ -131,7 +132,7 @@ def _arm_caption(results: RunData, name: str) -> str:
     spent = of_first_seed(results, "activities", name)
     if not last["time_s"] or spent.empty:
         return ""
-    rate = f"{float(f'{last.gradient_steps / last.time_s:.2g}'):,g} steps per second"
+    rate = f"{round_significant(last.gradient_steps / last.time_s, 2):,g} steps per second"
     if len(spent) == 1:
         return f"The single worker takes {rate}."
     waiting = (spent["waiting_s"] + spent["sending_s"]).mean() / last["time_s"]
@@ -188,7 +189,7 @@ def _round_times(seconds: pd.Series, end_s: float) -> list[float]:
 
 def _round_numbers(values: pd.Series) -> list[float | None]:
     """Round to four significant digits. Missing and non-finite values become None."""
-    return [float(f"{value:.4g}") if np.isfinite(value) else None for value in values.astype(float)]
+    return [round_significant(value, 4) if np.isfinite(value) else None for value in values.astype(float)]
 
 
 def _by_worker(states: pd.DataFrame, column: str) -> list[list[float | None]] | None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import html
-import warnings
 from collections.abc import Sequence
 from importlib.resources import files
 from pathlib import Path
@@ -14,6 +13,7 @@ from plotly.offline import get_plotlyjs
 from ..analysis.sentences import sentences
 from ..analysis.shown_table import ShownTable, shown_table
 from ..analysis.summary import summarise
+from ..deprecated import warn_deprecated
 from ..errors import InputError
 from ..files.atomic import write_text
 from ..files.guards import path_errors
@@ -101,7 +101,7 @@ def animation_page(results: RunData) -> str:
 
 def film_page(results: RunData) -> str:
     """Deprecated alias of `animation_page`."""
-    warnings.warn("`film_page` is deprecated; use `animation_page` instead", DeprecationWarning, stacklevel=2)
+    warn_deprecated("gossim.report.page.film_page")
     return animation_page(results)
 
 

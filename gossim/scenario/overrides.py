@@ -10,6 +10,11 @@ from ..errors import InputError, ScenarioError, nearest
 from ..optimizers import sgd_unless_named
 from ..schema.violations import Violation, short
 
+Sections = dict[str, Any]
+"""Sections of a scenario or of an arm as plain data, before they are validated."""
+
+LEARNING_RATE = "optimizer.learning_rate"
+
 
 def merged_arm(shared: Mapping[str, Any], overrides: Mapping[str, Any]) -> dict[str, Any]:
     """Return the complete sections of an arm: `shared`, updated with the arm's `overrides`.

@@ -6,12 +6,12 @@ import errno
 import logging
 import os
 import stat
-import warnings
 from pathlib import Path
 from typing import Any
 
 import yaml
 
+from ..deprecated import warn_deprecated
 from ..errors import ScenarioError, closest
 from ..files import trust, yaml12
 from ..files.shipped import scenario_file, shipped_scenarios
@@ -50,8 +50,7 @@ def read(path: str | Path) -> Any:
     Raises:
         ScenarioError: If the file cannot be read or is not valid YAML.
     """
-    message = "gossim.scenario.yaml_file.read is deprecated; use read_scenario from the same module"
-    warnings.warn(message, DeprecationWarning, stacklevel=2)
+    warn_deprecated("gossim.scenario.yaml_file.read")
     return _parse(str(path), suggest=False)[1]
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
+from ..formatting import readable_bytes
 from ..sim.core.summary import LinkLoad, Summary
-from ..units import readable_bytes
 
 MAX_NAMED_LINKS = 4
 """The maximum number of overloaded links that get a separate warning."""

@@ -27,10 +27,9 @@ from ...files.lock import locked
 from ...runner.backends.processes import Pool, preload_packages, process_context
 from ...runner.task import environment_changes, list_changes, versions, warn_of_another_gossim
 from ...scenario.input_hashes import inputs
-from ...scenario.overrides import get_path, plain_copy
+from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
 from ...scenario.warnings import log_warnings
-from ..candidates import LEARNING_RATE, Sections
 from .entrants import TUNE, read_entrants
 from .page import ranking_page
 from .rules import Rules

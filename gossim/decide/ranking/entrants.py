@@ -11,9 +11,8 @@ from pathlib import Path
 from ...algorithms import ALGORITHMS, Algorithm
 from ...errors import InputError, error_line, nearest
 from ...process.global_rng import import_seeded
-from ...scenario.overrides import get_path, set_path
+from ...scenario.overrides import Sections, get_path, set_path
 from ...scenario.yaml_file import read_scenario
-from ..candidates import Sections
 
 ENTRANT_KEYS = ("algorithm", "topology", "optimizer")
 """The sections that an entrant may set. All others are fixed by the benchmark."""

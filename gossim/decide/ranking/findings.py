@@ -11,7 +11,7 @@ import numpy as np
 from ...analysis.communication import against_controls
 from ...analysis.controls import SYNCHRONOUS, WITHOUT_COMMUNICATION
 from ...analysis.verdicts import Standing, Verdict, compare_times, median, seeds_needed, spread
-from ...units import format_3_digits
+from ...formatting import format_3_digits, round_significant
 from .score import LEADERS, Score, Scores, order
 
 
@@ -28,7 +28,7 @@ def format_time(score: Score) -> str:
 
 def places(standings: Sequence[Standing]) -> dict[str, int]:
     """Return 1 plus the number of lower medians, for each entrant with a finite median."""
-    medians = {each.arm: float(f"{each.median:.9g}") for each in standings if each.median < math.inf}
+    medians = {each.arm: round_significant(each.median, 9) for each in standings if each.median < math.inf}
     return {name: 1 + sum(other < own for other in medians.values()) for name, own in medians.items()}
 
 

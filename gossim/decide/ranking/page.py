@@ -11,12 +11,11 @@ from string import Template
 from ...analysis.controls import CONTROLS
 from ...analysis.verdicts import Standing, median
 from ...files import yaml12
+from ...formatting import format_3_digits
 from ...report.page import asset
-from ...scenario.overrides import get_path
+from ...scenario.overrides import LEARNING_RATE, Sections, get_path
 from ...scenario.vary import format_values
 from ...settings import Target
-from ...units import format_3_digits
-from ..candidates import LEARNING_RATE, Sections
 from .findings import format_time, further, places, summary
 from .rules import Rules
 from .score import Score, Scores, order

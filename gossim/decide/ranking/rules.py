@@ -10,16 +10,17 @@ from typing import Any, ClassVar
 
 from ...algorithms import ALGORITHMS
 from ...analysis.controls import SYNC_BEST, control_arms
-from ...errors import InputError
+from ...analysis.synchronous import with_timeout
+from ...errors import InputError, error_summary
 from ...estimates.cost import cost, mean_gradient_s
 from ...estimates.limits import require_feasible
+from ...formatting import round_significant
 from ...scenario.arm import Arm
-from ...scenario.overrides import get_path, merged_arm, plain_copy, set_path
+from ...scenario.overrides import LEARNING_RATE, Sections, get_path, merged_arm, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...scenario.yaml_file import read_scenario
 from ...schema.violations import violations
 from ...settings import Settings
-from ..candidates import LEARNING_RATE, Sections, error_summary, round_2_digits, with_timeout
 from .entrants import TUNE, built_in
 from .score import Score
 from .search import TRIALS, Grid, rejection, tuned_score, with_values
@@ -199,11 +200,11 @@ def _limit_by_time(data: Sections, changes: Mapping[str, Any], probes: int) -> N
     assert arm.until.gradient_steps is not None
     equal = arm.compute.model_copy(update={"stragglers": ()})
     step_s = mean_gradient_s(arm.model_copy(update={"compute": equal}), math.inf)
-    time_s = arm.until.time_s or round_2_digits(arm.until.gradient_steps / arm.workers * step_s)
+    time_s = arm.until.time_s or round_significant(arm.until.gradient_steps / arm.workers * step_s, 2)
     data["until"] |= {"time_s": time_s}
     if not (arm.until.time_s and "until.gradient_steps" in changes):
         del data["until"]["gradient_steps"]
-    data.setdefault("probe", {}).setdefault("every_s", round_2_digits(max(time_s / probes, step_s)))
+    data.setdefault("probe", {}).setdefault("every_s", round_significant(max(time_s / probes, step_s), 2))
 
 
 def incompatibility(data: Sections) -> str | None:

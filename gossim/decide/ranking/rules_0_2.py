@@ -12,14 +12,15 @@ from typing import Any, ClassVar
 
 from ...analysis.comparison import spent_to_target
 from ...analysis.search import NoValueWorks
-from ...errors import InputError, RunError
+from ...analysis.synchronous import with_timeout
+from ...errors import InputError, RunError, error_summary
 from ...estimates.cost import cost
+from ...formatting import round_significant
 from ...runner.run import run
 from ...runner.tune import tune
 from ...scenario.arm import Arm
-from ...scenario.overrides import get_path, plain_copy
+from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.yaml_file import read_scenario
-from ..candidates import LEARNING_RATE, Sections, error_summary, round_2_digits, with_timeout
 from .entrants import TUNE, built_in
 from .rules import Rules, benchmarks, incompatibility
 from .score import AT_TARGET, Score
@@ -65,7 +66,7 @@ class ReleasedRules(Rules):
             timing = run(data | {"repeats": 1, "seed": seed}, gradients=False, quiet=True)
         except (InputError, RunError) as error:
             return Score(data, {}, [], [incompatibility(data) or error_summary(error)])
-        data["probe"] = {"every_s": round_2_digits(timing.probes["time_s"].max() / PROBES)}
+        data["probe"] = {"every_s": round_significant(timing.probes["time_s"].max() / PROBES, 2)}
         grid = {LEARNING_RATE: [get_path(data, LEARNING_RATE) * factor for factor in FACTORS]}
         try:
             tuned = tune(

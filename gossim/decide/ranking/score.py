@@ -11,8 +11,8 @@ import numpy as np
 from ...analysis.arrival import missed_until_s
 from ...analysis.summary import TIME_TO_MODEL
 from ...analysis.verdicts import Standing, Times, standings
+from ...scenario.overrides import Sections
 from ...settings import Target
-from ..candidates import Sections
 
 AT_TARGET = ("time_s", "gradient_steps", "bytes_sent")
 """The columns of `probes` whose values at the target a score holds."""

@@ -17,11 +17,11 @@ from ...analysis.grid import MAX_ROUNDS, beyond, edge
 from ...analysis.search import SortKey, trial_criteria
 from ...analysis.summary import TIME_TO_MODEL
 from ...errors import InputError
+from ...formatting import round_significant
 from ...runner.race import UNBOUNDED, Heat, race_here
-from ...scenario.overrides import plain_copy, set_path
+from ...scenario.overrides import LEARNING_RATE, Sections, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...scenario.warnings import scenario_warnings
-from ..candidates import LEARNING_RATE, Sections
 from .score import AT_TARGET, BYTES_TO_MODEL, Score
 
 TRIALS = 30
@@ -153,7 +153,7 @@ class _Tuning:
 
     def _values(self, point: Sections, factor: float) -> Sections:
         shrink = 1 - sum(point.get(key, 0) for key in self.grid.momentum if self.grid.is_heavy_ball)
-        return point | {LEARNING_RATE: float(f"{self.grid.rate * factor * shrink:.3g}")}
+        return point | {LEARNING_RATE: round_significant(self.grid.rate * factor * shrink, 3)}
 
     def _search(self, points: list[Sections], factors: list[float], key: str | None) -> None:
         """Try each point with each factor. Widen the factors, and the values of `key`, while the best is at an edge."""

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import warnings
 from typing import Annotated
 
+from ...deprecated import warn_deprecated
 from ...schema.by_file import classes_by_file
 from ...schema.chosen import ChosenBy
 from ._base import DataSpec, load_data, outputs_of, task_of, worker_indices
@@ -32,5 +32,5 @@ __all__ = [
 
 def loaded(spec: DataSpec) -> Dataset:
     """Deprecated alias of `load_data`, kept because the notebooks of version 0.1.0 import it."""
-    warnings.warn("`loaded` is now `load_data`", DeprecationWarning, stacklevel=2)
+    warn_deprecated("gossim.problems.data.loaded")
     return load_data(spec)

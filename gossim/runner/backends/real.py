@@ -21,6 +21,7 @@ from ...estimates.machine import cores
 from ...execute.planes import Gradients
 from ...execute.recorder import Recorder
 from ...execute.runtime import repeatable
+from ...formatting import readable_bytes
 from ...limits import LOCAL_PROCESSES
 from ...problems.problem import Problem
 from ...problems.threads import one_thread
@@ -38,7 +39,6 @@ from ...tables.frames import concat_tables, table
 from ...tables.manifest import WarningKind, add_warnings
 from ...tables.pieces import PIECE_ROWS
 from ...tables.recording import Recording
-from ...units import readable_bytes
 from ..progress import Progress, announce
 from ..simulate import add_totals, new_world, simulate
 from ..task import Identity, Outcome, Resources, Task

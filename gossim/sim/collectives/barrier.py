@@ -9,7 +9,8 @@ from typing import cast
 import simpy
 
 from ...cluster.collectives import Collective
-from ...errors import RunError, format_workers
+from ...errors import RunError
+from ...formatting import format_workers
 from ..core.clock import Clock
 from ..state.context import Context
 from ..state.protocols import Member

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
-from ...errors import RunError, format_workers
+from ...errors import RunError
+from ...formatting import format_workers
 from ...optimizers import Optimizer, optimizer_for
 from ..network.message import Message
 from ..state.context import Context

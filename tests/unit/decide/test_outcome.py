@@ -62,7 +62,7 @@ def test_a_missed_target_is_slower_only_until_its_run_ended(options, is_faster):
 @pytest.mark.parametrize(("end_s", "winner"), [(50, None), (200, "balanced")])
 def test_a_baseline_that_ended_early_has_not_lost(end_s, winner):
     answer = Answer(outcome({"ddp": [nan] * 6, "balanced": TIMES}, ends={"ddp": end_s}))
-    text = " ".join(wording.after_training(answer.now, None))
+    text = " ".join(wording.after_training(answer.outcome, None))
     assert answer.winner == winner
     assert ("unlike ddp" in text, "might be faster: ddp (50 s)" in text) == (bool(winner), not winner)
 
@@ -98,3 +98,12 @@ def test_a_saving_in_time_is_not_presented_as_one_in_cost(local_cost, words):
 def test_a_slower_candidate_that_costs_much_less_is_named():
     now = outcome({"ddp": [1.5], "alone": [1.8]}, trained=False, cost={"ddp": [6], "allreduce": [9], "alone": [1.8]})
     assert "is alone: 30% of the cost of ddp, in 1.2 times the time." in wording.by_step_times(now, None, None)[1]
+
+
+@pytest.mark.parametrize(
+    ("old", "new"), [("now", "outcome"), ("half", "with_16_bits"), ("keep", "temporary_directory")]
+)
+def test_the_released_attributes_of_an_answer_still_work(old, new):
+    answer = Answer(outcome({"ddp": TIMES}), with_16_bits=outcome({"ddp": TIMES[:3]}), temporary_directory=object())
+    with pytest.deprecated_call(match=f"use Answer.{new}"):
+        assert getattr(answer, old) is getattr(answer, new)

@@ -61,11 +61,11 @@ def test_short_runs_give_the_long_run_times_and_state_their_length(tmp_path, mon
     logs[0] = 0.2
     advice = answer(tmp_path, replayed(tmp_path, logs), 40, prices={"worker_per_hour": 90}, watts=90_000)
     ring_s, independent_s = 78 * 0.001 + 78 / 40 * 0.01, 40 / (39 / 0.1 + 1 / 0.2)
-    collective_s = advice.now.times["allreduce"][0] - 0.2
+    collective_s = advice.outcome.times["allreduce"][0] - 0.2
     assert 0 < collective_s <= ring_s
     local_s = 0.2 + (2 * 0.001 + 78 / 40 * 0.01) / 4  # by direct exchange
     expected = {"local_4": local_s, "gosgd_push": independent_s, "adpsgd": independent_s, "dpsgd": 0.2}
-    for spent in advice.now.spent.values():  # a second costs 1, and takes 1 kWh
+    for spent in advice.outcome.spent.values():  # a second costs 1, and takes 1 kWh
         assert {arm: np.mean(spent[arm]) for arm in expected} == pytest.approx(expected, rel=0.025)
     for words in ("kept short: 3 seeds", "whole log within", "its slowest worker", "effect of the run length"):
         assert words in " ".join(advice.assumed)

@@ -220,7 +220,7 @@ def test_report_does_not_import_a_custom_algorithm(folder: Path) -> None:
 
 
 def test_film_page_is_a_deprecated_alias_of_animation_page(results: Results) -> None:
-    with pytest.warns(DeprecationWarning, match="use `animation_page`") as caught:
+    with pytest.warns(DeprecationWarning, match="use gossim.report.animation_page") as caught:
         deprecated = film_page(results)
     assert caught[0].filename == __file__
     assert deprecated == animation_page(results)

@@ -1,0 +1,107 @@
+"""Rounding, and the formats of numbers, durations, sizes and lists in messages, tables and pages."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+MAX_NAMES = 12
+"""The maximum number of names in a list."""
+
+
+def round_significant(number: float, digits: int) -> float:
+    """Round to a number of significant digits."""
+    return float(f"{number:.{digits}g}")
+
+
+def format_3_digits(number: float) -> str:
+    """Format a number with three significant digits."""
+    return f"{round_significant(number, 3):,.12g}"
+
+
+def format_seconds(seconds: float) -> str:
+    """Format a result in seconds, with three significant digits."""
+    return f"{format_3_digits(seconds)} s"
+
+
+def duration(seconds: float) -> str:
+    """Format a result like `format_seconds`, but a long one in minutes or hours."""
+    if seconds >= 7200:
+        return f"{format_3_digits(seconds / 3600)} hours"
+    if seconds >= 300:
+        return f"{format_3_digits(seconds / 60)} minutes"
+    return format_seconds(seconds)
+
+
+def readable_time(seconds: float) -> str:
+    """Format a duration in s, ms or µs."""
+    if seconds >= 1 or not seconds:
+        return f"{seconds:.4g} s"
+    if seconds >= 1e-3:
+        return f"{seconds / 1e-3:.4g} ms"
+    return f"{seconds / 1e-6:.4g} µs"
+
+
+BYTE_UNITS = {"PB": 1e15, "TB": 1e12, "GB": 1e9, "MB": 1e6, "kB": 1e3}
+"""Bytes in each unit, the largest first."""
+
+
+def byte_unit(largest: float) -> tuple[str, float]:
+    """Choose the unit for a column of a table whose largest value is `largest` bytes.
+
+    Returns:
+        The unit, and the factor from bytes to it. The unit is MB if the largest value is less than a kB.
+    """
+    unit = next((unit for unit, size in BYTE_UNITS.items() if largest >= size), "MB")
+    return unit, 1 / BYTE_UNITS[unit]
+
+
+def readable_bytes(size: float) -> str:
+    """Format a number of bytes: 1.2 GB, 5.6 TB, or 300 bytes."""
+    if size < 1e3:
+        return f"{size:.3g} bytes"
+    unit, factor = byte_unit(size)
+    shown = size * factor
+    return f"{shown:.1f} {unit}" if shown < 1e5 else f"{shown:.2g} {unit}"
+
+
+def with_prefix(number: float, unit: str) -> str:
+    """Format a number with the largest decimal prefix that leaves it at least 1, as in `1.75 GB`."""
+    power = max((power for power in range(5) if number >= 1000**power), default=0)
+    return f"{number / 1000**power:.4g} {' kMGT'[power].strip()}{unit}"
+
+
+def readable_rate(bytes_per_s: float) -> str:
+    """Format a rate in both bits and bytes per second, because they are often confused."""
+    return f"{with_prefix(8 * bytes_per_s, 'bit/s')} ({with_prefix(bytes_per_s, 'B/s')})"
+
+
+def counted(count: int, noun: str) -> str:
+    return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
+
+
+def listed(names: Sequence[str], separator: str = ", ") -> str:
+    """Join the distinct names, or the first MAX_NAMES of them."""
+    names = list(dict.fromkeys(names))
+    text = separator.join(names[:MAX_NAMES])
+    if len(names) > MAX_NAMES:
+        return f"{text} and {len(names) - MAX_NAMES:,} more"
+    return text
+
+
+def format_workers(workers: Iterable[int], kind: str = "") -> str:
+    """Name some workers, as in `workers 2, 3`.
+
+    Args:
+        workers: Their numbers. At most eight are listed.
+        kind: An adjective that describes them. With it, three or more in a row are a range, as in `workers 2 to 5`,
+            and more than four others are counted, as in `the 6 slowest workers`.
+    """
+    numbers = sorted(workers)
+    if len(numbers) == 1:
+        return f"worker {numbers[0]}"
+    if kind and len(numbers) > 2 and numbers[-1] - numbers[0] == len(numbers) - 1:
+        return f"workers {numbers[0]} to {numbers[-1]}"
+    if kind and len(numbers) > 4:
+        return f"the {len(numbers)} {kind} workers"
+    shown = ", ".join(map(str, numbers[:8]))
+    return f"workers {shown} and others" if len(numbers) > 8 else f"workers {shown}"
