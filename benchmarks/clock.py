@@ -13,7 +13,7 @@ from typing import Any
 
 import simpy
 
-from gossim.execute.planes import Nothing
+from gossim.execute.planes import TimingOnlyFactory
 from gossim.process.gc_control import collector_resting
 from gossim.scenario.arm import Arm
 from gossim.scenario.derived import window_size
@@ -54,8 +54,8 @@ def timing(workers: int, steps: int) -> Arm:
 
 def clock_alone(arm: Arm) -> int:
     """Run the timing plane as `--no-gradients` does. Returns gradient steps."""
-    plane = Nothing().plane(arm, 0, Observations("gossip", 0))
-    with plane.tuned():
+    plane = TimingOnlyFactory().plane(arm, 0, Observations("gossip", 0))
+    with plane.run_context():
         world = World(arm, arm.algorithm, 0, 2600, with_gradients=False)
         for window in world.windows(*window_size(arm.workers, 1)):
             plane.run(window)

@@ -24,9 +24,9 @@ from rich.table import Table
 
 import gossim
 from benchmarks.work import PUSH, scenario_of
-from gossim.analysis.chrome_trace import write_trace
-from gossim.decide.advise import Advisor
-from gossim.decide.question import Question
+from gossim.analysis.export.chrome_trace import write_trace
+from gossim.decide.advice.advisor import Advisor
+from gossim.decide.advice.inputs.request import AdviceRequest
 from gossim.problems.data import load_data
 from gossim.problems.data.csv import CSV
 
@@ -87,7 +87,7 @@ def _timing_only(scenario: dict[str, Any]) -> Work:
 
 def advice(sections: dict[str, Any], workers: int, folder: Path) -> Work:
     """Return advice for a cluster. Without `compute`, each machine has a log of 1,000 steps."""
-    question = Question(copy.deepcopy(sections) | {"workers": workers})
+    question = AdviceRequest(copy.deepcopy(sections) | {"workers": workers})
     question.set("network.message_bytes", "500MB")
     if "compute" not in sections:
         random = np.random.default_rng(0)

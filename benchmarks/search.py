@@ -17,7 +17,7 @@ import torch
 
 import gossim
 from gossim.decide.ranking.entrants import read_entrants
-from gossim.decide.ranking.rules_0_2 import FACTORS, PROBES, ReleasedRules
+from gossim.decide.ranking.rules_0_2 import FACTORS, PROBES, Rules02
 from gossim.runner.progress import NoProgress
 from gossim.scenario.overrides import LEARNING_RATE
 
@@ -43,7 +43,7 @@ def search(scenario: dict[str, Any], seeds: int, prune: bool) -> tuple[Any, floa
 
 def main() -> None:
     torch.set_num_threads(1)
-    rules = ReleasedRules.of("small", {})
+    rules = Rules02.of("small", {})
     print("| benchmark, algorithm | full trials | pruned trials | ratio | final run | ratio with the final run |")
     for benchmark, name in CASES:
         scenario = rules.scenario(benchmark, name, read_entrants([name])[name])

@@ -20,8 +20,8 @@ from rich.console import Console
 from rich.table import Table
 
 from benchmarks.clock import arm_of
-from gossim.execute.division import Division
-from gossim.execute.planes import Gradients
+from gossim.execute.partitioning import Division
+from gossim.execute.planes import TrainingFactory
 from gossim.runner.backends.torchrun import ProcessGroup
 from gossim.scenario.arm import Arm
 from gossim.scenario.derived import message_bytes, parameter_bytes, steps_limit, window_size
@@ -62,11 +62,11 @@ def counted(arm: Arm, ranks: int) -> tuple[float, float, int]:
 
 def simulate(arm: Arm, exchange: ProcessGroup | None) -> float:
     """Return the seconds from the first window to the end, including probes."""
-    plane = Gradients({"arm": arm}, "batched", None, exchange).plane(arm, 0, Observations("arm", 0))
+    plane = TrainingFactory({"arm": arm}, "batched", None, exchange).plane(arm, 0, Observations("arm", 0))
     if exchange:
         exchange.all(None)  # so that all processes begin together
     began = time.perf_counter()
-    with plane.tuned():
+    with plane.run_context():
         for window in windows(arm):
             plane.run(window)
     return time.perf_counter() - began

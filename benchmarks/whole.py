@@ -7,7 +7,7 @@ from typing import Any
 import torch
 
 from gossim.execute.batched import Batched
-from gossim.execute.planes import Executed
+from gossim.execute.planes import TrainingPlane
 from gossim.execute.recorder import Recorder
 from gossim.problems.build import build
 from gossim.problems.problem import Problem
@@ -28,10 +28,10 @@ def prepared(arm: Arm) -> Any:
 
 def simulate(problem: Problem, arm: Arm) -> int:
     """Run the simulator without writing files, and return the number of gradient steps."""
-    plane = Executed(
+    plane = TrainingPlane(
         problem, Batched(problem, Recorder(problem, Observations("gossip", 0), arm.probe).measure), arm.dtype
     )
-    with plane.tuned():
+    with plane.run_context():
         world = World(arm, arm.algorithm, 0, problem.dim * 4, arm.until.gradient_steps)
         for window in world.windows(*window_size(arm.workers, world.context.message_bytes)):
             plane.run(window)

@@ -16,7 +16,7 @@ from .errors import InputError, RunError, ScenarioError
 
 if TYPE_CHECKING:
     from .algorithms import Algorithm
-    from .decide.api import advise
+    from .decide.advice.api import advise
     from .results import Results
     from .runner.run import run
     from .runner.sweep import sweep
@@ -49,7 +49,7 @@ _LAZY_EXPORTS = {
     "Algorithm": "algorithms",
     "Results": "results",
     "Scenario": "scenario.scenario",
-    "advise": "decide.api",
+    "advise": "decide.advice.api",
     "load": "scenario.scenario",
     "run": "runner.run",
     "sweep": "runner.sweep",

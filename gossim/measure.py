@@ -77,7 +77,7 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
 
     from .problems.build import DTYPES
     from .problems.device import device_name, device_named
-    from .problems.samples import samples_of
+    from .problems.sampling.samples import samples_of
     from .problems.work import time_gradient
     from .scenario.scenario import load
 

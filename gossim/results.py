@@ -22,7 +22,7 @@ if TYPE_CHECKING:  # slow to import: scipy, matplotlib, torch
     from matplotlib.figure import Figure
     from torch import nn
 
-    from .analysis.gradient_weights import GradientWeights
+    from .analysis.weights.gradient_weights import GradientWeights
 
 
 class _AsTable(RunData, ABC):
@@ -68,7 +68,7 @@ class Results(_AsTable):
 
     def to_latex(self) -> str:
         r"""Return the table that `gossim run` prints as a LaTeX `tabular`, which needs `\usepackage{booktabs}`."""
-        from .analysis.latex import latex
+        from .analysis.export.latex import latex
         from .analysis.shown_table import shown_table
 
         return latex(shown_table(self.summary(), self.scenario))
@@ -84,7 +84,7 @@ class Results(_AsTable):
             InputError: If the final model is not a linear combination of gradients, the run has not finished, the
                 replay differs from the recorded run, or the run needs custom code that may not be imported.
         """
-        from .analysis.gradient_weights import of_run
+        from .analysis.weights.gradient_weights import of_run
 
         return of_run(self, arm, self.scenario.seed if seed is None else seed)
 
@@ -145,13 +145,13 @@ class Results(_AsTable):
         Raises:
             InputError: If there is no such arm.
         """
-        from .analysis.contest import Contest
+        from .analysis.verdicts.paired import RunComparison
 
-        return Contest(self).standings(reference)
+        return RunComparison(self).standings(reference)
 
     def sentences(self) -> list[str]:
         """Compare the first arm with each other arm in plain sentences, with the verdicts of `standings`."""
-        from .analysis.sentences import sentences
+        from .analysis.verdicts.sentences import sentences
 
         return sentences(self)
 
@@ -182,7 +182,7 @@ class Results(_AsTable):
         """
         from .analysis.some_arms import SomeArms, chosen_arms
         from .plots import draw
-        from .plots.bands import BANDS
+        from .plots.drawing.bands import BANDS
         from .plots.style import Look
 
         if band not in BANDS:

@@ -14,8 +14,8 @@ from typing import Any
 import numpy as np
 
 from .algorithms import Algorithm
-from .cluster.bandwidth import Rates
-from .cluster.link_rates import only_workers
+from .cluster.network.bandwidth import Rates
+from .cluster.network.link_rates import only_workers
 from .deprecated import warn_deprecated
 from .errors import InputError
 from .scenario.arm import Arm

@@ -26,7 +26,7 @@ from typing import Any
 import pandas as pd
 
 import gossim
-from gossim.decide.answer import Answer
+from gossim.decide.advice.answer import Answer
 from gossim.files import yaml12
 from gossim.files.atomic import write_text
 

@@ -21,8 +21,8 @@ from functools import partial
 from importlib.metadata import version
 from statistics import median
 
-from gossim.cluster.collective import Link
-from gossim.cluster.collective_presets import Gloo
+from gossim.cluster.collectives.base import Link
+from gossim.cluster.collectives.presets import Gloo
 
 from .recorded import DATA
 from .row import Row

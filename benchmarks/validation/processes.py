@@ -19,8 +19,8 @@ from statistics import mean, median
 from typing import Any
 
 from gossim.cluster.calibration import fit, network_section
-from gossim.cluster.collectives import COLLECTIVES
-from gossim.readers.message_times import read_times
+from gossim.cluster.collectives.standard import COLLECTIVES
+from gossim.readers.network.message_times import read_times
 
 from .cases import CASES, ROUNDS, SEEDS, UNTIL_S, WORKERS, arm_for
 from .recorded import ROOT

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Annotated, ClassVar, Literal, NamedTuple
 
-from ..cluster.collectives import Collective, RingCollective
+from ..cluster.collectives.standard import Collective, RingCollective
 from ..program import Program
 from ..schema.chosen import ChosenBy
 from ..schema.fields import Count, Frozen, PositiveQuantity

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Generator
 from typing import Any, ClassVar
 
-from ..cluster.buckets import Buckets, Overlap
-from ..cluster.collective_presets import Measured
-from ..cluster.collectives import AnyCollective, Collective, RingCollective, RingGather
+from ..cluster.collectives.buckets import Buckets, Overlap
+from ..cluster.collectives.presets import Measured
+from ..cluster.collectives.standard import AnyCollective, Collective, RingCollective, RingGather
 from ..cluster.topology import WeightUse
 from ..schema.fields import SomeProbability, Timeout
 from ..schema.periods import Period

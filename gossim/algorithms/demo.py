@@ -7,7 +7,7 @@ from typing import ClassVar, Literal
 
 from pydantic import model_validator
 
-from ..cluster.collectives import RingCollective
+from ..cluster.collectives.standard import RingCollective
 from ..program import Program
 from ..schema.fields import Count, Fraction01
 from ..schema.violations import broken_at

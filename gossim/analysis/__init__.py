@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from .dataset import load_dataset
+    from .significance import seeds_needed
     from .summary import per_seed, staleness
-    from .verdicts import seeds_needed
 
 __all__ = ["load_dataset", "per_seed", "seeds_needed", "staleness"]
 
-_MODULES = {"load_dataset": "dataset", "per_seed": "summary", "seeds_needed": "verdicts", "staleness": "summary"}
+_MODULES = {"load_dataset": "dataset", "per_seed": "summary", "seeds_needed": "significance", "staleness": "summary"}
 """The module that defines each public name. It is imported on first use, because pandas and pydantic load slowly."""
 
 

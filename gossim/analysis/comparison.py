@@ -7,8 +7,8 @@ its 95% confidence interval is Student's t interval for paired samples:
     mean(d) ± t_{0.975, n-1} sd(d) / sqrt(n).
 
 For a ratio, the estimate and the bounds are exponentiated, so the estimate is a geometric mean. There is no correction
-for multiple comparisons: one interval in twenty is expected to miss the true value. `gossim.analysis.verdicts` decides
-which differences are reported.
+for multiple comparisons: one interval in twenty is expected to miss the true value.
+`gossim.analysis.significance` decides which differences are reported.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ import pandas as pd
 from numpy.typing import ArrayLike
 
 from ..tables.run_data import RunData
-from .arrival import missed_until_s
 from .summary import TIME_TO_TARGET, is_higher_better, per_seed, time_to_target
+from .target import missed_until_s
 
 CONFIDENCE = 0.95
 

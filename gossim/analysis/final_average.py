@@ -17,12 +17,12 @@ from pydantic import BaseModel
 from ..algorithms import Capability, capabilities_of
 from ..algorithms._by_path import Unimported
 from ..algorithms.sgd import SGD
-from ..cluster.collective import Collective
-from ..cluster.collectives import Direct, Rabenseifner, RingCollective, Tree
-from ..cluster.network import NetworkSettings
+from ..cluster.collectives.base import Collective
+from ..cluster.collectives.standard import Direct, Rabenseifner, RingCollective, Tree
+from ..cluster.network.section import NetworkSettings
 from ..cluster.topology import Complete
 from ..errors import InputError
-from ..problems.metrics import part_of
+from ..problems.scoring.metrics import part_of
 from ..readers.from_file import FromFile
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes

@@ -10,7 +10,7 @@ import numpy as np
 import pandas as pd
 
 from ..formatting import byte_unit
-from ..problems.metrics import of_mean_model, on_part, part_of
+from ..problems.scoring.metrics import of_mean_model, on_part, part_of
 from ..scenario.scenario import Scenario
 from .summary import SPENT, TIME_TO_MODEL, TIME_TO_TARGET, format_counts
 

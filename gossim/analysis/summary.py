@@ -13,10 +13,10 @@ import pandas as pd
 from ..scenario.scenario import Scenario
 from ..settings import Target
 from ..tables.run_data import RunData
-from .arrival import Arrival
-from .arrival import is_higher_better as is_higher_better
 from .final_average import Charge, UnknownCharge, stored_charge
-from .verdicts import median
+from .significance import median
+from .target import TargetDetector
+from .target import is_higher_better as is_higher_better
 
 FINAL = (
     "time_s",
@@ -83,7 +83,7 @@ def time_to_target(probes: pd.DataFrame, target: Target, higher: bool, column: s
         higher: Whether higher values of the measure are better.
         column: The column to return. Any other column can be used instead of the time.
     """
-    return Arrival(target, higher, [probes]).spent(column)
+    return TargetDetector(target, higher, [probes]).spent(column)
 
 
 def _idle_share(results: RunData) -> pd.Series:
@@ -146,12 +146,12 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
     target = scenario.target
     higher = target is not None and is_higher_better(scenario, target.measure)
     last_probes: dict[Any, pd.Series] = {}
-    arrivals: dict[Any, Arrival] = {}
+    arrivals: dict[Any, TargetDetector] = {}
     for piece in results.pieces("probes"):
         for key, probes in piece.groupby(["arm", "seed"], sort=False):
             last_probes[key] = probes.iloc[-1]
             if target:
-                arrivals.setdefault(key, Arrival(target, higher)).add(probes)
+                arrivals.setdefault(key, TargetDetector(target, higher)).add(probes)
     entries = {(entry["arm"], entry["seed"]): entry for entry in results.manifest["runs"]}
     rows, idle, unknown = [], _idle_share(results), {}
     for (arm, seed), last in last_probes.items():

@@ -87,13 +87,13 @@ def advise_command(
 ) -> None:
     """Compare algorithms by training time and cost on your cluster."""
     arguments = dict(locals())
-    from ..decide.ask import ask
-    from ..decide.options import Options
+    from ..decide.advice.inputs.options import Options
+    from ..decide.advice.inputs.parse import ask
     from ..readers.hints import OPTIONS
 
     permit_imports()
     given = {name: arguments[name] for name in Options.__annotations__ if name in arguments}
-    options = Options(**given | {"files": files or []}, overrides=parse_set_option(changes), spell=OPTIONS)
+    options = Options(**given | {"files": files or []}, overrides=parse_set_option(changes), format_hint=OPTIONS)
     changed = parse_set_option(what_if, "--what-if")
     question = ask(options, out, changed, seeds)
     if not quiet:
@@ -101,7 +101,7 @@ def advise_command(
     show_warnings([*map(printable, question.understood.warnings)], quiet)
     if dry_run:
         return
-    from ..decide.give import give_advice
+    from ..decide.advice.give import give_advice
     from .tables import show, terminal_table
 
     question.save()

@@ -14,7 +14,7 @@ from .options import quantity_parser
 if TYPE_CHECKING:
     from rich.console import Console
 
-    from ..cluster.collectives import Collective
+    from ..cluster.collectives.standard import Collective
     from ..cluster.measured_network import MeasuredNetwork
 
 MAX_RESIDUAL = 0.5
@@ -48,7 +48,7 @@ def calibrate_command(
     import yaml
 
     from ..cluster.calibration import network_section
-    from ..cluster.collectives import COLLECTIVES
+    from ..cluster.collectives.standard import COLLECTIVES
     from ..cluster.measured_network import measured_network
     from ..readers.hints import OPTIONS
 

@@ -130,7 +130,7 @@ def _topic_entries(topic: str) -> Mapping[str, Any]:
     from ..algorithms._aggregation import AGGREGATES
     from ..algorithms._compression import COMPRESSIONS
     from ..cluster.byzantine import BYZANTINE
-    from ..cluster.collectives import COLLECTIVES
+    from ..cluster.collectives.standard import COLLECTIVES
     from ..cluster.durations import DISTRIBUTIONS
     from ..cluster.scipy_distributions import continuous_distributions
     from ..cluster.topology import TOPOLOGIES

@@ -13,7 +13,7 @@ from ..process.console import show_warnings
 from .log_options import Clock, Column, DropAbove, Pattern, StepsPerRow, Subtract, Unit, WarmUp, Where, WorkerColumn
 
 if TYPE_CHECKING:
-    from ..readers.log_choices import LogChoices
+    from ..readers.step_logs.options import LogChoices
 
 
 class Format(StrEnum):
@@ -60,8 +60,8 @@ def import_command(
     """
     from ..files.guards import require_suffix
     from ..readers.hints import OPTIONS
-    from ..readers.log_choices import LogChoices
-    from ..readers.text_logs import PRESETS
+    from ..readers.step_logs.options import LogChoices
+    from ..readers.step_logs.text_logs import PRESETS
 
     if kind is Format.NSYS and name is None:
         raise InputError("--range NAME: is required for nsys")
@@ -78,7 +78,7 @@ def import_command(
             raise InputError(f"--out {out}: is one of the input files")
     require_suffix(out, ".csv")
     choices = LogChoices(
-        column, clock, worker, unit, pattern, where, steps_per_row, subtract, warm_up, drop_above, spell=OPTIONS
+        column, clock, worker, unit, pattern, where, steps_per_row, subtract, warm_up, drop_above, format_hint=OPTIONS
     )
     if kind not in (Format.KINETO, Format.NSYS):
         _import_logs(files, out, choices._replace(pattern=pattern or (kind.value if kind in PRESETS else None)))
@@ -91,8 +91,8 @@ def import_command(
 
 def _import_logs(files: list[Path], out: Path, choices: LogChoices) -> None:
     from ..files.atomic import write_text
-    from ..readers.account import numbered, step_statistics
-    from ..readers.machine_times import read_machine_times
+    from ..readers.read_report import numbered, step_statistics
+    from ..readers.step_logs.read import read_machine_times
 
     seconds, _, accounts, _ = read_machine_times(files, choices)
     rows = (
@@ -110,9 +110,9 @@ def _import_logs(files: list[Path], out: Path, choices: LogChoices) -> None:
 
 def _import_profiles(files: list[Path], out: Path, name: str | None) -> None:
     from ..files.atomic import write_text
-    from ..readers.kineto import read_kineto
-    from ..readers.nsys import read_nsys
-    from ..readers.profiler_steps import by_rank, steps_csv
+    from ..readers.profilers.kineto import read_kineto
+    from ..readers.profilers.nsys import read_nsys
+    from ..readers.profilers.steps import by_rank, steps_csv
 
     profiles = by_rank([read_kineto(str(file)) if name is None else read_nsys(str(file), name) for file in files])
     write_text(out, steps_csv(profiles))

@@ -15,11 +15,10 @@ from ..process.call_cache import one_call
 from ..process.console import configure_streams, new_console
 from ..process.gc_control import reduce_gc_frequency
 from .advise import advise_command
+from .backend_choice import follow_rank_0
 from .calibrate import calibrate_command
 from .doctor import doctor_command
-from .ending import handle_signals
 from .import_ import import_command
-from .joined import follow_rank_0
 from .lab import lab_command
 from .list_ import list_command
 from .map_ import map_command
@@ -31,6 +30,7 @@ from .rank import rank_command
 from .report import report_command
 from .reproduce import reproduce_command
 from .run import run_command
+from .shutdown import handle_signals
 from .sweep import sweep_command
 from .trace import trace_command
 from .tune import tune_command

@@ -10,8 +10,8 @@ import typer
 
 from ..errors import InputError
 from ..process.console import new_console, show_warnings
-from .changes import default_name, load_with_changes
 from .options import INTERRUPTED, Changes, Jobs, NoLimits, Quiet, ScenarioFile, permit_imports
+from .overrides import default_name, load_with_changes
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -42,8 +42,8 @@ def map_command(
     rates = [] if bandwidths is None else _numbers("--bandwidths", bandwidths, "B/s")
     loaded = load_with_changes(scenario, changes, {}, {})
     store = out or Path("runs") / f"{default_name(scenario, changes)},map"
-    from ..decide.map_figure import cell_text, draw_map
-    from ..decide.soonest_map import soonest_map
+    from ..decide.map.cells import soonest_map
+    from ..decide.map.figure import cell_text, draw_map
     from ..formatting import readable_bytes
     from ..plots.figure_files import write_figures
 

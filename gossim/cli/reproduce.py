@@ -10,8 +10,8 @@ import typer
 from ..errors import InputError, nearest, printable
 from ..files.shipped import named_scenarios
 from ..process.console import new_console, show_warnings
-from .changes import default_name, load_with_changes
 from .options import Changes, Jobs, Varied, parse_vary_option, permit_imports
+from .overrides import default_name, load_with_changes
 
 if TYPE_CHECKING:
     from rich.console import Console

@@ -15,8 +15,7 @@ from ..errors import InputError, RunError
 from ..process.console import new_console, show_warnings
 from ..process.signals import Terminated
 from ..profiling import NullStopwatch, Stopwatch
-from .changes import default_name, load_with_changes
-from .joined import join_cluster, require_memory_for_ranks, world_size
+from .backend_choice import join_cluster, require_memory_for_ranks, world_size
 from .options import (
     INTERRUPTED,
     Changes,
@@ -31,8 +30,9 @@ from .options import (
     permit_imports,
     quantity_parser,
 )
-from .outcome import show_arms, write_files
+from .overrides import default_name, load_with_changes
 from .real import Patience, Real, TimesOf, Verify, preface, real_processes
+from .show_results import show_arms, write_files
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -90,7 +90,7 @@ def run_command(
     if real and split:
         raise InputError("--real: starts one process per worker, so it does not accept --split")
     if controls:
-        from ..analysis.controls import reject_with_controls
+        from ..analysis.controls.arms import reject_with_controls
 
         reject_with_controls(vary=vary, real=real, times_of=times_of, cluster=cluster or world_size() > 1)
     processes = real_processes(context, verify, patience) if real else None
@@ -160,10 +160,10 @@ def _with_tuned_controls(
     scenario: Scenario, out: Path, log: list[str], options: dict[str, Any], quiet: bool
 ) -> Scenario:
     """Add and tune the controls with progress bars, and print what they are."""
-    from ..analysis.controls import describe_control
-    from ..analysis.trackers import require_trackers
+    from ..analysis.controls.arms import describe_control
+    from ..analysis.export.trackers import require_trackers
     from ..runner.progress_bars import LiveProgress
-    from ..runner.stages import tune_controls
+    from ..runner.tuning.stages import tune_controls
 
     require_trackers(log)
     console, notes = new_console(quiet=quiet), new_console(stderr=True, quiet=quiet)

@@ -11,8 +11,7 @@ import typer
 
 from ..errors import InputError, RunError
 from ..process.console import new_console, show_warnings
-from .changes import default_name
-from .joined import join_cluster
+from .backend_choice import join_cluster
 from .options import (
     INTERRUPTED,
     Changes,
@@ -25,6 +24,7 @@ from .options import (
     parse_set_option,
     permit_imports,
 )
+from .overrides import default_name
 
 if TYPE_CHECKING:
     from ..results import SweepResults

@@ -11,8 +11,8 @@ from rich.markup import escape
 from rich.measure import Measurement
 from rich.table import Table
 
-from ..analysis.gradient_weights import GradientWeights
 from ..analysis.shown_table import ShownTable, shown_table
+from ..analysis.weights.gradient_weights import GradientWeights
 from ..errors import printable
 from ..profiling import SHARES
 from ..results import Results, ResultsSideBySide

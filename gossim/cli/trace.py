@@ -23,7 +23,7 @@ def trace_command(
 
     Open the file with ui.perfetto.dev or chrome://tracing.
     """
-    from ..analysis.chrome_trace import write_trace
+    from ..analysis.export.chrome_trace import write_trace
     from ..tables.run_directory import RunDirectory
 
     if out is not None:

@@ -12,8 +12,7 @@ import typer
 
 from ..errors import InputError
 from ..process.console import new_console, show_warnings
-from .changes import default_name, load_with_changes
-from .joined import join_cluster, require_memory_for_ranks
+from .backend_choice import join_cluster, require_memory_for_ranks
 from .options import (
     INTERRUPTED,
     Changes,
@@ -26,8 +25,9 @@ from .options import (
     parse_vary_option,
     permit_imports,
 )
-from .outcome import show_verdicts
+from .overrides import default_name, load_with_changes
 from .run import Controls
+from .show_results import show_verdicts
 
 
 def tune_command(
@@ -79,8 +79,8 @@ def tune_command(
     load = partial(load_with_changes, scenario, changes, {}, {})
     form: Any = None
     if os.path.isdir(store) and not (force or controls):
-        from ..analysis.search import Search
         from ..runner.stored_form import form_of_search
+        from ..runner.tuning.search import Search
 
         form = form_of_search(scenario, store, lambda form: Search(load(form), grid, seeds, metric))
     loaded = load(form)

@@ -49,7 +49,7 @@ def weights_command(
 
 
 def _report_weights(store: RunDirectory, results: Results, arm: str | None, seed: int | None, out: Path | None) -> None:
-    from ..analysis.tape import NoWeights
+    from ..analysis.weights.tape import NoWeights
     from ..tables.frames import write_frames
 
     notes = new_console(stderr=True, soft_wrap=True, highlight=False)

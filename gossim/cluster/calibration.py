@@ -15,8 +15,8 @@ import numpy as np
 
 from ..errors import InputError
 from ..formatting import round_significant
-from ..readers.message_times import MeasuredCase
-from .collectives import Collective, Link, RingCollective
+from ..readers.network.message_times import MeasuredCase
+from .collectives.standard import Collective, Link, RingCollective
 
 ROUNDING = 1e-9
 """A fitted parameter is set to 0 if it explains less than this fraction of the measured times (rounding error)."""

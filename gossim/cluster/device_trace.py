@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Annotated, NamedTuple
 
 from ..errors import InputError
-from ..readers.column_units import SAMPLES, unit_validator
 from ..readers.from_file import FromFile, Reading, cache_by_file
-from ..readers.header import Wanted
-from ..readers.numerals import POSITIVE
-from ..readers.table import Table
+from ..readers.text.column_units import SAMPLES, unit_validator
+from ..readers.text.header import Wanted
+from ..readers.text.numerals import POSITIVE
+from ..readers.text.table import Table
 from ..schema.fields import Count, FileName, Frozen
 from ..schema.unit_names import RATE, TIME
 

@@ -12,11 +12,11 @@ from pydantic import AfterValidator, ConfigDict, PrivateAttr, model_validator
 
 from ..errors import RunError, nearest
 from ..formatting import counted
-from ..readers.column_units import stated_units, unit_validator
 from ..readers.from_file import Reading, cache_by_file, try_reading
-from ..readers.numerals import POSITIVE
-from ..readers.step_logs import step_log_warnings
-from ..readers.table import Table
+from ..readers.step_logs.checks import step_log_warnings
+from ..readers.text.column_units import stated_units, unit_validator
+from ..readers.text.numerals import POSITIVE
+from ..readers.text.table import Table
 from ..rng import Purpose, in_blocks
 from ..schema.chosen import ChosenBy
 from ..schema.fields import FileName, Frozen, PositiveQuantity, Quantity

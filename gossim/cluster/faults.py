@@ -12,11 +12,11 @@ from pydantic import model_validator
 
 from ..errors import InputError, RunError
 from ..limits import OVERLAPPING_OUTAGES
-from ..readers.column_units import unit_validator
 from ..readers.from_file import FromFile, Reading, cache_by_file
-from ..readers.header import Wanted
-from ..readers.numerals import RANK, SECONDS
-from ..readers.table import Table
+from ..readers.text.column_units import unit_validator
+from ..readers.text.header import Wanted
+from ..readers.text.numerals import RANK, SECONDS
+from ..readers.text.table import Table
 from ..rng import Purpose, stream
 from ..schema.chosen import ChosenBy
 from ..schema.fields import Count, FileName, Frozen, Lasting, Quantity, named

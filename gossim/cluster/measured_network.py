@@ -7,13 +7,13 @@ from typing import NamedTuple
 
 from ..errors import InputError
 from ..formatting import listed
-from ..readers.account import Account
 from ..readers.formats import Content, contents_of
-from ..readers.hints import Spelling
-from ..readers.link_tests import read_links
-from ..readers.message_times import MeasuredCase, read_measurements
+from ..readers.hints import HintStyle
+from ..readers.network.link_tests import read_links
+from ..readers.network.message_times import MeasuredCase, read_measurements
+from ..readers.read_report import ReadReport
 from .calibration import Fit, fit, through_largest
-from .collectives import Collective
+from .collectives.standard import Collective
 
 LINK_TESTS = {Content.PING, Content.IPERF}
 
@@ -23,11 +23,11 @@ class MeasuredNetwork(NamedTuple):
 
     fitted: Fit
     times: dict[MeasuredCase, float]
-    accounts: list[Account]
+    accounts: list[ReadReport]
 
 
 def measured_network(
-    files: Sequence[str], collective: Collective, workers: int | None, spell: Spelling
+    files: Sequence[str], collective: Collective, workers: int | None, format_hint: HintStyle
 ) -> MeasuredNetwork:
     """Fit the cost model to times of messages, or take it from the slowest tests of ping and iperf3.
 
@@ -35,14 +35,14 @@ def measured_network(
         files: Either files with times of messages and all-reduces, or the output of both ping and iperf3.
         collective: The collective whose times were measured.
         workers: The number of ranks, for output of nccl-tests that does not list them.
-        spell: How hints are written.
+        format_hint: How hints are written.
 
     Raises:
         InputError: If a file is invalid, or the files do not determine both the latency and the bandwidth.
     """
     contents, names = {file: contents_of(file) for file in files}, listed(files)
     if not any(found & LINK_TESTS for found in contents.values()):
-        times, accounts = read_measurements(files, workers, spell)
+        times, accounts = read_measurements(files, workers, format_hint)
         fitted = fit(times, collective, names)
         if all(Content.NCCL in found for found in contents.values()):
             fitted = through_largest(fitted, times, collective)

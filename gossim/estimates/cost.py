@@ -9,12 +9,12 @@ import math
 from typing import NamedTuple
 
 from ..algorithms import Capability, capabilities_of
+from ..cluster.compute.replay import Replay
+from ..cluster.compute.stragglers import Bursty, Persistent, PerWorker
+from ..cluster.compute.work_time import WorkTime
 from ..cluster.durations import Distribution
 from ..cluster.faults import Churn, Failures
-from ..cluster.replay import Replay
-from ..cluster.stragglers import Bursty, Persistent, PerWorker
 from ..cluster.times_of import Kind
-from ..cluster.work_time import WorkTime
 from ..problems.data import outputs_of, task_of
 from ..problems.footprint import Footprint, footprint_of
 from ..problems.models._base import LARGE_ROW_BYTES

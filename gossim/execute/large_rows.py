@@ -23,9 +23,9 @@ from ..problems.threads import one_thread
 from ..profiling import NullStopwatch, Stopwatch
 from ..program import INITIAL_ROW, Apply, Combine, Grad, Op, Probe, expanded
 from ..program.piecewise import Piecewise
-from .division import rows_of
 from .executor import Executor
 from .functions import apply
+from .partitioning import rows_of
 from .recorder import OnProbe
 from .tiled import KERNELS, UNDIVIDED, Kernel, combine
 

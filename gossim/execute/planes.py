@@ -22,7 +22,7 @@ from ..tables.probe_rows import Observations
 if TYPE_CHECKING:  # these import torch
     from ..problems.checks.check import Unused
     from ..problems.problem import Problem
-    from .divided import RowExchange
+    from .distributed import RowExchange
     from .executor import Executor, ExecutorFactory
 
 
@@ -40,7 +40,7 @@ class Snapshot(NamedTuple):
 
 
 class Plane(Protocol):
-    """Executes the windows of a program. All calls must be made within the context `tuned()`."""
+    """Executes the windows of a program. All calls must be made within the context `run_context()`."""
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         """Execute a window. If `live` is given, no other rows are read afterwards."""
@@ -51,10 +51,10 @@ class Plane(Protocol):
     def restore(self, rows: Sequence[int], values: np.ndarray) -> None:
         """Set these rows to `values`, `(rows, dim)`, whose memory the plane may keep and change."""
 
-    def tuned(self) -> AbstractContextManager[None]: ...
+    def run_context(self) -> AbstractContextManager[None]: ...
 
 
-class Nothing:
+class TimingOnlyFactory:
     """Creates the planes of a timing-only simulation, which only record probes and do not import PyTorch."""
 
     device, device_name = "none", "none"
@@ -69,7 +69,7 @@ class Nothing:
 class _ProbesOnly:
     def __init__(self, observed: Observations):
         self.observed = observed
-        self.tuned = collector_resting
+        self.run_context = collector_resting
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         for op in ops:
@@ -83,7 +83,7 @@ class _ProbesOnly:
         """Do nothing, because there are no rows."""
 
 
-class Gradients:
+class TrainingFactory:
     """Checks problems and creates the planes that train them.
 
     Args:
@@ -172,14 +172,14 @@ class Gradients:
         return settings, arm.dtype, arm.device, None if arm.problem.model.known else seed
 
     def plane(self, arm: Arm, seed: int, observed: Observations) -> Plane:
-        from .divided import Divided
+        from .distributed import Divided
         from .recorder import Recorder
 
         problem = self.problem(arm, seed)
         recorder = Recorder.of(problem, observed, arm, seed)
         if self.exchange is not None:
-            return Executed(problem, Divided(self.executor, recorder, arm.workers, self.exchange), arm.dtype)
-        return Executed(problem, self.executor(problem, recorder.measure), arm.dtype)
+            return TrainingPlane(problem, Divided(self.executor, recorder, arm.workers, self.exchange), arm.dtype)
+        return TrainingPlane(problem, self.executor(problem, recorder.measure), arm.dtype)
 
     def problem(self, arm: Arm, seed: int, like: Problem | None = None) -> Problem:
         """Build the problem of an arm. It shares the samples of `like`, a problem with the same settings, if given."""
@@ -223,7 +223,7 @@ def _reject_unused(unused: Unused, recipe: Recipe) -> None:
             )
 
 
-class Executed:
+class TrainingPlane:
     """A plane that wraps an executor, and applies the thread and precision settings of its problem to each window.
 
     These settings are process-wide, so threads that run scenarios concurrently take turns, one window at a time.
@@ -234,7 +234,7 @@ class Executed:
         self.executor = executor
         self.dtype = dtype
 
-    def tuned(self) -> AbstractContextManager[None]:
+    def run_context(self) -> AbstractContextManager[None]:
         return training_context(self.problem, self.dtype)
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:

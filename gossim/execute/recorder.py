@@ -11,8 +11,8 @@ import torch
 
 from ..cluster.byzantine import sound_workers
 from ..errors import Diverged
-from ..problems.metrics import Measure
 from ..problems.problem import Problem
+from ..problems.scoring.metrics import Measure
 from ..problems.trained import model_files
 from ..settings import ProbeSettings, Settings
 from ..sim.state.probe_stats import ProbeStats

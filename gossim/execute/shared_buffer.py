@@ -13,7 +13,7 @@ from ..profiling import Stopwatch
 from ..program import Op
 from ..scenario.arm import Arm
 from .batched import ParameterBuffer
-from .planes import Gradients, Snapshot, require_gradients, training_context
+from .planes import Snapshot, TrainingFactory, require_gradients, training_context
 from .profiled import TimedGradients, settle_with
 from .recorder import OnProbe, Rows
 from .runtime import repeatable, threads_for
@@ -51,12 +51,12 @@ class SharedBuffer:
         for arm, seed, _ in clocks:
             if (arm.workers, seed) not in built:
                 first = next(iter(built.values()), None)
-                built[arm.workers, seed] = Gradients({"": arm}, "batched").problem(arm, seed, first)
+                built[arm.workers, seed] = TrainingFactory({"": arm}, "batched").problem(arm, seed, first)
         problems = [built[arm.workers, seed] for arm, seed, _ in clocks]
-        self.problem, self.dtype = problems[0].joined(problems), dtype
+        self.problem, self.dtype = problems[0].concatenate(problems), dtype
         for arm, seed, _ in clocks:
             require_gradients(self.problem, arm, seed)
-        self.tuned = partial(training_context, problems[0], dtype)
+        self.run_context = partial(training_context, problems[0], dtype)
         self.buffer = ParameterBuffer(
             TimedGradients(stopwatch, self.problem) if stopwatch else self.problem, len(clocks[0][2])
         )

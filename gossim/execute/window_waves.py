@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from ..program import LocalSteps, Op
-from .division import rows_of
+from .partitioning import rows_of
 from .phases import Phases
 from .schedule import WAVE
 

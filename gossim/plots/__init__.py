@@ -10,8 +10,8 @@ from collections.abc import Callable, Collection, Mapping
 from matplotlib.figure import Figure
 
 from ..analysis.contraction import shows_contraction
-from ..analysis.gradient_weights import GradientWeights
 from ..analysis.side_by_side import SideBySide
+from ..analysis.weights.gradient_weights import GradientWeights
 from ..tables.run_data import RunData
 from .alpha import alpha
 from .class_counts import class_counts
@@ -19,6 +19,7 @@ from .comparable import COMPARED, left_out
 from .consensus import consensus, gradient_gap, mean_error
 from .contraction import contraction
 from .distance_maps import pairwise_distances, worker_distances
+from .drawing.downsampling import thin_probes
 from .eigenmodes import eigenmodes
 from .gradient_weights import weight_map, weight_sums
 from .losses import loss, loss_by_cost, loss_by_steps
@@ -26,7 +27,6 @@ from .metrics import metrics
 from .own_models import own_models
 from .running_average import running_average
 from .style import Look, style
-from .thinning import thin_probes
 from .time_shares import time_shares
 from .timeline import timeline
 

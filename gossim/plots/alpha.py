@@ -6,11 +6,11 @@ import pandas as pd
 from matplotlib import colormaps
 from matplotlib.figure import Figure
 
-from ..cluster.stragglers import Persistent
+from ..cluster.compute.stragglers import Persistent
 from ..tables.run_data import RunData
-from .fitting import entries_of, finish_figure
+from .drawing.layout import entries_of, finish_figure
+from .drawing.panels import bottom_panels, panels
 from .names import HIDDEN, as_text
-from .panels import bottom_panels, panels
 from .style import SHOWN_WORKERS, of_first_seed, points, title
 
 

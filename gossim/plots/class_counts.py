@@ -9,9 +9,9 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 
 from ..tables.run_data import RunData
-from .fitting import finish_figure
+from .drawing.layout import finish_figure
+from .drawing.panels import bottom_panels, panels
 from .names import as_text, shorten_text
-from .panels import bottom_panels, panels
 from .style import title
 
 MAX_ANNOTATED = 16

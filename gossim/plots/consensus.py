@@ -8,12 +8,12 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..tables.run_data import RunData
-from .arm_looks import arm_colours, arm_look
-from .axes import log_scale
-from .fitting import entries_of, finish_figure
-from .lines import band, by_time, lines
+from .drawing.arm_styles import arm_colours, arm_look
+from .drawing.axes import log_scale
+from .drawing.layout import entries_of, finish_figure
+from .drawing.lines import band, by_time, lines
+from .drawing.panels import single_panel
 from .names import as_label
-from .panels import single_panel
 from .style import points, title
 
 

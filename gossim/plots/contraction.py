@@ -8,10 +8,10 @@ from matplotlib.figure import Figure
 
 from ..analysis.contraction import late_factor, measured_factors, shows_contraction
 from ..tables.run_data import RunData
-from .arm_looks import arm_look
-from .fitting import entries_of, finish_figure
+from .drawing.arm_styles import arm_look
+from .drawing.layout import entries_of, finish_figure
+from .drawing.panels import single_panel
 from .names import as_label
-from .panels import single_panel
 from .style import points, title
 
 

@@ -17,10 +17,10 @@ from matplotlib.ticker import FuncFormatter, MaxNLocator
 from ..analysis.contraction import rounding_floor
 from ..formatting import round_significant
 from ..tables.run_data import RunData
-from .axes import axis_number
-from .fitting import finish_figure
+from .drawing.axes import axis_number
+from .drawing.layout import finish_figure
+from .drawing.panels import panels
 from .names import as_text
-from .panels import panels
 from .style import SLIDE_INCHES, fixed_width, inches, of_first_seed, points, title
 
 MAX_ROWS, MAX_COLUMNS = 256, 512

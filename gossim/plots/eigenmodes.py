@@ -9,11 +9,11 @@ from matplotlib.figure import Figure
 
 from ..analysis.contraction import rounding_floor
 from ..tables.run_data import RunData
-from .arm_looks import COLOURS
-from .axes import log_scale
-from .fitting import finish_figure
+from .drawing.arm_styles import COLOURS
+from .drawing.axes import log_scale
+from .drawing.layout import finish_figure
+from .drawing.panels import panels
 from .names import as_text
-from .panels import panels
 from .style import of_first_seed, points, title
 
 MAX_MODES = 6

@@ -11,7 +11,7 @@ from matplotlib.figure import Figure
 
 from ..files.atomic import atomic_path, make_folder
 from ..files.guards import path_errors, reject_symlinks, require_writable
-from .fitting import NO_LAYOUT, named_in
+from .drawing.layout import NO_LAYOUT, named_in
 from .style import Look, style
 
 FORMATS = ("png", "svg")

@@ -9,12 +9,12 @@ import matplotlib as mpl
 from matplotlib import colormaps
 from matplotlib.figure import Figure
 
-from ..analysis.gradient_weights import GradientWeights
+from ..analysis.weights.gradient_weights import GradientWeights
 from ..tables.run_data import RunData
-from .arm_looks import arm_look
-from .fitting import entries_of, finish_figure
+from .drawing.arm_styles import arm_look
+from .drawing.layout import entries_of, finish_figure
+from .drawing.panels import bottom_panels, panels, single_panel
 from .names import as_label, as_text
-from .panels import bottom_panels, panels, single_panel
 from .style import points, title
 
 COLOUR_QUANTILE = 0.995

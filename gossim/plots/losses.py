@@ -11,11 +11,11 @@ from matplotlib.figure import Figure
 
 from ..scenario.scenario import Scenario
 from ..tables.run_data import RunData
-from .axes import log_scale
-from .fitting import entries_of, finish_figure
-from .lines import band, by_steps, by_time, lines
+from .drawing.axes import log_scale
+from .drawing.layout import entries_of, finish_figure
+from .drawing.lines import band, by_steps, by_time, lines
+from .drawing.panels import panel_row, single_panel
 from .names import as_text
-from .panels import panel_row, single_panel
 from .style import points, title
 
 PER_WORKER = "mean gradient steps per worker"

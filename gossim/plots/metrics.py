@@ -6,14 +6,14 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..problems.metrics import of_mean_model, on_part, part_of
+from ..problems.scoring.metrics import of_mean_model, on_part, part_of
 from ..tables.run_data import RunData
-from .axes import log_scale
-from .fitting import entries_of, finish_figure
-from .lines import band, by_time, lines
+from .drawing.axes import log_scale
+from .drawing.layout import entries_of, finish_figure
+from .drawing.lines import band, by_time, lines
+from .drawing.panels import panels
 from .losses import unit_of
 from .names import as_text
-from .panels import panels
 from .style import points, title
 
 

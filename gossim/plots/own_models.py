@@ -5,11 +5,11 @@ from __future__ import annotations
 from matplotlib.figure import Figure
 
 from ..tables.run_data import RunData
-from .arm_looks import arm_look
-from .fitting import entries_of, finish_figure
-from .lines import by_time, lines
+from .drawing.arm_styles import arm_look
+from .drawing.layout import entries_of, finish_figure
+from .drawing.lines import by_time, lines
+from .drawing.panels import panels
 from .metrics import label_measure
-from .panels import panels
 from .style import title
 
 PANELS = {

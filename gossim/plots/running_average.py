@@ -5,10 +5,10 @@ from __future__ import annotations
 from matplotlib.figure import Figure
 
 from ..tables.run_data import RunData
-from .fitting import entries_of, finish_figure
-from .lines import band, by_time, lines
+from .drawing.layout import entries_of, finish_figure
+from .drawing.lines import band, by_time, lines
+from .drawing.panels import panels
 from .metrics import label_measure
-from .panels import panels
 from .style import title
 
 PREFIX = "averaged_"

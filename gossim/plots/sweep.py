@@ -8,13 +8,13 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from ..analysis.significance import median
 from ..analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET
-from ..analysis.sweep_speedups import ENDED, time_column
-from ..analysis.verdicts import median
+from ..analysis.verdicts.sweeps import ENDED, time_column
 from ..tables.sweep_data import SweepData
-from .arm_looks import arm_colours, arm_look
-from .axes import log_scale
-from .fitting import entries_of, finish_figure
+from .drawing.arm_styles import arm_colours, arm_look
+from .drawing.axes import log_scale
+from .drawing.layout import entries_of, finish_figure
 from .names import as_label, as_text
 from .style import Look, points, style, title
 from .sweep_panels import (

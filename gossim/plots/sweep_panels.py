@@ -15,8 +15,8 @@ from matplotlib.ticker import FixedLocator, FuncFormatter, NullFormatter
 
 from ..schema.violations import short
 from ..tables.sweep_data import SweepData
+from .drawing.panels import first_panels
 from .names import as_text
-from .panels import first_panels
 from .style import fixed_width, inches, points
 
 MAX_COLUMNS = 3

@@ -12,10 +12,10 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET
-from ..analysis.sweep_speedups import median_speedups, time_column
+from ..analysis.verdicts.sweeps import median_speedups, time_column
 from ..tables.sweep_data import SweepData
-from .axes import log_scale
-from .fitting import entries_of, finish_figure
+from .drawing.axes import log_scale
+from .drawing.layout import entries_of, finish_figure
 from .names import as_label, as_text
 from .style import points, title
 from .sweep_panels import (

@@ -10,9 +10,9 @@ from matplotlib.ticker import PercentFormatter
 
 from ..analysis.summary import format_counts
 from ..tables.run_data import RunData
-from .fitting import finish_figure
+from .drawing.layout import finish_figure
+from .drawing.panels import bottom_panels, panels
 from .names import as_text
-from .panels import bottom_panels, panels
 from .style import SHOWN_WORKERS, points, title
 from .timeline import ACTIVITIES
 

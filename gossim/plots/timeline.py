@@ -12,9 +12,9 @@ from matplotlib.collections import PolyCollection
 from matplotlib.figure import Figure
 
 from ..tables.run_data import RunData
-from .fitting import finish_figure
+from .drawing.layout import finish_figure
+from .drawing.panels import bottom_panels, panels
 from .names import as_text
-from .panels import bottom_panels, panels
 from .style import SHOWN_WORKERS, of_first_seed, points, title
 
 ACTIVITIES = {"computing": "#b3cde3", "waiting": "#8c2d4e", "sending": "#f2b701", "down": "#1a1a1a"}

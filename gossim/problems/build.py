@@ -16,7 +16,6 @@ from .device import device_named as device_named
 from .device import repeatable
 from .gradients.supervised import Method, SupervisedProblem
 from .labels import label_cautions, labelled_data, renumbering
-from .minibatches import Reshuffled
 from .model_file import ShapeMismatchError
 from .models._formula import Formula
 from .models.average import Average
@@ -26,7 +25,8 @@ from .models.quadratic import Quadratic
 from .objective_problem import ObjectiveProblem
 from .points import Points
 from .problem import Problem
-from .samples import Samples, evenly_spaced
+from .sampling.minibatches import Reshuffled
+from .sampling.samples import Samples, evenly_spaced
 from .settings import ProblemSettings
 from .starts import given_start, require_start_size
 

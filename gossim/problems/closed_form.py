@@ -109,8 +109,8 @@ class QuadraticProblem(FormulaProblem):
             key for key, rows in (("own_curvatures", curvatures), ("own_optima", optima)) if len(rows) > 1
         ]
 
-    def joined(self, problems: Sequence[Any]) -> Self:
-        joined = super().joined(problems)
+    def concatenate(self, problems: Sequence[Any]) -> Self:
+        joined = super().concatenate(problems)
         for key in self.by_worker:
             setattr(joined, key, torch.cat([getattr(problem, key) for problem in problems]))
         return joined

@@ -75,7 +75,7 @@ class StepKeys:
     def __init__(self, seed: int, purpose: Purpose, workers: int, device: torch.device):
         self.bases = torch.tensor([key(seed, purpose, worker) for worker in range(workers)], device=device)
 
-    def joined(self, runs: Sequence[StepKeys]) -> StepKeys:
+    def concatenate(self, runs: Sequence[StepKeys]) -> StepKeys:
         """Combine the keys of several runs, with their workers numbered consecutively."""
         joined = copy(self)
         joined.bases = torch.cat([run.bases for run in runs])

@@ -59,8 +59,8 @@ class ObjectiveProblem(FormulaProblem):
                 "global generators, as in torch.randn"
             )
 
-    def joined(self, problems: Sequence[Any]) -> Self:
-        joined = super().joined(problems)
+    def concatenate(self, problems: Sequence[Any]) -> Self:
+        joined = super().concatenate(problems)
         joined.identities = [identity for problem in problems for identity in problem.identities]
         return joined
 

@@ -13,7 +13,7 @@ from pydantic import BeforeValidator, ConfigDict, model_validator
 from ..errors import InputError, nearest
 from ..files import trust
 from ..readers.from_file import FromFile, Reading
-from ..readers.vectors import read_vectors
+from ..readers.matrices.vectors import read_vectors
 from ..rng import Purpose, stream
 from ..schema.fields import AS_TUPLE, LARGEST_NUMBER, Bounds, FileName, Frozen, must
 from ..schema.violations import broken_at, rule_error

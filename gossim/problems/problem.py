@@ -122,14 +122,14 @@ class Problem(ABC):
         """Return whether two results of one computation match: exactly, unless a kernel is nondeterministic."""
         return (identical if self.deterministic else is_close)(first, second)
 
-    def joined(self, problems: Sequence[Any]) -> Self:
+    def concatenate(self, problems: Sequence[Any]) -> Self:
         """Return a problem with the workers of all `problems`, numbered consecutively.
 
         The problems may differ from this one only in their workers' samples and random numbers, and all workers must
         have the same batch size.
         """
         joined = copy(self)
-        joined.keys = self.keys.joined([problem.keys for problem in problems])
+        joined.keys = self.keys.concatenate([problem.keys for problem in problems])
         return joined
 
     def among(self, workers: Sequence[int]) -> Self:

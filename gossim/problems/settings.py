@@ -17,15 +17,15 @@ from .data import AnyData, load_data, outputs_of, task_of, worker_indices
 from .data._base import ReadSpec
 from .data._targets import ANY_TASK, inferred_tasks
 from .labels import labelled_data
-from .metrics import DEFAULT_METRICS, METRICS, AnyMetric, MaskedMetric, Measure, Metric, on_part, part_of
 from .models import AnyModel
+from .scoring.metrics import DEFAULT_METRICS, METRICS, AnyMetric, MaskedMetric, Measure, Metric, on_part, part_of
 from .starts import AnyStart, starts_differ
 from .task import Task
 
 if TYPE_CHECKING:
     from torch import nn
 
-    from .losses import Loss
+    from .scoring.losses import Loss
 
 DEFAULT_LOSS: dict[Task, str] = {"classification": "cross_entropy", "regression": "mse", "tokens": "cross_entropy"}
 
@@ -176,7 +176,7 @@ class ProblemSettings(Frozen):
 
     def loss_function(self) -> Loss:
         """Return the loss as a function of tensors."""
-        from .losses import loss_named
+        from .scoring.losses import loss_named
 
         assert self.data is not None
         return loss_named(self.loss or DEFAULT_LOSS[task_of(self.data)])
@@ -308,7 +308,7 @@ class ProblemSettings(Frozen):
         """Return the FLOPs of one gradient on `samples` samples. Raises InputError if PyTorch cannot count them."""
         import torch
 
-        from .samples import Samples
+        from .sampling.samples import Samples
         from .work import count_flops
 
         assert self.data is not None

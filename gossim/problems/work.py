@@ -17,8 +17,8 @@ from ..process.global_rng import seeded
 from .gradients.convention import find_convention
 from .gradients.layers import cast_floats, in_train_mode
 from .gradients.objective import Objective
-from .losses import Loss
-from .samples import Samples
+from .sampling.samples import Samples
+from .scoring.losses import Loss
 
 UNCOUNTED = (nn.RNNBase, nn.Bilinear)
 """Layers whose matrix products PyTorch's FLOP counter misses."""

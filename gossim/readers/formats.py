@@ -8,9 +8,9 @@ from enum import StrEnum
 
 from ..files.guards import require_regular_file
 from ..limits import LOG_BYTES, LOG_LINES
-from .cells import decode_file, require_file_size
-from .ping import MARKERS as PING_MARKERS
-from .text_logs import preset_of
+from .network.ping import MARKERS as PING_MARKERS
+from .step_logs.text_logs import preset_of
+from .text.cells import decode_file, require_file_size
 
 CHUNK_BYTES = 2**22
 

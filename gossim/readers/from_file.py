@@ -13,7 +13,7 @@ from ..errors import InputError
 from ..files import trust
 from ..schema.fields import Frozen
 from ..schema.violations import broken_at, rule_error
-from .table import UnitError
+from .text.table import UnitError
 
 T = TypeVar("T")
 

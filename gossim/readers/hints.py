@@ -8,7 +8,7 @@ import shlex
 from typing import Literal, NamedTuple
 
 
-class Spelling(NamedTuple):
+class HintStyle(NamedTuple):
     """How the user states a setting. Calling it with a key and a value returns the text to paste, in backticks.
 
     Attributes:
@@ -41,14 +41,14 @@ class Spelling(NamedTuple):
         }
         return f"state the step time by hand instead of the log, as in `{examples[self.style]}`"
 
-    def within(self, section: str) -> Spelling:
+    def within(self, section: str) -> HintStyle:
         """Return the spelling of the keys in a section of the scenario."""
         return self._replace(section=section)
 
 
-KEYS = Spelling("key")
-OPTIONS = Spelling("option")
-KEYWORDS = Spelling("keyword")
+KEYS = HintStyle("key")
+OPTIONS = HintStyle("option")
+KEYWORDS = HintStyle("keyword")
 
 
 def _as_yaml(value: object) -> str:

@@ -14,9 +14,9 @@ import plotly.graph_objects as go
 
 from ..analysis.summary import is_higher_better
 from ..formatting import byte_unit
-from ..plots.arm_looks import arm_colours
 from ..plots.consensus import until_agreement
-from ..plots.lines import by_steps, by_time, diverged_arms
+from ..plots.drawing.arm_styles import arm_colours
+from ..plots.drawing.lines import by_steps, by_time, diverged_arms
 from ..plots.losses import shown_loss, unit_of
 from ..settings import AGREEMENT
 from ..tables.run_data import RunData

@@ -10,9 +10,9 @@ from string import Template
 
 from plotly.offline import get_plotlyjs
 
-from ..analysis.sentences import sentences
 from ..analysis.shown_table import ShownTable, shown_table
 from ..analysis.summary import summarise
+from ..analysis.verdicts.sentences import sentences
 from ..deprecated import warn_deprecated
 from ..errors import InputError
 from ..files.atomic import write_text

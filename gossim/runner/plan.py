@@ -7,7 +7,7 @@ from contextlib import nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 
-from ..analysis.trackers import require_trackers
+from ..analysis.export.trackers import require_trackers
 from ..errors import InputError, RunError
 from ..estimates.limits import affordable_jobs, default_jobs, likely_device, require_feasible
 from ..profiling import NullStopwatch, Stopwatch

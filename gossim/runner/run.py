@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from ..analysis.controls import reject_with_controls
-from ..analysis.trackers import write_logs
+from ..analysis.controls.arms import reject_with_controls
+from ..analysis.export.trackers import write_logs
 from ..process.call_cache import one_call
 from ..profiling import NullStopwatch, Stopwatch
 from ..results import Results
@@ -19,9 +19,9 @@ from .figures import draw_run
 from .plan import checked_directory, plan_run, with_times_of
 from .progress import NoProgress, Progress
 from .scheduler import AnyCluster
-from .stages import tune_controls
 from .stored_form import form_of_run
 from .task import CHECKPOINT_EVERY_S, REAL
+from .tuning.stages import tune_controls
 
 
 @one_call()

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..analysis.contraction import spectral_factor
 from ..errors import Diverged, ProcessLost, RunError
-from ..execute.planes import Gradients, Nothing, Plane
+from ..execute.planes import Plane, TimingOnlyFactory, TrainingFactory
 from ..files.atomic import delete
 from ..process.gc_control import collector_resting
 from ..process.memory import is_out_of_memory, release_memory
@@ -86,11 +86,11 @@ def simulate(
 def _run_planes(task: Task, resources: Resources, progress: Progress, record: Recording, entry: dict[str, Any]) -> None:
     arm, watch = task.arm, resources.stopwatch or NullStopwatch()
     with watch.share("preparing"):
-        planes: Gradients | Nothing = Nothing()
+        planes: TrainingFactory | TimingOnlyFactory = TimingOnlyFactory()
         if task.with_gradients:
-            planes = Gradients({task.name: arm}, task.identity.executor, resources.stopwatch, resources.exchange)
+            planes = TrainingFactory({task.name: arm}, task.identity.executor, resources.stopwatch, resources.exchange)
         plane = planes.plane(arm, task.seed, record.observed)
-    with plane.tuned(), task_threads(task, resources.threads):
+    with plane.run_context(), task_threads(task, resources.threads):
         with watch.share("events"):
             world = new_world(task, arm)
         try:
@@ -228,7 +228,7 @@ def _run_together(clocks: list[list[_Member]]) -> None:
                 member.begin(world, lane)
     ahead = [world.windows(*window_size(len(world.workers), row_bytes)) for world in worlds]
     while active := [clock for clock, members in enumerate(clocks) if not all(member.outcome for member in members)]:
-        with buffer.tuned(), task_threads(task, resources.threads):
+        with buffer.run_context(), task_threads(task, resources.threads):
             with watch.share("events"):
                 windows = {clock: window for clock in active if (window := next(ahead[clock], None)) is not None}
             with watch.share("combining"):

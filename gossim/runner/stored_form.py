@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
-from ..analysis.search import Search
 from ..errors import InputError
 from ..files.trust import Trust, trusting
 from ..scenario.forms import earlier_forms
@@ -19,6 +18,7 @@ from ..scenario.sweep import Sweep
 from ..scenario.warnings import log_warnings
 from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory
 from .sweep_directory import SweepDirectory
+from .tuning.search import Search
 
 UNTRUSTED = Trust(imports=False, files=False)
 

@@ -27,7 +27,7 @@ from ..tables.parts import Parts, RecordedTables
 from ..tables.run_directory import RunDirectory
 
 if TYPE_CHECKING:  # torch
-    from ..execute.divided import RowExchange
+    from ..execute.distributed import RowExchange
 
 CHECKPOINT_EVERY_S = 60.0
 

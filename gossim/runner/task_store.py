@@ -10,10 +10,10 @@ from typing import Any
 
 import pandas as pd
 
-from ..analysis.arrival import final_average_entry
+from ..analysis.target import final_average_entry
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import ScenarioRejected, require_feasible
-from ..execute.planes import Gradients, Nothing
+from ..execute.planes import TimingOnlyFactory, TrainingFactory
 from ..files.guards import path_errors
 from ..process.memory import is_out_of_memory
 from ..profiling import NullStopwatch
@@ -240,12 +240,12 @@ def check_arms(scenario: Scenario, identity: Identity, limits: bool, stored: boo
     on_gpus = {name: arm for name, arm in training.items() if remote and arm.device == "cuda"}
     for name, arm in on_gpus.items():
         training[name] = arm.model_copy(update={"device": "auto", "dtype": f"float{arm.number_bits}"})
-    planes, dims = Gradients(training, identity.executor) if training else Nothing(), {}
+    planes, dims = TrainingFactory(training, identity.executor) if training else TimingOnlyFactory(), {}
     for name, arm in scenario.arms.items():
         try:
             if name in training:
                 dims[name] = parameter_bytes(arm) * 8 // arm.number_bits
-                if limits and isinstance(planes, Gradients) and arm.problem and arm.problem.parameters() is None:
+                if limits and isinstance(planes, TrainingFactory) and arm.problem and arm.problem.parameters() is None:
                     planes.measure(training[name], scenario.seeds[0])
                     require_feasible(scenario, True, stored, dims)  # before the checks compute whole minibatches
                 planes.check(training[name], scenario.seeds)

@@ -12,8 +12,7 @@ from typing import Any
 
 import pandas as pd
 
-from ..analysis.controls import rate_grids
-from ..analysis.search import Search
+from ..analysis.controls.arms import rate_grids
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device, require_feasible
 from ..process.call_cache import one_call
@@ -27,8 +26,9 @@ from .manifest import task_errors
 from .plan import usable_directory
 from .progress_bars import LiveProgress
 from .scheduler import AnyCluster, check_backend, open_backend
-from .stages import Bars, Stages, require_feasible_trials, with_feasible_controls
 from .stored_form import form_of_search
+from .tuning.search import Search
+from .tuning.stages import Bars, Stages, require_feasible_trials, with_feasible_controls
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from pydantic import model_validator
 from ..algorithms import ALGORITHMS, AnyAlgorithm
 from ..algorithms._byzantine import check_byzantine
 from ..algorithms._starts import unfit_starts
-from ..cluster.collectives import Collective
+from ..cluster.collectives.standard import Collective
 from ..files import trust
 from ..schema.violations import broken_at
 from ..settings import Settings

@@ -9,8 +9,8 @@ from typing import Any
 from pydantic import PrivateAttr
 
 from ..files.trust import OWN, Trust, trusting
-from ..problems.metrics import of_mean_model
 from ..problems.models._formula import Formula
+from ..problems.scoring.metrics import of_mean_model
 from ..schema.violations import short
 from ..settings import Settings
 from .arm import Arm

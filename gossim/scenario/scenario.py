@@ -14,8 +14,8 @@ from ..files import yaml12
 from ..files.schema_version import RULE, unsupported_version
 from ..files.trust import OWN, Trust, current_trust, trusting
 from ..optimizers import OptimizerSettings
-from ..problems.metrics import Measure
 from ..problems.models.objective import Objective
+from ..problems.scoring.metrics import Measure
 from ..process.call_cache import one_call
 from ..schema.violations import Violation, shown_name, violations
 from ..settings import AGREEMENT, Settings, Target

@@ -10,7 +10,7 @@ from pydantic import model_validator
 from ..errors import nearest
 from ..files.schema_version import SCHEMA_VERSION, SUPPORTED
 from ..limits import NAME_CHARACTERS, TITLE_CHARACTERS
-from ..problems.metrics import of_mean_model, part_of
+from ..problems.scoring.metrics import of_mean_model, part_of
 from ..schema.bounds import Bounds
 from ..schema.fields import AS_INTEGER, must, named
 from ..schema.violations import broken_at

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Iterator
 from typing import Any, NamedTuple, Protocol
 
-from ..cluster.bandwidth import UpDown
-from ..cluster.latency import LatencyMatrix, Regions
-from ..cluster.link_rates import PAIRED
-from ..cluster.over_time import OverTime
-from ..cluster.replay import Replay
+from ..cluster.compute.replay import Replay
+from ..cluster.network.bandwidth import UpDown
+from ..cluster.network.latency import LatencyMatrix, Regions
+from ..cluster.network.link_rates import PAIRED
+from ..cluster.network.over_time import OverTime
 from ..cluster.selection import Chosen
 from ..schema.violations import Violation
 from ..settings import Settings

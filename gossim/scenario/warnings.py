@@ -11,17 +11,17 @@ from pydantic import BaseModel
 
 from ..algorithms._base import standard_parameter
 from ..algorithms._starts import start_cautions
+from ..cluster.compute.replay import Replay
+from ..cluster.compute.work_time import ByOperations
 from ..cluster.durations import Empirical
 from ..cluster.faults import Availability, Crash
-from ..cluster.replay import Replay
 from ..cluster.topology import Complete
-from ..cluster.work_time import ByOperations
 from ..errors import MANY
 from ..files import trust
 from ..problems.data._base import ReadSpec
-from ..problems.metrics import MaskedMetric
+from ..problems.scoring.metrics import MaskedMetric
 from ..readers.from_file import FromFile
-from ..readers.labels import LabelsWorkers, label_conflicts
+from ..readers.matrices.labels import LabelsWorkers, label_conflicts
 from ..schema.violations import Violation
 from .arm import Arm
 from .compared import Compared

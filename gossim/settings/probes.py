@@ -7,7 +7,7 @@ from typing import Annotated, Any
 from pydantic import BeforeValidator, ConfigDict, GetJsonSchemaHandler, model_serializer, model_validator
 
 from ..errors import nearest
-from ..problems.metrics import COLUMN, of_mean_model, on_part
+from ..problems.scoring.metrics import COLUMN, of_mean_model, on_part
 from ..rng import Purpose, stream
 from ..schema.bounds import Bounds
 from ..schema.fields import (

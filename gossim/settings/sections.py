@@ -9,21 +9,21 @@ from typing import Annotated, Any, Literal, Self
 from pydantic import BeforeValidator, model_validator
 
 from ..cluster.byzantine import ByzantineRules
-from ..cluster.compute_time import MIN_DURATION_S, AccumulatedPace, ComputeSettings, Pace, ReplayedPace
+from ..cluster.compute.compute_time import MIN_DURATION_S, AccumulatedPace, ComputeSettings, Pace, ReplayedPace
+from ..cluster.compute.replay import Recorded, Replay
+from ..cluster.compute.work_time import ByOperations, PerSample, WorkTime
 from ..cluster.device_trace import Trace
 from ..cluster.faults import AnyFault, Restart
-from ..cluster.network import SHARINGS, NetworkSettings
+from ..cluster.network.section import SHARINGS, NetworkSettings
 from ..cluster.prices import PerWorker, Prices, of_all
-from ..cluster.replay import Recorded, Replay
 from ..cluster.selection import Chosen
 from ..cluster.times_of import Kind, TimesOf
 from ..cluster.topology import AnyTopology, Complete
-from ..cluster.work_time import ByOperations, PerSample, WorkTime
 from ..files import trust
 from ..limits import PAIRWISE_WORKERS
 from ..optimizers import AnyOptimizer
 from ..problems import ProblemSettings
-from ..problems.metrics import Measure
+from ..problems.scoring.metrics import Measure
 from ..problems.starts import check_points
 from ..schema.fields import (
     AS_TUPLE,

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from gossim.decide.ask import ask
-from gossim.decide.candidates import arms_of, steps_per_s
-from gossim.decide.lineup import Lineup
-from gossim.decide.options import Options
+from gossim.decide.advice.candidates import arms_of, steps_per_s
+from gossim.decide.advice.inputs.options import Options
+from gossim.decide.advice.inputs.parse import ask
+from gossim.decide.advice.selection import CandidateSelector
 
 
 def step_times(names, **options):
     """Return the seconds per step of some candidates in a short run, with 0.1 s of computation."""
     question = ask(Options(step_time="100ms", **options), Path("out"))
-    arms = arms_of(Lineup(question.sections, question.reduction_s_per_byte).algorithms)
+    arms = arms_of(CandidateSelector(question.sections, question.reduction_s_per_byte).algorithms)
     rates = steps_per_s(question.sections, {name: arms[name] for name in names}, 321)
     return (question.sections["workers"] / rates).to_dict()
 

@@ -101,7 +101,7 @@ def cheap():
         patch.setattr("typer.main.get_command", built)
         patch.setattr("typer.testing._get_command", built)
         patch.setattr("gossim.files.atomic.flush_to_disk", lambda path: None)
-        patch.setattr("gossim.cli.ending._pipe_to_watchdog", lambda: None)
+        patch.setattr("gossim.cli.shutdown._pipe_to_watchdog", lambda: None)
         yield
 
 

@@ -12,7 +12,7 @@ import torch
 
 from gossim import RunError
 from gossim.execute.batched import Batched
-from gossim.execute.divided import Divided
+from gossim.execute.distributed import Divided
 from gossim.runner.checkpoint import rows_in_use
 from gossim.scenario.derived import message_bytes, steps_limit
 from gossim.sim.world import World

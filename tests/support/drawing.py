@@ -9,7 +9,9 @@ import pytest
 from matplotlib.figure import Figure
 
 import gossim.plots
-from gossim.plots import arm_looks, comparable, fitting
+from gossim.plots import comparable
+from gossim.plots.drawing import arm_styles
+from gossim.plots.drawing import layout as panel_layout
 from gossim.plots.figure_files import save
 from gossim.results import Results, ResultsSideBySide, SweepResults
 from gossim.runner import figures
@@ -33,7 +35,7 @@ def no_layout() -> Iterator[None]:
     """Leave the panels of figures where matplotlib first puts them. Their labels may then overlap."""
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(fitting, "_arrange_panels", lambda *_: None)
+        patch.setattr(panel_layout, "_arrange_panels", lambda *_: None)
         yield
 
 
@@ -41,7 +43,7 @@ def no_layout() -> Iterator[None]:
 def layout() -> Iterator[None]:
     """Arrange the panels of figures, as outside of tests."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(fitting, "_arrange_panels", ARRANGE)
+        patch.setattr(panel_layout, "_arrange_panels", ARRANGE)
         yield
 
 
@@ -69,7 +71,7 @@ def only(*names: str) -> Iterator[None]:
         yield
 
 
-ARRANGE = fitting._arrange_panels
+ARRANGE = panel_layout._arrange_panels
 DRAW_RUN, DRAW_SWEEP = figures._draw_all, SweepDirectory.draw
 
 SWEPT = {"sweep": "_draw_figure", "speedup": "draw_speedup"}
@@ -83,11 +85,11 @@ def figure_of(results: Results | ResultsSideBySide | SweepResults, name: str) ->
 
 
 def colours_of(results):
-    return arm_looks.arm_colours(results)
+    return arm_styles.arm_colours(results)
 
 
 def dashes_of(results):
-    return arm_looks.arm_dashes(results)
+    return arm_styles.arm_dashes(results)
 
 
 def why_not_drawn(pair):

@@ -18,9 +18,9 @@ from pathlib import Path
 import pytest
 from matplotlib.figure import Figure
 
-from gossim.decide import soonest_map
-from gossim.decide.candidates import timing_totals
-from gossim.decide.lineup import Lineup
+from gossim.decide.advice.candidates import timing_totals
+from gossim.decide.advice.selection import CandidateSelector
+from gossim.decide.map import cells
 from gossim.scenario.scenario import Scenario
 from gossim.tables.columns import OPTIONAL, TABLES
 from support.commands import gossim_command
@@ -42,8 +42,8 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
 
     Growing tables are written once in between, whatever the time, so that a command always makes the same changes.
     """
-    all_candidates = Lineup.candidates
-    all_entrants = soonest_map._entrants
+    all_candidates = CandidateSelector.candidates
+    all_entrants = cells._entrants
     known_totals = {}
 
     def figures(*_, **__):
@@ -70,33 +70,33 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
         families = {family: arms[:1] for family, arms in list(families.items())[:2]}
         data = scenario.written()
         data["arms"] = {arms[0]: data["arms"][arms[0]] for arms in families.values()}
-        return soonest_map.Entrants(Scenario.parse(data), families, notes)
+        return cells.Entrants(Scenario.parse(data), families, notes)
 
     for name, value in {
         "plots.draw": figures,
         "results.SweepResults.plot": figures,
-        "decide.map_figure.draw_map": lambda *_: figures()["empty"],
+        "decide.map.figure.draw_map": lambda *_: figures()["empty"],
         "report.page.charts": lambda _: [],
         "report.page.animation": lambda _: None,
         "report.page.get_plotlyjs": lambda: "",
         "runner.task_store.WRITE_PAUSE_FACTOR": 1e9,
         "runner.task_store.SHORT_S": 1e9,
         "runner.sweep.WRITE_PAUSE_FACTOR": 1e9,
-        "runner.tune.MAX_ROUNDS": 0,
-        "runner.tune.RATE_SEEDS": 1,
-        "analysis.synchronous.BACKUP_STEPS": 8,
-        "analysis.synchronous.BUCKET_COUNTS": (4,),
-        "decide.soonest_map._entrants": entrants,
+        "runner.tuning.stages.MAX_ROUNDS": 0,
+        "runner.tuning.stages.RATE_SEEDS": 1,
+        "analysis.controls.synchronous.BACKUP_STEPS": 8,
+        "analysis.controls.synchronous.BUCKET_COUNTS": (4,),
+        "decide.map.cells._entrants": entrants,
         "decide.ranking.rules.read_scenario": benchmarks,
         "decide.ranking.search.TRIALS": 5,
         "decide.ranking.search.MAX_ROUNDS": 0,
         "decide.ranking.directory.LEADERS": 2,
-        "decide.candidates.timing_totals": totals,
-        "decide.lineup.Lineup.candidates": candidates,
-        "decide.training.PILOT_ROUNDS": 8,
-        "decide.training.PROBES": 4,
-        "decide.training.FACTORS": (1,),
-        "decide.training.PILOT_FACTORS": (1, 1e300),
+        "decide.advice.candidates.timing_totals": totals,
+        "decide.advice.selection.CandidateSelector.candidates": candidates,
+        "decide.advice.training.PILOT_ROUNDS": 8,
+        "decide.advice.training.PROBES": 4,
+        "decide.advice.training.FACTORS": (1,),
+        "decide.advice.training.PILOT_FACTORS": (1, 1e300),
     }.items():
         patch.setattr(f"gossim.{name}", value)
 

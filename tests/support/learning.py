@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-from gossim.plots.arm_looks import arm_colours
+from gossim.plots.drawing.arm_styles import arm_colours
 from gossim.results import Results, ResultsSideBySide
 from support.scenarios import BASE, DIGITS
 

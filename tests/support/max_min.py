@@ -6,7 +6,7 @@ import heapq
 from collections.abc import Callable, Collection, Hashable, Mapping
 from typing import TypeVar
 
-from gossim.cluster.link_rates import End
+from gossim.cluster.network.link_rates import End
 
 Flow = TypeVar("Flow", bound=Hashable)
 

@@ -19,9 +19,9 @@ LIMITS = {
     "timeline_intervals": ["runner.simulate.TIMELINE_INTERVALS"],
     "steps_to_share": ["estimates.grouping.MIN_GROUPED_STEPS"],
     "step_s_to_share": ["estimates.grouping.MAX_GROUPED_STEP_S"],
-    "bytes_of_a_large_table": ["readers.plain_table.LARGE_BYTES"],
+    "bytes_of_a_large_table": ["readers.text.plain_table.LARGE_BYTES"],
     "flows_of_a_crowd": ["sim.network.fair_links.CROWD"],
-    "drawn_probes": ["plots.thinning.MAX_DRAWN_PROBES"],
+    "drawn_probes": ["plots.drawing.downsampling.MAX_DRAWN_PROBES"],
     "animation_characters": ["report.animation.MAX_ANIMATION_CHARACTERS"],
     "dense_eigenvalues": ["cluster.topology.spectral.DENSE"],
     "random_numbers_at_once": ["problems.counter_random.AT_ONCE"],
@@ -102,7 +102,7 @@ class Pretend:
         self._set(task, "_versions", lambda: others)
 
     def no_extras_are_installed(self):
-        for module in ("runner.scheduler", "analysis.trackers"):
+        for module in ("runner.scheduler", "analysis.export.trackers"):
             self._set(f"gossim.{module}.find_spec", lambda _: None)
 
     def no_libyaml(self):
@@ -150,7 +150,7 @@ class Pretend:
 
     def intervals(self, *intervals):
         """Give each bursty straggler these intervals: whether it is slow, and until when."""
-        self._set("gossim.cluster.stragglers.Bursty.intervals", lambda *_: iter(intervals))
+        self._set("gossim.cluster.compute.stragglers.Bursty.intervals", lambda *_: iter(intervals))
 
     def processes_are_forked(self, then=lambda: None):
         """Let jobs be copies of this process, which saves the seconds of their imports. Each first calls `then`."""

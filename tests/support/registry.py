@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from gossim.algorithms import ALGORITHMS
 from gossim.algorithms._compression import COMPRESSIONS
-from gossim.cluster.collectives import COLLECTIVES
+from gossim.cluster.collectives.standard import COLLECTIVES
+from gossim.cluster.compute.stragglers import STRAGGLERS
 from gossim.cluster.durations import DISTRIBUTIONS
 from gossim.cluster.faults import FAULTS
-from gossim.cluster.message_loss import LOSSES
-from gossim.cluster.stragglers import STRAGGLERS
+from gossim.cluster.network.message_loss import LOSSES
 from gossim.cluster.topology import TOPOLOGIES
 from gossim.cluster.topology.mixing import MIXING
 from gossim.optimizers import OPTIMIZERS, SCHEDULES

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from gossim.cluster.network import NetworkSettings
+from gossim.cluster.network.section import NetworkSettings
 from gossim.sim.core.clock import Clock
 from gossim.sim.core.timeline import Timeline
 from gossim.sim.network.network import Network

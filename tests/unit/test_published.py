@@ -11,7 +11,7 @@ import pytest
 import torch
 from pydantic import ValidationError
 
-from gossim.cluster.compute_time import ComputeSettings
+from gossim.cluster.compute.compute_time import ComputeSettings
 from gossim.published.comparison import Row, Value
 from gossim.published.measures import factor, first_below, loss, resolved_variance, seconds
 from gossim.published.tasks import random_quadratic, tridiagonal_quadratic

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self
 from pydantic import BeforeValidator, Discriminator, Tag, model_validator
 
 from ...errors import RunError
-from ...readers.weights import fraction_or_nan
+from ...readers.matrices.mixing import fraction_or_nan
 from ...schema.fields import Frozen, SomeProbability, named
 from ...schema.violations import broken_at
 from .given_weights import GivenWeights, WeightUse

@@ -10,9 +10,9 @@ from pydantic import model_validator
 
 from ...errors import InputError
 from ...files import trust
-from ...readers.edges import Edge, read_edges
 from ...readers.from_file import FromFile, Reading, cache_by_file
-from ...readers.graph_files import is_graph_file, read_graph
+from ...readers.matrices.edges import Edge, read_edges
+from ...readers.matrices.graph_files import is_graph_file, read_graph
 from ...schema.fields import FileName
 from ...schema.violations import broken_at, rule_error
 from ..selection import one_based_hint

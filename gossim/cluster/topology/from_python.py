@@ -12,10 +12,10 @@ import numpy as np
 
 from ...errors import InputError
 from ...limits import YAML_CHARACTERS
-from ...readers.frames import frame_links, frame_matrix, frame_values, is_frame, is_series, lists_links
-from ...readers.graph_files import numbered_links
-from ...readers.labels import Labelled, is_numbering, label_conflicts, order_note
-from ...readers.weights import in_one_order, square_matrix, weight_of
+from ...readers.matrices.frames import frame_links, frame_matrix, frame_values, is_frame, is_series, lists_links
+from ...readers.matrices.graph_files import numbered_links
+from ...readers.matrices.labels import Labelled, is_numbering, label_conflicts, order_note
+from ...readers.matrices.mixing import in_one_order, square_matrix, weight_of
 from .inline import PACKED, pack
 
 READABLE = 1024

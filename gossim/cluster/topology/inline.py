@@ -12,10 +12,10 @@ from pydantic import AfterValidator
 
 from ...errors import InputError
 from ...limits import MIXING_SEQUENCE
-from ...readers.edges import Edge, edges_of, reject_adjacency_matrix
 from ...readers.from_file import Reading
-from ...readers.numerals import RANK
-from ...readers.weights import square_matrix, weight_of
+from ...readers.matrices.edges import Edge, edges_of, reject_adjacency_matrix
+from ...readers.matrices.mixing import square_matrix, weight_of
+from ...readers.text.numerals import RANK
 from ...schema.violations import rule_error
 
 if TYPE_CHECKING:

@@ -9,8 +9,8 @@ from pydantic import field_validator, model_validator
 from ...errors import InputError
 from ...files import trust
 from ...readers.from_file import FromFile, Reading
-from ...readers.labels import Labelled
-from ...readers.weights import in_one_order, read_weights
+from ...readers.matrices.labels import Labelled
+from ...readers.matrices.mixing import in_one_order, read_weights
 from ...schema.fields import FileName, scalar_or_per_worker
 from ...schema.violations import rule_error
 from .base import Topology, TopologySettings

@@ -12,7 +12,6 @@ import os
 from collections.abc import Callable, Generator, Mapping, Sequence
 from concurrent.futures import BrokenExecutor
 from contextlib import closing, suppress
-from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -33,7 +32,7 @@ from ...scenario.warnings import log_warnings
 from .entrants import TUNE, read_entrants
 from .page import ranking_page
 from .rules import Rules
-from .rules_0_2 import ReleasedRules
+from .rules_0_2 import Rules02
 from .score import LEADERS, Score, order
 from .search import rejection
 
@@ -58,11 +57,11 @@ def rules_in(out: Path, size: str, changes: Mapping[str, Any]) -> Rules:
         stored = _read(out / "rules.json")
     if stored.get("request") == {"size": size, "changes": plain_copy(changes)}:
         try:
-            return Rules(**stored)
+            return Rules.from_stored(stored)
         except TypeError:
             raise InputError(f"{out / 'rules.json'}: is damaged, or was written by a later version of gossim") from None
-    if stored.keys() == {"tasks", "trial_seeds"} and ReleasedRules(**stored) == ReleasedRules.of(size, changes):
-        return ReleasedRules(**stored)
+    if stored.keys() == {"tasks", "trial_seeds"} and Rules02.from_stored(stored) == Rules02.of(size, changes):
+        return Rules02.from_stored(stored)
     raise InputError(
         f"{out}: contains other files, or a ranking with different rules; repeat its --small and --set, or choose "
         "another directory with --out"
@@ -99,7 +98,7 @@ class Ranking:
         if taken := [name for name in entrants if name in controls]:
             raise InputError(f"{taken[0]}: is the name of a control; rename the entrant")
         checked: dict[str, Scenario] = {}
-        for benchmark in rules.tasks:
+        for benchmark in rules.benchmarks:
             for name, arm in rules.entries(benchmark, entrants if arguments else None).items():
                 scenario = checked[name] = checked.get(name) or self._checked(benchmark, name, arm)
                 request = self.asked[benchmark, name] = {"arm": plain_copy(arm), "inputs": inputs(scenario)}
@@ -155,7 +154,7 @@ class Ranking:
 
     def _device(self, benchmark: str) -> str:
         """Return the type of the device on which a benchmark runs here."""
-        name: str = self.rules.tasks[benchmark].get("device", "auto")
+        name: str = self.rules.benchmarks[benchmark].get("device", "auto")
         if name == "cpu":
             return name
         from ...problems.device import device_named  # imports torch
@@ -196,9 +195,9 @@ class Ranking:
         for benchmark, name in self.missing:
             require_replaceable(self.out / benchmark, self.out / benchmark / name)
         environments = {name: {"versions": versions(), "device": self._device(name)} for name, _ in self.missing}
-        delete_drafts(self.out, *(self.out / benchmark for benchmark in self.rules.tasks))
+        delete_drafts(self.out, *(self.out / benchmark for benchmark in self.rules.benchmarks))
         if not (self.out / "rules.json").exists():
-            _write(self.out / "rules.json", asdict(self.rules))
+            _write(self.out / "rules.json", self.rules.to_stored())
         if self.missing:
             delete(self.out / PAGE)
         for entry, request in self.missing.items():
@@ -232,7 +231,7 @@ class Ranking:
         jobs: int | None,
         on_score: Callable[[str, str, Score, bool], None],
     ) -> None:
-        devices = (data.get("device", "auto") for data in self.rules.tasks.values())
+        devices = (data.get("device", "auto") for data in self.rules.benchmarks.values())
         jobs = min(jobs or int(min(processors(devices), machine_bytes() / PROCESS_BYTES)), len(todo))
         with closing(self._compute_scores(todo, jobs)) as scored:
             for entry, score in scored:
@@ -260,7 +259,7 @@ class Ranking:
 
     def scores(self, key: str = SCORE) -> dict[str, dict[str, Score]]:
         """Return the stored scores, or with `RETUNED` those after repeated tuning, by benchmark and entrant."""
-        scores: dict[str, dict[str, Score]] = {benchmark: {} for benchmark in self.rules.tasks}
+        scores: dict[str, dict[str, Score]] = {benchmark: {} for benchmark in self.rules.benchmarks}
         for (benchmark, name), stored in self._stored().items():
             if key in stored:
                 scores[benchmark][name] = _stored_score(self._file((benchmark, name)), stored[key])
@@ -274,7 +273,7 @@ class Ranking:
         """Return the content of each entry's file. Hidden files are temporary."""
         return {
             (benchmark, file.stem): _read(file)
-            for benchmark in self.rules.tasks
+            for benchmark in self.rules.benchmarks
             for file in sorted((self.out / benchmark).glob("[!.]*.json"))
         }
 

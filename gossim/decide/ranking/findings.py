@@ -8,9 +8,9 @@ from itertools import takewhile
 
 import numpy as np
 
-from ...analysis.communication import against_controls
-from ...analysis.controls import SYNCHRONOUS, WITHOUT_COMMUNICATION
-from ...analysis.verdicts import Standing, Verdict, compare_times, median, seeds_needed, spread
+from ...analysis.controls.arms import SYNCHRONOUS, WITHOUT_COMMUNICATION
+from ...analysis.significance import Standing, Verdict, compare_times, median, seeds_needed, spread
+from ...analysis.verdicts.communication import against_controls
 from ...formatting import format_3_digits, round_significant
 from .score import LEADERS, Score, Scores, order
 

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from string import Template
 
-from ...analysis.controls import CONTROLS
-from ...analysis.verdicts import Standing, median
+from ...analysis.controls.arms import CONTROLS
+from ...analysis.significance import Standing, median
 from ...files import yaml12
 from ...formatting import format_3_digits
 from ...report.page import asset
@@ -27,7 +27,7 @@ DRAWN_SEEDS, DRAWN_POINTS = 5, 60
 def ranking_page(rules: Rules, scores: Mapping[str, Scores], retuned: Mapping[str, Scores], unscored: int) -> str:
     """Return the page for the scores by benchmark, and those after repeated tuning. Some entries may be `unscored`."""
     unfinished = f"<p><strong>This ranking is unfinished: {unscored} entries are missing from the tables.</strong>"
-    ran = {benchmark: rules.tasks[benchmark] for benchmark, by_entrant in scores.items() if by_entrant}
+    ran = {benchmark: rules.benchmarks[benchmark] for benchmark, by_entrant in scores.items() if by_entrant}
     return Template(Path(__file__).with_suffix(".html").read_text(encoding="utf-8")).substitute(
         style=asset("page.css"),
         unfinished=unfinished * bool(unscored),

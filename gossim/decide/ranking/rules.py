@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Self
 
 from ...algorithms import ALGORITHMS
-from ...analysis.controls import SYNC_BEST, control_arms
-from ...analysis.synchronous import with_timeout
+from ...analysis.controls.arms import SYNC_BEST, control_arms
+from ...analysis.controls.synchronous import with_timeout
 from ...errors import InputError, error_summary
 from ...estimates.cost import cost, mean_gradient_s
 from ...estimates.limits import require_feasible
@@ -46,7 +46,7 @@ class Rules:
     """The rules of a ranking, as its directory stores them.
 
     Attributes:
-        tasks: The scenario of each benchmark, without arms.
+        benchmarks: The scenario of each benchmark, without arms. Its stored key is `tasks`.
         trial_seeds: The number of seeds on which each trial runs.
         request: The `size` and the `changes` from which the rules were made.
         controls: The arms of the controls, by benchmark and name.
@@ -59,7 +59,7 @@ class Rules:
     RETUNES: ClassVar[bool] = True
     """Whether the tuning of the leaders is repeated."""
 
-    tasks: dict[str, Sections]
+    benchmarks: dict[str, Sections]
     trial_seeds: int
     request: Sections = field(default_factory=dict)
     controls: dict[str, dict[str, Sections]] = field(default_factory=dict)
@@ -75,7 +75,7 @@ class Rules:
         own = [benchmark for benchmark, overrides in config["tasks"].items() if "problem" in overrides]
         left_out = own if any(key.split(".")[0] in ("problem", "target", "optimizer") for key in changes) else []
         config["sizes"][size]["set"] |= {} if "problem.data.name" in changes else config["sizes"][size]["images"]
-        tasks = benchmarks(config, size, changes, left_out)
+        tasks = benchmark_scenarios(config, size, changes, left_out)
         for benchmark, data in tasks.items():
             _limit_by_time(data, changes, COSTLY_PROBES if benchmark in own else PROBES)
             require_feasible(Scenario.parse(data | {"arms": ALONE}), has_override=False)
@@ -83,6 +83,15 @@ class Rules:
         request, finalists = {"size": size, "changes": plain_copy(changes)}, dict.fromkeys(own, config["finalists"])
         trial_seeds = config["sizes"][size]["trial_seeds"]
         return cls(tasks, trial_seeds, request, controls, config["grids"], config["rates"], finalists, left_out)
+
+    @classmethod
+    def from_stored(cls, stored: Mapping[str, Any]) -> Self:
+        """Return the rules in a `rules.json`. Raises TypeError if it has other keys."""
+        return cls(**{"benchmarks" if key == "tasks" else key: value for key, value in stored.items()})
+
+    def to_stored(self) -> dict[str, Any]:
+        """Return the content of `rules.json`."""
+        return {"tasks" if key == "benchmarks" else key: value for key, value in asdict(self).items()}
 
     def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
         """Return the arms that run on a benchmark: its controls and the `entrants`, or by default the algorithms."""
@@ -93,7 +102,7 @@ class Rules:
 
     def scenario(self, benchmark: str, name: str, arm: Sections) -> Sections:
         """Return the scenario that runs one entrant on one benchmark, before its values are chosen."""
-        data, arm = plain_copy(self.tasks[benchmark]), plain_copy(arm)
+        data, arm = plain_copy(self.benchmarks[benchmark]), plain_copy(arm)
         arm.pop(TUNE, None)
         if self._is_for_sgd(benchmark, arm):
             del arm["optimizer"]
@@ -177,7 +186,9 @@ class Rules:
         return WORK_SHARE * cost(arm).work_s * (TRIALS * self.trial_seeds + seeds)
 
 
-def benchmarks(config: Sections, size: str, changes: Mapping[str, Any], left_out: list[str]) -> dict[str, Sections]:
+def benchmark_scenarios(
+    config: Sections, size: str, changes: Mapping[str, Any], left_out: list[str]
+) -> dict[str, Sections]:
     """Return the scenario of each benchmark in a file of benchmarks. Raises InputError if `changes` break one."""
     tasks = {}
     for benchmark in (name for name in config["tasks"] if name not in left_out):

@@ -11,18 +11,18 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from ...analysis.comparison import spent_to_target
-from ...analysis.search import NoValueWorks
-from ...analysis.synchronous import with_timeout
+from ...analysis.controls.synchronous import with_timeout
 from ...errors import InputError, RunError, error_summary
 from ...estimates.cost import cost
 from ...formatting import round_significant
 from ...runner.run import run
 from ...runner.tune import tune
+from ...runner.tuning.search import NoValueWorks
 from ...scenario.arm import Arm
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.yaml_file import read_scenario
 from .entrants import TUNE, built_in
-from .rules import Rules, benchmarks, incompatibility
+from .rules import Rules, benchmark_scenarios, incompatibility
 from .score import AT_TARGET, Score
 
 FACTORS = [2.0**power for power in range(-4, 5)]
@@ -34,15 +34,15 @@ PROBES, TIMEOUT_S, MAX_S_PER_STEP = 64, 1.0, 1.0
 FLAWS = "there are no controls, the final average is free, and the entrants do not have equal optimizers"
 
 
-class ReleasedRules(Rules):
-    """These rules consist of `tasks` and `trial_seeds` alone."""
+class Rules02(Rules):
+    """These rules consist of `benchmarks` and `trial_seeds` alone."""
 
     RETUNES: ClassVar[bool] = False
 
     @classmethod
-    def of(cls, size: str, changes: Mapping[str, Any]) -> ReleasedRules:
+    def of(cls, size: str, changes: Mapping[str, Any]) -> Rules02:
         config = read_scenario(Path(__file__).with_name("benchmarks_0_2.yaml"))
-        return cls(benchmarks(config, size, changes, []), config["sizes"][size]["trial_seeds"])
+        return cls(benchmark_scenarios(config, size, changes, []), config["sizes"][size]["trial_seeds"])
 
     def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
         if tuned := [name for name, arm in (entrants or {}).items() if TUNE in arm]:
@@ -50,7 +50,7 @@ class ReleasedRules(Rules):
         return dict(built_in() if entrants is None else entrants)
 
     def scenario(self, benchmark: str, name: str, arm: Sections) -> Sections:
-        data, arm = plain_copy(self.tasks[benchmark]), plain_copy(arm)
+        data, arm = plain_copy(self.benchmarks[benchmark]), plain_copy(arm)
         data["optimizer"] |= arm.pop("optimizer", {})
         if data.get("faults"):
             arm["algorithm"] = with_timeout(arm["algorithm"], TIMEOUT_S)

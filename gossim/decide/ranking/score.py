@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...analysis.arrival import missed_until_s
+from ...analysis.significance import Standing, Times, standings
 from ...analysis.summary import TIME_TO_MODEL
-from ...analysis.verdicts import Standing, Times, standings
+from ...analysis.target import missed_until_s
 from ...scenario.overrides import Sections
 from ...settings import Target
 

@@ -13,12 +13,12 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ...analysis.final_average import charge_among
-from ...analysis.grid import MAX_ROUNDS, beyond, edge
-from ...analysis.search import SortKey, trial_criteria
 from ...analysis.summary import TIME_TO_MODEL
 from ...errors import InputError
 from ...formatting import round_significant
-from ...runner.race import UNBOUNDED, Heat, race_here
+from ...runner.tuning.early_stopping import UNBOUNDED, TrialBatch, run_batch_locally
+from ...runner.tuning.search import SortKey, trial_criteria
+from ...runner.tuning.widening import MAX_ROUNDS, beyond, edge
 from ...scenario.overrides import LEARNING_RATE, Sections, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...scenario.warnings import scenario_warnings
@@ -91,11 +91,11 @@ def evaluate(data: Sections) -> Score:
     scenario = Scenario.parse(data)
     ((name, arm),) = scenario.arms.items()
     assert scenario.target is not None
-    raced = race_here(scenario, Heat([name], "train_loss", stops_losers=False))
+    raced = run_batch_locally(scenario, TrialBatch([name], "train_loss", stops_losers=False))
     courses, rows = [raced.courses[name, seed] for seed in scenario.seeds], []
     for seed, course in zip(scenario.seeds, courses, strict=True):
         row = dict.fromkeys([*AT_TARGET, TIME_TO_MODEL, BYTES_TO_MODEL], math.nan)
-        if probe := course.arrival:
+        if probe := course.at_target:
             charge = charge_among(arm, scenario.target.measure, seed, probe, course.members)
             row = {column: probe[column] for column in AT_TARGET}
             row |= {TIME_TO_MODEL: row["time_s"] + charge.time_s, BYTES_TO_MODEL: row["bytes_sent"] + charge.bytes_sent}
@@ -185,8 +185,8 @@ class _Tuning:
         todo = {str(number): place for number, place in enumerate(places) if self._values(*place) not in self.trials}
         (arm,) = self.data["arms"].values()
         arms = {name: with_values(arm, self._values(*place)) for name, place in todo.items()}
-        heat = Heat(list(arms), self.loss, self.best.key if self.best else UNBOUNDED)
-        raced = race_here(Scenario.parse(self.shared | {"arms": arms}, "the trials"), heat)
+        batch = TrialBatch(list(arms), self.loss, self.best.key if self.best else UNBOUNDED)
+        raced = run_batch_locally(Scenario.parse(self.shared | {"arms": arms}, "the trials"), batch)
         for name, place in todo.items():
             self.trials.append(self._values(*place))
             if (key := raced.keys[name]) and (self.best is None or key < self.best.key):

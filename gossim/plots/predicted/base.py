@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from ...cluster.collectives import Link
+from ...cluster.collectives.standard import Link
 from ...cluster.durations import ScipyDistribution
 from ...cluster.scipy_distributions import continuous_distributions
 from ...scenario.arm import Arm

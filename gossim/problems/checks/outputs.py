@@ -10,7 +10,7 @@ import torch
 from ...errors import InputError
 from ..gradients.rounding import confirmed
 from ..gradients.supervised import SupervisedProblem
-from ..samples import map_inputs
+from ..sampling.samples import map_inputs
 from ..tolerance import is_close
 from .torch_loop import TorchLoop
 

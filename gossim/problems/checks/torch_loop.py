@@ -12,7 +12,7 @@ from ..gradients.norms import is_recomputed
 from ..gradients.objective import Prediction
 from ..gradients.rounding import Case
 from ..gradients.supervised import SupervisedProblem
-from ..samples import Inputs, map_inputs
+from ..sampling.samples import Inputs, map_inputs
 from ..tolerance import identical
 
 

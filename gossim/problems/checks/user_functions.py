@@ -12,9 +12,9 @@ from ...errors import InputError
 from ..gradients.generators import generator_moved_by, reject_cached_draws
 from ..gradients.network_problem import Chunks
 from ..gradients.supervised import SupervisedProblem
-from ..losses import CustomLoss
-from ..meters import CustomMeter
-from ..samples import evenly_spaced
+from ..sampling.samples import evenly_spaced
+from ..scoring.losses import CustomLoss
+from ..scoring.meters import CustomMeter
 from ..tolerance import identical
 from .outputs import affordable_samples
 

@@ -10,7 +10,7 @@ from decimal import Decimal
 import numpy as np
 
 from ...errors import InputError
-from ...readers.numerals import number_or_nan
+from ...readers.text.numerals import number_or_nan
 from ._dataset import Dataset
 
 

@@ -8,7 +8,7 @@ import numpy as np
 
 from ...errors import InputError
 from ...process.call_cache import call_cache
-from ...readers.header import fold_name
+from ...readers.text.header import fold_name
 from ..task import Task
 
 IGNORED = -100

@@ -12,9 +12,9 @@ import numpy as np
 
 from ...errors import InputError
 from ...readers.from_file import cache_by_file
-from ...readers.numerals import number_or_nan, readings
-from ...readers.plain_table import read_samples
-from ...readers.table import Table
+from ...readers.text.numerals import number_or_nan, readings
+from ...readers.text.plain_table import read_samples
+from ...readers.text.table import Table
 from ...schema.fields import FileName
 from ._arrays import file_version, from_arrays, require_readable, with_validation
 from ._base import ReadSpec

@@ -8,7 +8,7 @@ from typing import ClassVar, Literal
 import numpy as np
 
 from ...errors import InputError
-from ...readers.cells import is_utf16
+from ...readers.text.cells import is_utf16
 from ...schema.fields import FileName
 from ._arrays import file_version, require_readable
 from ._bytes import BytesSpec, windows

@@ -14,8 +14,8 @@ from torch import nn
 from ...errors import InputError, error_line
 from ...process.call_cache import warn_once
 from ..data import Dataset
-from ..losses import CustomLoss, Loss
-from ..samples import IGNORED, Inputs, Samples, main_input, map_inputs
+from ..sampling.samples import IGNORED, Inputs, Samples, main_input, map_inputs
+from ..scoring.losses import CustomLoss, Loss
 from ..tolerance import is_close
 from .generators import CachedDrawsError, reject_cached_draws
 from .layers import cast_floats, in_eval_mode

@@ -13,12 +13,12 @@ from torch.func import functional_call
 from ...errors import InputError
 from ...rng import Purpose, key
 from ..counter_random import mix
-from ..losses import Loss
-from ..meters import Meter, meter_of
-from ..metrics import Metric, on_part
 from ..models import ModelSpec
 from ..problem import Losses, Problem
-from ..samples import IGNORED, Inputs, Part, Samples, map_inputs
+from ..sampling.samples import IGNORED, Inputs, Part, Samples, map_inputs
+from ..scoring.losses import Loss
+from ..scoring.meters import Meter, meter_of
+from ..scoring.metrics import Metric, on_part
 from ..threads import one_thread
 from .convention import find_convention
 from .dropout import Draws, FromTorch, keyed_draws, make_reproducible

@@ -9,8 +9,8 @@ from typing import Any, Literal, NamedTuple
 import torch
 from torch.nn.functional import pad
 
-from ..losses import CustomLoss, Loss, scored_samples
-from ..samples import IGNORED, Inputs, main_input
+from ..sampling.samples import IGNORED, Inputs, main_input
+from ..scoring.losses import CustomLoss, Loss, scored_samples
 
 Model = Callable[..., Any]
 """A module, or a function that calls one with other parameters."""

@@ -10,9 +10,9 @@ import torch
 
 from ...rng import Purpose
 from ..counter_random import StepKeys
-from ..minibatches import Sampling, sampler_of
 from ..partition import Share
 from ..problem import Losses, Numbers
+from ..sampling.minibatches import Sampling, sampler_of
 from .network_problem import NetworkProblem
 from .unbatched import Batch
 
@@ -31,9 +31,9 @@ class SampledProblem(NetworkProblem):
         self.workers, self.assigned = len(assigned), assigned
         self.keys = StepKeys(seed, Purpose.DROPOUT, len(assigned), self.device)
 
-    def joined(self, problems: Sequence[Any]) -> Self:
-        joined = super().joined(problems)
-        joined.minibatches = problems[0].minibatches.joined([problem.minibatches for problem in problems])
+    def concatenate(self, problems: Sequence[Any]) -> Self:
+        joined = super().concatenate(problems)
+        joined.minibatches = problems[0].minibatches.concatenate([problem.minibatches for problem in problems])
         joined.batch_sizes = np.concatenate([problem.batch_sizes for problem in problems])
         return joined
 

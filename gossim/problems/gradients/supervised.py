@@ -5,7 +5,7 @@ Each problem uses the first of three methods that applies:
 1. Explicit formulas (`dense`), for linear layers with ReLU between them and the built-in cross-entropy loss.
 2. `vmap`, which computes the gradients of many workers in one call. All of the following must hold:
     - The model is smaller than `LARGE_ROW_BYTES` for its device.
-    - It neither draws from PyTorch's global generator nor uses gradient hooks (see `Trial`).
+    - It neither draws from PyTorch's global generator nor uses gradient hooks (see `ModelTraits`).
     - On a CPU, it has no convolutions, and one gradient saves at most `MAX_VMAP_BYTES` of activations. On a GPU, the
       parameters and activations of at least two gradients fit into `device.wave_bytes`.
     - In a trial, `vmap` supports its operations and gives the same gradients as an unbatched computation.
@@ -32,14 +32,14 @@ from torch.utils.weak import WeakIdKeyDictionary
 from ..counter_random import normals
 from ..device import deterministic_algorithms, is_gpu, wave_bytes
 from ..footprint import Footprint, record_footprint
-from ..losses import CrossEntropy, Loss
-from ..metrics import Metric
-from ..minibatches import Sampling
 from ..models import ModelSpec
 from ..models._base import LARGE_ROW_BYTES
 from ..partition import Share
 from ..problem import Factor, Numbers, Tensors, move
-from ..samples import Float64Samples, Samples, main_input
+from ..sampling.minibatches import Sampling
+from ..sampling.samples import Float64Samples, Samples, main_input
+from ..scoring.losses import CrossEntropy, Loss
+from ..scoring.metrics import Metric
 from ..threads import one_thread
 from .dense import Dense
 from .frozen import frozen_parameters
@@ -50,7 +50,7 @@ from .norms import Statistics
 from .objective import Convention, Prediction
 from .rounding import Case, batching_mismatch, confirmed
 from .sampled import SampledProblem
-from .trial import TRIAL_SAMPLES, Trial, run_trial
+from .trial import TRIAL_SAMPLES, ModelTraits, run_trial
 from .unbatched import CONVOLUTIONS, Batch, Copies, Copy
 
 CONVOLUTION_CHUNK = 50
@@ -73,7 +73,7 @@ class Method(NamedTuple):
     """How gradients are computed: the model's `convention` and `trial`, `Problem.deterministic`, and `vmap` or not."""
 
     convention: Convention
-    trial: Trial
+    trial: ModelTraits
     deterministic: bool
     batched: bool
 

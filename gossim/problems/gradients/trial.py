@@ -10,7 +10,7 @@ from torch import nn
 from torch.overrides import TorchFunctionMode
 
 from ...process.global_rng import seeded
-from ..samples import Inputs, map_inputs
+from ..sampling.samples import Inputs, map_inputs
 from .dropout import Draws, Masks, keyed_draws
 from .generators import generator_states, reject_cached_draws
 from .network_problem import NetworkProblem
@@ -23,7 +23,7 @@ REMEASURED_BYTES = 2**30
 """The extrapolated activation size of a minibatch above which a second trial measures how it grows."""
 
 
-class Trial(NamedTuple):
+class ModelTraits(NamedTuple):
     """The findings of a trial gradient.
 
     Attributes:
@@ -64,15 +64,15 @@ class _AutogradDetector(TorchFunctionMode):
         return func(*args, **(kwargs or {}))
 
 
-def run_trial(problem: NetworkProblem, batch_size: int) -> Trial:
+def run_trial(problem: NetworkProblem, batch_size: int) -> ModelTraits:
     """Compute a gradient on TRIAL_SAMPLES samples. Raises InputError if the model caches random numbers."""
     (network, draws), samples = problem.fresh(), problem.samples
 
-    def attempt(count: int) -> Trial:
+    def attempt(count: int) -> ModelTraits:
         batch = samples.batch(np.arange(count) % samples.train.size, np.zeros(count, np.int64))
         return _try_gradient(network, draws, problem.objective, *batch)
 
-    trials: list[Trial] = []  # only the first is used: afterwards, the parameters already have gradients
+    trials: list[ModelTraits] = []  # only the first is used: afterwards, the parameters already have gradients
     with problem.objective.full_precision():  # autocast saves converted weights, which would count as activations
         reject_cached_draws("problem.model: the model", lambda: trials.append(attempt(TRIAL_SAMPLES)))
         added_bytes = trials[0].kept_bytes
@@ -84,7 +84,7 @@ def run_trial(problem: NetworkProblem, batch_size: int) -> Trial:
 
 def _try_gradient(
     network: nn.Module, draws: Draws, objective: Objective, inputs: Inputs, labels: torch.Tensor
-) -> Trial:
+) -> ModelTraits:
     """Compute one gradient in train mode and report the findings. On an exception, only `failed` is set."""
     kept: dict[int, torch.Tensor] = {}
     parameters = {_storage_id(parameter) for parameter in network.parameters() if _is_dense(parameter)}
@@ -107,10 +107,10 @@ def _try_gradient(
             drawn = draws.drawn if isinstance(draws, Masks) else 0
             value.backward()
     except Exception:  # errors of the model itself are reported when its gradients are checked
-        return Trial(False, False, 0, failed=True)
+        return ModelTraits(False, False, 0, failed=True)
     redrawn, generator_used = isinstance(draws, Masks) and draws.drawn != drawn, before != generator_states()["torch"]
     sizes = (tensor.untyped_storage().nbytes() for place, tensor in kept.items() if place not in parameters)
-    return Trial(redrawn or generator_used, detector.used, sum(sizes))
+    return ModelTraits(redrawn or generator_used, detector.used, sum(sizes))
 
 
 def _is_dense(tensor: torch.Tensor) -> bool:

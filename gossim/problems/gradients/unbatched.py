@@ -17,7 +17,7 @@ import torch
 from torch import nn
 
 from ...errors import InputError, RunError, error_line
-from ..samples import Inputs, map_inputs
+from ..sampling.samples import Inputs, map_inputs
 from ..threads import one_thread
 from .dropout import Draws, keyed_draws
 from .frozen import copy_sharing_frozen, share_frozen

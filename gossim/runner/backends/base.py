@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, Protocol, Self
 
 from ...errors import InputError, RunError, error_line
 from ...estimates.limits import ScenarioRejected
-from ...execute.planes import Gradients
+from ...execute.planes import TrainingFactory
 from ...process.call_cache import one_call
 from ...scenario.scenario import Scenario
 from ...tables.recording import Recording
@@ -160,7 +160,7 @@ class Order(NamedTuple):
         """Rebuild the task on a remote machine. Raises InputError if its results would differ there."""
         task = self.task()
         training = {name: arm for name, arm in task.scenario.arms.items() if arm.problem}
-        device = Gradients(training, task.identity.executor).device if task.with_gradients else None
+        device = TrainingFactory(training, task.identity.executor).device if task.with_gradients else None
         changes = task.identity._replace(device=device).changes(self.identity)
         if (local := task.identity.versions["gossim"]) != (first := self.identity.versions["gossim"]):
             changes.append(f"version of gossim was {first} and is {local}")

@@ -18,7 +18,7 @@ import torch
 
 from ...errors import InputError, ProcessLost, RunError, error_line
 from ...estimates.machine import cores
-from ...execute.planes import Gradients
+from ...execute.planes import TrainingFactory
 from ...execute.recorder import Recorder
 from ...execute.runtime import repeatable
 from ...formatting import readable_bytes
@@ -132,7 +132,7 @@ def _warm_up(task: Task) -> None:
 def _problem(task: Task) -> Problem | None:
     if not task.with_gradients:
         return None
-    return Gradients({task.name: task.arm}, task.identity.executor).problem(task.arm, task.seed)
+    return TrainingFactory({task.name: task.arm}, task.identity.executor).problem(task.arm, task.seed)
 
 
 @contextmanager

@@ -139,7 +139,7 @@ def _take_part(order: Order, group: ProcessGroup) -> None:
 
 
 class ProcessGroup:
-    """The connection between torchrun's processes; see `gossim.execute.divided.RowExchange`.
+    """The connection between torchrun's processes; see `gossim.execute.distributed.RowExchange`.
 
     It uses gloo, so rows on a GPU are copied to the CPU first. A process that waits for longer than torch's time limit,
     half an hour, fails.

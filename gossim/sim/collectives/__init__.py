@@ -2,5 +2,5 @@
 
 Each variant decides which workers take part in a round, and emits the operations that average their rows. `base`
 defines the interface for workers, and `registry` selects the variant. `timing` determines how long a collective takes,
-from the cost models in `gossim.cluster.collectives` or by sending its messages over the simulated network.
+from the cost models in `gossim.cluster.collectives.standard` or by sending its messages over the simulated network.
 """

@@ -8,7 +8,7 @@ from typing import cast
 
 import simpy
 
-from ...cluster.collectives import Collective
+from ...cluster.collectives.standard import Collective
 from ...errors import RunError
 from ...formatting import format_workers
 from ..core.clock import Clock

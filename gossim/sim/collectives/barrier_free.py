@@ -7,8 +7,8 @@ from typing import Any
 
 import simpy
 
-from ...cluster.buckets import Bucket, Overlap
-from ...cluster.collectives import Collective
+from ...cluster.collectives.buckets import Bucket, Overlap
+from ...cluster.collectives.standard import Collective
 from ..core.clock import Clock
 from ..state.context import Context
 from ..state.protocols import Member

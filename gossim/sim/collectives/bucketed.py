@@ -8,7 +8,7 @@ from typing import Any
 
 import simpy
 
-from ...cluster.buckets import Overlap
+from ...cluster.collectives.buckets import Overlap
 from ..state.protocols import Member
 from .barrier import AllReduceMean, AllReduceRound
 from .base import Contribution

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 import simpy
 
-from ...cluster.collectives import Collective
+from ...cluster.collectives.standard import Collective
 from ...rng import Purpose, stream
 from ..state.context import Context
 from ..state.protocols import Member

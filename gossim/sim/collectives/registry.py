@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from ...cluster.buckets import Overlap
-from ...cluster.collectives import Collective
+from ...cluster.collectives.buckets import Overlap
+from ...cluster.collectives.standard import Collective
 from ..state.context import Context
 from ..state.protocols import Member
 from .barrier import AllReduceMean

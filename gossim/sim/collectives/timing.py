@@ -9,10 +9,10 @@ from typing import Any
 
 import simpy
 
-from ...cluster.collective import NOTHING
-from ...cluster.collectives import Collective, CollectiveCost, Direct, Link, RingEvents, RingGather
-from ...cluster.latency import latency_groups
-from ...cluster.message_rounds import Links, Round, Sending, all_to_all_s, bytes_by_pair, duration_s, ring
+from ...cluster.collectives.base import NOTHING
+from ...cluster.collectives.message_rounds import Links, Round, Sending, all_to_all_s, bytes_by_pair, duration_s, ring
+from ...cluster.collectives.standard import Collective, CollectiveCost, Direct, Link, RingEvents, RingGather
+from ...cluster.network.latency import latency_groups
 from ...units import PER_SECOND, ticks
 from ..network.link_sharing import NEVER, Transfer
 from ..network.transport import Average

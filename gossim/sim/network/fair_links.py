@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from ...cluster.link_rates import End, LinkRates
+from ...cluster.network.link_rates import End, LinkRates
 from ...units import PER_SECOND, ticks
 from ..core.clock import Clock
 from .flows import Checked, Flow, Star, batched, split_due

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from ...cluster.link_rates import End, LinkRates
+from ...cluster.network.link_rates import End, LinkRates
 from ...cluster.step_function import Piece, StepFunction, transfer_pieces
 from ...units import PER_SECOND, ticks
 from ..core.clock import Clock

@@ -7,9 +7,9 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
-from ...cluster.collectives import Direct
-from ...cluster.link_rates import End
-from ...cluster.message_rounds import bytes_by_pair, group_pairs, grouped, ring, uplink_pairs
+from ...cluster.collectives.message_rounds import bytes_by_pair, group_pairs, grouped, ring, uplink_pairs
+from ...cluster.collectives.standard import Direct
+from ...cluster.network.link_rates import End
 from ..core.summary import LinkLoad, NodeLinks, PairTraffic
 from .network import Network
 from .traffic import by_pair

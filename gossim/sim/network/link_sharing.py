@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from ...cluster.link_rates import LinkRates
+from ...cluster.network.link_rates import LinkRates
 from ...cluster.step_function import transfer_pieces
 from ...units import ticks
 from ..core.clock import Clock

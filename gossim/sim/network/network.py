@@ -8,14 +8,14 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Any
 
-from ...cluster.bandwidth import Rates
-from ...cluster.collective import Collective
+from ...cluster.collectives.base import Collective
 from ...cluster.device_trace import Device
-from ...cluster.latency import latency_s
-from ...cluster.link_rates import LinkRates
-from ...cluster.message_loss import Independent
-from ...cluster.network import NetworkSettings
-from ...cluster.over_time import LatencyOverTime
+from ...cluster.network.bandwidth import Rates
+from ...cluster.network.latency import latency_s
+from ...cluster.network.link_rates import LinkRates
+from ...cluster.network.message_loss import Independent
+from ...cluster.network.over_time import LatencyOverTime
+from ...cluster.network.section import NetworkSettings
 from ...cluster.step_function import StepFunction, next_step
 from ...rng import Purpose
 from ...units import PER_SECOND

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...cluster.network import NetworkSettings
+from ...cluster.network.section import NetworkSettings
 from ...units import ticks
 from ..core.clock import Clock
 from .link_sharing import Transfer

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import cycle
 from typing import Any, NamedTuple, Protocol
 
-from ...cluster.link_rates import LinkRates
+from ...cluster.network.link_rates import LinkRates
 from ...cluster.times_of import Kind, TimesOf
 from ...units import ticks
 from ..core.clock import Clock

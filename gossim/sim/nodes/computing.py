@@ -7,7 +7,7 @@ from typing import Any
 
 import simpy
 
-from ...cluster.compute_time import RecordingExhausted
+from ...cluster.compute.compute_time import RecordingExhausted
 from ...errors import RunError
 from ...optimizers import Optimizer, optimizer_for
 from ...optimizers.base import ClipNorm

@@ -14,7 +14,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from typing import Protocol
 
-from ...cluster.compute_time import Pace
+from ...cluster.compute.compute_time import Pace
 from ...optimizers import Optimizer
 from ..core.clock import Completion
 from ..core.timeline import Activity

@@ -13,8 +13,8 @@ from typing import Any
 
 import simpy
 
-from ...cluster.buckets import Overlap
-from ...cluster.collectives import Collective
+from ...cluster.collectives.buckets import Overlap
+from ...cluster.collectives.standard import Collective
 from ...optimizers import Optimizer, OptimizerSettings, optimizer_for
 from ...rng import PeerRandom
 from ..collectives.base import Averaging

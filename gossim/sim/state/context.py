@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ...cluster.network import NetworkSettings
+from ...cluster.network.section import NetworkSettings
 from ...problems.starts import start_functions
 from ...program import NoProgram, Program
 from ...settings import Settings

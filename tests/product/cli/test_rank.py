@@ -46,8 +46,8 @@ def fewer_runs(monkeypatch):
         return config | {"tasks": {name: config["tasks"][name] for name in ("slow_worker", "failures", "transformer")}}
 
     monkeypatch.setattr("gossim.decide.ranking.rules.read_scenario", read)
-    monkeypatch.setattr("gossim.analysis.synchronous.BACKUP_STEPS", 32)
-    monkeypatch.setattr("gossim.analysis.synchronous.BUCKET_COUNTS", (4,))
+    monkeypatch.setattr("gossim.analysis.controls.synchronous.BACKUP_STEPS", 32)
+    monkeypatch.setattr("gossim.analysis.controls.synchronous.BUCKET_COUNTS", (4,))
     monkeypatch.setattr("gossim.decide.ranking.search.TRIALS", 5)
     monkeypatch.setattr("gossim.decide.ranking.search.MAX_ROUNDS", 0)
     monkeypatch.setattr("gossim.decide.ranking.directory.LEADERS", 2)

@@ -127,7 +127,7 @@ def test_a_sweep_keeps_its_checkpoints_even_if_memory_is_still_short_at_the_next
         (error,) = gossim.sweep(described(), RATES, tmp_path / "cut", jobs=1).errors.values()
         assert "out of memory" in error
         (checkpoint,) = (tmp_path / "cut").glob("points/*/unfinished/*-under-way.part")
-        patch.setattr("gossim.execute.planes.Gradients.check", lambda *_: torch.empty(2**60, dtype=torch.uint8))
+        patch.setattr("gossim.execute.planes.TrainingFactory.check", lambda *_: torch.empty(2**60, dtype=torch.uint8))
         (error,) = gossim.sweep(described(), RATES, tmp_path / "cut", jobs=1).errors.values()
         assert "cannot be set up: out of memory" in error
         assert checkpoint.exists()
@@ -145,7 +145,7 @@ def test_tuning_does_not_count_it_against_a_learning_rate(tmp_path, monkeypatch)
 
 
 def test_at_start_up_nothing_is_written(tmp_path, monkeypatch):
-    monkeypatch.setattr("gossim.execute.planes.Gradients.check", lambda *_: torch.empty(2**60, dtype=torch.uint8))
+    monkeypatch.setattr("gossim.execute.planes.TrainingFactory.check", lambda *_: torch.empty(2**60, dtype=torch.uint8))
     with pytest.raises(InputError, match="cannot be set up: out of memory"):
         gossim.run(described(), tmp_path / "run")
     assert not (tmp_path / "run").exists()

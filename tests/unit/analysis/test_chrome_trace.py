@@ -13,7 +13,7 @@ import pytest
 
 import gossim
 from gossim import InputError
-from gossim.analysis.chrome_trace import write_trace
+from gossim.analysis.export.chrome_trace import write_trace
 from support.algorithms import ALGORITHMS
 from support.commands import gossim_command
 from support.registry import LATER

@@ -14,8 +14,8 @@ from scipy import stats
 import gossim
 from gossim import Results, Scenario
 from gossim.analysis.comparison import interval
-from gossim.analysis.contest import Contest
-from gossim.decide.soonest_map import _decide
+from gossim.analysis.verdicts.paired import RunComparison
+from gossim.decide.map.cells import _decide
 from support.commands import gossim_command
 from support.runs import results_with
 from support.scenarios import BASE, DIGITS
@@ -247,12 +247,12 @@ def test_arms_are_compared_with_the_first_in_the_order_of_their_medians() -> Non
     assert [re.findall(r"\b[bcd]\b", sentence)[0] for sentence in results.sentences()] == ["c", "d", "b"]
     assert len(results.compare().query("kind == 'ratio'")) == 6
     assert list(results.summary()["median_time_to_model_s"]) == [5, 9, 1, 2]
-    table = Contest(results).standings()
+    table = RunComparison(results).standings()
     assert table["outcome"].to_dict() == {"c": "unresolved", "d": "better", "a": "reference", "b": "worse"}
     assert list(table["reached"]) == [4, 5, 5, 5]
-    assert Contest(results).standings("d").loc["b", "estimate"] == pytest.approx(4.5)
+    assert RunComparison(results).standings("d").loc["b", "estimate"] == pytest.approx(4.5)
     with pytest.raises(gossim.InputError, match="reference = 'e': there is no such arm"):
-        Contest(results).standings("e")
+        RunComparison(results).standings("e")
 
 
 CANNOT = "task cannot tell the algorithms apart: no arm of the scenario is shown to beat both no_communication and"

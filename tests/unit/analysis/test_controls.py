@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 import gossim
-from gossim.analysis.controls import with_controls
+from gossim.analysis.controls.arms import with_controls
 from support.commands import gossim_command
 from support.scenarios import BASE
 

@@ -17,8 +17,8 @@ import yaml
 
 import gossim
 from gossim import InputError, Scenario
-from gossim.analysis.gradient_weights import gradient_weights, unroll
-from gossim.analysis.tape import NoWeights, Tape
+from gossim.analysis.weights.gradient_weights import gradient_weights, unroll
+from gossim.analysis.weights.tape import NoWeights, Tape
 from support.algorithms import ALGORITHMS, STREAMING, UNRELIABLE, reliable_enough
 from support.cases import in_turn
 from support.commands import ROOT, command, gossim_command

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pandas as pd
 
 import gossim
-from gossim.analysis.latex import latex
+from gossim.analysis.export.latex import latex
 from gossim.analysis.shown_table import shown_table
 from support.scenarios import scenario
 

@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 from scipy import stats
 
-from gossim.analysis.grid import beyond, edge
-from gossim.analysis.verdicts import Times, fewest_seeds, median, seeds_needed, spread, standings, verdict
+from gossim.analysis.significance import Times, fewest_seeds, median, seeds_needed, spread, standings, verdict
+from gossim.runner.tuning.widening import beyond, edge
 
 ARMS = 11
 

@@ -33,7 +33,7 @@ def test_a_command_ends_even_if_something_swallows_the_exception(number: int, tm
 def test_a_signal_during_a_finalizer_is_not_lost(number: int, tmp_path: Path) -> None:
     """Python prints and ignores exceptions that a finalizer raises."""
     code = (
-        "import os, time; from gossim.cli.ending import handle_signals\n"
+        "import os, time; from gossim.cli.shutdown import handle_signals\n"
         "class Sender:\n"
         f"    def __del__(self): os.kill(os.getpid(), {int(number)})\n"
         "handle_signals()\n"

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from gossim import InputError
-from gossim.cli.changes import default_name
 from gossim.cli.options import parse_set_option, parse_vary_option
+from gossim.cli.overrides import default_name
 from support.files import sha256
 
 

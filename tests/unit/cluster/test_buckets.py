@@ -12,7 +12,7 @@ from torch.testing._internal.distributed.fake_pg import FakeStore
 
 import gossim
 from gossim import InputError
-from gossim.cluster.buckets import Overlap
+from gossim.cluster.collectives.buckets import Overlap
 from support.scenarios import scenario
 
 

@@ -11,8 +11,8 @@ import pytest
 import yaml
 
 from gossim.cluster.calibration import Fit, fit, network_section, predicted_times
-from gossim.cluster.collectives import COLLECTIVES, Link, RingCollective, Tree
-from gossim.readers.message_times import MeasuredCase, read_times
+from gossim.cluster.collectives.standard import COLLECTIVES, Link, RingCollective, Tree
+from gossim.readers.network.message_times import MeasuredCase, read_times
 from support.commands import ROOT, gossim_command
 from support.processes import ran
 from support.scenarios import scenario

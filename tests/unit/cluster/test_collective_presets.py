@@ -12,7 +12,7 @@ from pydantic import TypeAdapter
 import gossim
 from benchmarks.validation import gloo
 from gossim import InputError, ScenarioError
-from gossim.cluster.collectives import AnyCollective, Link
+from gossim.cluster.collectives.standard import AnyCollective, Link
 from gossim.testing import check_executors
 from support.scenarios import only_arm, scenario
 

@@ -13,8 +13,8 @@ from pydantic import TypeAdapter
 
 import gossim
 from gossim import Scenario, ScenarioError, theory
-from gossim.cluster.collective import MessageCollective
-from gossim.cluster.collectives import AnyCollective, Link
+from gossim.cluster.collectives.base import MessageCollective
+from gossim.cluster.collectives.standard import AnyCollective, Link
 from gossim.testing import trajectory
 from support.engine import by_the_reference, gradients_of, link_warnings
 from support.registry import COLLECTIVES

@@ -12,8 +12,8 @@ import pytest
 import scipy.stats
 
 from gossim import theory
-from gossim.cluster.bandwidth import UpDown, rates_of
-from gossim.cluster.message_loss import GilbertElliott, Independent
+from gossim.cluster.network.bandwidth import UpDown, rates_of
+from gossim.cluster.network.message_loss import GilbertElliott, Independent
 from gossim.cluster.step_function import StepFunction, bytes_carried, transfer_pieces
 from support.registry import LOSSES
 

@@ -10,7 +10,7 @@ import pytest
 
 import gossim
 from gossim import Scenario, ScenarioError
-from gossim.cluster.compute_time import RecordingExhausted
+from gossim.cluster.compute.compute_time import RecordingExhausted
 from support.runs import estimate_of, untrusted
 from support.scenarios import BASE, only_arm, scenario, world_of
 

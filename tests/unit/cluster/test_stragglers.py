@@ -13,9 +13,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gossim import RunError, theory
-from gossim.cluster.compute_time import ComputeSettings
+from gossim.cluster.compute.compute_time import ComputeSettings
+from gossim.cluster.compute.stragglers import Bursty
 from gossim.cluster.selection import share
-from gossim.cluster.stragglers import Bursty
 from support.registry import STRAGGLERS
 from support.scenarios import only_arm, world_of
 

@@ -5,11 +5,11 @@ from pathlib import Path
 import pytest
 
 from gossim import Scenario
-from gossim.cluster.latency import latency_s
-from gossim.cluster.link_rates import LinkRates
-from gossim.decide.ask import ask
-from gossim.decide.options import Options
-from gossim.decide.what_if import changed_sections
+from gossim.cluster.network.latency import latency_s
+from gossim.cluster.network.link_rates import LinkRates
+from gossim.decide.advice.inputs.options import Options
+from gossim.decide.advice.inputs.parse import ask
+from gossim.decide.advice.inputs.what_if import changed_sections
 from support import logs
 
 RUN = {"until": {"time_s": 1}, "probe": {"every_s": 1}, "arms": {"a": {"algorithm": {"name": "allreduce"}}}}
@@ -97,4 +97,4 @@ def test_ranks_that_share_a_host_have_its_links(folder, latencies, bandwidths, w
         return pytest.approx((latency_ms, network.bandwidth_bytes_per_s.between(sender, receiver) / 1e6))
 
     assert [link(0, 1), link(0, 2), link(2, 3), link(3, 0)] == [(5, 2), within, (5, 2), (7, 3)]
-    assert "between ranks on one host" in str(question.understood.doubts)
+    assert "between ranks on one host" in str(question.understood.general_warnings)

@@ -8,10 +8,10 @@ from types import SimpleNamespace
 import pandas as pd
 import pytest
 
-from gossim.decide import wording
-from gossim.decide.answer import Answer
-from gossim.decide.candidates import Candidate, Change
-from gossim.decide.outcome import Outcome
+from gossim.decide.advice import sentences
+from gossim.decide.advice.answer import Answer
+from gossim.decide.advice.candidates import Candidate, Change
+from gossim.decide.advice.outcome import Outcome
 
 CHANGES = {
     "accumulate": Change.LARGER_BATCH,
@@ -62,18 +62,18 @@ def test_a_missed_target_is_slower_only_until_its_run_ended(options, is_faster):
 @pytest.mark.parametrize(("end_s", "winner"), [(50, None), (200, "balanced")])
 def test_a_baseline_that_ended_early_has_not_lost(end_s, winner):
     answer = Answer(outcome({"ddp": [nan] * 6, "balanced": TIMES}, ends={"ddp": end_s}))
-    text = " ".join(wording.after_training(answer.outcome, None))
+    text = " ".join(sentences.after_training(answer.outcome, None))
     assert answer.winner == winner
     assert ("unlike ddp" in text, "might be faster: ddp (50 s)" in text) == (bool(winner), not winner)
 
 
 @pytest.mark.parametrize(("alone_s", "words"), [(500, "at least --seeds 4"), (50, "this task cannot tell")])
 def test_too_few_seeds_are_not_blamed_on_the_task(alone_s, words):
-    assert words in " ".join(wording.after_training(outcome({"ddp": TIMES[:3], "alone": [alone_s] * 3}), None))
+    assert words in " ".join(sentences.after_training(outcome({"ddp": TIMES[:3], "alone": [alone_s] * 3}), None))
 
 
 def test_an_unresolved_lead_of_a_synchronous_candidate_is_named():
-    first, second, *_ = wording.after_training(outcome({"ddp": TIMES[:3], "balanced": [10, 11, 12]}), None)
+    first, second, *_ = sentences.after_training(outcome({"ddp": TIMES[:3], "balanced": [10, 11, 12]}), None)
     assert first.startswith("Keep ddp")
     assert second.startswith("Balanced has a lower median, 11 s, but its difference from ddp is unresolved; about")
 
@@ -90,14 +90,14 @@ def test_a_smaller_change_is_tried_first_unless_it_is_clearly_slower(accumulate_
 def test_a_saving_in_time_is_not_presented_as_one_in_cost(local_cost, words):
     times = {"ddp": [135], "alone": [16], "local": [2.5]}
     cost = {"ddp": [1080], "allreduce": [1620], "alone": [16], "local": [local_cost]}
-    text = " ".join(wording.by_step_times(outcome(times, trained=False, cost=cost), None, None))
+    text = " ".join(sentences.by_step_times(outcome(times, trained=False, cost=cost), None, None))
     assert "fewer than 6.4 times" in text
     assert words in text if words else "cost" not in text
 
 
 def test_a_slower_candidate_that_costs_much_less_is_named():
     now = outcome({"ddp": [1.5], "alone": [1.8]}, trained=False, cost={"ddp": [6], "allreduce": [9], "alone": [1.8]})
-    assert "is alone: 30% of the cost of ddp, in 1.2 times the time." in wording.by_step_times(now, None, None)[1]
+    assert "is alone: 30% of the cost of ddp, in 1.2 times the time." in sentences.by_step_times(now, None, None)[1]
 
 
 @pytest.mark.parametrize(

@@ -6,8 +6,8 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from gossim.decide.ask import ask
-from gossim.decide.options import Options
+from gossim.decide.advice.inputs.options import Options
+from gossim.decide.advice.inputs.parse import ask
 
 
 def asked(text, **options):

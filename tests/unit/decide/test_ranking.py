@@ -15,7 +15,7 @@ from gossim.decide.ranking.entrants import built_in
 from gossim.decide.ranking.rules import Rules
 from gossim.decide.ranking.score import AT_TARGET, Score, order
 from gossim.decide.ranking.search import TRIALS, Grid, evaluate, rejection, tuned_score, with_values
-from gossim.runner.race import HeatResult
+from gossim.runner.tuning.early_stopping import BatchResult
 
 RATE, MOMENTUM, PERIOD = "optimizer.learning_rate", "optimizer.momentum", "algorithm.period"
 
@@ -70,9 +70,9 @@ def searched(monkeypatch, grid, time_of):
     def race(scenario, heat):
         arms = scenario.arms.items()
         times = {n: time_of(a.algorithm.period, a.optimizer.momentum, a.optimizer.learning_rate) for n, a in arms}
-        return HeatResult({name: time_s and (0, time_s, 0) for name, time_s in times.items()}, {})
+        return BatchResult({name: time_s and (0, time_s, 0) for name, time_s in times.items()}, {})
 
-    monkeypatch.setattr(search, "race_here", race)
+    monkeypatch.setattr(search, "run_batch_locally", race)
     monkeypatch.setattr(search, "evaluate", lambda data: Score(data, {"time_s": [1]}, [], []))
     return tuned_score(QUADRATIC, grid, range(2, 4))
 
@@ -144,8 +144,8 @@ def test_other_data_and_step_times_can_be_set():
     rules = Rules.of("small", changes)
     assert rules.grid("even", "dpsgd", built_in()["dpsgd"]).momentum == {}
     assert rules.left_out == ["transformer"]
-    assert rules.tasks["even"]["problem"]["data"] == {"name": "mnist5k", "validation": 0.2}
-    assert {data["until"]["time_s"] for data in rules.tasks.values()} == {2000}
+    assert rules.benchmarks["even"]["problem"]["data"] == {"name": "mnist5k", "validation": 0.2}
+    assert {data["until"]["time_s"] for data in rules.benchmarks.values()} == {2000}
 
 
 def scores(**times):

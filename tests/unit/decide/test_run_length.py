@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gossim.decide.run_length import rounds_for_log
+from gossim.decide.advice.run_length import rounds_for_log
 from support.scenarios import scenario
 
 
@@ -31,7 +31,7 @@ def test_a_steady_log_needs_no_longer_run(tmp_path):
 
 @pytest.mark.parametrize("draws", [False, True])
 def test_a_remaining_error_is_reported(tmp_path, draws, monkeypatch):
-    monkeypatch.setattr("gossim.decide.run_length.MAX_STEPS", 2000)
+    monkeypatch.setattr("gossim.decide.advice.run_length.MAX_STEPS", 2000)
     count, notes = rounds(tmp_path, [[0.2] * 1000, [0.2] * 999 + [90]], draws)
     assert count == 1000
     assert "may be off by about" in notes[-1]

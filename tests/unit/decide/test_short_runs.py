@@ -5,10 +5,10 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from gossim.decide import short_runs
-from gossim.decide.advise import Advisor
-from gossim.decide.question import Question
-from gossim.decide.short_runs import ShortRuns, can_shorten
+from gossim.decide.advice import short_runs
+from gossim.decide.advice.advisor import Advisor
+from gossim.decide.advice.inputs.request import AdviceRequest
+from gossim.decide.advice.short_runs import ShortRuns, can_shorten
 from support.scenarios import only_arm
 
 ALLREDUCE = {"algorithm": {"name": "allreduce", "collective": "ring"}}
@@ -49,7 +49,7 @@ def test_a_stall_has_the_weight_that_it_has_in_the_log(tmp_path, monkeypatch, po
 
 def answer(folder, compute, workers, **sections):
     network = {"latency_s": 0.001, "bandwidth_bytes_per_s": 1e9, "message_bytes": 10**7}
-    question = Question({"workers": workers, "compute": compute, "network": network, **sections})
+    question = AdviceRequest({"workers": workers, "compute": compute, "network": network, **sections})
     question.complete()
     return Advisor(question, folder, seeds=10, jobs=1, may_reduce_seeds=True).answer({})
 

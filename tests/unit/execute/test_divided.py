@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from gossim import RunError
 from gossim.errors import Diverged
 from gossim.execute.batched import Batched
-from gossim.execute.divided import Divided
+from gossim.execute.distributed import Divided
 from gossim.execute.functions import FUNCTIONS
 from gossim.execute.reference import Reference
 from gossim.program import Program

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from gossim.execute.batched import Batched
-from gossim.execute.divided import Divided
+from gossim.execute.distributed import Divided
 from gossim.execute.recorder import Recorder
 from gossim.tables.recording import Recording
 from support.divided import together

@@ -96,7 +96,7 @@ def test_a_shared_buffer_runs_on_another_device(gpu):
     rates = ByLane((0.1, 0.2))
     ops = [LocalSteps(0, 0, 0, 2, 1 - rates, rates), Grad(1, 0, 1, 0), Combine(0, ((1.0, 0), (-rates, 1)))]
     gpu.synchronizations.clear()
-    buffer = ParameterBuffer(problems[0].joined(problems), lanes=2)
+    buffer = ParameterBuffer(problems[0].concatenate(problems), lanes=2)
     tenants = [buffer.admit(problem.initial(), [], 4 * number) for number, problem in enumerate(problems)]
     buffer.run([(tenant, ops, [0]) for tenant in tenants])
     assert buffer.read(tenants[1], [0], lane=1).device == GPU

@@ -11,8 +11,8 @@ from matplotlib.figure import Figure
 
 import gossim
 from gossim import Results, Scenario
-from gossim.plots.axes import axis_number, log_scale
-from gossim.plots.lines import by_steps, by_time
+from gossim.plots.drawing.axes import axis_number, log_scale
+from gossim.plots.drawing.lines import by_steps, by_time
 from support.drawing import figure_of
 from support.learning import LEARNING, line
 from support.present import present

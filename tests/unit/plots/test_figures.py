@@ -16,7 +16,7 @@ from matplotlib.figure import Figure
 import gossim
 from gossim import Results
 from gossim.plots import draw, draw_pair, draw_weights
-from gossim.plots.arm_looks import arm_colours, arm_dashes, arm_markers
+from gossim.plots.drawing.arm_styles import arm_colours, arm_dashes, arm_markers
 from gossim.plots.figure_files import save
 from gossim.plots.style import Look, style
 from support.layout import COLUMN, check, labels

@@ -15,7 +15,7 @@ import scipy.stats
 import gossim
 from gossim import Results
 from gossim.plots import draw
-from gossim.plots.bands import BANDS
+from gossim.plots.drawing.bands import BANDS
 from gossim.plots.figure_files import write_figures
 from gossim.plots.style import Look, style
 from support.commands import gossim_command

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import gossim
-from gossim.plots.thinning import thin_probes
+from gossim.plots.drawing.downsampling import thin_probes
 from support.drawing import figure_of
 from support.scenarios import scenario
 

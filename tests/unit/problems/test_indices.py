@@ -6,8 +6,8 @@ from torch.utils.data import DistributedSampler
 
 from gossim import InputError
 from gossim.problems.indices import shuffled
-from gossim.problems.minibatches import Shuffled
 from gossim.problems.partition import Disjoint
+from gossim.problems.sampling.minibatches import Shuffled
 from gossim.rng import Purpose, stream
 
 

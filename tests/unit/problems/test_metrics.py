@@ -15,7 +15,7 @@ from torch.nn.functional import cross_entropy, huber_loss
 import gossim
 from gossim import InputError, ScenarioError
 from gossim.problems import ProblemSettings
-from gossim.problems.meters import R2
+from gossim.problems.scoring.meters import R2
 from gossim.process.call_cache import one_call
 from support.drawing import figure_of
 from support.engine import gradients_of

@@ -19,7 +19,7 @@ from gossim.problems.data._augment import Augment, Views
 from gossim.problems.data.cifar10 import CIFAR10, read_cifar_binary
 from gossim.problems.gradients.dropout import make_reproducible
 from gossim.problems.partition import IID, Dirichlet
-from gossim.problems.samples import Samples
+from gossim.problems.sampling.samples import Samples
 from support.engine import gradients_of, random_stream
 from support.present import present
 from support.problems import PROBLEMS, check_network, samples_of

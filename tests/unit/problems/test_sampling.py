@@ -13,8 +13,8 @@ import gossim
 from gossim import InputError, ScenarioError
 from gossim.problems.data import worker_indices as assigned_of
 from gossim.problems.data._columns import rank_values
-from gossim.problems.minibatches import Shuffled
 from gossim.problems.partition import ByColumn, GivenIndices
+from gossim.problems.sampling.minibatches import Shuffled
 from support.engine import gradients_of
 from support.present import present
 from support.problems import samples_of

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from gossim import InputError
-from gossim.readers.link_tests import read_links
+from gossim.readers.network.link_tests import read_links
 from support import logs
 
 CLIENT, SERVER, OTHER = "192.0.2.1", "192.0.2.2", "192.0.2.3"

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from gossim import InputError
-from gossim.readers.machine_times import read_machine_times
+from gossim.readers.step_logs.read import read_machine_times
 
 
 def read(*contents):

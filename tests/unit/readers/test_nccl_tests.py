@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from gossim.readers.hints import KEYS
-from gossim.readers.message_times import MeasuredCase, read_measurements
+from gossim.readers.network.message_times import MeasuredCase, read_measurements
 from support import logs
 
 USUAL = logs.nccl_tests()

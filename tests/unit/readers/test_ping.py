@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from gossim import InputError
-from gossim.readers.cells import decode_file
-from gossim.readers.link_tests import read_links
-from gossim.readers.ping import MARKERS
+from gossim.readers.network.link_tests import read_links
+from gossim.readers.network.ping import MARKERS
+from gossim.readers.text.cells import decode_file
 from support import logs
 
 A, B, C = "192.0.2.1", "192.0.2.2", "192.0.2.3"

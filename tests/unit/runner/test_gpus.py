@@ -29,8 +29,8 @@ def three_gpus(monkeypatch, pretend, tmp_path):
     pretend.cores(8, tmp_path)
     pretend.memory(1e12)
     monkeypatch.setattr("gossim.estimates.limits.visible_gpus", lambda: 3)
-    monkeypatch.setattr("gossim.runner.run.check_arms", lambda *_: ("cuda", "mock"))
-    for module in ("run", "sweep"):
+    monkeypatch.setattr("gossim.runner.plan.check_arms", lambda *_: ("cuda", "mock"))
+    for module in ("plan", "sweep"):
         monkeypatch.setattr(f"gossim.runner.{module}.open_backend", open_backend)
         monkeypatch.setattr(f"gossim.runner.{module}.preload_packages", Mock())
 
@@ -53,7 +53,7 @@ def test_the_default_is_one_job_per_gpu_and_one_for_a_short_run(call, time_s, jo
 
 @pytest.mark.usefixtures("three_gpus")
 def test_the_default_is_one_job_per_core_if_torch_cannot_use_the_gpus(monkeypatch):
-    monkeypatch.setattr("gossim.runner.run.check_arms", lambda *_: ("cpu", "mock"))
+    monkeypatch.setattr("gossim.runner.plan.check_arms", lambda *_: ("cpu", "mock"))
     with pytest.raises(Opened) as opened:
         gossim.run(scenario(device="auto", repeats=9, until={"time_s": 1e5}), jobs=None)
     assert opened.value.args == (8, False)
@@ -72,8 +72,8 @@ def test_pool_processes_select_gpus_round_robin_before_building_anything(
         all_started.wait(60)  # so that each of the three processes takes one task
         return same_task_here(order)
 
-    monkeypatch.setattr("gossim.runner.run.check_arms", lambda *_: (device, "mock"))
-    monkeypatch.setattr("gossim.runner.run.preload_packages", Mock())
+    monkeypatch.setattr("gossim.runner.plan.check_arms", lambda *_: (device, "mock"))
+    monkeypatch.setattr("gossim.runner.plan.preload_packages", Mock())
     monkeypatch.setattr(processes, "visible_gpus", lambda: 2)
     monkeypatch.setattr(processes, "same_task_here", build)
     monkeypatch.setattr(torch.cuda, "set_device", lambda index: (tmp_path / str(os.getpid())).write_text(str(index)))

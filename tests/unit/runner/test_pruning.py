@@ -14,10 +14,10 @@ from hypothesis import strategies as st
 
 import gossim
 from gossim import InputError
-from gossim.analysis.search import NoValueWorks
 from gossim.errors import Diverged
 from gossim.execute.recorder import Recorder
-from gossim.runner import race
+from gossim.runner.tuning import early_stopping
+from gossim.runner.tuning.search import NoValueWorks
 from support.algorithms import ALGORITHMS
 from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped
@@ -152,9 +152,9 @@ def test_searches_with_data_choose_the_same(changes: dict[str, Any]) -> None:
 @pytest.mark.parametrize("optimizer", [{}, {"momentum": 0.5, "weight_decay": 0.01}, {"name": "adamw"}])
 def test_a_screening_measures_the_bits_of_a_full_run(algorithm, optimizer, monkeypatch: pytest.MonkeyPatch) -> None:
     """The exactness of the choice rests on this. The windows of a screening are shorter than those of a run."""
-    seen, losses = [], race._OnePart.losses
-    monkeypatch.setattr(race, "WINDOW_GRADIENTS", 3)
-    monkeypatch.setattr(race._OnePart, "losses", lambda *given: seen.append(found := losses(*given)) or found)
+    seen, losses = [], early_stopping._OnePart.losses
+    monkeypatch.setattr(early_stopping, "WINDOW_GRADIENTS", 3)
+    monkeypatch.setattr(early_stopping._OnePart, "losses", lambda *given: seen.append(found := losses(*given)) or found)
     data = DATA | {"workers": 4, "problem": DIGITS, "target": {"test_loss": 1e-9}, "probe": {"every_s": 0.7}}
     data |= {"optimizer": {"learning_rate": 0.1} | optimizer, "arms": {"any": {"algorithm": algorithm}}}
     tune(data, {RATE: [0.02, 0.05]}, seeds=1)

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gossim.cluster.collectives import Direct
+from gossim.cluster.collectives.standard import Direct
 from gossim.sim.network.link_load import _direct_traffic_fits
 from gossim.tables.utilisation import overload_warnings
 from support.scenarios import only_arm, world_of

@@ -1,0 +1,1 @@
+"""The controls of a comparison: no communication, one worker, and the synchronous baselines."""

@@ -1,0 +1,186 @@
+"""The synchronous baselines: the collective, the buckets, the backup workers, and the workers to leave out.
+
+The controls, the advice, the ranking and the map all take them from here. Choices that have no formula are made in
+short timing-only simulations.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import deque
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ...algorithms import ALGORITHMS
+from ...algorithms._by_path import algorithm_class, is_path
+from ...algorithms.allreduce import AllReduce
+from ...cluster.collectives.base import Collective
+from ...cluster.collectives.buckets import DDP_BYTES
+from ...cluster.collectives.standard import HierarchicalCollective, RecursiveDoubling
+from ...cluster.topology import Complete
+from ...errors import InputError
+from ...formatting import round_significant
+from ...scenario.arm import Arm
+from ...scenario.derived import message_bytes, window_size
+from ...scenario.overrides import Sections
+from ...settings import ProbeSettings, Settings, Until
+from ...sim.world import World
+from ..final_average import lean_collectives, simulate_collective
+from .subcluster import drawn_stragglers, relative_step_times
+
+BUCKET_COUNTS = (4, 16, 32)
+
+ROUNDS = 4
+"""The rounds that compare collectives."""
+
+BACKUP_STEPS = 1600
+"""The gradient steps that compare numbers of backup workers, whose gain depends on luck."""
+
+CLEAR_GAIN = 1.01
+"""A less common configuration is chosen only if it is faster by this factor."""
+
+TIMEOUT_ROUNDS = 3
+"""If workers can fail, a round times out after this many mean round times."""
+
+
+def best_allreduce(arm: Arm, overlap: bool = True, **fixed: Any) -> dict[str, Any]:
+    """Return the section `algorithm` of the `allreduce` with the shortest rounds on an arm's cluster.
+
+    It chooses the collective and the buckets. If workers can fail, there are no buckets, and there is a timeout unless
+    the scenario has `restart`.
+
+    Args:
+        arm: The cluster, of at least two workers. Its algorithm is ignored.
+        overlap: Whether the collective may overlap with the backward pass.
+        **fixed: Further parameters of `allreduce`, such as `reduction_s_per_byte`.
+
+    Raises:
+        InputError: If the network loses every message.
+    """
+    assert arm.network is not None
+    if arm.network.share_lost == 1:
+        raise InputError("the network loses every message")
+    size_bytes = message_bytes(arm)
+    can_overlap = overlap and not arm.faults and not fixed.get("backup")
+    bucket_choices = _bucket_choices(size_bytes) if can_overlap else []
+    collectives = [_fastest_collective(arm, size_bytes)]
+    if bucket_choices:  # a bucket is smaller, which may favour another collective
+        collectives.append(_fastest_collective(arm, math.ceil(size_bytes / 16)))
+    candidates = []
+    for buckets in (None, *bucket_choices):
+        for collective in dict.fromkeys(collectives):
+            overlapping = {"buckets": buckets} if buckets else {}
+            candidates.append({"name": "allreduce", "collective": _written(collective), **overlapping, **fixed})
+    speeds = [allreduce_steps_per_s(arm, algorithm, ROUNDS * arm.workers) for algorithm in candidates]
+    best = next(each for each, speed in zip(candidates, speeds, strict=True) if CLEAR_GAIN * speed >= max(speeds))
+    if arm.faults and not arm.restart:
+        round_s = (arm.workers - fixed.get("backup", 0)) / max(speeds)
+        best["timeout_s"] = round_significant(TIMEOUT_ROUNDS * round_s, 2)
+    return best
+
+
+class Backup(NamedTuple):
+    """A number of backup workers.
+
+    Attributes:
+        workers: The number, at least 1, with which all-reduce uses most gradients per second.
+        gain: The factor by which it uses more gradients per second than without backup workers.
+    """
+
+    workers: int
+    gain: float
+
+
+def best_backup(arm: Arm, **fixed: Any) -> Backup:
+    """Choose the number of backup workers of `allreduce` on an arm's cluster. `fixed` is as in `best_allreduce`."""
+    algorithm = best_allreduce(arm, overlap=False, **fixed)
+    workers = arm.workers
+    counts = {0, 1, 2, 3, workers // 16, workers // 8, workers // 4, workers // 2}
+    counts |= {rule.count(workers) for rule in arm.compute.stragglers}
+    steps = max(BACKUP_STEPS, ROUNDS * workers)
+    if arm.network and arm.network.has_jitter_or_loss:  # every message is simulated
+        steps = max(steps // workers, ROUNDS * workers)
+    speeds = {k: allreduce_steps_per_s(arm, algorithm | {"backup": k}, steps) for k in sorted(counts) if k < workers}
+    without = speeds.pop(0)
+    best = max(speeds, key=speeds.__getitem__)
+    return Backup(best, speeds[best] / without)
+
+
+def fast_workers(cluster: Settings) -> list[int] | None:
+    """Return the workers with which a round computes most gradients per second, or None if these are all, or one.
+
+    Pass them to `fast_subcluster`. If the slow workers are drawn for each seed, only their number has a meaning.
+
+    Raises:
+        InputError: If the slow workers are drawn, and the workers are not interchangeable.
+    """
+    times = relative_step_times(cluster)
+    drawn = drawn_stragglers(cluster)
+    if drawn and cluster.network and cluster.network.has_heterogeneous_links:
+        raise InputError("the slow workers are drawn for each seed, and their links differ")
+    order = np.argsort(times, kind="stable")
+    throughputs = np.arange(1, cluster.workers + 1) / times[order]
+    count = cluster.workers - int(np.argmax(throughputs[::-1]))  # of equal throughputs, the one with most workers
+    count -= sum(rule.count(count) for rule in drawn)
+    return sorted(order[:count].tolist()) if 1 < count < cluster.workers else None
+
+
+def fastest_worker(cluster: Settings) -> int:
+    """Return the fastest of the workers that the fewest faults name. In a tie, it has the fewest straggler rules."""
+    faults = np.zeros(cluster.workers)
+    np.add.at(faults, [worker for fault in cluster.faults for worker in fault.workers or ()], 1)
+    rules = np.zeros(cluster.workers)
+    np.add.at(rules, [worker for rule in cluster.compute.stragglers for worker in rule.workers or ()], 1)
+    return int(np.lexsort((rules, relative_step_times(cluster), faults))[0])
+
+
+def allreduce_steps_per_s(arm: Arm, algorithm: dict[str, Any], steps: int) -> float:
+    """Return the gradients that an `allreduce` uses per second in its first `steps`, without faults or partitions."""
+    quiet = _undisturbed(arm).model_copy(
+        update={"until": Until(gradient_steps=steps), "probe": ProbeSettings(every_s=1e9)}
+    )
+    parsed = AllReduce.model_validate(algorithm | {"timeout_s": None})
+    world = World(quiet, parsed, 0, message_bytes(arm), steps, with_gradients=False)
+    deque(world.windows(*window_size(arm.workers, 1)), maxlen=0)
+    return world.gradient_steps / world.clock.now_s
+
+
+def _bucket_choices(size_bytes: int) -> list[int | str]:
+    """Return the values of `buckets` to try for a model of this size."""
+    choices: list[int | str] = [count for count in BUCKET_COUNTS if count <= size_bytes]
+    if size_bytes <= max(BUCKET_COUNTS) * DDP_BYTES:
+        choices.insert(0, "ddp")
+    return choices
+
+
+def _undisturbed(arm: Arm) -> Arm:
+    assert arm.network is not None
+    network = arm.network.model_copy(update={"partitions": ()})
+    return arm.model_copy(update={"network": network, "faults": (), "restart": None, "topology": Complete()})
+
+
+def _fastest_collective(arm: Arm, size_bytes: int) -> Collective:
+    network = arm.network
+    assert network is not None
+    members = list(range(arm.workers))
+    events = network.has_jitter_or_loss
+    regions = network.regions()
+    collectives = [*lean_collectives(network, arm.workers), RecursiveDoubling(events=events)]
+    if regions:
+        first = sum(regions.get(member) == regions.get(0) for member in members)
+        collectives.append(HierarchicalCollective(group_size=first, events=events))
+    seconds = [simulate_collective(_undisturbed(arm), each, size_bytes, members, 0, 0.0).time_s for each in collectives]
+    return next(each for each, time_s in zip(collectives, seconds, strict=True) if time_s <= CLEAR_GAIN * min(seconds))
+
+
+def _written(collective: Collective) -> Any:
+    parameters = collective.model_dump(mode="json", exclude_defaults=True)
+    return {"name": collective.name, **parameters} if parameters else collective.name
+
+
+def with_timeout(algorithm: Sections, timeout_s: float) -> Sections:
+    """Return the algorithm's section with a default `timeout_s`, if the algorithm has that parameter."""
+    name = str(algorithm.get("name"))
+    kind = algorithm_class(name) if is_path(name) else ALGORITHMS.get(name)
+    return {"timeout_s": timeout_s, **algorithm} if kind and "timeout_s" in kind.model_fields else algorithm

@@ -1,0 +1,1 @@
+"""Write a run for other tools: trace viewers, experiment trackers and LaTeX."""

@@ -1,0 +1,57 @@
+"""Export the summary table of a run to LaTeX."""
+
+from __future__ import annotations
+
+import re
+
+from ..shown_table import ShownTable
+
+_SPECIAL = {
+    "\\": r"\textbackslash{}",
+    "~": r"\textasciitilde{}",
+    "^": r"\textasciicircum{}",
+    "<": r"\textless{}",
+    ">": r"\textgreater{}",
+    "|": r"\textbar{}",
+    "–": "--",
+    **{character: f"\\{character}" for character in "&%$#_{}"},
+}
+
+
+def latex(table: ShownTable) -> str:
+    """Return the table as a booktabs `tabular`, with one row per arm and mean ± standard error in each cell."""
+    headings = ["arm", *(_escape_text(" ".join(heading.split("\n"))) for heading in table.headings)]
+    rows = [[_escape_text(" ".join(label.split("\n"))), *map(_format_cell, cells)] for label, cells in table.rows]
+    lines = [
+        rf"\begin{{tabular}}{{l{'r' * len(table.headings)}}}",
+        r"\toprule",
+        _row(headings),
+        r"\midrule",
+        *map(_row, rows),
+        r"\bottomrule",
+        r"\end{tabular}",
+    ]
+    return "\n".join(lines) + "\n"
+
+
+def _row(cells: list[str]) -> str:
+    line = " & ".join(cells)
+    if line.lstrip().startswith(("*", "[")):  # It would be an argument of the command that ends the previous row.
+        line = "{}" + line
+    return line + r" \\"
+
+
+def _format_cell(text: str) -> str:
+    """Format a mean and its standard error in math mode, and any other cell as escaped text."""
+    mean, plus_minus, error = text.partition("\n±")
+    if not re.fullmatch(r"-?[\d.,]+(e[-+]\d+)?", mean):
+        return _escape_text(" ".join(text.split("\n")))
+    return f"${_format_number(mean)} \\pm {_format_number(error)}$" if plus_minus else f"${_format_number(mean)}$"
+
+
+def _format_number(text: str) -> str:
+    return re.sub(r"e([-+]\d+)", lambda power: rf" \times 10^{{{int(power[1])}}}", text.replace(",", "{,}"))
+
+
+def _escape_text(text: str) -> str:
+    return "".join(_SPECIAL.get(character, character) for character in text)

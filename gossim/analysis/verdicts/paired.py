@@ -1,0 +1,155 @@
+"""Apply `gossim.analysis.significance` to the arms of a run: choose the measure, and pair the seeds."""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+from ...errors import InputError, nearest
+from ...scenario.scenario import Scenario
+from ...tables.run_data import RunData
+from ..comparison import finished_tasks
+from ..controls.arms import WITHOUT_COMMUNICATION
+from ..significance import Times, Verdict, compare_times, ended_early, median, verdict
+from ..summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed_with_notes
+from ..target import is_higher_better, missed_until_s
+from .communication import AgainstControls, against_controls
+
+STANDINGS = ["arm", "measure", "median", "seeds", "reached", *Verdict._fields]
+
+
+class PairedTasks:
+    """Finished tasks of a scenario, compared by their time if there is a target, and else by a final loss.
+
+    Attributes:
+        runs: One row per task, as in `finished_tasks`.
+        time: The column by which times are compared.
+    """
+
+    def __init__(self, scenario: Scenario, runs: pd.DataFrame, time: str):
+        self.scenario, self.runs, self.time = scenario, runs, time
+        self._by_arm = {arm: runs[runs["arm"] == arm].set_index("seed") for arm in scenario.arms}
+
+    def paired(self, first: str, second: str) -> tuple[pd.DataFrame, pd.DataFrame]:
+        """Return the rows of two arms for the seeds that have finished in both."""
+        one, other = self._by_arm[first], self._by_arm[second]
+        seeds = one.index.intersection(other.index)
+        return one.loc[seeds], other.loc[seeds]
+
+    def measure(self, first: str, second: str) -> str | None:
+        """Return the column by which two arms are compared, or None if they have no such column or no common seed."""
+        scenario, pair = self.scenario, (first, second)
+        if self.paired(*pair)[0].empty:
+            return None
+        if scenario.target and not scenario.unlike(scenario.target.measure, pair):
+            return self.time
+        finals = ("test_loss", "train_loss", "test_accuracy", *scenario.metric_columns)
+        measured = (name for name in finals if any(self._by_arm[arm][name].notna().any() for arm in pair))
+        return next((name for name in measured if not scenario.unlike(name, pair)), None)
+
+    def sign(self, measure: str) -> int:
+        """Return 1 if lower values of a measure are better, and −1 otherwise."""
+        return -1 if is_higher_better(self.scenario, measure) or measure == "goodput" else 1
+
+    def signed(self, rows: pd.DataFrame, measure: str) -> np.ndarray:
+        """Return the values of a measure, with the sign that makes lower ones better."""
+        return self.sign(measure) * rows[measure].to_numpy(dtype=float)
+
+    def resolution_s(self, *arms: str) -> float:
+        """Return the longest interval between probes in these arms."""
+        return max(self.scenario.arms[arm].probe.every_s for arm in arms)
+
+    def verdict(self, arm: str, reference: str, measure: str, comparisons: int) -> Verdict:
+        """Compare the `signed` values of two arms: times by their ratio, and other measures by their difference."""
+        if measure == self.time:
+            return compare_times(self._times(arm, reference), self._times(reference, arm), comparisons)
+        values, others = (self.signed(rows, measure) for rows in self.paired(arm, reference))
+        return verdict(values, others, comparisons, ratio=False)
+
+    def ended_early(self, first: str, second: str, measure: str) -> bool:
+        """Return whether one of two arms ended without the target before the other had its model."""
+        if measure != self.time:
+            return False
+        one = self._times(first, second)
+        other = self._times(second, first)
+        return ended_early(one, other) or ended_early(other, one)
+
+    def least_median_s(self, arm: str, other: str) -> float:
+        """Return a lower bound on an arm's median time, in the seeds of both: a miss counts as the end of its run."""
+        rows = self.paired(arm, other)[0]
+        return median(rows[self.time].fillna(self._missed_until_s(arm, rows["time_s"])))
+
+    def _times(self, arm: str, other: str) -> Times:
+        """Return the times of an arm in the seeds that it shares with `other`. A divergence is a miss forever."""
+        rows = self.paired(arm, other)[0]
+        ends_s = rows.loc[rows[TIME_TO_TARGET].isna(), "time_s"].dropna()
+        first_miss_s = min(self._missed_until_s(arm, ends_s), default=math.inf)
+        return Times(rows[self.time].to_numpy(dtype=float), self.resolution_s(arm), first_miss_s)
+
+    def _missed_until_s(self, arm: str, ends_s: pd.Series) -> pd.Series:
+        assert self.scenario.target is not None
+        return missed_until_s(ends_s, self.scenario.target, self.resolution_s(arm))
+
+    def comparable_arms(self, reference: str) -> dict[str, str]:
+        """Return the arms that can be compared with `reference`, each with its measure, in the order of the medians."""
+        measures = {arm: self.measure(reference, arm) for arm in self.scenario.arms if arm != reference}
+        comparable = {arm: measure for arm, measure in measures.items() if measure}
+        return dict(sorted(comparable.items(), key=lambda pair: self.place(*pair)))
+
+    def against_controls(self) -> AgainstControls:
+        """Compare the arms with the controls that do not communicate. Arms with another measure are left out."""
+        controls = [name for name in WITHOUT_COMMUNICATION if name in self.scenario.arms]
+        reference = controls[0] if controls else next(iter(self.scenario.arms))
+        measure = self.measure(reference, reference)
+        if measure is None:
+            return AgainstControls([], {})
+        arms = [reference, *(arm for arm, shared in self.comparable_arms(reference).items() if shared == measure)]
+
+        def compare(arm: str, control: str, comparisons: int) -> Verdict:
+            return self.verdict(arm, control, measure, comparisons)
+
+        return against_controls(arms, controls, compare)
+
+    def place(self, arm: str, measure: str) -> tuple[str, float, int]:
+        """Return the key that orders arms: by the median of a measure, and then by the seeds without a value."""
+        values = self.signed(self._by_arm[arm], measure)
+        return measure, median(values), int((~np.isfinite(values)).sum())
+
+    def standings(self, reference: str | None = None) -> pd.DataFrame:
+        """Return the table of `Results.standings`. Raises InputError if there is no arm `reference`."""
+        arms = self.scenario.arms
+        if (reference := next(iter(arms)) if reference is None else reference) not in arms:
+            raise InputError(f"reference = {reference!r}: there is no such arm{nearest(reference, arms)}")
+        comparable_arms = self.comparable_arms(reference)
+        own = self.measure(reference, reference)
+        rows = []
+        for arm, measure in sorted(
+            (comparable_arms | ({reference: own} if own else {})).items(), key=lambda p: self.place(*p)
+        ):
+            sign, (_, middle, missed), seeds = self.sign(measure), self.place(arm, measure), len(self._by_arm[arm])
+            row: dict[str, Any] = {"arm": arm, "measure": measure, "median": sign * middle}
+            row |= {"seeds": seeds, "reached": seeds - missed, "outcome": "reference"}
+            if arm != reference:
+                found = self.verdict(arm, reference, measure, len(comparable_arms))
+                low, high = sorted((sign * found.low, sign * found.high))
+                outcome = {"lower": "better", "higher": "worse"}.get(found.outcome, found.outcome)
+                row |= {"estimate": sign * found.estimate, "low": low, "high": high, "outcome": outcome}
+                row["seeds_needed"] = found.seeds_needed or math.nan
+            rows.append(row)
+        return pd.DataFrame(rows, columns=STANDINGS).astype({"seeds_needed": "Int64"}).set_index("arm")
+
+
+class RunComparison(PairedTasks):
+    """The finished tasks of a run. Their time is that to the model, or to the target if some average is unknown.
+
+    Attributes:
+        unknown: For each arm whose final average is unknown, the reason.
+    """
+
+    def __init__(self, results: RunData):
+        by_seed, self.unknown = per_seed_with_notes(results)
+        time = TIME_TO_TARGET if self.unknown else TIME_TO_MODEL
+        super().__init__(results.scenario, finished_tasks(results, by_seed), time)

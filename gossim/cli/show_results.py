@@ -1,0 +1,65 @@
+"""Show and write the results of a run that has just stopped or was stored earlier."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ..errors import InputError, RunError
+
+if TYPE_CHECKING:
+    from rich.console import Console
+
+    from ..results import Results
+    from ..tables.run_directory import RunDirectory
+
+
+def show_arms(console: Console, results: Results) -> None:
+    """Print the table of the arms, and the comparison in sentences."""
+    from ..schema.violations import short
+    from .tables import comparison, show
+
+    if results.is_empty:
+        return
+    show(console, comparison(results))
+    for names in dict.fromkeys(map(short, results.manifest.get("classes", {}).values())):
+        console.print(f"classes, numbered from 0: {names}", highlight=False, markup=False)
+    if (rate := _shared_rate(results)) is not None:
+        advice = "which may favor some of them; `gossim tune` finds the best for each"
+        console.print(f"All arms have the learning rate {short(rate)}, {advice}.", highlight=False, markup=False)
+    show_verdicts(console, results)
+    if checks := [entry["verified"] for entry in results.manifest["runs"] if "verified" in entry]:
+        snapshots, sums, errors = ([check[key] for check in checks] for key in ("snapshots", "sums", "sum_error"))
+        within = f", and {sum(sums):,} all-reduces are within {max(errors):.1g} of it" * any(sums)
+        console.print(f"verified: {sum(snapshots):,} snapshots match their replay bit for bit{within}", highlight=False)
+
+
+def show_verdicts(console: Console, results: Results) -> None:
+    """Print the sentences that compare the arms."""
+    for sentence in results.sentences():
+        console.print(sentence, highlight=False, markup=False)
+
+
+def _shared_rate(results: Results) -> object:
+    """Return the common learning rate if several algorithms were trained and all used the same one, else None."""
+    arms = results.scenario.arms.values()
+    rates = {arm.optimizer.learning_rate for arm in arms if arm.optimizer}
+    compared = len({arm.algorithm.name for arm in arms}) > 1 and results.probes["train_loss"].notna().any()
+    return rates.pop() if compared and len(rates) == 1 else None
+
+
+def write_files(results: Results, store: RunDirectory, jobs: int | None, report: bool, trackers: list[str]) -> str:
+    """Write the figures and any requested report and logs, and describe their locations. Raises RunError."""
+    from ..analysis.export.trackers import write_logs
+    from ..estimates.machine import cores, under_torchrun
+    from ..runner.figures import draw_run
+
+    draw_run(results, store, jobs or (1 if under_torchrun() else cores()))
+    where = f"figures in {store.figures}, "
+    if report and not results.is_empty:
+        try:
+            with store.reserved():
+                results.report(store.report)
+        except InputError as error:
+            raise RunError(f"{error}; the tables are complete, and `gossim report` writes it") from None
+        where += f"report in {store.report}, "
+    return where + "".join(f"scalars in {folder}, " for folder in write_logs(results, dict.fromkeys(trackers), store))

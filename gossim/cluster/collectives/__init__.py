@@ -1,0 +1,1 @@
+"""The collectives that average vectors, their costs, and their buckets."""

@@ -1,0 +1,99 @@
+"""Collectives with a cost but no message schedule: gloo's all-reduce, and all-reduces with measured times."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from math import ceil
+from typing import Annotated, Literal
+
+from ...errors import InputError
+from ...readers.from_file import FromFile, Reading
+from ...readers.network.message_times import MeasuredCase, read_times
+from ...readers.text.column_units import unit_validator
+from ...schema.fields import Count, FileName
+from ...schema.unit_names import SIZE, TIME
+from .base import Collective, CollectiveCost, Link, ring_cost
+
+
+class Gloo(Collective):
+    """The gloo backend of torch.distributed, for CPUs: 2 max(2a + msb, ⌈m/2⌉(2a + sb) + [m even] sb) + ((p−1)/p)ng.
+
+    gloo uses a ring in which the reduce-scatter and the all-gather each forward m messages of s bytes. Two messages are
+    in flight at a time: each is sent once the receiver has signalled that it is ready, and this signal arrives a time a
+    after the message two positions earlier was received. The vector is split into pk segments of s = n/pk bytes, where
+    k ≥ 2 is the smallest integer for which s is at most 1 MiB, and m = (p−1)k. gloo therefore sends as many bytes as
+    `ring`, but in more messages.
+
+    With buckets, torch runs `threads` operations concurrently (two per device, see `ProcessGroupGloo.cpp`). An
+    operation that starts while k others are running gets 1/(k+1) of the bandwidth.
+    Source: gloo's `allreduce.cc` (commit 70dc360). docs/validation.md compares the formula with real processes.
+    """
+
+    name: Literal["gloo"] = "gloo"
+    threads: Count = 2
+
+    @property
+    def at_once(self) -> int:
+        return self.threads
+
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
+        a, b, g = link
+        per_worker = max(2, -(-n // (p * GLOO_MAX_MESSAGE_BYTES)))
+        count, size_bytes = (p - 1) * per_worker, n / (p * per_worker)
+        in_turn_s = ceil(count / 2) * (2 * a + size_bytes * b) + (size_bytes * b if count % 2 == 0 else 0.0)
+        phase_s = max(2 * a + count * size_bytes * b, in_turn_s)
+        messages = 2 * p * count
+        return CollectiveCost(2 * phase_s + (p - 1) / p * n * g, messages, 2 * (p - 1) * n)
+
+
+GLOO_MAX_MESSAGE_BYTES = 2**20
+"""The largest message that gloo sends, in bytes."""
+
+
+class Measured(Collective, FromFile):
+    """Measured all-reduce times, from a CSV file with the columns `size_bytes` and `seconds`.
+
+    `python -m gossim.measure` writes such a file. If the file also has the columns `workers` and `operation`, only the
+    `allreduce` rows for p workers are used. Columns named `time` and `size` are also accepted, with their units given
+    in the column names or by `unit` and `size_unit`.
+
+    The time for a measured size is the median of its rows, and times between sizes are interpolated linearly. A vector
+    below the smallest measured size takes as long as that size; a vector above the largest is rejected. Bytes and
+    messages are counted as for a ring. The network's latency and bandwidth have no effect.
+    """
+
+    name: Literal["measured"] = "measured"
+    file: FileName
+    unit: Annotated[str, unit_validator(TIME)] | None = None
+    size_unit: Annotated[str, unit_validator(SIZE)] | None = None
+
+    def read(self) -> Reading[dict[MeasuredCase, float]]:
+        return read_times(self.file, self.unit, self.size_unit, False)
+
+    def connections(self, p: int) -> int:
+        """Return 0, because the measured times already include any delay of idle connections."""
+        return 0
+
+    @property
+    def depends_on_links(self) -> bool:
+        return False
+
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
+        """Return the cost. Raises InputError if the file has no rows for p workers, or none of at least n bytes."""
+        return ring_cost(p, n, link)._replace(seconds=self.seconds(p, n))
+
+    def seconds(self, p: int, n: int) -> float:
+        """Return the duration in seconds of an all-reduce of n bytes among p workers."""
+        cases = self.read().content
+        times = {case.size_bytes: seconds for case, seconds in cases.items() if case.workers in (p, 0)}
+        if not times:
+            known = ", ".join(map(str, sorted({case.workers for case in cases})))
+            raise InputError(f"{self.file}: has no all-reduce of {p} workers, only of {known}")
+        sizes = list(times)
+        if n > sizes[-1]:
+            raise InputError(f"{self.file}: has all-reduces of up to {sizes[-1]:,} bytes, but the vector has {n:,}")
+        place = bisect_left(sizes, n)
+        if place == 0:
+            return times[sizes[0]]
+        low, high = sizes[place - 1], sizes[place]
+        return times[low] + (times[high] - times[low]) * (n - low) / (high - low)

@@ -1,0 +1,1 @@
+"""The time that a gradient takes: distributions, workloads, recorded times and stragglers."""

@@ -1,0 +1,140 @@
+"""Replay of each worker's recorded compute times, in their original order."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, NamedTuple
+
+import numpy as np
+from pydantic import AfterValidator
+
+from ...formatting import listed
+from ...readers.from_file import FromFile, Reading, cache_by_file
+from ...readers.step_logs.options import LogChoices
+from ...readers.step_logs.read import read_machine_times
+from ...schema.fields import Count, FileName, Index, named
+from ...schema.quantities import step_unit
+from ...schema.violations import rule_error
+from ..selection import one_based_hint
+
+AT_END = ("wrap", "stop")
+
+
+class Recorded(NamedTuple):
+    """One worker's recorded times in `seconds`, one per gradient, and whether the replay wraps around at the end."""
+
+    seconds: np.ndarray
+    wraps: bool
+
+
+def _known_unit(text: str) -> str:
+    unit = step_unit(text)
+    if unit is None:
+        raise rule_error("is not a known unit; valid: ps, ns, us, ms, s, min, h, s/it, it/s")
+    return unit
+
+
+class Replay(FromFile):
+    """Recorded step times from a table or a text log: worker m replays the times of rank m, in file order.
+
+    An arm with fewer workers ignores the remaining ranks. If `worker` and `column` are both given, every row with a
+    time is one step. Otherwise, the log is read as `gossim advise` reads it, and one worker's log stands for all.
+
+    Attributes:
+        replay: The file.
+        worker: The column with the rank, counted from 0.
+        column: The column with the step time, in seconds unless the column name or `unit` states another unit.
+        at_end: What happens after a worker's last recorded time. With `wrap`, the worker starts again from its first
+            time. With `stop`, the run stops when the worker would start another gradient.
+        clock: A column of timestamps, whose differences are the step times.
+        pattern: For a text log, `megatron`, `torchtitan`, or a regular expression that captures the time.
+        where: The rows to keep, as in `mode=train`.
+        steps_per_row: The number of steps that the time in a row covers.
+        subtract: The communication that each step includes: a column, or a time such as `30 ms`.
+        warm_up: The number of leading step times to drop for each worker.
+        drop_above: A time such as `10 s`. Steps that take longer are dropped.
+    """
+
+    replay: FileName
+    worker: str | None = None
+    column: str | None = None
+    unit: Annotated[str, AfterValidator(_known_unit)] | None = None
+    at_end: Annotated[str, named("at_end", AT_END)] = "wrap"
+    clock: str | None = None
+    pattern: str | None = None
+    where: str | None = None
+    steps_per_row: Count | None = None
+    subtract: str | None = None
+    warm_up: Index | None = None
+    drop_above: str | None = None
+
+    @property
+    def file(self) -> str:
+        """An alias of `replay`, because other sections call their file `file`."""
+        return self.replay
+
+    def read(self) -> Reading[dict[int, _Rows]]:
+        given = {key: value for key, value in self if key in LogChoices._fields}
+        return _read(self.replay, LogChoices(**given, literal=bool(self.worker and self.column)))
+
+    def recorded(self) -> dict[int, np.ndarray]:
+        """Return the times of each rank in the file, in seconds. If one log stands for all, any rank is a key."""
+        ranks = self.read().content
+        times = {rank: rows.times for rank, rows in ranks.items()}
+        return _ForAll(times) if isinstance(ranks, _ForAll) else times
+
+    def of_worker(self, worker: int) -> Recorded:
+        """Return the times of a worker, which must occur in the file."""
+        return Recorded(self.read().content[worker].times, self.at_end == "wrap")
+
+    def unfit(self, workers: int) -> str | None:
+        """Return the reason why the file is incompatible with this number of workers, or None."""
+        ranks = self.recorded()
+        if isinstance(ranks, _ForAll):
+            return None
+        missing = next((worker for worker in range(workers) if worker not in ranks), None)
+        if missing is None:
+            return None
+        hint = one_based_hint(ranks, workers)
+        return f"{self.file} has no times of worker {missing}, and there are {workers} workers{hint}"
+
+    def describe_out_of_range(self, workers: int) -> str | None:
+        """Describe a row that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
+        ranks = self.read().content
+        rank = min((rank for rank in ranks if rank >= workers), default=None)
+        if rank is None:
+            return None
+        return (
+            f"{self.file}, line {ranks[rank].line}: {self.worker or 'worker'} = {rank}{one_based_hint(ranks, workers)}"
+        )
+
+
+class _Rows(NamedTuple):
+    """The times of one rank, and the line number of its first row."""
+
+    line: int
+    times: np.ndarray
+
+
+class _ForAll(dict[int, Any]):
+    """A mapping in which every rank has the value of rank 0."""
+
+    def __missing__(self, rank: int) -> Any:
+        return self[0]
+
+
+@cache_by_file
+def _read(file: str, choices: LogChoices) -> Reading[dict[int, _Rows]]:
+    """Return the rows of each rank."""
+    seconds, _, (account,), lines = read_machine_times([file], choices)
+    rows = {name: _Rows(lines[name], times) for name, times in seconds.items()}
+    notes = [*account.warnings, *(f"{file}: {line}" for line in account.drops())]
+    if not choices.literal:
+        notes.insert(0, f"{file}: is read as a {account.format}, using {listed(account.used, '; ')}")
+    if len(rows) == 1 and not (choices.literal and "".join(rows).isdecimal()):
+        if choices.worker != "none":
+            notes.append(f"{file}: has the steps of one worker, which all workers replay")
+        return Reading(_ForAll(enumerate(rows.values())), notes)
+    if all(name.isdecimal() for name in rows):
+        return Reading({int(name): rows[name] for name in sorted(rows, key=lines.__getitem__)}, notes)
+    notes.append(f"{file}: the workers are numbered in this order: {listed([*rows])}")
+    return Reading(dict(enumerate(rows.values())), notes)

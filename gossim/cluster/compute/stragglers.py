@@ -1,0 +1,201 @@
+"""Stragglers: rules that slow down the gradient computations of selected workers."""
+
+from __future__ import annotations
+
+import itertools
+from collections import deque
+from collections.abc import Callable, Iterator
+from typing import Annotated, Any, ClassVar, Literal
+
+from pydantic import Discriminator, Tag
+
+from ...errors import RunError
+from ...limits import BURSTY_INTERVALS
+from ...rng import Purpose, draw_uniform, in_blocks, stream
+from ...schema.bounds import Bounds
+from ...schema.chosen import ChosenBy
+from ...schema.fields import AS_TUPLE, Frozen, Lasting, PositiveQuantity, Probability, Quantity, must
+from ..durations import NumberDistribution
+from ..selection import Chosen
+
+Slowdown = Callable[[float, float], float]
+"""Maps the undisturbed compute time and the start time of a gradient to its actual duration, all in seconds."""
+
+
+class Straggler(Chosen):
+    """A rule that specifies which workers are slow, and how."""
+
+    purpose: ClassVar[Purpose] = Purpose.STRAGGLERS
+    time_independent: ClassVar[bool] = True
+    """Whether the slowdown is independent of the time at which a gradient starts."""
+    name: str
+
+    def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
+        """Return the slowdown function of a selected worker. `number` is the index of this rule in `stragglers`."""
+        raise NotImplementedError
+
+
+class Persistent(Straggler):
+    """Every gradient of the selected workers takes `factor` times as long."""
+
+    everyone: ClassVar[bool] = False
+    name: Literal["persistent"] = "persistent"
+    factor: PositiveQuantity
+
+    def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
+        return lambda work_s, now_s: work_s * self.factor
+
+
+class RandomSlowdown(Straggler):
+    """Each gradient independently takes f = `factor` times as long with probability q = `probability`.
+
+    On average, gradients take 1 + q(f − 1) times as long.
+    Source: Luo et al. 2019 (Hop), arXiv:1902.01064.
+    """
+
+    name: Literal["random_slowdown"] = "random_slowdown"
+    probability: Probability
+    factor: PositiveQuantity
+
+    def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
+        drawn = in_blocks(draw_uniform, seed, Purpose.STRAGGLERS, number, worker).__next__
+        return lambda work_s, now_s: work_s * self.factor if drawn() < self.probability else work_s
+
+
+class Bursty(Straggler):
+    """Workers alternate between normal and slow intervals; in a slow interval, work takes `factor` times as long.
+
+    Interval lengths are exponentially distributed, with mean L = `mean_length_s` for slow intervals and mean
+    B = `mean_between_s` for normal ones. This is a two-state Markov process that starts from its stationary
+    distribution, so a worker is slow for a fraction L/(L + B) of the time. The intervals are fixed in simulated time
+    and do not depend on what the worker computes.
+    """
+
+    time_independent: ClassVar[bool] = False
+    name: Literal["bursty"] = "bursty"
+    mean_between_s: Lasting
+    mean_length_s: Lasting
+    factor: PositiveQuantity
+
+    def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
+        intervals = self.intervals(seed, number, worker)
+        # Intervals that end after the latest gradient start. They are kept because a dropped gradient may restart.
+        ahead: deque[tuple[bool, float]] = deque()
+
+        def finish(work_s: float, now_s: float) -> float:
+            while ahead and ahead[0][1] <= now_s:
+                ahead.popleft()
+            at_s = now_s
+            for place in itertools.count():
+                if place == len(ahead):
+                    ahead.append(next(intervals))
+                slow, end_s = ahead[place]
+                if end_s <= at_s:
+                    continue
+                pace = self.factor if slow else 1.0
+                if at_s + work_s * pace <= end_s:
+                    break
+                work_s -= (end_s - at_s) / pace
+                at_s = end_s
+                if place >= BURSTY_INTERVALS.maximum:
+                    raise RunError(
+                        f"a gradient that starts at {now_s:g} s spans more than {BURSTY_INTERVALS.maximum:,} "
+                        f"intervals of a bursty straggler, with {work_s:g} s of work left: they are too short for this "
+                        "compute time"
+                    )
+            return at_s + work_s * pace - now_s
+
+        return finish
+
+    def intervals(self, seed: int, number: int, worker: int) -> Iterator[tuple[bool, float]]:
+        """Yield an infinite sequence of intervals: whether the worker is slow, and the end time in seconds."""
+        random = stream(seed, Purpose.STRAGGLERS, number, worker)
+        slow = random.random() < self.mean_length_s / (self.mean_length_s + self.mean_between_s)
+        end_s = 0.0
+        while True:
+            end_s += random.exponential(self.mean_length_s if slow else self.mean_between_s)
+            yield slow, end_s
+            slow = not slow
+
+
+class Heterogeneous(Straggler):
+    """Each worker has a constant slowdown factor, sampled once from the dimensionless distribution `factor`."""
+
+    name: Literal["heterogeneous"] = "heterogeneous"
+    factor: NumberDistribution
+
+    def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
+        factor = next(self.factor.draws(seed, Purpose.STRAGGLERS, number, worker))
+        return lambda work_s, now_s: work_s * factor
+
+
+class PowerLaw(Frozen):
+    """The number `scale` · (m + 1)^`power` for worker m."""
+
+    power: Annotated[float, Bounds("between -10 and 10", ge=-10, le=10)]
+    scale: PositiveQuantity = 1.0
+
+
+def _form(value: Any) -> str:
+    return (
+        "a mapping"
+        if isinstance(value, dict | PowerLaw)
+        else "a list"
+        if isinstance(value, list | tuple)
+        else "a number"
+    )
+
+
+def _by_worker(number: Any) -> Any:
+    """Return the type of a key that holds one `number` for all workers, a list of them, or a `PowerLaw`."""
+    listed = Annotated[tuple[number, ...], must("a list with at least one number", bool), AS_TUPLE, Tag("a list")]
+    return Annotated[
+        Annotated[number, Tag("a number")] | listed | Annotated[PowerLaw, Tag("a mapping")], Discriminator(_form)
+    ]
+
+
+FactorByWorker, SecondsByWorker = _by_worker(PositiveQuantity), _by_worker(Quantity)
+
+
+class PerWorker(Straggler):
+    """Each worker has its own distribution of times: a gradient of time t takes `factor` · t + `extra_s` instead.
+
+    Both keys take a number, a list with one number for each worker, or `{power: p, scale: c}` for c · (m + 1)^p. A list
+    is repeated if there are more workers.
+    """
+
+    name: Literal["per_worker"] = "per_worker"
+    factor: FactorByWorker = 1.0  # type: ignore[valid-type]
+    extra_s: SecondsByWorker = 0.0  # type: ignore[valid-type]
+
+    def describe_out_of_range(self, workers: int) -> str | None:
+        for key, given in (("factor", self.factor), ("extra_s", self.extra_s)):
+            if isinstance(given, tuple) and len(given) > workers:
+                return f"{key} has a number for worker {workers}"
+        return super().describe_out_of_range(workers)
+
+    def of_worker(self, worker: int) -> tuple[float, float]:
+        """Return the factor and the extra seconds of a worker."""
+        return _number_of(self.factor, worker), _number_of(self.extra_s, worker)
+
+    def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
+        factor, extra_s = self.of_worker(worker)
+        return lambda work_s, now_s: work_s * factor + extra_s
+
+
+def _number_of(given: float | tuple[float, ...] | PowerLaw, worker: int) -> float:
+    if isinstance(given, PowerLaw):
+        return float(given.scale * (worker + 1) ** given.power)
+    return given[worker % len(given)] if isinstance(given, tuple) else given
+
+
+STRAGGLERS: dict[str, type[Straggler]] = {
+    "persistent": Persistent,
+    "random_slowdown": RandomSlowdown,
+    "bursty": Bursty,
+    "heterogeneous": Heterogeneous,
+    "per_worker": PerWorker,
+}
+
+
+AnyStraggler = Annotated[Straggler, ChosenBy("name", STRAGGLERS, unnamed="persistent")]

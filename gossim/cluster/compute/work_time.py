@@ -1,0 +1,38 @@
+"""Compute times derived from the workload of a gradient: its samples or its floating-point operations."""
+
+from __future__ import annotations
+
+from pydantic import model_validator
+
+from ...schema.fields import Count, Frozen, PositiveQuantity, Quantity, SomeProbability
+from ...schema.violations import rule_error
+
+
+class WorkTime(Frozen):
+    """A compute time that depends on `samples_per_gradient`, which defaults to the worker's `batch_size`."""
+
+    samples_per_gradient: Count | None = None
+
+
+class PerSample(WorkTime):
+    """A gradient takes `fixed_s` + `per_sample_s` · samples seconds."""
+
+    fixed_s: Quantity = 0.0
+    per_sample_s: Quantity
+
+    @model_validator(mode="after")
+    def _require_positive_time(self) -> PerSample:
+        if not self.fixed_s + self.per_sample_s:
+            raise rule_error("fixed_s and per_sample_s must not both be 0")
+        return self
+
+
+class ByOperations(WorkTime):
+    """The compute time is a gradient's number of floating-point operations divided by `flops_per_s` · `efficiency`.
+
+    `flops_per_sample` covers the forward and the backward pass. By default, torch counts it for the model.
+    """
+
+    flops_per_s: PositiveQuantity
+    efficiency: SomeProbability
+    flops_per_sample: PositiveQuantity | None = None

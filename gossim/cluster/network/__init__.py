@@ -1,0 +1,1 @@
+"""The section `network`: latency, bandwidth, places and message loss."""

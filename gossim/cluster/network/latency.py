@@ -1,0 +1,155 @@
+"""The latency of each directed link."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from typing import Annotated, Any
+
+from pydantic import Discriminator, Tag, model_validator
+
+from ...readers.from_file import FromFile, Reading
+from ...readers.matrices.matrix import Matrix, MatrixChoices, read_matrix
+from ...readers.text.column_units import unit_validator
+from ...rng import Purpose
+from ...schema.fields import AS_TUPLE, FileName, Frozen, Indices, PositiveQuantity, Quantity
+from ...schema.unit_names import TIME
+from ...schema.violations import rule_error
+from ..durations import Distribution, DurationDistribution
+from .over_time import LatencyOverTime
+from .places import PlaceLatency
+
+
+class LatencyMatrix(FromFile):
+    """Latencies from a CSV file, in which row s, column r is the one-way latency from worker s to worker r.
+
+    Values are in seconds, unless `unit` or the file's heading states another unit. The diagonal is ignored. An arm with
+    fewer workers uses the first rows and columns. `factor` multiplies all values, and `mirror` copies one triangle to
+    the other if that has only zeros. The file may also be the output of ping.
+    """
+
+    matrix: FileName
+    unit: Annotated[str, unit_validator(TIME)] | None = None
+    factor: PositiveQuantity | None = None
+    mirror: bool | None = None
+
+    def read(self) -> Reading[Matrix]:
+        return read_matrix(self.matrix, "s", MatrixChoices(self.unit, self.mirror, self.factor is not None))
+
+    def labelled_inputs(self) -> dict[str, tuple[str, ...]]:
+        return {self.matrix: self.read().content.machines}
+
+    def between(self, sender: int, receiver: int, seed: int) -> float:
+        return self.read().content.between(sender, receiver) * (self.factor or 1)
+
+    def describe_out_of_range(self, workers: int) -> str | None:
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
+        rows = self.read().content.lines
+        return f"{self.matrix}, line {rows[workers]}: is a row of worker {workers}" if len(rows) > workers else None
+
+    def unfit(self, workers: int) -> str | None:
+        size = len(self.read().content.values)
+        return f"has {size} rows, and there are {workers} workers" if 0 < size < workers else None
+
+
+class Regions(Frozen):
+    """Workers grouped into regions, with the latency `within_s` inside a region and `between_s` between regions.
+
+    Every worker must be in exactly one region. An arm with fewer workers ignores the workers that it does not have.
+    """
+
+    regions: Annotated[tuple[Indices, ...], AS_TUPLE]
+    within_s: Quantity
+    between_s: Quantity
+
+    @model_validator(mode="after")
+    def _check_regions(self) -> Regions:
+        check_regions(self.regions)
+        return self
+
+    def between(self, sender: int, receiver: int, seed: int) -> float:
+        together = any(sender in region and receiver in region for region in self.regions)
+        return self.within_s if together else self.between_s
+
+    def describe_out_of_range(self, workers: int) -> str | None:
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
+        return beyond_regions(self.regions, workers)
+
+    def unfit(self, workers: int) -> str | None:
+        return in_no_region(self.regions, workers)
+
+
+def check_regions(regions: Sequence[Sequence[int]]) -> None:
+    """Raise a validation error if a region is empty or a worker is in two regions."""
+    if not all(regions):
+        raise rule_error("a region has no worker")
+    counts = Counter(worker for region in regions for worker in region)
+    twice = sorted(worker for worker, count in counts.items() if count > 1)
+    if twice:
+        raise rule_error(f"worker {twice[0]} is in two regions")
+
+
+def beyond_regions(regions: Sequence[Sequence[int]], workers: int) -> str | None:
+    """Describe the first member of a region that is outside 0 … workers − 1, or return None."""
+    first = next((worker for region in regions for worker in region if worker >= workers), None)
+    return None if first is None else f"regions has {first}"
+
+
+def in_no_region(regions: Sequence[Sequence[int]], workers: int) -> str | None:
+    """Describe the first worker that is not in any region, or return None."""
+    members = {worker for region in regions for worker in region}
+    missing = next((worker for worker in range(workers) if worker not in members), None)
+    return None if missing is None else f"worker {missing} is in no region"
+
+
+def latency_s(
+    model: float | Distribution | LatencyMatrix | Regions | PlaceLatency, sender: int, receiver: int, seed: int
+) -> float:
+    """Return the latency of a directed link. A distribution is sampled once per link."""
+    if isinstance(model, LatencyMatrix | Regions | PlaceLatency):
+        return model.between(sender, receiver, seed)
+    if isinstance(model, Distribution):
+        return next(model.draws(seed, Purpose.NETWORK, sender, receiver))
+    return model
+
+
+def latency_groups(model: Any) -> Callable[[int], int]:
+    """Return a function that maps a node to its group. The latency between two nodes depends only on their groups."""
+    if isinstance(model, Regions):
+        regions = {node: number for number, region in enumerate(model.regions) for node in region}
+        return lambda node: regions.get(node, -1 - node)
+    if isinstance(model, PlaceLatency):
+        return model.places.of
+    is_uniform = isinstance(model, int | float) or (isinstance(model, LatencyOverTime) and not model.worker)
+    return lambda node: 0 if is_uniform else node
+
+
+def _union_tag(value: Any) -> str:
+    # These names appear in pydantic's error paths, so they must not be possible keys of the data.
+    if isinstance(value, dict):
+        kinds = {"matrix": "a matrix", "regions": "some regions", "replay": "measurements", "places": "some places"}
+        return next((kind for key, kind in kinds.items() if key in value), "a distribution")
+    if isinstance(value, LatencyMatrix):
+        return "a matrix"
+    if isinstance(value, PlaceLatency):
+        return "some places"
+    if isinstance(value, LatencyOverTime):
+        return "measurements"
+    return (
+        "some regions"
+        if isinstance(value, Regions)
+        else "a distribution"
+        if isinstance(value, Distribution)
+        else "a number"
+    )
+
+
+Latency = Annotated[
+    Annotated[Quantity, Tag("a number")]
+    | Annotated[DurationDistribution, Tag("a distribution")]
+    | Annotated[LatencyMatrix, Tag("a matrix")]
+    | Annotated[Regions, Tag("some regions")]
+    | Annotated[PlaceLatency, Tag("some places")]
+    | Annotated[LatencyOverTime, Tag("measurements")],
+    Discriminator(_union_tag),
+]

@@ -1,0 +1,198 @@
+"""The bandwidth limits on a transfer: those of the sender, the receiver, the pair, and their regions."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from functools import cache
+from typing import Annotated, Any, Literal
+
+from pydantic import Discriminator, Tag
+
+from ...schema.fields import PositiveQuantity
+from ...units import PER_SECOND, ticks
+from ..device_trace import Device
+from ..step_function import StepFunction, bytes_carried, constant, transfer_pieces
+from .bandwidth import Rates, UpDown, measured_rates, payload_rates, rate_of, rates_of
+from .over_time import RateOverTime
+from .pair_rates import FASTEST, BandwidthMatrix, PlaceBandwidth, RegionBandwidth
+
+End = tuple[str, Any]
+"""A link end, that is, a capacity that concurrent transfers share: `("up", worker)`, `("down", worker)`,
+`("pair", (sender, receiver))`, `("out", region)` or `("in", region)`.
+"""
+
+PAIRED = (BandwidthMatrix, PlaceBandwidth, RegionBandwidth)
+"""The bandwidth settings that define a rate for each ordered pair of workers."""
+
+
+def _union_tag(value: Any) -> str:
+    # These names appear in pydantic's error paths, so they must not be possible keys of the data.
+    if isinstance(value, dict):
+        kinds = {"matrix": "a matrix", "regions": "some regions", "replay": "measurements", "places": "some places"}
+        return next((kind for key, kind in kinds.items() if key in value), "a mapping")
+    if isinstance(value, BandwidthMatrix):
+        return "a matrix"
+    if isinstance(value, RegionBandwidth):
+        return "some regions"
+    if isinstance(value, PlaceBandwidth):
+        return "some places"
+    if isinstance(value, RateOverTime):
+        return "measurements"
+    return "a mapping" if isinstance(value, UpDown) else "a word" if value == "trace" else "a number"
+
+
+Bandwidth = Annotated[
+    Annotated[PositiveQuantity | None, Tag("a number")]
+    | Annotated[UpDown, Tag("a mapping")]
+    | Annotated[BandwidthMatrix, Tag("a matrix")]
+    | Annotated[RegionBandwidth, Tag("some regions")]
+    | Annotated[PlaceBandwidth, Tag("some places")]
+    | Annotated[Literal["trace"], Tag("a word")]
+    | Annotated[RateOverTime, Tag("measurements")],
+    Discriminator(_union_tag),
+]
+
+
+class LinkRates:
+    """The payload rate of each link, in bytes per second.
+
+    Args:
+        bandwidth: The value of `network.bandwidth_bytes_per_s`.
+        seed: The seed for sampling rates from a distribution.
+        devices: The rows of the device trace, if `bandwidth` is `trace`.
+        efficiency: The fraction of the bandwidth that is available for payload.
+        now: A function that returns the current tick, for time-varying rates.
+    """
+
+    def __init__(
+        self,
+        bandwidth: Any,
+        seed: int = 0,
+        devices: tuple[Device, ...] = (),
+        efficiency: float = 1.0,
+        now: Callable[[], int] = lambda: 0,
+    ):
+        self.paired = isinstance(bandwidth, PAIRED)
+        self._now = now
+        self._pairs = bandwidth
+        self._efficiency = efficiency
+        self._region = bandwidth.region_of() if isinstance(bandwidth, RegionBandwidth) else {}
+        self.measured = measured_rates(bandwidth, seed, efficiency)
+        """Maps a worker to its time-varying rates; None if all rates are constant."""
+        self.worker: Callable[[int], Rates]
+        """Maps a worker to its current total upload and download rates."""
+        if self.measured is not None:
+            changing = self.measured
+            self.worker = lambda worker: Rates(*(rate.at(now()) for rate in changing(worker)))
+        else:
+            per_worker = _worker_rates(bandwidth, seed) if self.paired else rates_of(bandwidth, seed, devices)
+            self.worker = payload_rates(per_worker, efficiency)
+        self._uplinks = self.paired and getattr(bandwidth, "uplink", None) is not None
+
+    def pair(self, sender: int, receiver: int) -> float:
+        """Return the rate of an ordered pair, or infinity if there are no per-pair limits."""
+        pairs = self._pairs
+        if not self.paired:
+            return math.inf
+        if isinstance(pairs, RegionBandwidth):
+            together = self._region[sender] == self._region[receiver]
+            return (pairs.within if together else pairs.between) * self._efficiency
+        return float(pairs.between(sender, receiver)) * self._efficiency
+
+    def group(self, node: int) -> int:
+        """Return the group of a node. `pair` and `uplinks` of two different nodes depend only on their groups."""
+        if isinstance(self._pairs, RegionBandwidth):
+            return self._region[node]
+        if isinstance(self._pairs, PlaceBandwidth):
+            return self._pairs.places.of(node)
+        return node if self.paired else 0
+
+    def uplinks(self, sender: int, receiver: int) -> tuple[End, ...]:
+        """Return the region uplinks that a transfer between these workers shares with the rest of their regions."""
+        if not self._uplinks or self._region[sender] == self._region[receiver]:
+            return ()
+        return ("out", self._region[sender]), ("in", self._region[receiver])
+
+    def capacity(self, end: End) -> float:
+        """Return the total rate of a link end."""
+        direction, which = end
+        if direction == "up":
+            return self.worker(which).up
+        if direction == "down":
+            return self.worker(which).down
+        if direction == "pair":
+            return self.pair(*which)
+        uplink = self._pairs.uplink_of(which)
+        return math.inf if uplink is None else uplink * self._efficiency
+
+    def over_time(self, direction: str, worker: int) -> StepFunction:
+        """Return a worker's upload (`up`) or download (`down`) rate as a function of time."""
+        if self.measured is not None:
+            return self.measured(worker)[direction == "down"]
+        return constant(getattr(self.worker(worker), direction))
+
+    def mean(self, sender: int, receiver: int, until: int) -> float:
+        """Return the mean rate available to a single transfer between two workers, from tick 0 to `until`."""
+        if self.measured is None or not until:
+            return self.one(sender, receiver)
+        return (
+            bytes_carried([self.over_time("up", sender), self.over_time("down", receiver)], until) / until * PER_SECOND
+        )
+
+    def mean_worker(self, worker: int, until: int) -> Rates:
+        """Return the mean rates of a worker from tick 0 to `until`."""
+        if self.measured is None or not until:
+            return self.worker(worker)
+        return Rates(*(bytes_carried([rate], until) / until * PER_SECOND for rate in self.measured(worker)))
+
+    def one(self, sender: int, receiver: int, received: bool = True) -> float:
+        """Return the current rate of a transfer between two workers if there is no other traffic.
+
+        If `received` is false, the message is lost in transit, so the download limits of the receiver and of its region
+        do not apply.
+        """
+        widest = min(self.worker(sender).up, self.worker(receiver).down if received else math.inf)
+        if not self.paired:
+            return widest
+        uplinks = self.uplinks(sender, receiver)[: None if received else 1]
+        return min(widest, self.pair(sender, receiver), *map(self.capacity, uplinks))
+
+    def takes_s(self, sender: int, receiver: int, size_bytes: float, after_s: float = 0.0) -> float:
+        """Return the seconds from first to last byte of a transfer that starts `after_s` from now, on idle links."""
+        if self.measured is None or not size_bytes:
+            return size_bytes / self.one(sender, receiver)
+        begins = self._now() + ticks(after_s)
+        passed = self.over_time("up", sender), self.over_time("down", receiver)
+        return (transfer_pieces(passed, begins, size_bytes)[-1].ends - begins) / PER_SECOND
+
+
+def only_workers(rates: Callable[[int], Rates]) -> LinkRates:
+    """Return the rates of a network whose only limits are the workers' upload and download rates."""
+    links = LinkRates(None)
+    links.worker = rates
+    return links
+
+
+def _worker_rates(pairs: BandwidthMatrix | PlaceBandwidth | RegionBandwidth, seed: int) -> Callable[[int], Rates]:
+    if isinstance(pairs, RegionBandwidth):
+        sizes = {worker: len(region) for region in pairs.regions for worker in region}
+        others = len(sizes)
+
+    def fastest(worker: int) -> tuple[float, float]:
+        if not isinstance(pairs, RegionBandwidth):
+            return pairs.fastest(worker)
+        inside, outside = sizes[worker] > 1, others > sizes[worker]
+        rate = max(pairs.within if inside else 0.0, pairs.between if outside else 0.0)
+        return rate, rate
+
+    def worker_rates(worker: int) -> Rates:
+        rates_up_down = []
+        for direction, rate in enumerate((pairs.up, pairs.down)):
+            if isinstance(rate, str) and rate == FASTEST:
+                rates_up_down.append(fastest(worker)[direction] or math.inf)  # a single worker has no limit
+            else:
+                rates_up_down.append(rate_of(rate, seed, worker, direction))
+        return Rates(*rates_up_down)
+
+    return cache(worker_rates)

@@ -1,0 +1,129 @@
+"""Message loss: random loss models for directed links, and network partitions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Annotated, Literal
+
+from pydantic import Tag, model_validator
+
+from ...rng import Purpose, draw_uniform, in_blocks
+from ...schema.chosen import ChosenBy
+from ...schema.fields import AS_TUPLE, Frozen, Indices, PositiveQuantity, Probability, Quantity, tagged
+from ...schema.violations import broken_at, rule_error
+
+
+class MessageLoss(Frozen):
+    """A message loss model. Each directed link has a separate state and random stream."""
+
+    name: str
+
+    def losses(self, seed: int, sender: int, receiver: int) -> Iterator[bool]:
+        """Yield, for each successive message on the link, whether it is lost. The sequence is infinite."""
+        raise NotImplementedError
+
+    @property
+    def share_lost(self) -> float:
+        """The long-run fraction of messages that are lost."""
+        raise NotImplementedError
+
+    @staticmethod
+    def uniform(seed: int, sender: int, receiver: int) -> Iterator[float]:
+        return in_blocks(draw_uniform, seed, Purpose.LOSS, sender, receiver)
+
+
+class Independent(MessageLoss):
+    """Each message is lost with `probability`, independently of all others."""
+
+    name: Literal["independent"] = "independent"
+    probability: Probability
+
+    @property
+    def share_lost(self) -> float:
+        return self.probability
+
+    def losses(self, seed: int, sender: int, receiver: int) -> Iterator[bool]:
+        return (u < self.probability for u in self.uniform(seed, sender, receiver))
+
+
+class GilbertElliott(MessageLoss):
+    """Bursty loss: each link alternates between a good and a bad state, starting from the stationary distribution.
+
+    After each message, a good link turns bad with probability g = `good_to_bad`, and a bad link turns good with
+    probability b = `bad_to_good`. A message is lost with probability `loss_good` or `loss_bad`, depending on the
+    current state. The long-run loss rate is π_B · loss_bad + (1 − π_B) · loss_good, where π_B = g/(g + b).
+    Source: Gilbert 1960 (doi:10.1002/j.1538-7305.1960.tb03959.x); Elliott 1963.
+    """
+
+    name: Literal["gilbert_elliott"] = "gilbert_elliott"
+    good_to_bad: Probability
+    bad_to_good: Probability
+    loss_good: Probability = 0.0
+    loss_bad: Probability = 1.0
+
+    @property
+    def share_lost(self) -> float:
+        bad = self.good_to_bad / (self.good_to_bad + self.bad_to_good)
+        return bad * self.loss_bad + (1 - bad) * self.loss_good
+
+    @model_validator(mode="after")
+    def _require_transitions(self) -> GilbertElliott:
+        if not self.good_to_bad + self.bad_to_good:
+            raise broken_at(("bad_to_good",), self.bad_to_good, "must be > 0 if good_to_bad is 0")
+        return self
+
+    def losses(self, seed: int, sender: int, receiver: int) -> Iterator[bool]:
+        uniform = self.uniform(seed, sender, receiver)
+        bad = next(uniform) < self.good_to_bad / (self.good_to_bad + self.bad_to_good)
+        while True:
+            yield next(uniform) < (self.loss_bad if bad else self.loss_good)
+            if next(uniform) < (self.bad_to_good if bad else self.good_to_bad):
+                bad = not bad
+
+
+LOSSES: dict[str, type[MessageLoss]] = {"independent": Independent, "gilbert_elliott": GilbertElliott}
+
+
+class NetworkPartition(Frozen):
+    """From `from_s` until `until_s`, workers in different `groups` cannot reach each other.
+
+    A message between groups is lost if it is sent, or would arrive, during that time. A worker that is not in any group
+    can reach all others. An arm with fewer workers ignores the workers that it does not have.
+    """
+
+    from_s: Quantity
+    until_s: PositiveQuantity
+    groups: Annotated[tuple[Indices, ...], AS_TUPLE]
+
+    @model_validator(mode="after")
+    def _check_interval_and_groups(self) -> NetworkPartition:
+        if self.until_s <= self.from_s:
+            raise broken_at(("until_s",), self.until_s, f"must be above from_s, {self.from_s:g}")
+        if sum(map(bool, self.groups)) < 2:
+            raise rule_error("must have at least two non-empty groups")
+        members = [worker for group in self.groups for worker in group]
+        twice = sorted({worker for worker in members if members.count(worker) > 1})
+        if twice:
+            raise rule_error(f"worker {twice[0]} is in two groups")
+        return self
+
+    def describe_out_of_range(self, workers: int) -> str | None:
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
+        first = next((worker for group in self.groups for worker in group if worker >= workers), None)
+        return None if first is None else f"groups has {first}"
+
+    def group_of(self, worker: int) -> int | None:
+        return next((number for number, group in enumerate(self.groups) if worker in group), None)
+
+    def separates(self, sender: int, receiver: int, time_s: float) -> bool:
+        """Return whether the partition separates the two workers at this time."""
+        if not self.from_s <= time_s < self.until_s:
+            return False
+        here, there = self.group_of(sender), self.group_of(receiver)
+        return here is not None and there is not None and here != there
+
+
+AnyLoss = Annotated[
+    Annotated[Probability, Tag("a number")] | Annotated[MessageLoss, ChosenBy("name", LOSSES), Tag("a mapping")],
+    tagged(),
+]

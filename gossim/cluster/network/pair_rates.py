@@ -1,0 +1,172 @@
+"""Bandwidth between ordered pairs of workers, from a matrix, by region or by place."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Literal
+
+from pydantic import Discriminator, PrivateAttr, Tag, model_validator
+
+from ...readers.from_file import FromFile, Reading, cache_by_file, try_reading
+from ...readers.matrices.matrix import Matrix, MatrixChoices, align_matrix, read_matrix
+from ...readers.text.column_units import unit_validator
+from ...schema.fields import AS_TUPLE, FileName, Frozen, Indices, PositiveQuantity
+from ...schema.unit_names import RATE
+from ...schema.violations import broken_at
+from ..durations import Distribution, RateDistribution
+from .bandwidth import missing_rates, surplus_rates
+from .latency import LatencyMatrix, beyond_regions, check_regions, in_no_region
+from .places import GBIT_PER_S, ByPlace
+
+FASTEST = "fastest"
+"""The value of `up` or `down` that sets the limit to the worker's highest rate to or from any peer."""
+
+
+def _union_tag(value: Any) -> str:
+    # These names appear in pydantic's error paths, so they must not be possible keys of the data.
+    if isinstance(value, str):
+        return "a word"
+    if isinstance(value, list | tuple):
+        return "one per worker"
+    return "a distribution" if isinstance(value, dict | Distribution) else "the same for all"
+
+
+WorkerRate = Annotated[
+    Annotated[PositiveQuantity | None, Tag("the same for all")]
+    | Annotated[tuple[PositiveQuantity, ...], AS_TUPLE, Tag("one per worker")]
+    | Annotated[RateDistribution, Tag("a distribution")]
+    | Annotated[Literal["fastest"], Tag("a word")],
+    Discriminator(_union_tag),
+]
+Uplink = Annotated[
+    Annotated[PositiveQuantity | None, Tag("the same for all")]
+    | Annotated[tuple[PositiveQuantity, ...], AS_TUPLE, Tag("one per worker")],
+    Discriminator(_union_tag),
+]
+
+
+class BandwidthMatrix(FromFile):
+    """Bandwidths from a CSV file, in which row s, column r is the rate from worker s to worker r.
+
+    Values are in bytes per second, unless `unit` or the file's heading states another unit. The diagonal is ignored. If
+    the latency is also a matrix, the two are matched by their labels, and workers are numbered in the order of the
+    latency matrix. An arm with fewer workers uses the first rows and columns. `up` and `down` limit a worker's total
+    upload and download rates; `fastest` means the highest rate in its row or column. `factor` multiplies all values,
+    and `mirror` copies one triangle to the other if that is empty. The file may also be the output of iperf3.
+    """
+
+    matrix: FileName
+    unit: Annotated[str, unit_validator(RATE)] | None = None
+    factor: PositiveQuantity | None = None
+    mirror: bool | None = None
+    up: WorkerRate = "fastest"
+    down: WorkerRate = "fastest"
+    _latency: LatencyMatrix | None = PrivateAttr(None)
+
+    def read(self) -> Reading[Matrix]:
+        choices = MatrixChoices(self.unit, self.mirror, self.factor is not None)
+        if (latency := self._latency) is None:
+            return read_matrix(self.matrix, "B/s", choices)
+        return _read_aligned(self.matrix, choices, latency.read().content.machines, latency.matrix)
+
+    def labelled_inputs(self) -> dict[str, tuple[str, ...]]:
+        return {self.matrix: self.read().content.machines}
+
+    def aligned_with(self, latency: LatencyMatrix | None) -> BandwidthMatrix:
+        """Return a copy ordered like the `latency` matrix. Raises a validation error if their labels conflict."""
+        aligned = self.model_copy()
+        aligned._latency = latency
+        try_reading(aligned, aligned.read)
+        return aligned
+
+    def between(self, sender: int, receiver: int) -> float:
+        """Return the rate of a pair, in bytes per second."""
+        return self.read().content.between(sender, receiver) * (self.factor or 1)
+
+    def fastest(self, worker: int) -> tuple[float, float]:
+        """Return a worker's highest rate to any peer and its highest rate from any peer."""
+        matrix = self.read().content
+        others = [other for other in range(len(matrix.values)) if other != worker]
+        up = max((matrix.values[worker][other] for other in others), default=matrix.uniform or 0.0)
+        down = max((matrix.values[other][worker] for other in others), default=matrix.uniform or 0.0)
+        return up * (self.factor or 1), down * (self.factor or 1)
+
+    def describe_out_of_range(self, workers: int) -> str | None:
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
+        rows = self.read().content.lines
+        if len(rows) > workers:
+            return f"{self.matrix}, line {rows[workers]}: is a row of worker {workers}"
+        return surplus_rates(self, workers)
+
+    def unfit(self, workers: int) -> str | None:
+        size = len(self.read().content.values)
+        return (
+            f"has {size} rows, and there are {workers} workers" if 0 < size < workers else missing_rates(self, workers)
+        )
+
+
+@cache_by_file
+def _read_aligned(file: str, choices: MatrixChoices, machines: tuple[str, ...], other_file: str) -> Reading[Matrix]:
+    matrix, notes = read_matrix(file, "B/s", choices)
+    aligned, more_notes = align_matrix(matrix, file, machines, other_file)
+    return Reading(aligned, [*notes, *more_notes])
+
+
+class RegionBandwidth(Frozen):
+    """Workers grouped into regions, with the per-pair bandwidth `within` inside a region and `between` across regions.
+
+    Every worker must be in exactly one region. `uplink` limits the total rate at which a region can send to other
+    regions, and likewise receive from them: one number, a list with one number per region, or null for unlimited. `up`
+    and `down` limit a worker's total upload and download rates; `fastest` means its highest rate to any peer.
+    """
+
+    regions: Annotated[tuple[Indices, ...], AS_TUPLE]
+    within: PositiveQuantity
+    between: PositiveQuantity
+    uplink: Uplink = None
+    up: WorkerRate = "fastest"
+    down: WorkerRate = "fastest"
+
+    @model_validator(mode="after")
+    def _check_regions_and_uplinks(self) -> RegionBandwidth:
+        check_regions(self.regions)
+        if isinstance(self.uplink, tuple) and len(self.uplink) != len(self.regions):
+            rule = f"has {len(self.uplink)} numbers, and there are {len(self.regions)} regions"
+            raise broken_at(("uplink",), list(self.uplink), rule)
+        return self
+
+    def region_of(self) -> dict[int, int]:
+        """Return a mapping from each worker to the index of its region."""
+        return {worker: number for number, region in enumerate(self.regions) for worker in region}
+
+    def uplink_of(self, region: int) -> float | None:
+        """Return the uplink rate of a region in bytes per second, or None if it is unlimited."""
+        return self.uplink[region] if isinstance(self.uplink, tuple) else self.uplink
+
+    def describe_out_of_range(self, workers: int) -> str | None:
+        """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
+        return beyond_regions(self.regions, workers) or surplus_rates(self, workers)
+
+    def unfit(self, workers: int) -> str | None:
+        return in_no_region(self.regions, workers) or missing_rates(self, workers)
+
+
+class PlaceBandwidth(ByPlace):
+    """Per-pair bandwidth from published measurements between the workers' places.
+
+    `up` and `down` limit a worker's total upload and download rates; `fastest` means the rate within a place.
+    """
+
+    up: WorkerRate = "fastest"
+    down: WorkerRate = "fastest"
+
+    def between(self, sender: int, receiver: int) -> float:
+        return GBIT_PER_S[self.places.of(sender)][self.places.of(receiver)] * 1.25e8 * self.factor
+
+    def fastest(self, worker: int) -> tuple[float, float]:
+        return self.between(worker, worker), self.between(worker, worker)
+
+    def describe_out_of_range(self, workers: int) -> str | None:
+        return super().describe_out_of_range(workers) or surplus_rates(self, workers)
+
+    def unfit(self, workers: int) -> str | None:
+        return super().unfit(workers) or missing_rates(self, workers)

@@ -1,0 +1,163 @@
+"""The `network` section of a scenario: latency, bandwidth and loss between workers."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any
+
+from pydantic import GetJsonSchemaHandler, ValidationInfo, field_validator, model_validator
+
+from ...limits import MESSAGE_BYTES
+from ...schema.bounds import Bounds
+from ...schema.fields import AS_INTEGER, AS_TUPLE, Frozen, Lasting, Quantity, named
+from ...schema.violations import broken_at, violations
+from ..durations import DurationDistribution
+from .bandwidth import UpDown, measured_rates
+from .latency import Latency, LatencyMatrix, Regions
+from .link_rates import PAIRED, Bandwidth
+from .message_loss import AnyLoss, MessageLoss, NetworkPartition
+from .over_time import OverTime
+from .pair_rates import BandwidthMatrix, RegionBandwidth
+from .places import ByPlace, Places
+
+SHARINGS = ("none", "fifo", "fair")
+"""The modes in which concurrent transfers share a worker's links; see `gossim.sim.network.link_sharing`."""
+
+
+class NetworkSettings(Frozen):
+    """The network between the workers.
+
+    Attributes:
+        latency_s: The one-way latency: a number of seconds, a distribution that is sampled once per directed link, a
+            matrix from a file, regions, or measurements over time.
+        jitter_s: The distribution of an additional delay per message, in seconds.
+        bandwidth_bytes_per_s: The rate at which each worker can send and receive: a number, separate `up` and `down`
+            rates, per-pair rates, measurements over time, `trace`, or null for unlimited bandwidth.
+        efficiency: The fraction of the bandwidth that is available for payload.
+        sharing: How concurrent transfers share a link.
+        message_overhead_s: An additional delay for each message with parameters, and for each round of a collective.
+        after_idle_s: An additional delay if the connection has been idle for `resend_timeout_s`, as in TCP slow start.
+        message_bytes: The size of one parameter vector; by default, the size of the model's parameters.
+        loss: The probability that a message is lost, or a loss model.
+        partitions: Time intervals during which groups of workers cannot reach each other.
+        resend: Whether lost messages are retransmitted until they arrive.
+        resend_timeout_s: The time between the expected arrival of a lost message and its retransmission.
+        places: The number of workers on each continent. Latency and bandwidth then default to published measurements
+            between these continents.
+    """
+
+    latency_s: Latency
+    jitter_s: DurationDistribution | None = None
+    bandwidth_bytes_per_s: Bandwidth
+    efficiency: Annotated[float, Bounds("> 0 and <= 1", gt=0, le=1)] = 1.0
+    sharing: Annotated[str, named("sharing", SHARINGS)] | None = None
+    message_overhead_s: Quantity = 0.0
+    after_idle_s: Quantity = 0.0
+    message_bytes: Annotated[int, Bounds("from 1 to 2**40", ge=1, le=MESSAGE_BYTES.maximum), AS_INTEGER] | None = None
+    loss: AnyLoss | None = None
+    partitions: Annotated[tuple[NetworkPartition, ...], AS_TUPLE] = ()
+    resend: bool = False
+    resend_timeout_s: Lasting = 0.2
+    places: Places | None = None
+
+    @model_validator(mode="before")
+    @classmethod
+    def _links_of_places(cls, data: Any) -> Any:
+        if not isinstance(data, dict) or data.get("places") is None:
+            return data
+        links = {}
+        for key in ("latency_s", "bandwidth_bytes_per_s"):
+            section = data.get(key, {})
+            if isinstance(section, dict) and {*section} <= {"places", "up", "down", "factor"}:
+                links[key] = section | {"places": {} if violations(Places, data["places"]) else data["places"]}
+        return {"sharing": "fair", **data, **links}
+
+    @field_validator("bandwidth_bytes_per_s")
+    @classmethod
+    def _align_matrices(cls, bandwidth: Any, info: ValidationInfo) -> Any:
+        if not isinstance(bandwidth, BandwidthMatrix):
+            return bandwidth
+        latency = info.data.get("latency_s")
+        return bandwidth.aligned_with(latency if isinstance(latency, LatencyMatrix) else None)
+
+    @classmethod
+    def __get_pydantic_json_schema__(cls, schema: Any, handler: GetJsonSchemaHandler) -> dict[str, Any]:
+        described = handler(schema)
+        if required := (resolved := handler.resolve_ref_schema(described)).pop("required", None):
+            resolved["anyOf"] = [{"required": required}, {"required": ["places"]}]
+        return described
+
+    def regions(self) -> dict[int, int]:
+        """Return a mapping from each node to the index of its place or region; empty if neither is defined."""
+        if self.places:
+            return {node: self.places.of(node) for node in range(self.places.workers + 1)}
+        for section in (self.bandwidth_bytes_per_s, self.latency_s):
+            if isinstance(section, RegionBandwidth | Regions):
+                return {node: number for number, region in enumerate(section.regions) for node in region}
+        return {}
+
+    @model_validator(mode="after")
+    def _reject_endless_resending(self) -> NetworkSettings:
+        if self.resend and self.share_lost == 1:
+            loss = self.loss.model_dump(mode="json") if isinstance(self.loss, MessageLoss) else self.loss
+            raise broken_at(("loss",), loss, "loses every message, but network.resend sends them until they arrive")
+        return self
+
+    @property
+    def is_bandwidth_limited(self) -> bool:
+        """Whether the bandwidth of any worker is limited."""
+        bandwidth = self.bandwidth_bytes_per_s
+        return (
+            (bandwidth.up, bandwidth.down) != (None, None) if isinstance(bandwidth, UpDown) else bandwidth is not None
+        )
+
+    @property
+    def latency_changes(self) -> bool:
+        """Whether the latency changes with time."""
+        return isinstance(self.latency_s, OverTime)
+
+    @property
+    def changes(self) -> bool:
+        """Whether the latency or any bandwidth changes with time."""
+        return self.latency_changes or measured_rates(self.bandwidth_bytes_per_s, 0, self.efficiency) is not None
+
+    @property
+    def has_heterogeneous_links(self) -> bool:
+        """Whether the latency or bandwidth can differ between links at a given time."""
+
+        def is_uniform(value: Any) -> bool:
+            return value is None or isinstance(value, int | float) or (isinstance(value, OverTime) and not value.worker)
+
+        return not (is_uniform(self.latency_s) and is_uniform(self.bandwidth_bytes_per_s))
+
+    @property
+    def shared(self) -> str:
+        """How concurrent transfers share links; `none` if `sharing` is not set."""
+        return self.sharing or "none"
+
+    @property
+    def share_lost(self) -> float:
+        """The long-run fraction of messages that are lost, not counting partitions."""
+        return self.loss.share_lost if isinstance(self.loss, MessageLoss) else (self.loss or 0.0)
+
+    @property
+    def can_lose_messages(self) -> bool:
+        """Whether a message can be lost permanently."""
+        return (self.share_lost > 0 or bool(self.partitions)) and not self.resend
+
+    @property
+    def has_jitter_or_loss(self) -> bool:
+        """Whether messages of the same size can take different times on the same link, or be lost in transit."""
+        return self.jitter_s is not None or self.share_lost > 0 or bool(self.partitions)
+
+    def unfit(self, workers: int) -> tuple[str, str] | None:
+        """Return the key that is incompatible with this number of workers and the reason, or None."""
+        for key in ("latency_s", "bandwidth_bytes_per_s"):
+            value = getattr(self, key)
+            rule = (
+                value.unfit(workers)
+                if isinstance(value, (LatencyMatrix, Regions, ByPlace, UpDown, OverTime, *PAIRED))
+                else None
+            )
+            if rule:
+                return key, rule
+        return None

@@ -1,0 +1,205 @@
+"""Compare ways to train on a cluster: choose the candidates, time or train them, and collect the answer."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, ClassVar
+
+from ...estimates.machine import cores
+from ...formatting import readable_bytes
+from ...process.call_cache import one_call
+from ...runner.tuning.stages import Bars
+from ...scenario.arm import Arm
+from ...scenario.derived import message_bytes, parameter_bytes
+from ...scenario.overrides import Sections
+from ...scenario.scenario import Scenario
+from ...schema.violations import short
+from ...tables.manifest import WarningKind, warnings_of
+from .answer import Answer
+from .candidates import ALLREDUCE, MIN_GAIN, Candidates, Change, arms_of, timing_scenario
+from .inputs.request import AdviceRequest
+from .inputs.what_if import changed_sections, describe_change
+from .outcome import Outcome
+from .selection import CandidateSelector
+from .timing import Timing
+from .training import PILOT_ROUNDS, Training, training_work_s
+from .workspace import HALF, RUN, TIMING, WHAT_IF, Workspace
+
+SEEDS, STAND_IN_TIMING_SEEDS = 10, 3
+"""The default number of seeds, and that of the timing-only runs beside a stand-in model."""
+
+
+Cases = dict[str, tuple[Sections, Candidates]]
+
+
+@dataclass
+class Advisor:
+    """Answer a question by running simulations. Repeating a question in the same directory resumes interrupted runs.
+
+    Attributes:
+        question: The cluster and the training problem.
+        out: The output directory.
+        seeds: The number of seeds of the final runs.
+        minutes: The time budget. If training would take longer, the answer is based on a timing-only simulation.
+        jobs: The number of parallel runs; None for one per core.
+        force: Whether to overwrite stored runs.
+        bars: Creates the progress display for a scenario.
+        on_stage: Called with a description of each stage when it starts.
+        may_reduce_seeds: Whether timing-only runs may use fewer than `seeds` seeds where more add little.
+    """
+
+    question: AdviceRequest
+    out: Path
+    seeds: int = SEEDS
+    minutes: float = 10.0
+    jobs: int | None = None
+    force: bool = False
+    bars: Bars | None = None
+    on_stage: Callable[[str], None] = lambda stage: None
+    may_reduce_seeds: bool = False
+
+    SELECTOR: ClassVar[type[CandidateSelector]] = CandidateSelector
+    TRAINING: ClassVar[type[Training]] = Training
+    TIMING: ClassVar[type[Timing]] = Timing
+    CAVEATS: ClassVar[tuple[str, ...]] = ()
+    """The rules of an earlier release replace these three classes, and say what is wrong with them."""
+
+    @one_call()
+    def answer(self, what_if: Mapping[str, Any]) -> Answer:
+        """Return the answer for the cluster and, if `what_if` has changes, for the changed cluster.
+
+        If a key of `what_if` ends in `*`, its value multiplies the current one.
+        """
+        workspace = Workspace(self.out, self.jobs, self.force, self.bars, self.on_stage, list(self.question.assumed))
+        selector = self.SELECTOR(self.question.sections, self.question.reduction_s_per_byte)
+        versions = self._versions(selector, what_if, workspace.assumed)
+        if self.force:
+            workspace.discard_answer()
+        training = self._training(workspace, selector, len(versions))
+        cases = {name: (one, selector.candidates(one, self.out, bool(training))) for name, one in versions.items()}
+        cases |= self._with_16_bits(selector, *cases[RUN], workspace.assumed)
+        workspace.assumed += selector.notes
+        stand_in: dict[str, Outcome] = {}
+        if training is None:
+            outcomes = self.TIMING(workspace, cases, self.seeds, self.may_reduce_seeds).outcomes()
+        elif message_bytes(selector.cluster) == parameter_bytes(selector.cluster):
+            outcomes = _train(training, cases)
+        else:
+            stand_in = _train(training, {name: cases[name] for name in versions})
+            outcomes = self._time_beside_stand_in(workspace, cases)
+        for name, outcome in (stand_in or outcomes).items():
+            workspace.note(name, *(_run_warnings(outcome) if name != HALF else ()))
+        return Answer(
+            outcomes[RUN],
+            outcomes.get(WHAT_IF),
+            outcomes.get(HALF),
+            stand_in.get(RUN),
+            stand_in.get(WHAT_IF),
+            self.question.understood,
+            list(dict.fromkeys(workspace.assumed)),
+        )
+
+    def _versions(
+        self, selector: CandidateSelector, what_if: Mapping[str, Any], assumed: list[str]
+    ) -> dict[str, Sections]:
+        """Return the sections of the cluster and of the changed cluster, by folder, and note the assumptions."""
+        sections, arms = self.question.sections, arms_of(selector.algorithms)
+        plain = {name: arm for name, arm in arms.items() if "buckets" not in arm["algorithm"]}
+        cluster = Scenario.parse(timing_scenario(sections, plain, PILOT_ROUNDS), "advise")
+        versions = {RUN: sections}
+        if what_if:
+            versions[WHAT_IF] = changed_sections(sections, cluster, what_if)
+            Scenario.parse(timing_scenario(versions[WHAT_IF], arms, 1), "--what-if")
+        elif (self.out / WHAT_IF).exists():
+            assumed.append(f"what_if/ and what_if.yaml in {self.out} belong to an earlier question.")
+        assumed += [*self.question.warnings_of(cluster), *(describe_change(self.question, *c) for c in what_if.items())]
+        assumed.append("Communication intervals were derived from step and link times; they were not tuned.")
+        assumed += self.CAVEATS
+        return versions
+
+    def _training(self, workspace: Workspace, selector: CandidateSelector, versions: int) -> Training | None:
+        """Run the pilot if there is a model, and return its training unless that would exceed the time budget."""
+        arm, sections = selector.cluster, self.question.sections
+        if arm.problem is None or not arm.measures("train_loss"):
+            return None
+        sizes, model = (parameter_bytes(arm), message_bytes(arm)), short(arm.problem.model.model_dump(mode="json"))
+
+        def is_affordable(steps: float | None = None) -> bool:
+            seeds = self.seeds * (versions + (sizes[0] == sizes[1]))  # the user's own model is also run with 16 bits
+            minutes = training_work_s(sections, versions, seeds, steps) / 60 / (self.jobs or cores())
+            fits = self._has_time_for(minutes)
+            if not fits:
+                workspace.assumed.append(
+                    f"{model} was not trained, which would take {'about' if steps else 'at least'} {minutes:,.1f} "
+                    f"minutes on this machine. Raise --minutes, or give a smaller stand-in with --model and "
+                    f"--model-size {sizes[1]}B."
+                )
+            return fits
+
+        if not is_affordable():
+            return None
+        training = self.TRAINING(workspace, sections, selector.algorithms[ALLREDUCE].arm, self.seeds)
+        if not is_affordable(training.pilot.steps):
+            return None
+        workspace.assumed += training.notes
+        if sizes[0] != sizes[1]:
+            small, large = map(readable_bytes, sizes)
+            workspace.assumed.append(
+                f"{model} ({small}) stands in for your model ({large}), which may converge differently."
+            )
+        return training
+
+    def _has_time_for(self, minutes: float) -> bool:
+        return minutes <= self.minutes
+
+    def _with_16_bits(
+        self, selector: CandidateSelector, sections: Sections, candidates: Candidates, assumed: list[str]
+    ) -> Cases:
+        """Return the case in which every candidate sends 16-bit numbers, unless they have those or gain nothing."""
+        cluster: Arm = selector.cluster
+        assert cluster.network is not None
+        bits = self.question.message_bits or (32 if cluster.network.message_bytes else cluster.number_bits)
+        if bits <= 16:
+            return {}
+        if selector.round_s < MIN_GAIN * (selector.round_s - selector.averaging_s * (1 - 16 / bits)):
+            assumed.append(f"16-bit messages would shorten a step by less than {MIN_GAIN - 1:.0%}, and are not listed.")
+            return {}
+        if cluster.network.message_bytes and self.question.message_bits is None:
+            assumed.append(
+                "The model size is assumed to count 32 bits per number, so 16-bit messages halve it. If it counts 16, "
+                "there is no such saving: pass --message-bits 16."
+            )
+        network = sections["network"] | {"message_bytes": max(1, message_bytes(cluster) * 16 // bits)}
+        return {HALF: (sections | {"network": network}, candidates)}
+
+    def _time_beside_stand_in(self, workspace: Workspace, cases: Cases) -> dict[str, Outcome]:
+        """Measure step times in folders of their own, because those of the stand-in's training are taken."""
+        folders = {RUN: TIMING, WHAT_IF: f"{TIMING}_{WHAT_IF}", HALF: HALF}
+        timed = {
+            folders[name]: (sections, {arm: one for arm, one in candidates.items() if one.change != Change.CONTROL})
+            for name, (sections, candidates) in cases.items()
+        }
+        outcomes = Timing(workspace, timed, STAND_IN_TIMING_SEEDS).outcomes()
+        return {name: outcomes[folders[name]] for name in cases}
+
+
+def _train(training: Training, cases: Cases) -> dict[str, Outcome]:
+    outcomes: dict[str, Outcome] = {}
+    for name, case in cases.items():
+        outcomes[name] = training.outcome(name, *case, outcomes[RUN] if name == HALF else None)
+    return outcomes
+
+
+def _run_warnings(outcome: Outcome) -> list[str]:
+    """Return one warning or error for each arm whose runs have any."""
+    by_arm = {}
+    for entry in outcome.results.manifest["runs"]:
+        # A worker that waits for its exchanges cannot overload a link: the excess is what is in flight at the end.
+        never_waits = "push_probability" in outcome.candidates[entry["arm"]].arm["algorithm"]
+        ignored = () if never_waits else (WarningKind.OVERLOAD, None)  # older simulations rarely have another kind
+        warnings = [text for kind, text in warnings_of(entry) if kind not in ignored]
+        if note := entry.get("error") or next(iter(warnings), None):
+            by_arm[entry["arm"]] = note
+    return [f"{arm}: {note}" for arm, note in by_arm.items()]

@@ -1,0 +1,87 @@
+"""What a candidate is, and the timing-only runs with which candidates are set up."""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from typing import NamedTuple
+
+import pandas as pd
+
+from ...analysis.summary import per_seed
+from ...runner.progress import NoProgress
+from ...runner.run import run
+from ...scenario.arm import Arm
+from ...scenario.overrides import Sections
+from ...scenario.scenario import Scenario
+
+ALLREDUCE, BASELINE, ALONE = "allreduce", "ddp", "alone"
+"""The arms of all-reduce without overlap, of all-reduce as PyTorch's DDP runs it, and of a single worker."""
+
+
+ROUNDS = 100
+"""The default steps per worker in a timing-only run."""
+
+MIN_GAIN = 1.05
+"""Times that differ by less than this factor are within the accuracy of the simulation."""
+
+
+class Change(IntEnum):
+    """How far a candidate departs from synchronous SGD with today's global batch, in the order in which to try them.
+
+    With `NONE`, every update is a synchronous one with at most that batch, so no more samples should be needed, and
+    step times can be compared. With any other, only training shows how many samples are needed.
+    """
+
+    NONE = 0
+    LARGER_BATCH = 1
+    SHORT_DRIFT = 2
+    OUTER_OPTIMIZER = 3
+    LONG_DRIFT = 4
+    MUCH_LARGER_BATCH = 5
+    GOSSIP = 6
+    CONTROL = 7
+
+
+class Candidate(NamedTuple):
+    """A way to train: the sections of its `arm`, a `label` for use in sentences, and its `change` to the training."""
+
+    arm: Sections
+    label: str
+    change: Change = Change.NONE
+
+
+Candidates = dict[str, Candidate]
+
+
+class _SilentProgress(NoProgress):
+    def warn(self, message: str) -> None:
+        """Ignore the warning: in a very short run, any link may appear overloaded."""
+
+
+def timing_scenario(sections: Sections, arms: dict[str, Sections], rounds: int, seeds: int = 1) -> Sections:
+    """Return a scenario without a target that runs for `rounds` steps per worker, on average."""
+    until = {"gradient_steps": rounds * sections["workers"] if type(sections["workers"]) is int else rounds}
+    return {**sections, "target": None, "repeats": seeds, "until": until, "probe": {"every_s": 1e9}, "arms": arms}
+
+
+def timing_totals(sections: Sections, arms: dict[str, Sections], rounds: int) -> pd.DataFrame:
+    """Return the time, steps and other totals of a timing-only run with one seed, indexed by arm."""
+    results = run(timing_scenario(sections, arms, rounds), gradients=False, quiet=True, progress=_SilentProgress())
+    return per_seed(results).set_index("arm")
+
+
+def steps_per_s(sections: Sections, arms: dict[str, Sections], rounds: int = ROUNDS) -> pd.Series:
+    """Return the total gradient steps per second over all workers, by arm."""
+    return timing_totals(sections, arms, rounds)["steps_per_s"]
+
+
+def arms_of(candidates: Candidates) -> dict[str, Sections]:
+    """Return copies of the candidates' arms."""
+    return {name: dict(candidate.arm) for name, candidate in candidates.items()}
+
+
+def settings_of(sections: Sections, overrides: Sections | None = None) -> Arm:
+    """Return the validated settings of a cluster, with the `overrides` of an arm. Raises InputError."""
+    silent = {"algorithm": {"name": "gosgd_push", "push_probability": 0}}
+    data = timing_scenario(sections, {"cluster": silent | (overrides or {})}, 1)
+    return Scenario.parse(data | ({"unused": "warn"} if overrides else {}), "advise").arms["cluster"]

@@ -1,0 +1,54 @@
+"""Answer a saved question, under the rules of the release that began its directory."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from ...process.console import new_console
+from ...runner.progress_bars import StageProgress
+from . import rules_0_2, rules_0_3
+from .advisor import SEEDS, Advisor
+from .answer import Answer
+from .inputs.request import AdviceRequest
+from .workspace import begun_by
+
+EARLIER_RULES: dict[str, type[Advisor]] = {"0.2": rules_0_2.Advisor02, "0.3": rules_0_3.Advisor03}
+"""The releases whose advice has other runs than today's. Advice that one of them began keeps its runs."""
+
+
+def give_advice(
+    question: AdviceRequest,
+    out: Path,
+    *,
+    what_if: Mapping[str, Any],
+    seeds: int | None = None,
+    minutes: float = 10.0,
+    jobs: int | None = None,
+    force: bool = False,
+    quiet: bool = False,
+) -> Answer:
+    """Answer a question that has been saved in `out`, and write the answer there. Progress goes to standard error."""
+    console = new_console(stderr=True, quiet=quiet, highlight=False, markup=False)
+    kind = Advisor if force else _advisor_for(out)
+    advisor = kind(
+        question,
+        out,
+        seeds or SEEDS,
+        minutes,
+        jobs,
+        force,
+        bars=lambda scenario: StageProgress(scenario, console),
+        on_stage=console.print,
+        may_reduce_seeds=seeds is None,
+    )
+    answer = advisor.answer(what_if)
+    answer.write(out)
+    return answer
+
+
+def _advisor_for(out: Path) -> type[Advisor]:
+    version = begun_by(out) or ""
+    release = ".".join(version.split(".")[:2])
+    return EARLIER_RULES.get(release, Advisor)

@@ -1,0 +1,152 @@
+"""The question that `gossim advise` answers: a cluster and a training problem, as the sections of a scenario."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from ....errors import InputError
+from ....files.atomic import delete_drafts, drafts, make_folder, write_text
+from ....files.guards import path_errors
+from ....readers.from_file import Reading
+from ....readers.hints import KEYS, HintStyle
+from ....readers.matrices.matrix import Matrix, MatrixChoices, read_matrix
+from ....scenario.overrides import get_path, set_path
+from ....scenario.scenario import Scenario
+from ....schema.unit_names import UNITS, unit_key
+from .summary import InputSummary
+
+BATCH_SIZE, VALIDATION, MAX_LISTED = 32, 0.2, 32
+"""The default batch size and validation fraction, and the maximum number of machines that are listed one by one."""
+
+ADVICE_FILE = "advice.txt"
+"""The advice as text. It is empty until the advice is complete, and identifies a directory that may be written to."""
+
+REPORT_FILE = "report.html"
+
+LINK_UNITS = {"latency_s": "s", "bandwidth_bytes_per_s": "B/s"}
+
+
+@dataclass
+class AdviceRequest:
+    """A description of a cluster and a training problem, which `ask` builds from files and options.
+
+    Attributes:
+        sections: The sections of a scenario, without arms.
+        assumed: The assumptions made so far, as sentences for the user.
+        machines: The names of the machines in the log of step times, in worker order.
+        reduction_s_per_byte: The measured time that a collective spends on summing, or 0 if it is unknown.
+        optimizer: The optimizer that the user runs today, as a scenario section, or None if it was not stated.
+        message_bits: The bits per number in the stated model size, or None if they were not stated.
+        understood: The record of how the input was read.
+        out: The directory in which the question is saved.
+        files: The content of the files that the sections name and that `save` writes, by path.
+    """
+
+    sections: dict[str, Any]
+    assumed: list[str] = field(default_factory=list)
+    machines: list[str] = field(default_factory=list)
+    reduction_s_per_byte: float = 0.0
+    optimizer: dict[str, Any] | None = None
+    message_bits: int | None = None
+    understood: InputSummary = field(default_factory=InputSummary)
+    out: Path = Path()
+    files: dict[str, str] = field(default_factory=dict)
+
+    def warnings_of(self, cluster: Scenario) -> list[str]:
+        """Return the warnings of a scenario with these sections, except those about files that `understood` covers."""
+        files = [account.file for account in self.understood.files] + [*self.files]
+        return [warning for warning in cluster.warnings if not any(f" {file}" in warning for file in files)]
+
+    def set(self, key: str, value: Any) -> None:
+        """Set a dotted key, unless the value is None."""
+        if value is not None:
+            set_path(self.sections, key, value, "advise")
+
+    def add_file(self, stem: str, text: str) -> str:
+        """Return the path at which `save` will write a table. Its digest keeps it apart from earlier ones."""
+        path = str(self.out / f"{stem}-{hashlib.sha256(text.encode()).hexdigest()[:8]}.csv")
+        self.files[path] = text
+        return path
+
+    def save(self) -> None:
+        """Create the output directory with the files of the question. Raises InputError if it has other content."""
+        out = self.out
+        with path_errors(out):
+            if not (out / ADVICE_FILE).exists():
+                if out.exists() and set(out.iterdir()) - set(drafts(out)):
+                    raise InputError(f"{out}: is not empty and contains no advice; choose another directory with --out")
+                make_folder(out)
+                write_text(out / ADVICE_FILE, "", lasting=True)
+            delete_drafts(out)
+            for path, text in self.files.items():
+                write_text(Path(path), text, lasting=True)
+
+    def workers_in_places(self) -> int | None:
+        places = get_path(self.sections, "network.places")
+        is_valid = isinstance(places, dict) and all(type(count) is int for count in places.values())
+        return sum(places.values()) if is_valid else None
+
+    def complete(self) -> None:
+        """Fill in defaults and record them as assumptions. Raises InputError, which lists all missing inputs."""
+        sections, places = self.sections, get_path(self.sections, "network.places")
+        self.set("workers", sections.get("workers") or self.workers_in_places())
+        network = sections.get("network") or {}
+        if not isinstance(network, dict):
+            raise InputError(f"network = {network}: must be a mapping of keys to values")
+        needs = {
+            "the step times: a file, or --step-time 120ms with --workers 6": sections.get("workers")
+            and get_path(sections, "compute.time_s"),
+            "the latency: --latency 1ms, a matrix, the output of ping or nccl-tests, or --places": places
+            or "latency_s" in network,
+            "the bandwidth: --bandwidth 1Gbit/s, a matrix, or the output of iperf3": places
+            or "bandwidth_bytes_per_s" in network,
+            "the model: --model with --data, or only --model-size 500MB": get_path(sections, "problem.model")
+            or "message_bytes" in network,
+        }
+        if missing := [need for need, has in needs.items() if not has]:
+            raise InputError("\n  ".join(["advise needs", *missing, *self.understood.warnings]))
+        if isinstance(problem := sections.get("problem"), dict) and "model" not in problem:
+            raise InputError("--batch-size and --data need --model; omit them for timing-only advice")
+        network.setdefault("sharing", "fair")
+        if sections.setdefault("problem", "none") not in ("none", None) or self.optimizer:
+            sections["optimizer"] = {"learning_rate": 0.1, **sections.get("optimizer", {})}
+        if get_path(sections, "problem.data"):
+            self._assume("problem.batch_size", BATCH_SIZE, f"The batch size is {BATCH_SIZE} per worker.")
+            self._assume(
+                "problem.data.validation", VALIDATION, "A fifth of the training samples is held out for tuning."
+            )
+            self._assume("problem.data.partition", "iid", "The data are IID: every worker samples from all of them.")
+        # Give each worker a placeholder straggler rule, so that --set and --what-if can change its speed.
+        if type(sections["workers"]) is int and sections["workers"] <= MAX_LISTED:
+            sections["compute"].setdefault(
+                "stragglers", [{"workers": [n], "factor": 1} for n in range(sections["workers"])]
+            )
+
+    def _assume(self, key: str, value: Any, sentence: str) -> None:
+        if get_path(self.sections, key) is None:
+            self.set(key, value)
+            self.assumed.append(sentence)
+
+
+def matrix_of(sections: dict[str, Any], key: str, format_hint: HintStyle = KEYS) -> Reading[Matrix] | None:
+    """Read the matrix under a key of the network. Return None if it has none, or if validation will reject its keys."""
+    section, usual = get_path(sections, f"network.{key}"), LINK_UNITS[key]
+    if not isinstance(section, dict) or not isinstance(section.get("matrix"), str):
+        return None
+    unit, mirror = unit_key(str(section.get("unit"))), section.get("mirror")
+    if section.get("unit") is not None and (unit is None or UNITS[unit].quantity != UNITS[usual].quantity):
+        return None
+    choices = MatrixChoices(
+        unit, None if mirror is None else bool(mirror), section.get("factor") is not None, format_hint
+    )
+    return read_matrix(os.path.expanduser(section["matrix"]), usual, choices)
+
+
+def matrix_machines(sections: dict[str, Any]) -> list[str]:
+    """Return the labels of the network's matrices, in the order of the workers; empty if there are none."""
+    readings = filter(None, (matrix_of(sections, key) for key in LINK_UNITS))
+    return next((list(matrix.machines) for matrix, _ in readings if matrix.machines), [])

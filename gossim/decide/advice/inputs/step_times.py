@@ -1,0 +1,147 @@
+"""The step times of a question, from logs and profiler traces."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import numpy as np
+
+from ....cluster.network.places import Places
+from ....errors import InputError
+from ....formatting import counted, listed
+from ....readers.formats import Content
+from ....readers.profilers.kineto import read_kineto
+from ....readers.profilers.steps import by_rank
+from ....readers.read_report import ReadReport, numbered, step_statistics
+from ....readers.step_logs.by_worker import Steps
+from ....readers.step_logs.options import LogChoices
+from ....readers.step_logs.outliers import cleaned
+from ....readers.step_logs.read import read_machine_times
+from ....scenario.overrides import get_path
+from ....schema.violations import violations
+from .links import AskedLinks
+from .options import Options
+from .request import MAX_LISTED, AdviceRequest
+
+PREFIX_STEPS = 100
+PREFIX_TOLERANCE = 0.1
+"""The mean of the first PREFIX_STEPS steps may differ from that of the whole log by the fraction PREFIX_TOLERANCE."""
+
+Logs = dict[str, np.ndarray]
+
+
+def set_steps(question: AdviceRequest, options: Options, files: Mapping[str, set[Content]], links: AskedLinks) -> None:
+    """Read the step times in `files`, which map to their contents, and assign their machines to the workers."""
+    logs, hosts = _read(question, options.log_choices(), files)
+    workers = _workers(question, options, len(logs), links)
+    links.use_tests(workers)
+    is_shared = options.independent or len(logs) == 1
+    names = list(logs)
+    if not is_shared:
+        names = links.in_matrix_order(_by_place(question, names), hosts, next(iter(files)))
+        question.machines = names
+    question.understood.facts["step times"] = described({name: logs[name] for name in names}, is_shared, options)
+    if options.independent:
+        text = "seconds\n" + "".join(f"{time!r}\n" for name in names for time in logs[name].tolist())
+        section = {"distribution": "empirical", "file": question.add_file("steps", text), "column": "seconds"}
+        question.assumed.append("Each step time is drawn at random from the log, and contains no communication time.")
+    else:
+        logs = _representative(question, logs)
+        text = "rank,seconds\n" + "".join(f"{n},{t!r}\n" for n, name in enumerate(names) for t in logs[name].tolist())
+        section = {"replay": question.add_file("steps", text), "worker": "none" if is_shared else "rank"}
+        section["column"] = "seconds"
+        if is_shared:
+            means = f"Their mean is {logs[names[0]].mean():.3g} s."
+        else:
+            each = [f"{numbered(n, name)}: {logs[name].mean():.3g} s" for n, name in enumerate(names[:MAX_LISTED])]
+            means = f"Their means by worker: {', '.join(each)}."
+        question.assumed.append(f"The step times are replayed cyclically and contain no communication time. {means}")
+    question.set("compute.time_s", section)
+
+
+def _read(
+    question: AdviceRequest, choices: LogChoices, files: Mapping[str, set[Content]]
+) -> tuple[Logs, dict[str, str]]:
+    """Return the step times and the host of each machine."""
+    if not any(Content.PROFILE in found for found in files.values()):
+        seconds, hosts, accounts, _ = read_machine_times([*files], choices)
+        question.understood.files += accounts
+        return seconds, hosts
+    if unused := [key for key in choices.stated() if key not in ("warm_up", "drop_above")]:
+        raise InputError(f"{choices.format_hint.name(unused[0])}: does not apply to traces of PyTorch's profiler")
+    profiles = by_rank([read_kineto(file) for file in files])
+    account = ReadReport(listed([*files]), "traces of PyTorch's profiler")
+    account.used = [f"{counted(len(profile.steps), 'step')} of rank {profile.rank}" for profile in profiles]
+    account.warnings = [warning for profile in profiles for warning in profile.warnings]
+    ranks = max(profile.world_size or 0 for profile in profiles)
+    if 1 < len(profiles) < ranks:
+        account.warn(f"only {len(profiles)} of {ranks} ranks have a trace")
+    question.understood.files.append(account)
+    times = {str(profile.rank): np.array([step.seconds for step in profile.steps]) for profile in profiles}
+    return cleaned({name: Steps.consecutive(one) for name, one in times.items()}, choices, account), {}
+
+
+def _workers(question: AdviceRequest, options: Options, logged: int, links: AskedLinks) -> object:
+    """Set and return the number of workers. Raises InputError if it does not fit the `logged` number."""
+    sections = question.sections
+    format_hint = options.format_hint
+    in_places = question.workers_in_places()
+    workers = sections.get("workers") or (logged if logged > 1 else in_places or links.workers())
+    if workers is None:
+        need = f"the log has the steps of one worker; state for how many it stands, as with {format_hint('workers', 8)}"
+        raise InputError("\n  ".join([need, *question.understood.warnings]))
+    is_allowed = type(workers) is not int or (workers < logged and sections.get("unused") == "warn")
+    if logged not in (1, workers) and not options.independent and not is_allowed:
+        raise InputError(
+            f"the log has {logged} workers, but {workers} are asked for; "
+            f"{format_hint('workers', logged)} replays each one's "
+            f"steps, and {format_hint('independent')} draws the steps of all {workers} from the whole log"
+        )
+    sections["workers"] = workers
+    return workers
+
+
+def described(logs: Logs, is_shared: bool, options: Options) -> list[str]:
+    """Return a summary line, and the median and tail of each worker, or of the slowest if there are many."""
+    if options.independent:
+        summary = "drawn at random from the log, for each worker and step"
+        logs = {"": np.concatenate([*logs.values()])}
+    elif is_shared:
+        summary = "one log stands for all workers, which are slow in the same steps"
+    elif len(logs) > MAX_LISTED:
+        summary = f"replayed from the log; the slowest {MAX_LISTED} workers are listed"
+    else:
+        summary = "replayed from the log"
+    shown = set(sorted(logs, key=lambda name: -logs[name].mean())[:MAX_LISTED])
+    lines = [summary]
+    if is_shared and not options.independent:
+        lines.append(f"{options.format_hint('independent')} makes them slow in different steps")
+    for number, (name, times) in enumerate(logs.items()):
+        if name in shown:
+            who = "every worker" if is_shared else f"worker {numbered(number, name)}"
+            lines.append(f"{who}: {step_statistics(times)}")
+    return lines
+
+
+def _representative(question: AdviceRequest, logs: Logs) -> Logs:
+    """Reorder logs whose beginning is atypical, because a short run replays only that."""
+    if all(abs(log[:PREFIX_STEPS].mean() / log.mean() - 1) <= PREFIX_TOLERANCE for log in logs.values()):
+        return logs
+    question.assumed.append(
+        "The beginning of the log differs from the rest, so its steps are shuffled evenly: slow phases become "
+        "isolated slow steps."
+    )
+    golden = (5**0.5 - 1) / 2
+    return {name: log[(np.arange(len(log)) * golden % 1).argsort().argsort()] for name, log in logs.items()}
+
+
+def _by_place(question: AdviceRequest, names: list[str]) -> list[str]:
+    """Assign the machines to the places in the order given, and return them in the worker order of `Places`."""
+    places = get_path(question.sections, "network.places")
+    order = list(Places.model_fields)
+    if not isinstance(places, dict) or violations(Places, places) or sum(places.values()) != len(names):
+        return names
+    where = dict(zip(names, [place for place, count in places.items() for _ in range(int(count))], strict=True))
+    names = sorted(names, key=lambda name: order.index(where[name]))
+    question.understood.facts["machines"] = [", ".join(f"{name} in {where[name]}" for name in names[:MAX_LISTED])]
+    return names

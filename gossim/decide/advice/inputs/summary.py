@@ -1,0 +1,63 @@
+"""What `gossim advise` understood of its input, as text and as HTML."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from html import escape
+
+from ....errors import printable
+from ....formatting import listed
+from ....readers.read_report import ReadReport
+
+TITLE = "What was understood"
+
+
+@dataclass
+class InputSummary:
+    """The files and values of a question, as they were read.
+
+    Attributes:
+        files: How each file was read.
+        facts: The values that are simulated, by topic. The first line of a topic is its summary.
+        general_warnings: The warnings that belong to no file.
+    """
+
+    files: list[ReadReport] = field(default_factory=list)
+    facts: dict[str, list[str]] = field(default_factory=dict)
+    general_warnings: list[str] = field(default_factory=list)
+
+    @property
+    def warnings(self) -> list[str]:
+        """The readings that may be wrong, each with the alternative and the option that chooses it."""
+        files_of: dict[str, list[str]] = {}
+        for account in self.files:  # a warning that several files share is given once
+            for warning in account.warnings:
+                files_of.setdefault(warning.replace(f"{account.file}: ", "\0: ", 1), []).append(account.file)
+        return [
+            *(text.replace("\0", listed(files)) for text, files in files_of.items()),
+            *dict.fromkeys(self.general_warnings),
+        ]
+
+    def text(self, warnings: bool = True) -> str:
+        """Return the record as indented lines, which are followed by the warnings unless `warnings` is false."""
+        lines = [f"{TITLE}:"]
+        for topic, summary, details in self._entries():
+            lines += [f"  {topic}: {summary}", *(f"    {line}" for line in details)]
+        lines += [f"warning: {warning}" for warning in self.warnings if warnings]
+        return printable("\n".join(lines))
+
+    def html(self) -> str:
+        """Return the record and its warnings as an HTML fragment, with all text escaped."""
+        items = [
+            f"<li><b>{escape(topic)}</b>: {escape(summary)}{''.join(f'<br>{escape(line)}' for line in details)}</li>"
+            for topic, summary, details in self._entries()
+        ]
+        items += [f"<li><b>warning</b>: {escape(warning)}</li>" for warning in self.warnings]
+        return f'<h3>{TITLE}</h3><ul style="overflow-wrap:anywhere">{"".join(items)}</ul>' if items else ""
+
+    def __str__(self) -> str:
+        return self.text()
+
+    def _entries(self) -> list[tuple[str, str, list[str]]]:
+        files = [(file.file, file.format, file.details()) for file in self.files]
+        return files + [(topic, lines[0], lines[1:]) for topic, lines in self.facts.items()]

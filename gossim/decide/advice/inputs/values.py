@@ -1,0 +1,112 @@
+"""The options of `gossim advise` that are single values: times, rates, sizes, the price and the training problem."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from typing import Any
+
+from ....errors import InputError
+from ....formatting import readable_rate, with_prefix
+from ....schema.quantities import WITH_UNIT, price_per_hour
+from ....schema.unit_names import size_unit_key
+from .options import Options, parsed
+from .request import AdviceRequest
+
+ADAM_RATE = 0.003
+"""The learning rate around which Adam and AdamW are tuned, unless one is given."""
+
+DATA_FILES = {".npz": "npz", ".csv": "csv", ".txt": "text"}
+
+PARAMETER_COUNTS = {"K": 1e3, "M": 1e6, "B": 1e9, "T": 1e12}
+
+
+def set_values(question: AdviceRequest, options: Options) -> None:
+    """Set the keys that these options state, and warn about values that may have been meant differently."""
+    places = options.places
+    question.set("workers", options.workers)
+    question.set("compute.time_s", quantity(question, options, "step_time", options.step_time))
+    question.set("network.places", parsed(f"{{{places.replace('=', ': ')}}}") if isinstance(places, str) else places)
+    question.set("network.message_bytes", _model_size(question, options))
+    question.set("problem.batch_size", options.batch_size)
+    for key, value in (("model", parsed(options.model)), ("data", parsed(options.data))):
+        if isinstance(value, str):
+            kind = DATA_FILES.get(Path(value).suffix.lower())
+            value = {"name": kind, "file": value} if kind else {"name": value}
+        question.set(f"problem.{key}", value)
+    if options.message_bits not in (None, 16, 32):
+        raise InputError(f"{options.format_hint.name('message_bits')} {options.message_bits}: must be 16 or 32")
+    question.message_bits = options.message_bits
+    if (optimizer := parsed(options.optimizer)) is not None:
+        optimizer = dict(optimizer) if hasattr(optimizer, "keys") else {"name": str(optimizer).lower()}
+        is_adam = str(optimizer.get("name")).startswith("adam")
+        question.set("optimizer", {"learning_rate": ADAM_RATE if is_adam else 0.1} | optimizer)
+    _set_price(question, options)
+
+
+def quantity(question: AdviceRequest, options: Options, key: str, given: Any) -> Any:
+    """Parse a time or a rate. A bare number is in seconds or bytes per second, with a warning."""
+    value, format_hint = parsed(given), options.format_hint
+    if isinstance(given, str) and type(value) in (int, float) and 0 < value < 1e100:
+        if key == "bandwidth":
+            reading = f"bytes per second, that is, {readable_rate(value)}"
+            others = ["bit/s"] if value >= 1e6 else ["Mbit/s", "Gbit/s"]
+        else:
+            reading, others = "seconds", ["ms"]
+        hints = " or ".join(format_hint(key, f"{given.strip()}{unit}") for unit in others)
+        question.understood.general_warnings.append(
+            f"{format_hint.name(key)} {given}: has no unit, and is read as {reading}; if you mean another, "
+            "it needs a unit, "
+            f"as in {hints}"
+        )
+    return value
+
+
+def _model_size(question: AdviceRequest, options: Options) -> Any:
+    given, value, format_hint = options.model_size, parsed(options.model_size), options.format_hint
+    if not isinstance(given, str):
+        return value
+    where, match = f"{format_hint.name('model_size')} {given}", re.match(WITH_UNIT, given)
+
+    def of_parameters(count: float) -> str:
+        half, whole = (with_prefix(count * size, "B").replace(" ", "") for size in (2, 4))
+        return (
+            f"{count:,.0f} parameters of 2 bytes are {half}, or {format_hint('model_size', half)}, "
+            "and with 4 bytes each, "
+            f"write {format_hint('model_size', whole)}"
+        )
+
+    if (count := re.fullmatch(r"(\d{1,3}(?:\.\d*)?) ?([KMBT])(?: ?param\w*)?", given.strip(), re.I)) is not None:
+        parameters = of_parameters(float(count[1]) * PARAMETER_COUNTS[count[2].upper()])
+        raise InputError(f"{where}: must be a size with a clear unit, such as 500MB; {parameters}")
+    if type(value) in (int, float) and 0 < value < 1e100:
+        units = " or ".join(format_hint("model_size", f"{given.strip()}{unit}") for unit in ("MB", "GB"))
+        other = of_parameters(value) if value >= 1e4 else f"for another unit, write {units}"
+        question.understood.general_warnings.append(f"{where}: has no unit, and is read as bytes; {other}")
+    elif match and (unit := size_unit_key(match[2].strip()) or "").endswith("bit") and "bit" not in match[2].lower():
+        in_bytes = f"{match[1]}{unit.removesuffix('bit')}B"
+        question.understood.general_warnings.append(
+            f"{where}: is read as {match[1]} {unit}, because a lower-case b means bits; for bytes, which are 8 times "
+            f"as much, write {format_hint('model_size', in_bytes)}"
+        )
+    return value
+
+
+def _set_price(question: AdviceRequest, options: Options) -> None:
+    if options.price is None:
+        return
+    text, where = str(options.price), f"{options.format_hint.name('price')} {options.price}"
+    try:
+        amount, currency = price_per_hour(text)
+    except InputError as error:
+        raise InputError(f"{where}: {error}") from None
+    question.set("prices.worker_per_hour", amount)
+    question.set("prices.currency", currency or None)
+    if text.startswith(".") and options.format_hint.style == "option":
+        question.understood.general_warnings.append(
+            f"{where}: is read as {amount:g}; a shell removes $2 from $2{text}, unless the price is in single quotes"
+        )
+    if per := re.search(r"gpu|node|machine|instance", text, re.I):
+        question.understood.general_warnings.append(
+            f"{where}: is charged once for each worker, as if that were one {per[0]}"
+        )

@@ -1,0 +1,210 @@
+"""The results of all candidates on one cluster, and what follows from them."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+
+import numpy as np
+
+from ...analysis.controls.arms import NO_COMMUNICATION
+from ...analysis.significance import Times, Verdict, by_median, compare_times, median
+from ...analysis.target import missed_until_s
+from ...analysis.verdicts.communication import against_controls
+from ...results import Results
+from .candidates import ALLREDUCE, ALONE, BASELINE, MIN_GAIN, Candidates, Change
+
+BySeed = Mapping[str, Sequence[float]]
+
+MOST = 0.8
+"""The candidate to try is the smallest change that saves this fraction of the largest saving in time per step.
+
+It is gossip only if no other candidate saves half. A smaller change that is not clearly slower is preferred.
+"""
+
+
+def cost_columns(results: Results) -> list[str]:
+    """Return the columns of `probes` that say what a run has spent."""
+    return [column for column in ("time_s", "cost", "energy_kwh") if column in results.probes]
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """The results of all candidates on one cluster.
+
+    Attributes:
+        results: The recorded tables.
+        candidates: The candidates by arm.
+        spent: Time, cost and energy by column name, arm and seed. In training, they are those to a model at the target,
+            including the final average, and NaN if it was missed. Otherwise they are for one step of the whole cluster.
+        rates: The tuned learning rates by arm; empty for a timing-only simulation.
+        final_average_s: The part of the time that the final average takes, by arm; empty likewise.
+        step_s: The seconds per gradient step by arm, if times were computed from these instead of the runs' clock.
+    """
+
+    results: Results
+    candidates: Candidates
+    spent: dict[str, BySeed]
+    rates: Mapping[str, float] = field(default_factory=dict)
+    final_average_s: Mapping[str, float] = field(default_factory=dict)
+    step_s: Mapping[str, float] = field(default_factory=dict)
+
+    @property
+    def times(self) -> BySeed:
+        return self.spent["time_s"]
+
+    @property
+    def is_trained(self) -> bool:
+        return bool(self.rates)
+
+    @property
+    def baseline(self) -> str:
+        """What is run today. Advice that gossim 0.2.0 began has only all-reduce without overlap."""
+        return BASELINE if BASELINE in self.times else ALLREDUCE
+
+    def label(self, arm: str) -> str:
+        return self.candidates[arm].label
+
+    def time_s(self, arm: str) -> float:
+        """Return the median time of an arm; infinite if it missed the target in at least half of the seeds."""
+        return median(self.times[arm])
+
+    def versus(self, arm: str, other: str) -> Verdict:
+        """Compare the times of two arms, with a correction for comparing all arms with one."""
+        return self._compare(arm, other, len(self.times) - 1)
+
+    def _compare(self, arm: str, other: str, comparisons: int) -> Verdict:
+        return compare_times(self.times_of(arm), self.times_of(other), comparisons)
+
+    def times_of(self, arm: str) -> Times:
+        """Return the times of an arm, with their resolution and the ends of its runs if these are times to a target."""
+        if not self.is_trained:
+            return Times(self.times[arm])
+        scenario = self.results.scenario
+        assert scenario.target is not None
+        every_s = scenario.arms[arm].probe.every_s
+        return Times(self.times[arm], every_s, missed_until_s(self.end_of_misses_s(arm), scenario.target, every_s))
+
+    def end_of_misses_s(self, arm: str) -> float:
+        """Return the time at which the runs of an arm that missed the target ended; infinite if there are none.
+
+        A run that diverged does not count, because it would never reach the target.
+        """
+        runs = (entry for entry in self.results.manifest["runs"] if entry["arm"] == arm)
+        complete = {entry["seed"] for entry in runs if entry["status"] == "complete"}
+        by_seed = zip(self.results.scenario.seeds, self.times[arm], strict=True)
+        missed = [seed for seed, time_s in by_seed if math.isnan(time_s) and seed in complete]
+        if not missed:
+            return math.inf
+        probes = self.results.probes
+        ends = probes[probes["arm"] == arm].groupby("seed")[["time_s", "gradient_steps"]].max().loc[missed]
+        return float((ends["gradient_steps"] * self.step_s[arm] if self.step_s else ends["time_s"]).min())
+
+    @cached_property
+    def cut_short(self) -> list[str]:
+        """The arms that missed the target in runs that ended before the choice reached it."""
+        chosen_s = self.time_s(self.choice) if self.choice else 0
+        return [arm for arm in self.order if self.time_s(arm) == math.inf and self.end_of_misses_s(arm) < chosen_s]
+
+    def is_faster(self, arm: str, other: str) -> bool:
+        """Return whether `arm` is clearly faster than `other`.
+
+        In training, the seeds must resolve the difference. Step times must differ by MIN_GAIN, and the same way in
+        every seed.
+        """
+        if self.is_trained:
+            return self.versus(arm, other).outcome == "lower"
+        always = np.less(self.times[arm], self.times[other]).all()
+        return bool(always and MIN_GAIN * self.time_s(arm) <= self.time_s(other))
+
+    @cached_property
+    def order(self) -> list[str]:
+        """The arms by their median time."""
+        return by_median(self.times)
+
+    @cached_property
+    def synchronous(self) -> list[str]:
+        """The arms that keep synchronous SGD with at most today's batch, by their median time."""
+        return [arm for arm in self.order if self.candidates[arm].change == Change.NONE]
+
+    @cached_property
+    def others(self) -> list[str]:
+        """The arms that change the training and are no control, by their median time."""
+        return [arm for arm in self.order if Change.NONE < self.candidates[arm].change < Change.CONTROL]
+
+    @cached_property
+    def reference(self) -> str:
+        """The best synchronous candidate. Per step, it is the baseline unless another is clearly faster."""
+        if self.is_trained:
+            return self.synchronous[0]
+        return next((arm for arm in self.synchronous if self.is_faster(arm, self.baseline)), self.baseline)
+
+    def break_even(self, arm: str, other: str | None = None) -> float:
+        """Return how many times the samples of `other`, by default the reference, `arm` may need for the same time."""
+        return self.time_s(other or self.reference) / self.time_s(arm)
+
+    @cached_property
+    def challenger(self) -> str | None:
+        """The candidate that changes the training and may beat the reference, or None.
+
+        In training, it is the one with the lowest median. By step times, it is the smallest change that gives most of
+        the possible saving, because an algorithm that never waits has the shortest steps whatever it learns.
+        """
+        reference_s = self.time_s(self.reference)
+        if self.is_trained:
+            return next((arm for arm in self.others if self.time_s(arm) < reference_s), None)
+        savings = {arm: reference_s - self.time_s(arm) for arm in self.others if self.is_faster(arm, self.reference)}
+        largest = max(savings.values(), default=0)
+        waiting = max((s for arm, s in savings.items() if self.candidates[arm].change != Change.GOSSIP), default=0)
+        needed = min(MOST * largest, waiting) if waiting >= largest / 2 else MOST * largest
+        enough = [arm for arm in self.candidates if savings.get(arm, -1) >= needed]
+        if not enough:
+            return None
+        first = min(enough, key=lambda arm: self.candidates[arm].change)
+        close = [arm for arm in savings if self.time_s(arm) < MIN_GAIN * self.time_s(first)]
+        return min([first, *close], key=lambda arm: self.candidates[arm].change)
+
+    @property
+    def controls(self) -> list[str]:
+        return [arm for arm in (ALONE, NO_COMMUNICATION) if arm in self.times]
+
+    @cached_property
+    def tells_apart(self) -> bool:
+        """Whether some candidate that communicates is clearly faster in training than all controls."""
+        return bool(against_controls(list(self.times), self.controls, self._compare).winners)
+
+    @cached_property
+    def choice(self) -> str | None:
+        """The candidate to use after training, or to try first by step times. None if none reaches the target.
+
+        After training, the baseline is kept unless the seeds resolve an advantage.
+        """
+        challenger, reference = self.challenger, self.reference
+        if not self.is_trained:
+            return challenger or reference
+        if challenger and self.tells_apart and self.is_faster(challenger, reference):
+            return challenger
+        if self.time_s(self.baseline) < math.inf and not self.is_faster(reference, self.baseline):
+            return self.baseline
+        return reference if self.time_s(reference) < math.inf else None
+
+    def staleness_s(self, arm: str) -> float:
+        """Return the median age of merged parameters, or NaN if the arm merges no messages."""
+        entries = (entry for entry in self.results.manifest["runs"] if entry["arm"] == arm)
+        ages = [age for entry in entries if (age := entry.get("staleness_s")) is not None]
+        return float(np.median(ages)) if ages else math.nan
+
+    def weight_in_flight(self, arm: str) -> float:
+        """Return the mean fraction of the mixing weight that is in messages, or NaN if the arm has no weights."""
+        probes = self.results.probes
+        return float(probes.loc[(probes["arm"] == arm) & (probes["time_s"] > 0), "alpha_in_flight"].mean())
+
+    def bytes_per_step(self, arm: str) -> float:
+        """Return the bytes that all workers send while the whole cluster would take one step."""
+        probes = self.results.probes
+        last = probes[probes["arm"] == arm].groupby("seed").last()
+        scenario = self.results.scenario
+        steps = last["gradient_steps"].sum() * scenario.arms[arm].accumulate / scenario.accumulate / scenario.workers
+        return float(last["bytes_sent"].sum() / steps)

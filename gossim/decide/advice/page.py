@@ -1,0 +1,89 @@
+"""Render an advice as the first section of its HTML report."""
+
+from __future__ import annotations
+
+import math
+from html import escape
+from importlib.resources import files
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from ...analysis.shown_table import ShownTable
+from ...formatting import format_3_digits
+from ...report.curves import arm_lines, target_chart
+from ...report.page import chart_containers, write_report
+from .candidates import Change
+from .outcome import Outcome
+
+if TYPE_CHECKING:
+    from .answer import Answer
+
+
+def write_page(answer: Answer, path: Path) -> None:
+    """Write the advice, with a plot of the measure that decided, above the report of the folder `run`."""
+    now, results = answer.outcome, answer.results
+    curves = [chart._replace(key="advice_curve") for chart in [target_chart(results)] if chart]
+    legend = "".join(
+        f'<span><i style="border-color:{line["color"]}"></i>{escape(line["name"])}</span>'
+        for line in arm_lines(results)
+    )
+    training = f'{chart_containers(curves)}<p class="keys">{legend}</p>' if curves else ""
+    *stand_in, deciding = map(_table, answer.tables())
+    parts = [f"<p><strong>{escape(sentence)}</strong></p>" for sentence in answer.sentences()]
+    parts += [_bars(now), deciding, *(["<h3>The stand-in model</h3>", *stand_in] if stand_in else []), training]
+    parts += [answer.understood.html(), _list("Assumptions", answer.assumed)]
+    parts += [_list("Costs that are left out", answer.left_out), f'<p class="note">{_about_the_rest(answer)}</p>']
+    style = (files(__package__) / "page.css").read_text(encoding="utf-8")
+    lead = f'<style>{style}</style><section id="advice"><h2>Advice</h2>{"".join(parts)}</section>'
+    write_report(results, path, lead, curves)
+
+
+def _about_the_rest(answer: Answer) -> str:
+    if answer.stand_in:
+        return "The rest of this page is about the stand-in. Its comparisons may not hold for your model."
+    runs = "training runs" if answer.outcome.is_trained else "timing-only runs, whose lengths differ"
+    return f"The rest of this page is about the {runs}."
+
+
+def _bars(now: Outcome) -> str:
+    """Return a bar chart of the median times, with a line at that of the best synchronous candidate."""
+    arms = now.order if now.is_trained else [*now.synchronous, *now.others]
+    longest_s = max((seconds for seconds in map(now.time_s, arms) if seconds < math.inf), default=0) or 1
+    mark = 100 * min(1, now.time_s(now.reference) / longest_s)
+    bars = []
+    for arm in arms:
+        seconds, kind = now.time_s(arm), "same" if now.candidates[arm].change == Change.NONE else "other"
+        value, width = (f"{format_3_digits(seconds)} s", seconds) if seconds < math.inf else ("missed", 0)
+        bars.append(
+            f'<div class="bar"><span>{escape(now.label(arm))}</span><b>{value}</b>'
+            f'<div><i class="{kind}" style="width:{100 * width / longest_s:.2f}%"></i></div></div>'
+        )
+    heading = "Time to a model at the target, including the final average" if now.is_trained else "Time per step"
+    hatched = "change the training" if now.is_trained else "change the training, and may need more steps"
+    note = f"Hatched candidates {hatched}. The line marks the best synchronous candidate, {now.label(now.reference)}."
+    return (
+        f'<figure class="chart" style="--at:{mark:.2f}%"><figcaption>{heading}</figcaption>{"".join(bars)}'
+        f'<p class="note">{escape(note)}</p></figure>'
+    )
+
+
+def _table(table: ShownTable) -> str:
+    """Return a table whose cells carry their headings, so that a narrow screen can show each row as a card."""
+    headings = [escape(heading.replace("\n", " ")) for heading in table.headings]
+    heads = "".join(f'<th scope="col">{heading}</th>' for heading in ["arm", *headings])
+    rows = []
+    for label, cells in table.rows:
+        arm, _, description = label.partition("\n")
+        values = "".join(
+            f'<td data-name="{heading}">{"<br>".join(map(escape, cell.splitlines()))}</td>'
+            for heading, cell in zip(headings, cells, strict=True)
+        )
+        rows.append(f'<tr><th scope="row">{escape(arm)} <small>{escape(description)}</small></th>{values}</tr>')
+    return (
+        f'<div class="wide" tabindex="0" role="region" aria-label="Advice"><table><caption>{escape(table.caption)}'
+        f"</caption><thead><tr>{heads}</tr></thead><tbody>{''.join(rows)}</tbody></table></div>"
+    )
+
+
+def _list(title: str, lines: list[str]) -> str:
+    return f"<h3>{title}</h3><ul>{''.join(f'<li>{escape(line)}</li>' for line in lines)}</ul>"

@@ -1,0 +1,52 @@
+"""The rules of the advice in gossim 0.3, under which advice that this release began continues."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+
+from ...analysis.controls.subcluster import relative_step_times, subcluster
+from ...formatting import format_workers
+from ...scenario.arm import Arm
+from .advisor import Advisor
+from .candidates import MIN_GAIN, Change
+from .selection import BACKUP, CandidateSelector, Named, Part, algorithm_candidate
+
+
+class Selector03(CandidateSelector):
+    """Has exactly one backup worker, and overlooks slow workers that are drawn or cost less than 5%."""
+
+    def _algorithms(self, usual: Any) -> Named:
+        yield from super()._algorithms(usual)
+        yield from self._one_backup(self._best(self.cluster, overlap=False)["collective"])
+
+    def _one_backup(self, collective: Any) -> Named:
+        if self.is_iid and self.cluster.workers > 2:
+            label = "all-reduce without the slowest gradient"
+            yield BACKUP, algorithm_candidate(label, Change.NONE, "allreduce", collective=collective, backup=1)
+
+    def _backup(self, cluster: Arm) -> Named:
+        return iter(())
+
+    def _fast_workers(self, cluster: Arm) -> Part | None:
+        times = relative_step_times(cluster)
+        order = np.argsort(times, kind="stable")
+        throughputs = np.arange(1, len(times) + 1) / times[order]
+        count = int(throughputs.argmax()) + 1
+        if count == 1 or throughputs.max() < MIN_GAIN * throughputs[-1]:
+            return None
+        slow = sorted(order[count:].tolist())
+        return Part(sorted(order[:count].tolist()), f"DDP without {format_workers(slow, 'slowest')}", subcluster)
+
+    def _one_worker(self, cluster: Arm) -> Part:
+        fastest = int(relative_step_times(cluster).argmin())
+        return Part([fastest], f"worker {fastest} alone", subcluster)
+
+
+class Advisor03(Advisor):
+    SELECTOR = Selector03
+    CAVEATS = (
+        "gossim 0.3.0 began this advice, so it does not search for the best number of backup workers, and a better "
+        "synchronous candidate may be missing. To search for it, pass --force or another --out.",
+    )

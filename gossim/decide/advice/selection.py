@@ -1,0 +1,329 @@
+"""Select the candidates for a cluster, with hyperparameters derived from its step and link times."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from ...algorithms import ALGORITHMS
+from ...analysis.controls import synchronous
+from ...analysis.controls.arms import NO_COMMUNICATION
+from ...analysis.controls.subcluster import (
+    drawn_stragglers,
+    fast_subcluster,
+    regions_of,
+    relative_step_times,
+    subcluster,
+)
+from ...analysis.controls.synchronous import CLEAR_GAIN, with_timeout
+from ...cluster.collectives.buckets import DDP_BYTES
+from ...errors import InputError, RunError, error_summary
+from ...estimates.cost import mean_gradient_s
+from ...formatting import format_3_digits, format_workers, round_significant
+from ...runner.run import run
+from ...scenario.arm import Arm
+from ...scenario.derived import message_bytes
+from ...scenario.overrides import Sections, get_path
+from .candidates import (
+    ALLREDUCE,
+    ALONE,
+    BASELINE,
+    MIN_GAIN,
+    Candidate,
+    Candidates,
+    Change,
+    settings_of,
+    steps_per_s,
+    timing_scenario,
+)
+from .remedies import balanced_batches
+from .short_runs import accumulation_of
+
+MIN_PERIOD = 4
+MAX_PERIOD = 200
+"""The bounds on the shorter period of local SGD."""
+
+MODERATE_ACCUMULATION = 8
+SHORT_PERIOD = 32
+"""Up to these numbers of steps, gradient accumulation and local SGD count as small changes to the training."""
+
+OUTER = {"name": "sgd", "learning_rate": 0.7, "momentum": 0.9, "nesterov": True}
+"""The outer optimizer of DiLoCo, as in arXiv:2311.08105."""
+
+TUNED = "ddp_buckets"
+BACKUP = "backup"
+WITHOUT_SLOWEST = "without_slowest"
+
+Named = Iterator[tuple[str, Candidate]]
+
+
+class Part(NamedTuple):
+    """Some `members` of a cluster that train without the others, and the `label` of that candidate.
+
+    `sections_of` is `subcluster` or `fast_subcluster`, and returns the sections of its arm.
+    """
+
+    members: list[int]
+    label: str
+    sections_of: Callable[[Arm, list[int], Path], Sections]
+
+
+class CandidateSelector:
+    """The candidates for a cluster, and for changed versions of it.
+
+    The synchronous candidates are those of `gossim.analysis.controls.synchronous`, like the controls of a run.
+
+    Args:
+        sections: The cluster and the training problem, from which intervals and collectives are derived.
+        reduction_s_per_byte: The measured time that a collective spends on summing.
+
+    Attributes:
+        notes: Sentences on candidates that are omitted or inexact.
+        round_s: The seconds per step of all-reduce without overlap.
+        averaging_s: The part of `round_s` that its collective takes.
+        algorithms: The candidates that are the same for all versions of the cluster.
+
+    Raises:
+        InputError: If all-reduce cannot run on the cluster.
+    """
+
+    def __init__(self, sections: Sections, reduction_s_per_byte: float = 0.0):
+        self.cluster = settings_of(sections)
+        if self.cluster.workers < 2 or self.cluster.network is None:
+            raise InputError("workers = 1: comparing algorithms needs at least 2 workers")
+        self.reduction_s_per_byte = reduction_s_per_byte
+        self.notes: list[str] = []
+        self.is_iid = get_path(sections, "problem.data.partition") in (None, "iid", {"name": "iid"})
+        self.step_s = mean_gradient_s(self.cluster, math.inf)
+        usual = _usual_allreduce(sections, self.cluster.network.has_jitter_or_loss)
+        self.round_s = usual.round_s
+        self.averaging_s = usual.averaging_s
+        if usual.ring_s > self.round_s:
+            self.notes.append(
+                f"All-reduce uses a faster collective than a ring. If your library uses a ring, as NCCL and Gloo often "
+                f"do, a step without overlap takes about {format_3_digits(usual.ring_s)} s."
+            )
+        self.algorithms = self._runnable(sections, dict(self._algorithms(usual.collective)))
+
+    @property
+    def interval(self) -> int:
+        """The steps between two exchanges at which communication takes at most about half of the time."""
+        return min(max(1, math.ceil(self.averaging_s / self.step_s)), MAX_PERIOD)
+
+    @property
+    def short_period(self) -> int:
+        """The shorter period of local SGD, and the number of accumulated gradients."""
+        return max(self.interval, MIN_PERIOD)
+
+    def candidates(self, sections: Sections, folder: Path, trains: bool) -> Candidates:
+        """Return the algorithms, the remedies that apply to this version of the cluster and, in training, the controls.
+
+        Logs and matrices of a part of the cluster are written to `folder`.
+        """
+        more = dict(self._remedies(sections, settings_of(sections), folder, trains))
+        if trains:
+            more[NO_COMMUNICATION] = algorithm_candidate("no communication", Change.CONTROL, "sgd")
+        together = self.algorithms | self._runnable(sections, more)
+        return dict(sorted(together.items(), key=lambda pair: pair[1].change != Change.NONE))
+
+    def _algorithms(self, usual: Any) -> Named:
+        """Yield the candidates that are the same for all versions of the cluster. `usual` is a library's collective."""
+        collective = self._best(self.cluster, overlap=False)["collective"]
+        yield ALLREDUCE, algorithm_candidate("all-reduce without overlap", Change.NONE, "allreduce", collective=usual)
+        yield from self._overlapping(self.short_period)
+        yield from self._local_sgd(collective)
+        period = 4 * self.short_period
+        diloco = {"outer": dict(OUTER), "period": period, "collective": collective}
+        yield "diloco", algorithm_candidate(f"DiLoCo every {period} steps", Change.OUTER_OPTIMIZER, "diloco", **diloco)
+        yield from self._gossip()
+
+    def _local_sgd(self, collective: Any) -> Named:
+        for period in (self.short_period, 4 * self.short_period):
+            label = f"local SGD averaging every {period} steps"
+            drift = Change.SHORT_DRIFT if period <= SHORT_PERIOD else Change.LONG_DRIFT
+            candidate = algorithm_candidate(label, drift, "local_sgd", period=period, collective=collective)
+            yield f"local_{period}", candidate
+
+    def _gossip(self) -> Named:
+        steps = self.interval
+        every = f" every {steps} steps" if steps > 1 else ""
+        probability = round_significant(1 / max(10, 2 * (self.averaging_s / self.step_s)), 1)
+        push = algorithm_candidate("push gossip", Change.GOSSIP, "gosgd_push", push_probability=probability)
+        yield "gosgd_push", push
+        yield "adpsgd", algorithm_candidate(f"pairwise gossip{every}", Change.GOSSIP, "adpsgd", local_steps=steps)
+        ring = algorithm_candidate(f"gossip on a ring{every}", Change.GOSSIP, "dpsgd", local_steps=steps)
+        yield "dpsgd", ring._replace(arm=ring.arm | {"topology": "ring"})
+
+    def _best(self, cluster: Arm, overlap: bool = True, **fixed: Any) -> Sections:
+        """Return the fastest all-reduce on a cluster. It gets its timeout later, by the rule of all candidates."""
+        best = synchronous.best_allreduce(cluster, overlap, reduction_s_per_byte=self.reduction_s_per_byte, **fixed)
+        return {key: value for key, value in best.items() if key not in ("timeout_s", "reduction_s_per_byte")}
+
+    def _overlapping(self, accumulated: int) -> Named:
+        """Yield the baseline, the same with smaller buckets if those help, and with gradient accumulation."""
+        best = self._best(self.cluster)
+        baseline, gain = _with_default_buckets(self.cluster, best)
+        self.notes.append(f"The baseline, {BASELINE}, uses {_describe(baseline, bool(self.cluster.faults))}.")
+        yield BASELINE, Candidate({"algorithm": dict(baseline)}, "DDP")
+        if gain >= MIN_GAIN:
+            yield TUNED, Candidate({"algorithm": dict(best)}, f"DDP with {best['buckets']} buckets")
+        if self.cluster.accumulate > 1:
+            self.notes.append(
+                f"A step accumulates {self.cluster.accumulate} minibatches, each of which takes the stated step time. "
+                "For more gradient accumulation, pass --what-if 'optimizer.accumulate*=4'."
+            )
+            return
+        change = Change.LARGER_BATCH if accumulated <= MODERATE_ACCUMULATION else Change.MUCH_LARGER_BATCH
+        optimizer = {"accumulate": accumulated} | ({} if self.cluster.optimizer else {"learning_rate": 0.1})
+        arm = {"algorithm": best if gain >= MIN_GAIN else baseline, "optimizer": optimizer}
+        yield f"accumulate_{accumulated}", Candidate(arm, f"DDP accumulating {accumulated} gradients", change)
+
+    def _remedies(self, sections: Sections, cluster: Arm, folder: Path, trains: bool) -> Named:
+        """Yield the ways to keep synchronous SGD and avoid slow machines or links, where they can help."""
+        if self.is_iid:
+            with self._left_out_on_error(BACKUP):
+                yield from self._backup(cluster)
+        balanced = balanced_batches(sections, cluster, relative_step_times(cluster))
+        if balanced:
+            ddp = self.algorithms.get(TUNED, self.algorithms[BASELINE])
+            arm = {"algorithm": dict(ddp.arm["algorithm"]), **balanced}
+            self.notes.append(
+                "Balanced batches keep the global batch, and assume a step time proportional to the batch."
+            )
+            yield "balanced", Candidate(arm, "DDP with balanced batches")
+        if not self.is_iid:
+            return
+        for name, part in self._parts(cluster, trains).items():
+            with self._left_out_on_error(name):
+                arm = part.sections_of(cluster, part.members, folder)
+                algorithm = self._best(settings_of(sections, arm)) if len(part.members) > 1 else {"name": "sgd"}
+                yield name, Candidate({"algorithm": algorithm, **arm}, part.label)
+
+    def _backup(self, cluster: Arm) -> Named:
+        """Yield all-reduce with the best number of backup workers. Of two workers, one is a backup only if it helps."""
+        backup = synchronous.best_backup(cluster, reduction_s_per_byte=self.reduction_s_per_byte)
+        if cluster.workers > 2 or backup.gain > 1:
+            dropped = "slowest gradient" if backup.workers == 1 else f"{backup.workers} slowest gradients"
+            arm = {"algorithm": self._best(cluster, backup=backup.workers)}
+            yield BACKUP, Candidate(arm, f"all-reduce without the {dropped}")
+
+    def _parts(self, cluster: Arm, trains: bool) -> dict[str, Part]:
+        """Return the parts of the cluster that may be faster than all of it, by the name of their arm."""
+        parts = {}
+        with self._left_out_on_error(WITHOUT_SLOWEST):
+            fast = self._fast_workers(cluster)
+            if fast is not None:
+                parts[WITHOUT_SLOWEST] = fast
+        times = relative_step_times(cluster)
+        regions = regions_of(cluster, message_bytes(cluster))
+        region = max(regions, key=lambda members: len(members) / times[members].max())
+        if 1 < len(region) < cluster.workers and region not in [part.members for part in parts.values()]:
+            parts["one_region"] = Part(region, f"DDP on {format_workers(region, 'closely linked')} alone", subcluster)
+        alone = self._one_worker(cluster)
+        alone_s = cluster.workers * (self.round_s - self.averaging_s) * times[alone.members[0]] / times.max()
+        if trains or MIN_GAIN * alone_s < self.round_s:
+            parts[ALONE] = alone
+        return parts
+
+    def _fast_workers(self, cluster: Arm) -> Part | None:
+        members = synchronous.fast_workers(cluster)
+        if members is None:
+            return None
+        slow = sorted(set(range(cluster.workers)) - set(members))
+        if not drawn_stragglers(cluster):
+            return Part(members, f"DDP without {format_workers(slow, 'slowest')}", fast_subcluster)
+        dropped = "slowest worker" if len(slow) == 1 else f"{len(slow)} slowest workers"
+        return Part(members, f"DDP without the {dropped}", fast_subcluster)
+
+    def _one_worker(self, cluster: Arm) -> Part:
+        fastest = synchronous.fastest_worker(cluster)
+        return Part([fastest], f"worker {fastest} alone", fast_subcluster)
+
+    @contextmanager
+    def _left_out_on_error(self, name: str) -> Iterator[None]:
+        """Turn the reason why a candidate cannot be set up into a note."""
+        try:
+            yield
+        except (InputError, RunError) as error:
+            self.notes.append(f"{name} is left out: {error_summary(error)}")
+
+    def _runnable(self, sections: Sections, candidates: Candidates) -> Candidates:
+        """Give the candidates the reduction time and timeouts that the cluster needs, and return those that run."""
+        cluster = self.cluster
+        runnable = {}
+        assert cluster.network is not None
+        for name, candidate in candidates.items():
+            algorithm = candidate.arm["algorithm"]
+            if self.reduction_s_per_byte and "collective" in algorithm:
+                if "reduction_s_per_byte" in ALGORITHMS[algorithm["name"]].model_fields:
+                    algorithm["reduction_s_per_byte"] = round_significant(self.reduction_s_per_byte, 4)
+                else:
+                    self.notes.append(f"{name} does not include the measured reduction time, so it appears too fast.")
+            can_stall = cluster.faults or cluster.network.can_lose_messages
+            if can_stall and not (cluster.restart and "collective" in algorithm) and not algorithm.get("buckets"):
+                steps = algorithm.get("period") or algorithm.get("local_steps") or accumulation_of(candidate.arm)
+                timeout_s = round_significant(3 * (self.round_s + steps * self.step_s), 2)
+                candidate.arm["algorithm"] = with_timeout(algorithm, timeout_s)
+            try:
+                steps_per_s(sections | {"unused": "warn"}, {name: candidate.arm}, 1)
+                runnable[name] = candidate
+            except (InputError, RunError) as error:
+                if name in (ALLREDUCE, BASELINE):
+                    raise
+                self.notes.append(f"{name} is left out: {error_summary(error)}")
+        return runnable
+
+
+def algorithm_candidate(label: str, change: Change, name: str, **parameters: Any) -> Candidate:
+    """Return a candidate whose arm has only the algorithm `name` with these parameters."""
+    return Candidate({"algorithm": {"name": name, **parameters}}, label, change)
+
+
+class _UsualAllReduce(NamedTuple):
+    """All-reduce without overlap: its collective, and the seconds of a step, of the collective and of a ring's step."""
+
+    collective: Any
+    round_s: float
+    averaging_s: float
+    ring_s: float
+
+
+def _usual_allreduce(sections: Sections, per_message: bool) -> _UsualAllReduce:
+    """Time the arm `allreduce`. It stands for an untuned library, and is not one of the best synchronous baselines."""
+    names = ("ring", "direct" if sections["workers"] <= 64 else "rabenseifner")
+    collectives = {name: {"name": name, "events": True} if per_message else name for name in names}
+    arms = {
+        name: {"algorithm": {"name": "allreduce", "collective": collective}} for name, collective in collectives.items()
+    }
+    results = run(timing_scenario(sections | {"faults": []}, arms, 10), gradients=False, quiet=True)
+    round_s = results.summary()["time_s"] / 10
+    sending_s = results.activities.groupby("arm")["sending_s"].mean() / 10
+    # Prefer the ring, which libraries implement, unless the alternative is clearly faster.
+    best = names[1] if round_s[names[1]] < 0.9 * round_s["ring"] else "ring"
+    return _UsualAllReduce(collectives[best], round_s[best], sending_s[best], round_s["ring"])
+
+
+def _with_default_buckets(cluster: Arm, best: Sections) -> tuple[Sections, float]:
+    """Return the `best` all-reduce with PyTorch's default buckets, and the factor by which that is slower.
+
+    The best buckets are kept if there would be too many default ones, or these would be slower than no overlap.
+    """
+    if not isinstance(best.get("buckets"), int) or message_bytes(cluster) > max(synchronous.BUCKET_COUNTS) * DDP_BYTES:
+        return best, 1.0
+    variants = (best, best | {"buckets": "ddp"}, best | {"buckets": None})
+    tuned, default, without = (synchronous.allreduce_steps_per_s(cluster, one, 2 * cluster.workers) for one in variants)
+    return (variants[1], tuned / default) if MIN_GAIN * default >= without else (best, 1.0)
+
+
+def _describe(allreduce: Sections, has_faults: bool) -> str:
+    collective = allreduce["collective"]
+    buckets = allreduce.get("buckets")
+    start = f"the collective {collective if isinstance(collective, str) else collective['name']} and"
+    if buckets is None:
+        reason = "is not simulated with failures" if has_faults else f"would gain at most {CLEAR_GAIN - 1:.0%} here"
+        return f"{start} no overlap, because overlap {reason}"
+    sizes = "PyTorch's default" if buckets == "ddp" else buckets
+    return f"{start} {sizes} buckets, which overlap with the last two thirds of a step"

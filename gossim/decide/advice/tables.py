@@ -1,0 +1,132 @@
+"""Format the outcomes of an advice as tables."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+
+import numpy as np
+
+from ...analysis.shown_table import ShownTable
+from ...analysis.significance import fewest_seeds, median
+from ...formatting import format_3_digits
+from .candidates import ALLREDUCE, Change
+from .outcome import Outcome
+
+Columns = dict[str, Callable[[str], str]]
+"""For each heading, the function that gives the cell of an arm."""
+
+EMPTY = "–"
+
+
+def step_table(now: Outcome, what_if: Outcome | None = None, half: Outcome | None = None) -> ShownTable:
+    """Return the step times. Only synchronous candidates have a rank, because the others may need more steps."""
+
+    def rank(arm: str) -> str:
+        return str(1 + sum(now.is_faster(other, arm) for other in now.synchronous)) if arm in now.synchronous else EMPTY
+
+    def staleness(arm: str) -> str:
+        if now.candidates[arm].change != Change.GOSSIP:
+            return EMPTY
+        return "nothing\narrived" if math.isnan(age_s := now.staleness_s(arm)) else format_3_digits(age_s)
+
+    columns: Columns = {"rank": rank, **_spent(now)}
+    columns["break-even\nsteps [×]"] = lambda arm: format_3_digits(now.break_even(arm, ALLREDUCE))
+    columns |= _changes(now, what_if)
+    if now.reference != ALLREDUCE:
+        columns[f"break-even\nagainst\n{now.reference} [×]"] = lambda arm: format_3_digits(now.break_even(arm))
+    columns |= {"staleness\n[s]": staleness, **_with_16_bits(half)}
+    caption = (
+        f"for one step, in which each candidate processes the same number of samples; {_over_seeds(now)}; only "
+        "synchronous candidates with at most today's batch are ranked; a candidate that needs the break-even multiple "
+        "of the samples of allreduce, or of the arm in the heading, finishes at the same time"
+    )
+    return _table(now, [*now.synchronous, *now.others], columns, caption)
+
+
+def training_table(
+    now: Outcome, what_if: Outcome | None = None, half: Outcome | None = None, is_stand_in: bool = False
+) -> ShownTable:
+    """Return the times to a model at the target, in the order of their medians. A stand-in gives no ranks."""
+
+    def rank(arm: str) -> str:
+        ahead = sum(now.time_s(other) < now.time_s(arm) for other in now.order)
+        return EMPTY if is_stand_in or math.isinf(now.time_s(arm)) else str(1 + ahead)
+
+    def against_reference(arm: str) -> str:
+        if arm == now.reference:
+            return EMPTY
+        found = now.versus(arm, now.reference)
+        outcome = {"lower": "faster", "higher": "slower"}.get(found.outcome, found.outcome)
+        return f"{format_3_digits(found.estimate)}\n{outcome}" if 0 < found.estimate < math.inf else outcome
+
+    def final_average(arm: str) -> str:
+        return EMPTY if math.isnan(seconds := now.final_average_s[arm]) else format_3_digits(seconds)
+
+    columns: Columns = {"rank": rank, **_spent(now), "learning\nrate": lambda arm: f"{now.rates[arm]:g}"}
+    columns |= _changes(now, what_if)
+    columns |= {"final\naverage [s]": final_average, f"time against\n{now.reference} [×]": against_reference}
+    target = now.results.scenario.target
+    assert target is not None
+    model = "the stand-in, whose order may not hold for your model," if is_stand_in else "a model"
+    caption = f"until a worker holds {model} with {target.words}, including the final average; {_over_seeds(now)}"
+    if now.results.scenario.repeats < (fewest := fewest_seeds(len(now.times) - 1)):
+        caption += f"; fewer than {fewest} seeds resolve no difference"
+    return _table(now, now.order, columns | _with_16_bits(half), caption)
+
+
+def percent(factor: float) -> str:
+    """Format a factor as a change in percent."""
+    return f"{100 * (factor - 1):+z.0f}%"
+
+
+def _table(outcome: Outcome, arms: Sequence[str], columns: Columns, caption: str) -> ShownTable:
+    rows = [(f"{arm}\n{outcome.label(arm)}", [cell(arm) for cell in columns.values()]) for arm in arms]
+    return ShownTable(caption, list(columns), rows)
+
+
+def _over_seeds(outcome: Outcome) -> str:
+    seeds = outcome.results.scenario.repeats
+    return f"medians and ranges over {seeds} seeds" if seeds > 1 else "one seed"
+
+
+def _headings(outcome: Outcome) -> dict[str, str]:
+    cost = f"cost [{outcome.results.scenario.currency}]".removesuffix(" []")
+    headings = {"time_s": "time [s]", "cost": cost, "energy_kwh": "energy [kWh]"}
+    return {key: headings[key] for key in outcome.spent}
+
+
+def _spent(outcome: Outcome) -> Columns:
+    def column(key: str) -> Callable[[str], str]:
+        return lambda arm: _cell(outcome.spent[key][arm])
+
+    return {heading: column(key) for key, heading in _headings(outcome).items()}
+
+
+def _with_16_bits(half: Outcome | None) -> Columns:
+    return {"time with\n16 bits [s]": lambda arm: _cell(half.times[arm])} if half else {}
+
+
+def _changes(now: Outcome, what_if: Outcome | None) -> Columns:
+    if what_if is None:
+        return {}
+
+    def column(key: str) -> Callable[[str], str]:
+        def cell(arm: str) -> str:
+            if (after := what_if.spent.get(key, {}).get(arm)) is None:
+                return EMPTY
+            new, old = median(after), median(now.spent[key][arm])
+            return percent(new / old) if new < math.inf and 0 < old < math.inf else _cell(after)
+
+        return cell
+
+    return {f"what if:\n{heading.split()[0]}": column(key) for key, heading in _headings(now).items()}
+
+
+def _cell(values: Sequence[float]) -> str:
+    """Format the median of some seeds with their range, or with the number that have a value."""
+    reached, middle = int(np.isfinite(values).sum()), median(values)
+    if reached < len(values):
+        return f"{format_3_digits(middle) if middle < math.inf else 'missed'}\n({reached} of {len(values)} reach)"
+    low, high = format_3_digits(min(values)), format_3_digits(max(values))
+    return format_3_digits(middle) + (f"\n({low}–{high})" if low != high else "")

@@ -1,0 +1,248 @@
+"""Measure each candidate's time, cost and energy per step in timing-only simulations.
+
+A step is one gradient for each worker of the whole cluster, so every candidate processes the same samples in it.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping
+
+import numpy as np
+import pandas as pd
+
+from ...analysis.summary import per_seed
+from ...cluster.prices import of_all
+from ...formatting import round_significant
+from ...scenario.overrides import Sections, get_path
+from .candidates import ALLREDUCE, ROUNDS, Candidates, Change, arms_of, settings_of, steps_per_s, timing_scenario
+from .outcome import Outcome, cost_columns
+from .run_length import MIN_PERIODS, rounds_for_log
+from .short_runs import (
+    MIN_SEEDS,
+    RunLength,
+    ShortRuns,
+    can_shorten,
+    is_periodic,
+    is_repeatable,
+    is_steady,
+    period_of,
+    settled_step_s,
+    steps_of,
+    with_lengths,
+)
+from .workspace import HALF, Workspace
+
+EXCHANGES, STEPWISE_ROUNDS = 20, 321
+"""The exchanges that a run has at least, and the steps per worker that suffice if a worker exchanges in every step."""
+
+PERIODIC_ROUNDS = 10
+"""The updates in a run in which all take the same time."""
+
+RING = "dpsgd"
+
+
+def min_rounds(arms: Iterable[Sections]) -> int:
+    """Return the steps per worker that let every arm communicate at least 20 times and stop after an exchange."""
+    return 1 + max(ROUNDS, EXCHANGES * max(arm["algorithm"].get("period", 1) for arm in arms))
+
+
+def stated_rounds(sections: Sections) -> int:
+    """Return the steps per worker that the user has set, or 0."""
+    return int(get_path(sections, "until.gradient_steps") or 0) // int(sections["workers"])
+
+
+class Timing:
+    """The timing-only runs of several versions of a cluster, on the same seeds.
+
+    Args:
+        workspace: Where to run.
+        cases: The sections and the candidates of each version, by folder.
+        seeds: The number of seeds.
+        may_reduce_seeds: Whether a large cluster, or one without randomness, may use fewer.
+    """
+
+    def __init__(
+        self,
+        workspace: Workspace,
+        cases: Mapping[str, tuple[Sections, Candidates]],
+        seeds: int,
+        may_reduce_seeds: bool = False,
+    ):
+        self.workspace = workspace
+        self.cases = cases
+        self.accumulate = settings_of(next(iter(cases.values()))[0]).accumulate
+        self.plans = self._short_plans()
+        self.is_repeatable = all(is_repeatable(settings_of(sections)) for sections, _ in cases.values())
+        self.seeds = self._needed_seeds(seeds) if may_reduce_seeds else seeds
+
+    def _short_plans(self) -> dict[str, ShortRuns]:
+        """Return the run lengths of the versions that are large and steady, unless the user has set a length."""
+        plans = {}
+        for name, (sections, candidates) in self.cases.items():
+            if name == HALF or get_path(sections, "until.gradient_steps"):
+                continue
+            cluster = settings_of(sections)
+            if can_shorten(cluster):
+                plans[name] = ShortRuns(cluster, min_rounds(arms_of(candidates).values()))
+        return plans
+
+    def _needed_seeds(self, at_most: int) -> int:
+        needed = [at_most, *(plan.seeds(at_most) for plan in self.plans.values())]
+        if self.is_repeatable:
+            needed.append(MIN_SEEDS)
+        return min(needed)
+
+    def outcomes(self) -> dict[str, Outcome]:
+        """Run each version. The one with 16-bit messages has the lengths of the first, and must come after it."""
+        outcomes, first = {}, next(iter(self.cases))
+        scenarios: dict[str, Sections] = {}
+        for name, (sections, _) in self.cases.items():
+            self.workspace.announce(name, "running a timing-only simulation")
+            notes: list[str] = []
+            plan, control_rates = self.plans.get(first if name == HALF else name), pd.Series()
+            if name == HALF:
+                seeds = 1 if plan or self.is_repeatable else min(MIN_SEEDS, self.seeds)
+                data = scenarios[first] | {"network": sections["network"], "repeats": seeds}
+                data["arms"] = data["arms"] | (self._shorter_gossip(data["arms"], plan) if plan else {})
+            elif plan:
+                data, control_rates = self._short_scenario(name, plan, notes)
+            else:
+                data = self._full_scenario(name, notes)
+            scenarios[name], outcomes[name] = data, self._measure(name, data)
+            settled = RING in data["arms"] and _settle_ring(outcomes[name], plan is not None, notes)
+            if plan and name != HALF:
+                notes.append(_effect_of_length(outcomes[name], control_rates.drop([RING] * settled, errors="ignore")))
+            if name == HALF:
+                notes = ["there is one seed, and gossip in pairs and on a ring runs half as long."] if plan else []
+            self.workspace.note(name, *notes)
+        return outcomes
+
+    def _shorter_gossip(self, arms: dict[str, Sections], plan: ShortRuns) -> dict[str, Sections]:
+        """Return the arms with a start-up phase, which take longest to simulate, with half of their exchanges."""
+        gossip = {name: arm for name, arm in arms.items() if "local_steps" in arm["algorithm"]}
+        return with_lengths(
+            gossip, {name: plan.length(arm, self.seeds, 0.5) for name, arm in gossip.items()}, plan.workers
+        )
+
+    def _full_scenario(self, name: str, notes: list[str]) -> Sections:
+        sections, candidates = self.cases[name]
+        arms = arms_of(candidates)
+        workers = sections["workers"]
+        stated = stated_rounds(sections)
+        at_least = max(min_rounds(arms.values()), stated)
+        rounds, covering = cover_log(sections, arms, at_least, self.seeds, notes)
+        if rounds == at_least:
+            cluster, lengths = settings_of(sections), dict.fromkeys(arms, RunLength(rounds))
+            for arm in arms if not stated and is_steady(cluster) else ():
+                if is_periodic(cluster, arms[arm]):
+                    lengths[arm] = RunLength(min(rounds, 1 + PERIODIC_ROUNDS * period_of(arms[arm])))
+                elif candidates[arm].change != Change.GOSSIP:  # gossip needs the full length for its start-up phase
+                    own = max(STEPWISE_ROUNDS, 1 + EXCHANGES * period_of(arms[arm]))
+                    lengths[arm] = RunLength(min(rounds, rounds_for_log(cluster, own, self.seeds)[0]))
+            covering = with_lengths(arms, lengths, workers)
+        first = {arm: RunLength(min(rounds, 2 * period_of(arms[arm]) + EXCHANGES)) for arm in arms}
+        return self._scenario(sections, covering, rounds, steps_per_s(sections, with_lengths(arms, first, workers)))
+
+    def _short_scenario(self, name: str, plan: ShortRuns, notes: list[str]) -> tuple[Sections, pd.Series]:
+        """Return the short runs of `plan`, and the steps per second of some arms in runs half as long."""
+        sections, candidates = self.cases[name]
+        arms, workers, seeds = arms_of(candidates), plan.workers, self.seeds
+        lengths = {arm: plan.length(arms[arm], seeds) for arm in arms}
+        # Shorter runs come first, to choose the probe intervals. For pairwise gossip and gossip on a ring, which have
+        # a start-up phase, they also show how much the result depends on the length.
+        controls = {arm: plan.length(arms[arm], seeds, 0.5) for arm in arms if "local_steps" in arms[arm]["algorithm"]}
+        controls = {arm: length for arm, length in controls.items() if length.rounds < 0.75 * lengths[arm].rounds}
+        first = {arm: RunLength(2 * period_of(arms[arm]) + 1) for arm in arms} | controls
+        rates = steps_per_s(sections, with_lengths(arms, first, workers))
+        listed = ", ".join(f"{arm} {length.rounds:,}" for arm, length in lengths.items())
+        counted = f"{seeds} seed{'s' * (seeds > 1)}"
+        self.workspace.on_stage(f"short runs for {workers:,} workers, with {counted}; steps per worker: {listed}")
+        notes.append(f"With {workers:,} workers, the runs are kept short: {counted}; steps per worker: {listed}.")
+        if min(length.rounds for length in lengths.values()) < plan.full_rounds:
+            notes[-1] += (
+                f" For {plan.full_rounds:,} steps per worker with every algorithm, pass --set "
+                f"until.gradient_steps={plan.full_rounds * workers}."
+            )
+        if plan.log:
+            error = max(0.001, *(length.log_error for length in lengths.values()))
+            notes.append(f"The replayed steps represent the whole log within about {error:.1%}.")
+        data = self._scenario(sections, with_lengths(arms, lengths, workers), lengths[ALLREDUCE].rounds, rates)
+        return data, rates[list(controls)]
+
+    def _scenario(self, sections: Sections, arms: dict[str, Sections], rounds: int, rates: pd.Series) -> Sections:
+        """Run the arms for `rounds`, unless they have their own `until`. `rates` estimates their steps per second."""
+        steps = {arm: get_path(arms[arm], "until.gradient_steps") or rounds * sections["workers"] for arm in arms}
+        every_s = {arm: round_significant(steps[arm] / rates[arm] / self._probe_count(arms[arm]), 2) for arm in arms}
+        probed = {arm: arms[arm] | {"probe": {"every_s": every_s[arm]}} for arm in arms}
+        return timing_scenario(sections, probed, rounds, self.seeds)
+
+    def _probe_count(self, arm: Sections) -> int:
+        return 10 if "collective" in arm["algorithm"] else 50
+
+    def _measure(self, name: str, data: Sections) -> Outcome:
+        results = self.workspace.run(name, data, gradients=False)
+        self.workspace.write(name, data)
+        runs = per_seed(results)
+        useful = runs["gradient_steps"]
+        if data.get("restart"):  # without repeated steps
+            useful = runs["arm"].map({name: arm.until.gradient_steps for name, arm in results.scenario.arms.items()})
+        minibatches = runs["arm"].map({name: arm.accumulate for name, arm in results.scenario.arms.items()})
+        steps = useful * minibatches / self.accumulate / data["workers"]
+        spent = {
+            key: (runs[key] / steps).groupby(runs["arm"], sort=False).agg(list).to_dict()
+            for key in cost_columns(results)
+        }
+        return Outcome(results, self.cases[name][1], spent)
+
+
+def cover_log(
+    sections: Sections, arms: dict[str, Sections], at_least: int, seeds: int, notes: list[str]
+) -> tuple[int, dict[str, Sections]]:
+    """Return the steps per worker that represent the whole log, and the arms, set to run for a multiple of that."""
+    rounds, log_notes = rounds_for_log(settings_of(sections), at_least, seeds)
+    notes += log_notes
+    if rounds == at_least:
+        return rounds, arms
+
+    def steps(arm: Sections) -> int:
+        passes = math.ceil(MIN_PERIODS * arm["algorithm"].get("period", 1) / rounds)
+        return steps_of(arm, rounds * passes, sections["workers"])
+
+    return rounds, {name: arm | {"until": {"gradient_steps": steps(arm)}} for name, arm in arms.items()}
+
+
+def _effect_of_length(outcome: Outcome, rates: pd.Series) -> str:
+    """Describe how the time per step differs from that of shorter runs, which had these steps per second."""
+    workers = outcome.results.scenario.workers
+    changes = [f"{abs(workers / rate / outcome.times[str(arm)][0] - 1):.1%} for {arm}" for arm, rate in rates.items()]
+    effect = f": with runs about half as long, the time per step differs by {' and '.join(changes)}" if changes else ""
+    return f"The ranges over seeds do not include the effect of the run length{effect}."
+
+
+def _settle_ring(outcome: Outcome, is_short: bool, notes: list[str]) -> bool:
+    """Charge gossip on a ring the time per step of its slowest worker, to which a ring slows down in a long run.
+
+    In a short run, that is done only if this worker lags consistently. Returns whether it was done.
+    """
+    results, measured_s = outcome.results, list(outcome.times[RING])
+    settings = results.scenario.arms[RING]
+    if settings.faults:  # a worker that was down has fewer steps, but the others do not wait for it
+        return False
+    settled_s = [settled_step_s(results.of_run("workers", RING, seed), is_short) for seed in results.scenario.seeds]
+    if not any(settled_s):
+        return False
+    waiting_s = np.array([(new or old) - old for new, old in zip(settled_s, measured_s, strict=True)])
+    per_hour = {
+        "time_s": 3600,
+        "cost": of_all(settings.prices.worker_per_hour, settings.workers) if settings.prices else 0,
+        "energy_kwh": of_all(settings.watts or 0, settings.workers) / 1000,
+    }
+    for key, spent in outcome.spent.items():
+        outcome.spent[key] = {**spent, RING: (spent[RING] + waiting_s * per_hour[key] / 3600).tolist()}
+    if waiting_s.mean() > 0.02 * np.mean(measured_s):
+        notes.append(
+            f"{RING} is listed with the time per step of its slowest worker, to which a ring slows down in a long run. "
+            f"In these runs, most workers are still ahead, and the mean is {np.mean(measured_s):.3g} s."
+        )
+    return True

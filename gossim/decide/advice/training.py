@@ -1,0 +1,290 @@
+"""Find a target, tune each candidate, and measure its time, cost and energy to a model on held-out seeds."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import numpy as np
+import pandas as pd
+
+from ...analysis.comparison import spent_to_target
+from ...analysis.summary import per_seed
+from ...cluster.compute.replay import Replay
+from ...errors import InputError, RunError
+from ...estimates.cost import cost
+from ...formatting import round_significant
+from ...problems.scoring.metrics import on_part, part_of
+from ...results import Results
+from ...runner.manifest import finished_results
+from ...runner.run import run
+from ...runner.tune import tune
+from ...scenario.derived import parameter_bytes
+from ...scenario.overrides import LEARNING_RATE, Sections, get_path
+from ...scenario.scenario import Scenario
+from ...schema.violations import short
+from .candidates import (
+    ALLREDUCE,
+    BASELINE,
+    Candidates,
+    arms_of,
+    settings_of,
+    steps_per_s,
+    timing_scenario,
+    timing_totals,
+)
+from .outcome import BySeed, Outcome, cost_columns
+from .run_length import StepLog
+from .short_runs import RunLength, accumulation_of, period_of, with_lengths
+from .timing import STEPWISE_ROUNDS, cover_log, min_rounds
+from .workspace import HALF, PILOT, Workspace
+
+PILOT_ROUNDS, PILOT_FACTORS, PILOT_PROBES = 400, (0.003, 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30), 80
+"""Steps per worker in the pilot run, its learning rates as multiples of the scenario's, and its probes per run.
+
+The pilot is an all-reduce run that determines the target and the range of learning rates for tuning.
+"""
+
+TARGET_PROGRESS = 0.95
+"""The default target lies this fraction of the way from the initial loss to the pilot's best loss."""
+
+FACTORS, PROBES, TRIAL_SEEDS = (1 / 8, 1 / 4, 1 / 2, 1, 2), 100, 2
+"""The first learning rates, as multiples of the pilot's best one, the probes per run, and the seeds per rate."""
+
+MAX_TIME_FACTOR, MIN_STEPS_FACTOR, MAX_STEPS_FACTOR = 3, 2, 12
+"""A run lasts this multiple of the baseline's time, within these multiples of the samples that the baseline needs."""
+
+CANDIDATES, RUN_LENGTH, EARLY_TARGET = 12, 4, 0.05
+"""For estimates: the usual number of candidates, the usual length of a run as a multiple of the steps to the target,
+and the fraction of the pilot after which an easy target is reached.
+"""
+
+MAX_LOG_ERROR = 0.05
+"""If the step times replayed in training deviate from the log by more than this fraction, the whole log is used."""
+
+FINAL_AVERAGE = {
+    "time_s": ("time_to_model_s", "time_to_target_s"),
+    "cost": ("cost_to_model", "cost_to_target"),
+    "energy_kwh": ("energy_to_model_kwh", "energy_to_target_kwh"),
+}
+"""For each column of `probes`, the columns of the summary with and without the final average."""
+
+
+def training_work_s(sections: Sections, versions: int, seeds: int, steps: float | None = None) -> float:
+    """Estimate the processor seconds of the pilot, the trials and the final runs.
+
+    Args:
+        sections: The cluster and the training problem.
+        versions: The number of versions of the cluster on which the candidates are tuned.
+        seeds: The number of final runs of each candidate, over all versions.
+        steps: The gradient steps to the target. Before the pilot has found them, the estimate is a low one.
+    """
+    until = sections.get("until") or {"gradient_steps": PILOT_ROUNDS * sections["workers"]}
+    arm = settings_of(sections, {"until": until})
+    pilot = cost(arm, dim=parameter_bytes(arm) * 8 // arm.number_bits)
+    share = EARLY_TARGET if steps is None else steps / max(1, pilot.steps)
+    trials = versions * TRIAL_SEEDS * (len(FACTORS) + RUN_LENGTH)  # all but the best rate stop when that has arrived
+    return pilot.work_s * (len(PILOT_FACTORS) * TRIAL_SEEDS + share * CANDIDATES * (trials + seeds * RUN_LENGTH))
+
+
+class Pilot(NamedTuple):
+    """The `target`, the learning `rate` with which all-reduce reaches it first, and the `steps` that this takes."""
+
+    target: Sections
+    rate: float
+    steps: float
+
+
+class SearchRules(NamedTuple):
+    """How the candidates are tuned and evaluated.
+
+    Attributes:
+        rate_factors: The first learning rates, as multiples of the pilot's best one.
+        widens: Whether the grid is widened while its best rate lies at an edge.
+        probes: The probes per run.
+        min_steps_factor: A run processes at least this multiple of the samples that the baseline needs.
+    """
+
+    rate_factors: Sequence[float]
+    widens: bool
+    probes: int
+    min_steps_factor: float
+
+
+class Training:
+    """Trains the candidates on versions of one cluster, to the same target. Creating it runs the pilot.
+
+    Args:
+        workspace: Where to run.
+        sections: The cluster and the training problem.
+        allreduce: The arm of the pilot.
+        seeds: The number of seeds of the final runs.
+
+    Raises:
+        InputError: If all-reduce cannot reach the target.
+    """
+
+    def __init__(self, workspace: Workspace, sections: Sections, allreduce: Sections, seeds: int):
+        self.workspace = workspace
+        self.seeds = seeds
+        self.notes: list[str] = []
+        self.pilot = self._pilot(sections, allreduce)
+
+    @property
+    def rules(self) -> SearchRules:
+        return SearchRules(FACTORS, widens=True, probes=PROBES, min_steps_factor=MIN_STEPS_FACTOR)
+
+    def outcome(self, name: str, sections: Sections, candidates: Candidates, tuned: Outcome | None = None) -> Outcome:
+        """Tune and evaluate the candidates in the folder `name`, or evaluate them with the rates of `tuned`."""
+        stage = "training with the same learning rates" if tuned else f"tuning {len(candidates)} candidates"
+        self.workspace.announce(name, stage)
+        arms, steps = arms_of(candidates), self.pilot.steps
+        log_totals = self._totals_over_log(name, sections, arms)
+        speeds = self._speeds(sections, arms) if log_totals is None else log_totals["steps_per_s"]
+        baseline_s = steps / speeds.get(BASELINE, speeds[ALLREDUCE])
+        for arm, speed in speeds.items():
+            own_s = steps / accumulation_of(arms[arm]) / speed
+            at_least_s = self.rules.min_steps_factor * own_s
+            end_s = round_significant(min(max(MAX_TIME_FACTOR * baseline_s, at_least_s), MAX_STEPS_FACTOR * own_s), 2)
+            until = {"time_s": end_s} if log_totals is None else {"gradient_steps": math.ceil(end_s * speed)}
+            every_s = round_significant(end_s / self.rules.probes, 2)
+            arms[arm] |= {"until": until, "probe": {"every_s": every_s}}
+        shared = {"until": arms[ALLREDUCE]["until"], "probe": (sections.get("probe") or {}) | arms[ALLREDUCE]["probe"]}
+        data = sections | shared | {"target": self.pilot.target, "repeats": self.seeds, "arms": arms}
+        results, rates = (None, dict(tuned.rates)) if tuned else self._tune(name, data)
+        optimizers = {arm: arms[arm].get("optimizer", {}) | {"learning_rate": rates[arm]} for arm in arms}
+        data["arms"] = {arm: arms[arm] | {"optimizer": optimizers[arm]} for arm in arms}
+        results = results or self._run_despite_divergence(name, data)
+        self.workspace.write(name, data)
+        runs = per_seed(results).set_index(["arm", "seed"])
+        spent, averages = dict[str, BySeed](), {}
+        for key in cost_columns(results):
+            with_average, without = FINAL_AVERAGE[key]
+            charge = (
+                (runs[with_average] - runs[without]).unstack().reindex(index=[*arms], columns=results.scenario.seeds)
+            )
+            to_target = _to_target(results, key, log_totals)
+            spent[key] = {arm: (to_target[arm] + charge.loc[arm]).tolist() for arm in arms}
+            averages[key] = {str(arm): float(amount) for arm, amount in charge.median(axis=1).items()}
+        step_s = {} if log_totals is None else log_totals["time_s"] / log_totals["gradient_steps"]
+        return Outcome(results, candidates, spent, rates, averages["time_s"], dict(step_s))
+
+    def _speeds(self, sections: Sections, arms: dict[str, Sections]) -> pd.Series:
+        """Return each arm's gradient steps per second."""
+        rounds = min_rounds(arms.values())
+        lengths = {arm: RunLength(rounds if period_of(arms[arm]) > 1 else STEPWISE_ROUNDS) for arm in arms}
+        return steps_per_s(sections, with_lengths(arms, lengths, sections["workers"]), rounds)
+
+    def _tune(self, name: str, data: Sections) -> tuple[Results, dict[str, float]]:
+        workspace = self.workspace
+        grid = [round_significant(self.pilot.rate * factor, 2) for factor in self.rules.rate_factors]
+        tuned = tune(
+            data,
+            {LEARNING_RATE: grid},
+            workspace.out / name,
+            seeds=TRIAL_SEEDS,
+            widen=self.rules.widens,
+            prune=True,
+            force=workspace.force,
+            progress=workspace.bars,
+            jobs=workspace.jobs,
+            quiet=True,
+            figures=False,
+            strict=False,
+        )
+        optimizer = tuned.results.scenario.to_data()["optimizer"]["name"]
+        widened = " The grid was widened where its edge was best." if self.rules.widens else ""
+        workspace.note(
+            name,
+            f"Each candidate was tuned over {len(grid)} learning rates for {optimizer}, from {grid[0]:g} to "
+            f"{grid[-1]:g}, on {TRIAL_SEEDS} separate seeds.{widened}",
+            "The evaluated model is the mean of the workers' parameters, and times include forming it.",
+            *tuned.warnings,
+        )
+        return tuned.results, {arm: values[LEARNING_RATE] for arm, values in tuned.chosen.items()}
+
+    def _run_despite_divergence(self, name: str, data: Sections) -> Results:
+        """Run a scenario in which some arms may diverge. Raises RunError if none completes all its seeds."""
+        try:
+            return self.workspace.run(name, data)
+        except RunError as error:
+            results = finished_results(error, Scenario.parse(data, "advise"))
+            if not (results.summary()["finished"] == data["repeats"]).any():
+                raise
+            return results
+
+    def _totals_over_log(self, name: str, sections: Sections, arms: dict[str, Sections]) -> pd.DataFrame | None:
+        """Return each arm's totals over the whole log, or None if the training runs represent the log."""
+        cluster, at_least = settings_of(sections), min_rounds(arms.values())
+        if not isinstance(cluster.compute.time_s, Replay):
+            return None
+        log, trained = StepLog(cluster.compute.time_s, cluster.workers), math.ceil(self.pilot.steps / cluster.workers)
+        if max(map(log.error, (trained, MAX_TIME_FACTOR * trained, at_least))) <= MAX_LOG_ERROR:
+            return None
+        notes = [
+            f"Training takes only about {trained:,} steps per worker, which do not represent the log's stalls and slow "
+            "steps. Times and costs are therefore the steps to the target, multiplied by each algorithm's mean per "
+            "step over the whole log. The curves and the written scenario show the short runs."
+        ]
+        rounds, covering = cover_log(sections, arms, at_least, 1, notes)
+        self.workspace.note(name, *(notes if name != HALF else ()))
+        return timing_totals(sections, covering, rounds)
+
+    def _pilot(self, sections: Sections, allreduce: Sections) -> Pilot:
+        self.workspace.on_stage("finding a target and the range of learning rates")
+        rates = {
+            f"rate {rate:g}": rate
+            for rate in (round_significant(np.mean(get_path(sections, LEARNING_RATE)) * f, 2) for f in PILOT_FACTORS)
+        }
+        arms = {name: allreduce | {"optimizer": {"learning_rate": rate}} for name, rate in rates.items()}
+        data = timing_scenario(sections, arms, PILOT_ROUNDS, TRIAL_SEEDS)
+        data |= {"seed": sections.get("seed", 0) + self.seeds, "until": sections.get("until") or data["until"]}
+        timing = run(data | {"arms": {ALLREDUCE: allreduce}, "repeats": 1}, gradients=False, quiet=True)
+        probe = {"every_s": round_significant(timing.probes["time_s"].max() / PILOT_PROBES, 2)}
+        results = self._run_despite_divergence(PILOT, data | {"probe": probe})
+        target = sections.get("target") or self._target(results)
+        with_target = Results(**vars(results) | {"scenario": _with_target(results.scenario, target)})
+        steps = {
+            arm: float(np.mean(by_seed)) for arm, by_seed in spent_to_target(with_target, "gradient_steps").items()
+        }
+        if not (reached := {arm: count for arm, count in steps.items() if count > 0}):
+            raise InputError(
+                f"target = {short(target)}: all-reduce either meets it before training, or misses it at every "
+                f"learning rate until {short(data['until'])}; choose another with --set target…, or a longer run with "
+                "--set until.gradient_steps=…"
+            )
+        best = min(reached, key=reached.__getitem__)
+        return Pilot(target, rates[best], reached[best])
+
+    def _target(self, pilot: Results) -> Sections:
+        """Derive a target loss from the pilot run."""
+        loss = "validation_loss" if "validation_loss" in pilot.probes else "train_loss"
+        first = pilot.probes.groupby(["arm", "seed"])[loss].first().min()
+        best = pilot.probes.groupby(["arm", "seed"])[loss].min().groupby("arm").max().min()
+        goal = round_significant(first - TARGET_PROGRESS * (first - best), 3)
+        self.notes.append(
+            f"The target is a {loss.replace('_', ' ')} of {goal:g}: {TARGET_PROGRESS:.0%} of the way from "
+            f"{first:.3g} to {best:.3g}, the best loss of all-reduce in "
+            f"{pilot.probes['gradient_steps'].max():,} steps. A different target may change the ranking."
+        )
+        return {loss: goal}
+
+
+def _to_target(results: Results, column: str, log_totals: pd.DataFrame | None) -> dict[str, list[float]]:
+    """Return the value of `column` at the target, by arm and seed.
+
+    With `log_totals`, this is the number of steps to the target multiplied by the mean per step over the whole log.
+    """
+    if log_totals is None:
+        return spent_to_target(results, column)
+    per_step, steps = log_totals[column] / log_totals["gradient_steps"], spent_to_target(results, "gradient_steps")
+    return {arm: [count * per_step[arm] for count in by_seed] for arm, by_seed in steps.items()}
+
+
+def _with_target(scenario: Scenario, target: Sections) -> Scenario:
+    """Return the scenario with a target. A target on test data is moved to the validation data, if there are any."""
+    stated = scenario.override({"target": target}, "advise")
+    if stated.target and part_of(stated.target.measure) == "test" and scenario.measures("validation_loss"):
+        return scenario.override({"target": stated.target.on(on_part("validation", stated.target.measure))})
+    return stated

@@ -1,0 +1,95 @@
+"""The directory of an advice, and the options with which its simulations run."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import nullcontext, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from ...errors import InputError
+from ...files import yaml12
+from ...files.atomic import delete, write_text
+from ...results import Results
+from ...runner.run import run
+from ...runner.tuning.stages import Bars
+from ...scenario.overrides import Sections, plain_copy
+from ...scenario.scenario import Scenario
+from ...tables.run_directory import RunDirectory
+from .inputs.request import ADVICE_FILE, REPORT_FILE
+
+RUN, WHAT_IF, HALF, PILOT, TIMING = "run", "what_if", "16_bit", "pilot", "timing"
+"""The folders of the cluster as described, after `--what-if`, with 16-bit messages, and of the pilot run.
+
+With a stand-in model, the timing-only runs of the first two are in `timing` and `timing_what_if`.
+"""
+
+
+def begun_by(out: Path) -> str | None:
+    """Return the version of gossim that began the advice in `out`, or None if it holds no advice."""
+    for name in (PILOT, RUN):
+        with suppress(InputError):
+            return str(RunDirectory(out / name).manifest()["versions"]["gossim"])
+    return None
+
+
+@dataclass
+class Workspace:
+    """Runs scenarios in the folders of an advice. Repeating a run in the same folder resumes it.
+
+    Attributes:
+        out: The output directory.
+        jobs: The number of parallel runs; None for one per core.
+        force: Whether to overwrite stored runs.
+        bars: Creates the progress display for a scenario.
+        on_stage: Called with a description of each stage when it starts.
+        assumed: The assumptions and warnings so far, as sentences.
+    """
+
+    out: Path
+    jobs: int | None = None
+    force: bool = False
+    bars: Bars | None = None
+    on_stage: Callable[[str], None] = lambda stage: None
+    assumed: list[str] = field(default_factory=list)
+
+    def discard_answer(self) -> None:
+        """Mark the advice as incomplete before its runs are replaced. Raises InputError if any of them is read-only."""
+        for name in (RUN, WHAT_IF, HALF, PILOT, TIMING, f"{TIMING}_{WHAT_IF}"):
+            RunDirectory(self.out / name).require_replaceable()
+        if (self.out / ADVICE_FILE).exists():
+            write_text(self.out / ADVICE_FILE, "", lasting=True)
+            delete(self.out / REPORT_FILE)
+        pilot = RunDirectory(self.out / PILOT)
+        if pilot.begun:  # the new advice may not train, and `begun_by` must not find the old version
+            pilot.delete()
+
+    def run(self, name: str, data: Sections, gradients: bool = True) -> Results:
+        """Run a scenario in the folder `name`."""
+        scenario = Scenario.parse(data, "advise")
+        with self.bars(scenario) if self.bars else nullcontext() as bar:
+            return run(
+                scenario,
+                self.out / name,
+                gradients=gradients,
+                force=self.force,
+                jobs=self.jobs,
+                progress=bar,
+                figures=False,
+                quiet=True,
+            )
+
+    def write(self, name: str, data: Sections) -> None:
+        """Write the scenario of the folder `name` for the user to edit."""
+        note = "# Run this from the directory in which `gossim advise` ran: paths and modules are relative to it.\n"
+        file = self.out / ("scenario.yaml" if name == RUN else f"{name}.yaml")
+        write_text(file, note + yaml12.write(plain_copy(data)), lasting=True)
+
+    def announce(self, name: str, stage: str) -> None:
+        """Report that a stage starts in the folder `name`."""
+        self.on_stage(stage + " for --what-if" * name.endswith(WHAT_IF) + " with 16-bit messages" * (name == HALF))
+
+    def note(self, name: str, *notes: str) -> None:
+        """Record assumptions about the run in the folder `name`, unless an earlier run has made the same."""
+        prefix = "With the change: " if name.endswith(WHAT_IF) else "With 16-bit messages: " * (name == HALF)
+        self.assumed += [prefix + note for note in notes if note not in self.assumed]

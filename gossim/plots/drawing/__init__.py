@@ -1,0 +1,1 @@
+"""What the figures share: styles of arms, axes, bands, lines, panels and layout."""

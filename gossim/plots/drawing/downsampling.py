@@ -1,0 +1,37 @@
+"""Downsample the probes of long runs to the resolution of a figure."""
+
+from __future__ import annotations
+
+import math
+from copy import copy
+
+import numpy as np
+import pandas as pd
+
+from ...tables.run_data import RunData
+
+MAX_DRAWN_PROBES = 5000
+"""The maximum number of probes plotted per arm and seed, roughly the width of a large figure in pixels."""
+
+
+def thin_probes(results: RunData) -> RunData:
+    """Return the run with at most MAX_DRAWN_PROBES evenly spaced probes per arm and seed, plus the last probe.
+
+    The other tables are unchanged.
+    """
+    runs = ["arm", "seed"]
+    counted = pd.concat([piece.groupby(runs).size() for piece in results.pieces("probes", runs)])
+    counts = counted.groupby(level=runs).sum()
+    if not (counts > MAX_DRAWN_PROBES).any():
+        return results
+    seen, kept = dict.fromkeys(counts.index, 0), []
+    for piece in results.pieces("probes"):
+        for key, probes in piece.groupby(runs, sort=False):
+            indices = np.arange(seen[key], seen[key] + len(probes))
+            seen[key] += len(probes)
+            kept.append(
+                probes[(indices % math.ceil(counts[key] / MAX_DRAWN_PROBES) == 0) | (indices == counts[key] - 1)]
+            )
+    thinned = copy(results)
+    vars(thinned)["probes"] = pd.concat(kept, ignore_index=True)
+    return thinned

@@ -1,0 +1,123 @@
+"""Draw one line per arm: the mean over seeds, with an error band."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+import pandas as pd
+from matplotlib.axes import Axes
+from matplotlib.collections import PolyCollection
+
+from ...analysis.summary import format_counts
+from ...tables.run_data import RunData
+from ..names import as_label
+from ..style import points
+from .arm_styles import arm_look
+from .bands import band_caption, band_function
+
+
+def by_time(results: RunData, frame: pd.DataFrame, measure: str) -> pd.DataFrame:
+    """Align the seeds of each arm on a common time grid.
+
+    The grid contains every probe time of any seed, up to the end of the shortest seed. (Seeds finish at different times
+    if the run is limited by steps.) Between probes, a seed keeps its last value. Interrupted and failed seeds are
+    omitted if the arm has a completed seed.
+
+    Returns:
+        A table with the columns `arm`, `seed`, `time_s` and `measure`.
+    """
+    parts = []
+    for arm, rows in _plottable_rows(results, frame, measure).groupby("arm"):
+        by_seed = rows.pivot(index="time_s", columns="seed", values=measure)
+        until = min(by_seed[seed].last_valid_index() for seed in by_seed)
+        shown = by_seed.ffill().loc[:until].melt(ignore_index=False, value_name=measure)
+        parts.append(shown.reset_index().assign(arm=arm))
+    return pd.concat([frame.iloc[:0], *parts], ignore_index=True)
+
+
+def by_steps(results: RunData, frame: pd.DataFrame, measure: str, count: str = "gradient_steps") -> pd.DataFrame:
+    """Align the seeds of each arm on a common grid of the cumulative column `count`.
+
+    The grid is that of the seed with the lowest final count. The other seeds are interpolated linearly between their
+    probes; none is extrapolated.
+
+    Returns:
+        A table with the columns `arm`, `seed`, `count` (the total over all workers) and `measure`.
+    """
+    parts = []
+    for arm, rows in _plottable_rows(results, frame, measure).groupby("arm"):
+        # If several probes have the same count, keep the last.
+        last = rows.groupby(["seed", count])[measure].last()
+        curves = {seed: last[seed] for seed in rows["seed"].unique()}
+        shortest = min(curves.values(), key=lambda curve: curve.index[-1])
+        grid = shortest.index[shortest.index >= max(curve.index[0] for curve in curves.values())].to_numpy()
+        for seed, curve in curves.items():
+            values = np.interp(grid, curve.index.to_numpy(), curve.to_numpy())
+            parts.append(pd.DataFrame({"arm": arm, "seed": seed, count: grid, measure: values}))
+    return pd.concat([frame.iloc[:0], *parts], ignore_index=True)
+
+
+def lines(results: RunData, curves: pd.DataFrame, axes: Axes, x: str, y: str) -> None:
+    """Plot `y` against `x` from curves aligned by `by_time` or `by_steps`, and add legend entries for diverged arms."""
+    by_arm = dict(list(curves.groupby("arm")))
+    for index, arm in enumerate(arm for arm in results.scenario.arms if arm in by_arm):
+        seeds, look = by_arm[arm].pivot(index=x, columns="seed", values=y).dropna(), arm_look(results, arm)
+        grid, values = seeds.index.to_numpy(float), seeds.to_numpy(float).T
+        marks: dict[str, Any] = {"markevery": ((index % 8 + 1) / 60, 0.14)} if len(grid) > 1 else {"clip_on": False}
+        axes.plot(grid, values.mean(axis=0), **look, **marks, linewidth=points(2.5), label=as_label(arm))
+        if len(values) > 1:
+            _draw_error_band(axes, grid, values, (*look["color"], min(0.2, 0.5 / len(by_arm))))
+    for arm in diverged_arms(results):
+        axes.plot([], [], **arm_look(results, arm), linewidth=points(2.5), label=as_label(f"{arm}: diverged"))
+    if curves[x].max() > 0:
+        axes.set_xlim(0, curves[x].max())
+
+
+def _draw_error_band(axes: Axes, grid: np.ndarray, values: np.ndarray, colour: tuple[float, ...]) -> None:
+    """Draw the error band of `values`, of shape `(seeds, points)`, behind the lines.
+
+    The band extends the axis limits only slightly beyond the data. The confidence interval of two seeds may reach 0,
+    which would flatten every curve on a logarithmic axis.
+    """
+    low, high = band_function()(values)
+    outline = np.column_stack([np.r_[grid, grid[::-1]], np.r_[low, high[::-1]]])
+    axes.add_collection(PolyCollection([outline.copy()], facecolor=colour, linewidth=0), autolim=False)
+    minimum, maximum = values.min(), values.max()
+    outline[:, 1] = outline[:, 1].clip(minimum - abs(minimum) / 3, maximum + abs(maximum) / 2)
+    axes.update_datalim(outline)
+
+
+def band(curves: pd.DataFrame) -> str:
+    """Return the description of the error band for the axis label, or an empty string if every arm has one seed."""
+    counts = curves.groupby("arm")["seed"].nunique()
+    return f"band: {band_caption(format_counts(counts))}" if (counts > 1).any() else ""
+
+
+MAX_PLOTTED_VALUE = 1e300
+"""The largest value for which matplotlib can compute ticks. A diverging float64 run can exceed it."""
+
+
+def diverged_arms(results: RunData) -> list[str]:
+    """Return the arms in which every seed diverged. They have no curves."""
+    statuses: dict[str, set[str]] = {arm: set() for arm in results.scenario.arms}
+    for entry in results.manifest["runs"]:
+        statuses[entry["arm"]].add(entry["status"])
+    return [arm for arm, seen in statuses.items() if seen == {"diverged"}]
+
+
+def _plottable_rows(results: RunData, frame: pd.DataFrame, measure: str) -> pd.DataFrame:
+    """Return the rows of each arm's completed seeds, without values of `measure` that are too large to plot.
+
+    If an arm has no completed seed, the rows recorded so far by its seeds that did not diverge are used instead.
+    """
+    status = {(entry["arm"], entry["seed"]): entry["status"] for entry in results.manifest["runs"]}
+    completed_arms = {arm for (arm, _), outcome in status.items() if outcome == "complete"}
+    shown = [
+        run
+        for run, outcome in status.items()
+        if outcome == "complete" or (outcome != "diverged" and run[0] not in completed_arms)
+    ]
+    return frame[
+        pd.MultiIndex.from_frame(frame[["arm", "seed"]]).isin(shown) & (frame[measure].abs() < MAX_PLOTTED_VALUE)
+    ]

@@ -1,0 +1,1 @@
+"""The samples of a data set on a device, and the minibatches of each worker."""

@@ -1,0 +1,248 @@
+"""A data set as a source of tensors on the compute device."""
+
+from __future__ import annotations
+
+import warnings
+import zlib
+from collections.abc import Callable, Iterator, Mapping
+from typing import NamedTuple
+
+import numpy as np
+import torch
+
+from ...errors import InputError
+from ...limits import EVALUATED_SAMPLES
+from ..data import Dataset, DataSpec, load_data
+from ..data._conversion import is_mapped
+from ..data._fields import main_key
+from ..data._on_demand import OnDemand, read_together
+from ..data._targets import CLASS_ATTRIBUTES
+from ..data._targets import IGNORED as IGNORED
+from ..device import is_gpu
+from ..indices import derived_keys
+from ..partition import RedrawnShare, Share
+from ..threads import one_thread
+from .memory_mapped import FileState, Mapped, require_unchanged
+from .memory_mapped import Inputs as Inputs
+from .views import apply_views, center_view
+
+VIEW_CHUNK = 1000
+"""The number of images that are transformed at a time for evaluation."""
+
+with warnings.catch_warnings():
+    # PyTorch warns once per process about tensors made from read-only arrays. Trigger the warning here, silently,
+    # because gossim never writes to them.
+    warnings.simplefilter("ignore")
+    torch.from_numpy(np.frombuffer(bytes(1), np.uint8))
+
+
+def _to_device(device: torch.device, array: np.ndarray, dtype: torch.dtype) -> torch.Tensor:
+    """Move an array to the device. Floats are cast to `dtype`; integers, such as labels or tokens, are not."""
+    tensor = torch.from_numpy(array).to(device)
+    return tensor.to(dtype) if tensor.is_floating_point() else tensor
+
+
+def _stored(device: torch.device, array: np.ndarray, dtype: torch.dtype) -> torch.Tensor | Mapped:
+    """Move an array to the device, unless it is read on demand. A GPU gets a full copy of memory-mapped floats."""
+    if not (is_mapped(array) or isinstance(array, OnDemand) or array.dtype.names):
+        return _to_device(device, array, dtype)
+    mapped = Mapped(array, dtype, device)
+    return mapped[:] if is_gpu(device) and is_mapped(array) and mapped.is_floating_point() else mapped
+
+
+def map_inputs(function: Callable[[torch.Tensor], torch.Tensor], inputs: Inputs) -> Inputs:
+    """Apply a function to a tensor, or to each tensor of a dictionary."""
+    return {name: function(part) for name, part in inputs.items()} if isinstance(inputs, dict) else function(inputs)
+
+
+def main_input(inputs: Inputs) -> torch.Tensor:
+    """Return a tensor itself, or the main input of a dictionary: `input_ids`, `pixel_values` or the first."""
+    return inputs[main_key(inputs)] if isinstance(inputs, dict) else inputs
+
+
+def evenly_spaced(samples: int, count: int) -> np.ndarray:
+    """Return `count` evenly spaced indices from the first sample to the last, or only the first if `count` is 1."""
+    return np.linspace(0, samples - 1, count).round().astype(np.int64)
+
+
+class Part(NamedTuple):
+    """The stored inputs and targets of a split, or of some of its samples. Read them with `Samples.read`."""
+
+    x: torch.Tensor | Mapped
+    y: torch.Tensor | Mapped
+
+    @property
+    def size(self) -> int:
+        """The number of samples."""
+        return len(self.y)
+
+    def subset(self, which: slice | np.ndarray) -> Part:
+        """Select samples. Those that are read on demand are not read yet."""
+        return Part(_subset(self.x, which), _subset(self.y, which))
+
+    @property
+    def on_demand(self) -> bool:
+        """Whether the samples are read from a `Dataset`."""
+        return isinstance(self.x, Mapped) and isinstance(self.x.array, OnDemand)
+
+    def load(self, which: slice | np.ndarray, keys: np.ndarray | None = None) -> tuple[Inputs, torch.Tensor]:
+        """Return the inputs and targets of some samples. `keys` seed the random transforms of a `Dataset`."""
+        x, y = self.subset(which)
+        if not (isinstance(x, Mapped) and isinstance(y, Mapped) and self.on_demand):
+            return x[:] if isinstance(x, Mapped) else x, y[:] if isinstance(y, Mapped) else y
+        with one_thread():  # as in the workers of a DataLoader
+            inputs, targets = read_together(x.array, y.array, np.asarray(x.places), keys)
+        return x.convert(inputs), main_input(y.convert(targets))
+
+
+def _subset(stored: torch.Tensor | Mapped, which: slice | np.ndarray) -> torch.Tensor | Mapped:
+    if isinstance(stored, Mapped):
+        return stored.subset(which)
+    if isinstance(which, slice):
+        return stored[which]
+    return stored.index_select(0, torch.from_numpy(which).to(stored.device))  # `[index]` takes five times as long
+
+
+class Samples:
+    """The splits of a data set, from which minibatches and chunks for evaluation are read as tensors.
+
+    Attributes:
+        train: The whole training split, as it is evaluated.
+        test: The whole test split.
+        views: The argument of that name for `Minibatches`.
+        measured: The samples of each split that probes evaluate.
+        shape: The shape of one input, or of the main input of a dictionary sample.
+        input_names: The keys of dictionary samples, except the labels. It is empty for other samples.
+        classes: The number of outputs with which a model is built. For tokens, it also covers the inputs.
+        least_outputs: The number of outputs that the known labels need.
+        classes_known: Whether all labels are known. Otherwise a model may need more than `least_outputs`.
+        ignores_labels: Whether a label may be `IGNORED`.
+    """
+
+    def __init__(self, data: Dataset, dtype: torch.dtype, device: torch.device):
+        self.augmentation, self.dtype, self.device = data.views, dtype, device
+        self.measured = {
+            name: Part(*(_stored(device, array, dtype) for array in xy)) for name, xy in data.splits.items()
+        }
+        self._trained = self.measured["train"]
+        if data.views and data.views.augment.evaluation:
+            self.measured = {name: self._with_fixed_views(name, part) for name, part in self.measured.items()}
+        self.train, self.test = self.measured["train"], self.measured["test"]
+        (self.train_x, self.train_y), (self.test_x, self.test_y) = self.train, self.test
+        self.in_files = data.in_files
+        self._files = {file: FileState.of(file) for file in data.mapped_files}
+        self.task, self.classes, self.output_shape = data.task, data.outputs, data.output_shape
+        self.least_outputs = data.label_range[1] + 1 if data.label_range else data.outputs
+        self.classes_known, self.ignores_labels = data.classes_known, data.ignores_labels
+        self.input_names, self.integer_inputs = data.train_x.dtype.names or (), data.integer_inputs
+        self.shape, self._limits_labels = data.input_shape, False
+        self.views = data.views.count_for(data.shape) if data.views else None if self.train.on_demand else 1
+
+    def limit_labels(self) -> None:
+        """Make later reads raise InputError for a label beyond `classes`, for a model that has no further outputs."""
+        self._limits_labels = not self.classes_known and self.task != "regression"
+
+    def measure_on(self, counts: Mapping[str, int | None]) -> None:
+        """Restrict evaluation to an evenly spaced subset of each split.
+
+        Args:
+            counts: The subset sizes, under the keys `train_samples` and so on. None means the whole split.
+
+        Raises:
+            InputError: If a split has fewer samples than requested.
+        """
+        for name, part in self.measured.items():
+            count = counts[f"{name}_samples"]
+            if count is None and part.on_demand and part.size > EVALUATED_SAMPLES.maximum:
+                raise InputError(
+                    f"problem.evaluate.{name}_samples: is required, because that split has {part.size:,} samples, too "
+                    "many to read at each probe; set it to a number such as 1000"
+                )
+            if count is not None and count > part.size:
+                raise InputError(f"problem.evaluate.{name}_samples = {count}: that split has {part.size:,} samples")
+            if count is not None and count < part.size:
+                self.measured[name] = part.subset(evenly_spaced(part.size, count))
+
+    def share(self, indices: Share) -> Part:
+        """Return a worker's training samples, thinned evenly to at most the number that probes evaluate.
+
+        A worker whose share is drawn again in every epoch trains on all samples.
+        """
+        is_redrawn = isinstance(indices, RedrawnShare) and indices.seed is not None
+        if is_redrawn or len(indices) == self.train.size:
+            return self.measured["train"]
+        places = evenly_spaced(len(indices), min(len(indices), self.measured["train"].size))
+        if isinstance(indices, RedrawnShare):
+            return self.train.subset(indices.at(0, places))
+        return self.train.subset(indices[places])
+
+    def batch(self, samples: np.ndarray, views: np.ndarray) -> tuple[Inputs, torch.Tensor]:
+        """Return the training inputs and targets for arrays of sample indices and views, both of shape `(...)`.
+
+        Image inputs are `(..., channels, height, width)`. Targets are labels `(...)`, real values `(..., outputs)` or
+        tokens `(..., length)`.
+        """
+        inputs, targets = self._load(self._trained, samples.ravel(), views.ravel())
+        if samples.ndim != 1:
+            inputs = map_inputs(lambda values: torch.unflatten(values, 0, samples.shape), inputs)
+            targets = torch.unflatten(targets, 0, samples.shape)
+        if self.augmentation:
+            inputs = apply_views(self.augmentation, main_input(inputs), views)
+        return inputs, targets
+
+    def read(self, part: Part, which: slice | np.ndarray) -> tuple[Inputs, torch.Tensor]:
+        """Return the inputs and targets of some samples as they are evaluated. They may share memory with the data."""
+        inputs, targets = self._load(part, which)
+        if self.augmentation and not self.augmentation.augment.evaluation:
+            inputs = center_view(self.augmentation, main_input(inputs))
+        return inputs, targets
+
+    def chunks(self, part: Part, size: int) -> Iterator[tuple[Inputs, torch.Tensor]]:
+        """Read a part, `size` samples at a time. The last chunk may be smaller."""
+        return (self.read(part, slice(first, first + size)) for first in range(0, part.size, size))
+
+    def require_unchanged(self) -> None:
+        """Raise RunError if a memory-mapped file was modified since the run started."""
+        for file, state in self._files.items():
+            require_unchanged(file, state)
+
+    def _load(
+        self, part: Part, which: slice | np.ndarray, keys: np.ndarray | None = None
+    ) -> tuple[Inputs, torch.Tensor]:
+        inputs, targets = part.load(which, keys)
+        if self._limits_labels:
+            tokens = [main_input(inputs)] if self.task == "tokens" and self.integer_inputs else []
+            if (highest := max(int(values.max()) for values in (targets, *tokens))) >= self.classes:
+                what, attribute = CLASS_ATTRIBUTES[self.task]
+                raise InputError(
+                    f"problem.data: a sample has the label or token {highest}, but the model was built for "
+                    f"{self.classes} {what}; give the Dataset an attribute `{attribute}` with their number"
+                )
+        return map_inputs(self._cast, inputs), self._cast(targets)
+
+    def _cast(self, values: torch.Tensor) -> torch.Tensor:
+        """Cast integers to int64, which layers expect."""
+        return values if values.is_floating_point() or values.dtype == torch.bool else values.long()
+
+    def _with_fixed_views(self, name: str, part: Part) -> Part:
+        """Transform each image of a split with a draw that depends only on the split and the image's index."""
+        assert self.augmentation
+        assert isinstance(part.x, torch.Tensor)
+        views = derived_keys(zlib.crc32(name.encode()), np.arange(part.size))
+        pieces = zip(part.x.split(VIEW_CHUNK), np.split(views, range(VIEW_CHUNK, part.size, VIEW_CHUNK)), strict=True)
+        return Part(torch.cat([apply_views(self.augmentation, *piece) for piece in pieces]), part.y)
+
+
+class Float64Samples(Samples):
+    """The same samples, converted to float64 as they are read, so that the data set is not copied."""
+
+    def __init__(self, samples: Samples):
+        vars(self).update(vars(samples), dtype=torch.float64)
+
+    def _cast(self, values: torch.Tensor) -> torch.Tensor:
+        return values.double() if values.is_floating_point() else super()._cast(values)
+
+
+def samples_of(spec: DataSpec, dtype: torch.dtype, device: torch.device) -> Samples:
+    """Load a data set, and return its samples. Raises InputError."""
+    return Samples(load_data(spec), dtype, device)

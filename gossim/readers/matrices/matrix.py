@@ -1,0 +1,244 @@
+"""Reader for square matrices of latencies or bandwidths, with optional row and column labels."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple, TypeVar
+
+from ...errors import InputError
+from ...formatting import listed
+from ...limits import LINK_MATRIX_CELLS
+from ...schema.unit_names import UNITS, normalise_unit, unit_key
+from ..formats import Content, contents_of
+from ..from_file import Reading, cache_by_file
+from ..hints import KEYS, HintStyle
+from ..network.link_tests import read_links
+from ..step_logs.workers import natural_order
+from ..text.cells import TableText, require_table_size
+from ..text.header import fold_name
+from ..text.numerals import POSITIVE, SECONDS, numbers_in, readings, require, without_unit
+from .labels import are_distinct, as_integers, column_order, is_numbering, misplaced_label
+from .layout import titles_and_rows, without_labels, without_summaries
+from .triangles import mirrored, with_blank_half_mirrored, zero_half
+
+T = TypeVar("T")
+
+
+LONG_S = 1.0
+SLOW_BYTES_PER_S = 1e5
+"""A latency of at least LONG_S, or no bandwidth above SLOW_BYTES_PER_S, suggests that another unit was meant."""
+
+TWO_WAY = {
+    "s": (r"(?<![a-z])(rtt|round.?trip|ping)", "round-trip times but is read as one-way"),
+    "B/s": (r"bi.?dir|duplex|both (directions|ways)|two.?way", "sums of both directions but is read as one direction"),
+}
+"""By base unit, the words which suggest that the numbers are twice those of one direction, and what they then are."""
+
+
+class Matrix(NamedTuple):
+    """The `values` by sender (row) and receiver (column), with a zero diagonal, and the line number of each row."""
+
+    values: tuple[tuple[float, ...], ...]
+    lines: list[int]
+    machines: tuple[str, ...] = ()
+    """The normalized label of each row; empty unless every row has one."""
+    unit: str | None = None
+    """The unit that the file or the scenario states."""
+    uniform: float | None = None
+    """The value of every link among any number of workers, if the file has tests of single links and no `values`."""
+    is_triangle: bool = False
+    """Whether the file has only zeros on one side of the diagonal."""
+    diagonal: tuple[float, ...] = ()
+    """The positive numbers that the file has on its diagonal, with 0 for any other cell; empty if there is no file."""
+
+    def between(self, sender: int, receiver: int) -> float:
+        return self.values[sender][receiver] if self.uniform is None else self.uniform * (sender != receiver)
+
+    def reordered(self, order: Sequence[int]) -> Matrix:
+        """Return the matrix of the machines in these rows."""
+
+        def chosen(items: Sequence[T]) -> tuple[T, ...]:
+            return tuple(items[at] for at in order) if items else ()
+
+        return self._replace(
+            values=tuple(map(chosen, chosen(self.values))),
+            lines=list(chosen(self.lines)),
+            machines=chosen(self.machines),
+            diagonal=chosen(self.diagonal),
+        )
+
+
+class MatrixChoices(NamedTuple):
+    """The keys of a scenario section that affect how its matrix is read, and how hints about them are written."""
+
+    unit: str | None = None
+    mirror: bool | None = None
+    has_factor: bool = False
+    format_hint: HintStyle = KEYS
+
+
+@cache_by_file
+def read_matrix(file: str, usual: str, choices: MatrixChoices) -> Reading[Matrix]:
+    """Read a matrix, or the output of ping or iperf3, and convert it to the base unit.
+
+    Args:
+        file: The file to read.
+        usual: The base unit, `s` or `B/s`. It is assumed if no unit is stated.
+        choices: How to read the file.
+
+    Raises:
+        InputError: If the file is not such a matrix. The message names the file, line and column.
+    """
+    require_table_size(file, LINK_MATRIX_CELLS)
+    if contents := contents_of(file):
+        return _of_tests(file, contents, usual, choices)
+    unit, mirror, has_factor, format_hint = choices
+    notes: list[str] = []
+    text = TableText(file)
+    separator = text.likely_separator()
+    lines = list(text.lines(separator))
+    if mirror is not False and (filled := with_blank_half_mirrored(lines)):
+        lines = filled
+        if mirror is None:
+            notes.append(f"{file}: is blank on one side of the diagonal, and is read as symmetric")
+    above, rows = titles_and_rows(file, lines)
+    top, side, rows = without_labels(file, above, without_summaries(file, above, rows, notes))
+    size = len(rows)
+    if as_integers(side) and not is_numbering(side):
+        notes.append(f"{file}: workers are numbered in the order of the rows, so worker 0 has the label {side[0]}")
+    order = column_order(file, side, top, size, notes)
+    places = [(i, order[j]) for i in range(size) for j in range(size) if i != j]
+    cells, in_cells = without_unit([rows[i].cells[j] for i, j in places])
+
+    def where(at: int) -> str:
+        return f"{file}, line {rows[places[at][0]].number}, column {places[at][1] + 1 + bool(side)}: "
+
+    numbers = numbers_in(cells, separator, where, notes)
+    if half := zero_half(numbers, size):
+        if mirror is None and usual == "s":
+            notes.append(
+                f"{file}: has only zeros {half} the diagonal, which are read as links without latency; "
+                f"{format_hint('mirror', True)} copies the other triangle"
+            )
+        elif mirror is not False:
+            if mirror is None:
+                notes.append(f"{file}: has only zeros {half} the diagonal, and is read as symmetric")
+            numbers = mirrored(numbers, size)
+    require(SECONDS if usual == "s" else POSITIVE, numbers, cells, where)
+    heading = " ".join(cell for line in above for cell in line.cells if cell not in side) + f" ({in_cells})"
+    stated = _stated_unit(file, heading, usual, choices)
+    file_unit = stated or _assumed_unit(file, numbers, usual, notes, format_hint)
+    if unit is None and file_unit != usual and format_hint.style == "key":
+        notes.append(
+            f"{file}: is read as {UNITS[file_unit].words}, as its text states; "
+            f"{format_hint('unit', file_unit)} confirms it"
+        )
+    if not has_factor and re.search(TWO_WAY[usual][0], f"{heading} {Path(file).stem}".lower()):
+        notes.append(
+            f"{file}: seems to hold {TWO_WAY[usual][1]}; if so, {format_hint('factor', 0.5)} halves its numbers"
+        )
+    rest = iter(numbers)
+    values = tuple(
+        tuple(0.0 if i == j else next(rest) * UNITS[file_unit].factor for j in range(size)) for i in range(size)
+    )
+    machines = tuple(map(fold_name, side or top))
+    machines = machines if len(machines) == size else ()
+    own = [rows[i].cells[order[i]].removesuffix(in_cells).strip() for i in range(size)]
+    diagonal = tuple(_positive_or_zero(cell) * UNITS[file_unit].factor for cell in own)
+    return Reading(Matrix(values, [row.number for row in rows], machines, stated, None, bool(half), diagonal), notes)
+
+
+def _positive_or_zero(cell: str) -> float:
+    """Return the number in a cell if it is positive and unambiguous, and otherwise 0."""
+    numbers = readings(cell)
+    number = numbers.get(".", numbers.get(",", 0.0))
+    is_clear = len(set(numbers.values())) == 1 or "," not in cell
+    return number if is_clear and POSITIVE.holds(number) else 0.0
+
+
+def _of_tests(file: str, contents: set[Content], usual: str, choices: MatrixChoices) -> Reading[Matrix]:
+    """Return the matrix of the links that ping or iperf3 tested. Unless all pairs were, the slowest stands for all."""
+    wanted, quantity = (Content.PING, "latencies") if usual == "s" else (Content.IPERF, "bandwidths")
+    if wanted not in contents:
+        fitted = "; `gossim calibrate` fits a network to it" * bool(contents & {Content.NCCL, Content.MEASURE})
+        raise InputError(f"{file}: is the output of {min(contents)}, but {quantity} need a matrix or {wanted}{fitted}")
+    if choices.unit:
+        raise InputError(f"{file}: is the output of {wanted}, which states its units; remove `unit`")
+    links, (account,) = read_links([file], usual == "s")
+    if machines := natural_order(links.complete()):
+        values = tuple(tuple(0.0 if a == b else links.between(a, b) for b in machines) for a in machines)
+        note = f"{file}: the workers are numbered in this order: {listed(machines)}"
+        return Reading(Matrix(values, [1] * len(machines), tuple(machines), usual), [note, *account.warnings])
+    which = f"the slowest of {len(links.values)} links" if len(links.values) > 1 else "the link"
+    note = f"{file}: {which} that {wanted} tested stands for all, with {links.readable(links.slowest)} one way"
+    return Reading(Matrix((), [], (), usual, links.slowest), [note, *account.warnings])
+
+
+def align_matrix(matrix: Matrix, file: str, machines: Sequence[str], other_file: str) -> Reading[Matrix]:
+    """Reorder a matrix so that it begins with the `machines` of another one, in their order.
+
+    Matrices without labels, or with unrelated ones, are matched by position.
+
+    Raises:
+        InputError: If the labels contradict a match by position, and the matrix lacks some of the machines.
+    """
+    names = matrix.machines
+    differing = [(name, other) for name, other in zip(names, machines, strict=False) if name != other]
+    if not differing:
+        return Reading(matrix, [])
+    leading = machines[: len(names)]
+    if set(leading) <= set(names) and are_distinct(names) and are_distinct(leading):
+        order = [names.index(name) for name in dict.fromkeys([*leading, *names])]
+        aligned = matrix.reordered(order)
+        return Reading(aligned, [f"{file}: is matched by its labels; workers are in the order of {other_file}"])
+    if misplaced_label(names, machines):
+        raise InputError(
+            f"{file}: has the machines {', '.join(names)}, and {other_file} has {', '.join(machines)}; "
+            "both must list the same machines, each once"
+        )
+    name, other = differing[0]
+    return Reading(
+        matrix, [f"{file}: has other labels than {other_file}, and is matched by position: {name} is {other}"]
+    )
+
+
+def _stated_unit(file: str, heading: str, usual: str, choices: MatrixChoices) -> str | None:
+    """Return the unit that the scenario or the text above the matrix states, or None.
+
+    `us` and `s` are recognized only in brackets or after "in", and `min` and `h` never, because they often mean
+    something else.
+    """
+    unit, format_hint = choices.unit, choices.format_hint
+    marked = re.findall(r"(?:[(\[]|\bin |unit\W+|(?:latency|delay|rtt)_)([^\W\d_]+)(?=[)\],]|\s|$)", heading)
+    words = [
+        word
+        for word in re.findall(r"(?<![\w/])(?<!\d )[^\W\d]+(?:/\w+)?", normalise_unit(heading).replace("_", " "))
+        if word.lower() not in ("us", "s", "ns", "ps", "second")
+    ]
+    units = {name for word in (*words, *filter(str.islower, marked)) if (name := unit_key(word))} - {"min", "h"}
+    stated = sorted(name for name in units if UNITS[name].quantity == UNITS[usual].quantity)
+    if unit is not None and stated and unit not in stated:
+        raise InputError(f"{file}: says {' and '.join(stated)}, which contradicts {format_hint('unit', unit)}")
+    if unit is None and len(stated) > 1:
+        hints = " or ".join(format_hint("unit", name) for name in stated)
+        raise InputError(f"{file}: may be in {' or '.join(stated)}; state it with {hints}")
+    ambiguous = [word for word in words if re.fullmatch(r"([kmgt]i?b(it|yte)?|bit)s?(/\w+|ps)?", word.lower())]
+    if unit is None and usual != "s" and ambiguous and not stated:
+        prefix = re.sub("(?i)b.*", "", ambiguous[0])
+        hints = " or ".join(format_hint("unit", unit_key(f"{prefix}{base}/s")) for base in ("bit", "B"))
+        raise InputError(f"{file}: '{ambiguous[0]}' is not a clear unit of rate; state one, such as {hints}")
+    return unit or next(iter(stated), None)
+
+
+def _assumed_unit(file: str, numbers: list[float], usual: str, notes: list[str], format_hint: HintStyle) -> str:
+    """Return the `usual` unit, with a note. In a scenario, it needs one only if the numbers are implausible in it."""
+    largest = max(numbers, default=0)
+    if largest and (format_hint.style != "key" or (largest >= LONG_S if usual == "s" else largest <= SLOW_BYTES_PER_S)):
+        other = "ms" if usual == "s" else "Mbit/s" if largest <= SLOW_BYTES_PER_S else "bit/s"
+        notes.append(
+            f"{file}: states no unit, so {largest:g} is read as {UNITS[usual].words}; "
+            f"write {format_hint('unit', other)} or {format_hint('unit', usual)}"
+        )
+    return usual

@@ -1,0 +1,62 @@
+"""Matrices of which only the half above or below the diagonal is filled in."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ..text.cells import Line
+from ..text.header import fold_name
+from ..text.numerals import number_or_nan, readings, without_unit
+
+BLANKS = ("", "-", "–", "—", "x", "nan", "na", "n/a")
+
+
+def with_blank_half_mirrored(lines: list[Line]) -> list[Line] | None:
+    """Return the lines with the blank half of a labelled matrix copied from the other, or None if it has none."""
+    for first, header in enumerate(lines[:-2]):
+        labels = [fold_name(cell) for cell in header.cells if cell]
+        rows = lines[first + 1 : first + 1 + len(labels)]
+        for size in (len(labels), len(labels) - 1):  # without or with a corner
+            if size > 1 and [fold_name(row.cells[0]) for row in rows[:size]] == labels[-size:]:
+                cells = [[*row.cells[1:], *[""] * size][:size] for row in rows[:size]]
+                if any(any(row.cells[size + 1 :]) for row in rows[:size]) or not _has_one_half(cells):
+                    return None
+                filled = [
+                    Line(row.number, [row.cells[0], *(_either(cells[i][j], cells[j][i]) for j in range(size))])
+                    for i, row in enumerate(rows[:size])
+                ]
+                return [*lines[: first + 1], *filled, *lines[first + 1 + size :]]
+    return None
+
+
+def _has_one_half(cells: list[list[str]]) -> bool:
+    pairs = [(cells[i][j], cells[j][i]) for j in range(len(cells)) for i in range(j)]
+    return any(
+        all(
+            pair[half].lower() in BLANKS and (without_unit([pair[1 - half]])[1] or _is_positive(pair[1 - half]))
+            for pair in pairs
+        )
+        for half in (0, 1)
+    )
+
+
+def _is_positive(cell: str) -> bool:
+    """Return whether a cell is a number other than 0, which would be a diagonal that has shifted."""
+    return bool(readings(cell)) and number_or_nan(cell) != 0
+
+
+def _either(cell: str, opposite: str) -> str:
+    return next((text for text in (cell, opposite) if text.lower() not in BLANKS), "0")
+
+
+def zero_half(numbers: Sequence[float], size: int) -> str | None:
+    """Return "above" or "below" if only that half is all zeros. `numbers` are by row, without the diagonal."""
+    places = [i < j for i in range(size) for j in range(size) if i != j]
+    above, below = (any(x for x, is_above in zip(numbers, places, strict=True) if is_above == half) for half in (1, 0))
+    return None if above == below else "below" if above else "above"
+
+
+def mirrored(numbers: Sequence[float], size: int) -> list[float]:
+    """Replace each zero by the number of the opposite direction. `numbers` are by row, without the diagonal."""
+    by_link = dict(zip(((i, j) for i in range(size) for j in range(size) if i != j), numbers, strict=True))
+    return [number or by_link[j, i] for (i, j), number in by_link.items()]

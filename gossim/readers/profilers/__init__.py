@@ -1,0 +1,1 @@
+"""Step times from the traces of PyTorch's profiler and of Nsight Systems."""

@@ -1,0 +1,80 @@
+"""Heuristics that warn if the rows of a log do not look like one duration per step."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Hashable, Iterator, Sequence
+from itertools import pairwise
+
+import numpy as np
+
+from ..text.table import Table
+
+WORKERS = ("rank", "worker", "node", "host", "gpu", "device")
+STEPS = ("step", "global_step", "iteration", "iter", "batch_idx")
+PHASES = ({"forward", "backward"}, {"fwd", "bwd"})
+
+RISING = 4
+"""The minimum number of increases that suggests timestamps. By chance, 1 in 120 logs of five steps only increases."""
+
+
+def step_log_warnings(
+    table: Table,
+    column: str,
+    workers: Sequence[Hashable] | None = None,
+    seconds: np.ndarray | None = None,
+    remedy: str = "take the differences",
+) -> Iterator[str]:
+    """Yield a warning for each suspicious pattern.
+
+    Args:
+        table: The log.
+        column: The column with the times.
+        workers: The worker of each row, if it is known.
+        seconds: The time in each row, if the column has been converted.
+        remedy: What to do if the times are timestamps.
+    """
+    times = table.numbers(column) if seconds is None else seconds.tolist()
+    if workers is None:
+        worker = next(filter(table.has, WORKERS), None)
+        workers = table.strings(worker) if worker else [""] * len(table.rows)
+    if rises_like_a_clock(workers, times):
+        yield (
+            f"{table.file}: {column} grows from row to row, like a timestamp, but is read as the "
+            f"duration of each step; if it is not, {remedy}"
+        )
+    elif len(times) > 3 and math.isclose(times[-1], sum(times[:-1]), rel_tol=1e-3):
+        cell = table.rows[-1].cells[table.place(column)]
+        yield f"{table.where(column, -1)}{cell}: is the sum of the rows above it, but is read as a step"
+    for index, name in enumerate(table.names):
+        if table.rows[0].cells[index][:1].isdecimal():
+            continue
+        words = {text.lower() for text in {*table.strings(index)}}
+        if any(phases <= words for phases in PHASES):
+            yield f"{table.file}: {name} separates forward from backward, but each row is read as a step; add them up"
+            return
+    yield from _repeated_step(table, workers)
+
+
+def rises_like_a_clock(workers: Sequence[Hashable], times: Sequence[float]) -> bool:
+    """Return whether nearly every time is greater than the previous one of its worker."""
+    by_worker: dict[Hashable, list[float]] = {}
+    for name, time in zip(workers, times, strict=True):
+        by_worker.setdefault(name, []).append(time)
+    rises = [before < after for durations in by_worker.values() for before, after in pairwise(durations)]
+    return len(rises) >= RISING and sum(rises) >= 0.9 * len(rises)
+
+
+def _repeated_step(table: Table, worker_ids: Sequence[Hashable]) -> Iterator[str]:
+    step = next(filter(table.has, STEPS), None)
+    if step is None:
+        return
+    seen: dict[tuple[Hashable, ...], int] = {}
+    epochs = table.strings("epoch") if table.has("epoch") else worker_ids
+    for row, key in enumerate(zip(table.strings(step), worker_ids, epochs, strict=True)):
+        if seen.setdefault(key, row) != row:
+            yield (
+                f"{table.where(step, row)}{key[0]}: is in line {table.rows[seen[key]].number} too, which suggests two "
+                "runs or parts of a step; each row is read as a whole step of one run"
+            )
+            return

@@ -1,0 +1,182 @@
+"""Reader for the step times of each machine, from tables, exports of trackers and text logs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+
+from ...errors import InputError
+from ...formatting import listed
+from ...limits import LOG_BYTES
+from ...schema.quantities import step_unit
+from ..read_report import ReadReport
+from ..text.header import fold_name
+from ..text.table import Table
+from .by_worker import StepRows, Steps
+from .durations import read_steps
+from .options import LogChoices
+from .outliers import cleaned
+from .source import open_log, open_text, warn_of_mixed_lines
+from .text_logs import MatchedTable
+from .workers import Worker, natural_order, split_by_owner
+
+LOCAL = re.compile(r"(cuda:|(gpu|rank|worker|device)[ _-]?)?\d+", re.IGNORECASE)
+"""Matches names that are unique only within a host, such as `0` or `cuda:0`."""
+
+
+class MachineTimes(NamedTuple):
+    """The step times of each machine, by name. The only machine of a log without names is "".
+
+    Attributes:
+        seconds: The step times.
+        hosts: The host of each machine, or "" if it is unknown.
+        accounts: How each file was read.
+        lines: The line of each machine's first row.
+    """
+
+    seconds: dict[str, np.ndarray]
+    hosts: dict[str, str]
+    accounts: list[ReadReport]
+    lines: dict[str, int]
+
+
+def read_machine_times(files: Sequence[Path | str], choices: LogChoices | None = None) -> MachineTimes:
+    """Read the step times in these files. The same name on two hosts means two machines. Raises InputError."""
+    choices = choices or LogChoices()
+    if choices.clock == choices.column:
+        choices = choices._replace(column=None)
+    _check(files, choices)
+    choices = choices._replace(unit=choices.unit and step_unit(choices.unit))
+    parts, accounts = _read_files([*map(str, files)], choices)
+    summary = accounts[0] if len(files) == 1 else ReadReport(listed([*map(str, files)]), "together")
+    seconds = cleaned({worker: _joined(steps) for worker, steps in parts.items()}, choices, summary)
+    if not all(map(len, seconds.values())):
+        raise InputError(f"{summary.file}: has no step times left for a worker; {'; '.join(summary.drops())}")
+    _warn_of_similar_names([*parts], summary)
+    if len(files) > 1 and (summary.warnings or summary.drops()):
+        accounts.append(summary)
+    is_unique = len({worker.name for worker in parts}) == len(parts)
+    by_name = {worker.name if is_unique else "/".join(worker): worker for worker in parts}
+    by_name = {name: by_name[name] for name in natural_order([*by_name])}
+    return MachineTimes(
+        {name: seconds[worker] for name, worker in by_name.items()},
+        {name: worker.host for name, worker in by_name.items()},
+        accounts,
+        {name: parts[worker][0].line for name, worker in by_name.items()},
+    )
+
+
+def _read_files(files: Sequence[str], choices: LogChoices) -> tuple[dict[Worker, list[Steps]], list[ReadReport]]:
+    """Return each worker's step times in each file that has some, and how the files were read."""
+    parts = dict[Worker, list[Steps]]()
+    accounts = list[ReadReport]()
+    first_in = dict[Worker, str]()
+    spelled = dict[tuple[str, ...], Worker]()
+    stems_differ = len({Path(file).stem for file in files}) == len(files)
+    for file in files:
+        try:
+            table, account = open_log(file, choices, partial(_try_pattern, file, choices))
+            by_worker, columns = _read_table(table, account, choices)
+        except MemoryError:
+            raise InputError(f"{file}: does not fit into the memory; {LOG_BYTES.remedy}") from None
+        accounts.append(account)
+        for written, steps in by_worker.items():
+            if not written.name and len(files) > 1 and choices.worker is None:
+                name = Path(file).stem if stems_differ else file
+                written = Worker(name, name)
+                account.used.append(f"the file as the worker {name}")
+            worker = spelled.setdefault(tuple(map(fold_name, written)), written)
+            if written != worker:
+                names = " and ".join("/".join(dict.fromkeys(filter(None, one))) for one in (worker, written))
+                account.warn(f"{names} differ only in spelling, and are read as the same machine; if not, rename one")
+            is_local = choices.worker is None and not worker.host and LOCAL.fullmatch(worker.name)
+            if is_local and first_in.setdefault(worker, file) != file:
+                message = (
+                    f"{file}: has '{worker.name}', and so does {first_in[worker]}; if these are two machines, add "
+                )
+                message += choices.format_hint("worker", ",".join(["file", *columns]))
+                if columns:
+                    message += f", and if they are parts of one log, {choices.format_hint('worker', ','.join(columns))}"
+                raise InputError(message)
+            parts.setdefault(worker, []).append(steps)
+    return parts, accounts
+
+
+def _try_pattern(file: str, choices: LogChoices, pattern: str, lines: list[str]) -> tuple[np.ndarray, ReadReport]:
+    """Return the step times of all workers that a pattern finds in these lines, and how they were read."""
+    choices = LogChoices(unit=choices.unit, steps_per_row=choices.steps_per_row, format_hint=choices.format_hint)
+    table, account = open_text(file, lines, pattern, choices)
+    steps, _ = _read_table(table, account, choices)
+    return np.concatenate([one.seconds for one in steps.values()]), account
+
+
+def _check(files: Sequence[Path | str], choices: LogChoices) -> None:
+    name = choices.format_hint.name
+    if choices.column and choices.clock:
+        raise InputError(f"give either {name('column')} or {name('clock')}")
+    if choices.unit is not None and not step_unit(choices.unit):
+        raise InputError(f"{name('unit')} {choices.unit}: must be ns, us, ms, s, min, h, s/it or it/s")
+    for key, count, least in (("steps_per_row", choices.steps_per_row, 1), ("warm_up", choices.warm_up, 0)):
+        if count is not None and not (type(count) is int and count >= least):
+            raise InputError(f"{name(key)} {count}: must be an integer >= {least}")
+    paths = [Path(file) for file in files]
+    if len({*paths}) < len(paths):
+        raise InputError(f"{next(path for path in paths if paths.count(path) > 1)}: is given twice")
+
+
+def _warn_of_similar_names(workers: Sequence[Worker], account: ReadReport) -> None:
+    """Warn about names that differ only in a domain, in punctuation or in leading zeros, as `n1` and `n-01.lan` do."""
+    first: dict[tuple[str, str], str] = {}
+    for host, name in (worker for worker in workers if worker.name[:1].isalpha() and "/" not in worker.name):
+        words = re.findall(r"[^\W\d_]+|\d+", re.sub(r"(\.[a-z][\w-]*)+$", "", name.lower()))
+        key = "" if host == name else host, " ".join(word.lstrip("0") for word in words)
+        if first.setdefault(key, name) != name:
+            account.warn(f"{first[key]} and {name} are read as two machines; if they are the same machine, rename one")
+
+
+def _read_table(table: Table, account: ReadReport, choices: LogChoices) -> tuple[dict[Worker, Steps], list[str]]:
+    """Return the step times in the table of one file, and the columns that identify its workers."""
+    if isinstance(table, MatchedTable) and table.time and not (choices.column or choices.clock):
+        choices = choices._replace(column=table.time)
+    steps = dict[Worker, Steps]()
+    used = set[str]()
+    columns = list[str]()
+    is_whole = False
+    for owner, part in split_by_owner(table, choices, account).items():
+        if not part.rows:
+            account.warn(f"{owner} has no values, and is left out")
+            continue
+        rows = StepRows(part, owner, choices, account)
+        if isinstance(part, MatchedTable):
+            warn_of_mixed_lines(part, account, choices)
+        for worker, times in read_steps(rows).items():
+            steps[worker] = _joined([steps[worker], times]) if worker in steps else times
+        used.update(rows.used)
+        columns = rows.worker_columns
+        is_whole = rows.is_clock
+    if not steps:
+        raise InputError(f"{table.file}: has no step times")
+    if (is_whole or isinstance(table, MatchedTable)) and choices.subtract is None:
+        example = f"{min(times.seconds.min() for times in steps.values()) * 100:.1g}"
+        account.warn(
+            "if this job ran on several workers, its steps include communication, which is then counted twice; use the "
+            f"log of a job with one worker, or state its time per step, as with "
+            f"{choices.format_hint('subtract', f'{float(example):g}ms')}"
+        )
+    ignored = [name for name in table.names if name and name not in used]
+    account.ignored = sorted(ignored, key=lambda name: name.endswith(("__MIN", "__MAX")))
+    account.warnings = [*dict.fromkeys([*table.notes, *account.warnings])]
+    return steps, columns
+
+
+def _joined(parts: Sequence[Steps]) -> Steps:
+    return parts[0]._replace(
+        seconds=np.concatenate([part.seconds for part in parts]),
+        spans=np.concatenate([part.spans for part in parts]),
+        numbers=np.concatenate([part.numbers for part in parts]),
+    )

@@ -1,0 +1,310 @@
+"""The parts of a line in a text log: whole numbers with their units, timestamps, step numbers and labels."""
+
+from __future__ import annotations
+
+import math
+import re
+from functools import lru_cache
+from typing import NamedTuple
+
+from ...schema.quantities import step_unit
+from .column_names import STEP_WORDS, Meaning, Role, meaning_of
+
+SCANNED = 2000
+"""The number of leading characters of a line in which timestamps, step numbers and labels are looked for."""
+
+_GROUPING = "'’_\u2009\u202f"
+_NUMBER = (
+    rf"(?:[1-9]\d{{0,2}}(?:[,{_GROUPING}]\d{{3}})+(?!\d)(?:[.,]\d+)?"  # 1,234.5
+    r"|[1-9]\d{0,2}(?:\.\d{3})+,\d+"  # 1.234,5
+    r"|\d+,\d++(?![.,]\d)"  # 0,25
+    r"|\d+(?:\.\d+)*|\.\d+)"
+    r"(?:\.?[eE][-+]?\d+)?"
+)
+_HOURS = r"h(?:ours?|rs?)?(?![a-z])"
+_MINUTES = r"m(?:inutes?|ins?)?(?![a-z])"
+_SECONDS = r"s(?:econds?|ecs?)?(?![a-z])"
+_PART = r"\d++(?:\.\d++)?+"
+COMPOUND = (
+    rf"(?=\d++(?: ?(?:{_HOURS}|{_MINUTES}|{_SECONDS}) ?| (?:{_HOURS}|{_MINUTES}), )\d)"
+    rf"(?:(?P<h>{_PART}) ?{_HOURS})?(?:,? ?(?P<min>{_PART}) ?{_MINUTES})?(?:,? ?(?P<s>{_PART}) ?{_SECONDS})?"
+    rf"(?: ?(?P<ms>{_PART}) ?ms)?(?<=[a-z])(?![\w/]| per )"
+)
+"""Matches a time in several units, such as `1m30s` and `1h 2min`."""
+
+_BARE = re.compile(r"\d++(?:\.\d++)?+(?= ?[|;}]|, |$)")
+_AMOUNT = re.compile(rf"{COMPOUND}|\d+(?::\d\d)+(?!\d)(?:[.,]\d+)?|{_NUMBER}")
+_COUNT = re.compile(rf"{_NUMBER}(?:[kKM]\b)?")
+_PER = rf"(?:/[A-Za-z]+|(?:/| / | per )(?:\d+ ?)?(?:{STEP_WORDS}|s|sec|second|epoch|sample|token|image)\b)"
+_ATTACHED = re.compile(
+    rf"[A-Za-zµμ%][A-Za-z\d]*{_PER}?|/(?:s|sec)\b|{_PER}(?<=steps)| ?[(\[](?:[mµμun]?s|sec|min)[)\]]"
+)
+_DETACHED = re.compile(rf" +(?!(?:min|[kKmM]) +\d)([A-Za-zµμ]++)({_PER})?+(?![\w/]| ?[:=])")
+_INSIDE_NUMBER = re.compile(rf"[\d.](?:[,:{_GROUPING}]|[eE][-+]?| ?(?:{_HOURS}|{_MINUTES}|{_SECONDS}),? ?)?$")
+_THOUSANDS = re.compile(r"[1-9]\d{0,2},\d{3}")
+_DECIMAL_POINT = re.compile(r"(?<![\w.])(?<!\d:)\d++\.\d++(?!\.\d)")
+_SPACED_THOUSANDS = re.compile(r"[1-9]\d{0,2}(?: \d{3})+(?:[.,]\d+)?(?= ?[mµμun]?s\b)")
+
+TIME_OF_DAY = r"\d\d:\d\d:\d\d(?:[.,]\d+)?"
+DATE_AND_TIME = rf"\d{{4}}[-/]\d\d[-/]\d\d[ T]{TIME_OF_DAY}"
+TIMESTAMP = re.compile(rf"{DATE_AND_TIME}|(?<!\d)(?<!\d:){TIME_OF_DAY}")
+UNIX_TIME = re.compile(r"""(?:^\[?|(?:time|timestamp|\bts)["']?[:=] ?)(1\d{9})(\.\d+|\d{3})?(?!\d)""")
+
+_COUNTER = re.compile(
+    r"(\b(?:global[_ ]steps?|num_updates)|(?<![\w/])(?<!per )(?:train[_/])?(?:step|iter|iteration|it|batch|update))"
+    r"""(["']?(?: ?[:=#]| ?\()?\s*\[?\s*)(?=\d)""",
+    re.IGNORECASE,
+)
+"""Matches what precedes a step number. The groups are the word and the marks after it."""
+
+_FRACTION = re.compile(r"(epoch\W{0,3})?(?<![\d/.])(\d{1,12}) ?/ ?(\d{1,12})(?![\d/.])", re.IGNORECASE)
+
+RANK = re.compile(r"""(?:\b[Rr]ank|\bRANK|\[default)[ =:"']*(\d{1,9})(?!\d)""")
+"""Matches the rank in a line, such as the prefix `[rank3]:` that torchrun adds."""
+
+_EVALUATION = re.compile(
+    r"(?<![\w/.-])(?:val|valid|validat(?:e|ion|ing)|eval|evaluat(?:e|ion|ing)|test|testing|sanity)(?![a-z\d]|[.-]\w)"
+)
+_LABEL = re.compile(r"""\b(?:mode|phase|split|stage)["']?[:=] ?["']?(?:val|eval|test)""")
+_EVALUATION_LOSS = re.compile(r"\b(?:val|valid|validation|eval|test)[ _/]$")
+_SAVING = re.compile(r"(?<![\w/.-])(?:checkpoint|saved?|saving)(?![a-z\d]|[./-]\w)")
+
+_NO_BRACKETS = str.maketrans("", "", "()[]")
+_SAME_DIGITS = str.maketrans("123456789", "0" * 9)
+_KEY = re.compile(r"""((?:[A-Za-z_/()-]+ ){0,4}(?:[A-Za-z_/()-]+|\[[a-z]+\]))(["']?\s*[:=]?\s*["']?)$""")
+
+
+class Token(NamedTuple):
+    """The place of a number in a line. Its digits end at `middle`, and its unit, if it has one, at `end`."""
+
+    start: int
+    middle: int
+    end: int
+
+
+class Key(NamedTuple):
+    """The words that name a time, as `iter time (ms)` does.
+
+    Attributes:
+        words: The words.
+        marks: The text between them and the number.
+        qualifiers: The unknown words before them, such as `data` in `data time`.
+        meaning: What the words say about the time.
+    """
+
+    words: str
+    marks: str
+    qualifiers: tuple[str, ...]
+    meaning: Meaning
+
+
+class StepNumber(NamedTuple):
+    """An integer `value` that begins at `start`, after a `word` such as `step` and some `marks`."""
+
+    word: str
+    marks: str
+    start: int
+    value: float
+
+
+def token_at(line: str, start: int) -> Token | None:
+    """Return the number that begins at `start`, with its unit. Any letters that touch the number count as its unit."""
+    if bare := _BARE.match(line, start):  # the usual case, which is much faster
+        return Token(start, bare.end(), bare.end())
+    amount = _SPACED_THOUSANDS.match(line, start) or _AMOUNT.match(line, start)
+    if amount is None:
+        return None
+    middle = amount.end()
+    if attached := _ATTACHED.match(line, middle):
+        return Token(start, middle, attached.end())
+    detached = _DETACHED.match(line, middle)
+    if detached and _is_unit(detached[1], detached[2] or ""):
+        if detached[2] and re.match(r" +\d", line[detached.end() : detached.end() + 9]):
+            return Token(start, middle, middle)  # the name of the next number, as in `loss 2.1 ms/batch 80`
+        return Token(start, middle, detached.end())
+    return Token(start, middle, middle)
+
+
+@lru_cache(maxsize=1024)
+def _is_unit(word: str, per: str) -> bool:
+    """Return whether a word after a number is a unit of time or of a rate, even one that no step time can have."""
+    if word in ("k", "K", "m", "M"):  # a multiple, or an ambiguous unit
+        return True
+    return step_unit(word) is not None or re.fullmatch(r"(/| / | per )(s|sec|second)", per) is not None
+
+
+def tokens_in(line: str) -> list[Token]:
+    """Return the numbers in a line that are not part of a word."""
+    tokens = list[Token]()
+    for digit in re.finditer(r"(?<![\w.])\.?\d", line[:SCANNED]):
+        if tokens and digit.start() < tokens[-1].end:
+            continue
+        if token := token_at(line, digit.start()):
+            tokens.append(token)
+    return tokens
+
+
+def whole_time(line: str, start: int, end: int, pattern: str) -> str:
+    """Return the time of which `pattern` captured `line[start:end]`: the whole number, and its unit if it has one.
+
+    The unit is the one after the number, or else the one that the words before it state.
+    """
+    token = token_at(line, _start_of_number(line, start, pattern))
+    if token is None or line[token.end : end].strip(" ,;."):
+        return line[start:end]
+    if token.middle > end and _separates(pattern, line[end], is_after=True):
+        return line[token.start : end]
+    number = line[token.start : token.middle]
+    if _THOUSANDS.fullmatch(number) and _DECIMAL_POINT.search(line, 0, SCANNED):
+        number = number.replace(",", "")
+    text = number + line[token.middle : token.end].translate(_NO_BRACKETS)
+    if token.start and line[token.start - 1] in "-−" and line[token.start - 2 : token.start - 1] in " =:":
+        return f"-{text}"
+    if token.end > token.middle or not text[-1].isdecimal() or ":" in text:
+        return text
+    key = key_before(line, token.start)
+    if key and key.meaning.unit:
+        return f"{text} {key.meaning.unit}"
+    return text
+
+
+def whole_count(line: str, start: int, end: int, pattern: str = "") -> str:
+    """Return the step number of which `pattern` captured `line[start:end]`, without thousands separators."""
+    if line[start:end].isdecimal() and line[start - 1 : start] in " =" and line[end : end + 1] in " /":
+        return line[start:end]
+    if line[start - 1 : start] != ":":
+        start = _start_of_number(line, start, pattern)
+    count = _COUNT.match(line, start)
+    if count is None or count.end() <= end or _separates(pattern, line[end], is_after=True):
+        text = line[start:end]
+    else:
+        text = count[0]
+    if text.isdecimal():
+        return text
+    return re.sub(rf"[,{_GROUPING}](?=\d{{3}}(?!\d))", "", text)
+
+
+def _start_of_number(line: str, start: int, pattern: str) -> int:
+    """Return the index at which the number that includes `line[start]` begins."""
+    if not _INSIDE_NUMBER.search(line, max(0, start - 12), start):
+        return start
+    if _separates(pattern, line[start - 1], is_after=False):
+        return start
+    first = max(0, start - 40)
+    for token in tokens_in(line[first : start + 40]):
+        if token.start < start - first < token.middle:
+            return first + token.start
+    digits = re.search(r"\d+\.?\d*$", line[first:start])  # of a number that follows a letter
+    return first + digits.start() if digits else start
+
+
+def _separates(pattern: str, mark: str, is_after: bool) -> bool:
+    """Return whether a pattern puts this mark between a group and another field, as `(\\d+),(\\d+)` does."""
+    if mark not in ",:":
+        return False
+    if is_after:
+        return any(f"){mark}{field}" in pattern for field in ("(", "[", r"\d", r"\S", r"\w"))
+    return f"{mark}(" in pattern
+
+
+def key_before(line: str, start: int) -> Key | None:
+    """Return the words before the number at `start` if they name a time, or None."""
+    return _key(line[max(0, start - 80) : start].translate(_SAME_DIGITS))
+
+
+@lru_cache(maxsize=1024)
+def _key(text: str) -> Key | None:
+    field = re.split("[,|;]", text)[-1]
+    _, digit, before = field.rpartition("0")
+    match = _KEY.search(before)
+    if match is None:
+        return None
+    words = match[1].split()
+    if words[-1].lower() in ("per", "of", "in"):  # as in `time per 100 steps`
+        return None
+    follows_number = digit and not before[: match.start()].strip()
+    if (
+        follows_number and len(words) > 1 and (not before.startswith(" ") or step_unit(words[0]))
+    ):  # the unit of that number
+        del words[0]
+    for first in range(len(words)):
+        name = " ".join(words[first:]).lstrip("(-")
+        if not name[:1].isalpha():
+            continue
+        meaning = meaning_of(name)
+        if meaning and meaning.role not in (Role.UNIT, Role.SECONDS):
+            return Key(name, match[2], tuple(words[:first]), meaning)
+    return None
+
+
+def counters_in(line: str) -> list[StepNumber]:
+    """Return the integers after words such as `step`. Those after `batch`, which may be a size, come last."""
+    counters = []
+    for match in _COUNTER.finditer(line, 0, SCANNED):
+        token = token_at(line, match.end())
+        text = whole_count(line, match.end(), match.end() + 1)
+        if token and text.isdecimal() and not line[token.middle : token.middle + 1].isalpha():
+            counters.append(StepNumber(match[1], match[2], match.end(), float(text)))
+    return sorted(counters, key=lambda counter: counter.word.lower() == "batch")
+
+
+def step_in(line: str) -> float:
+    """Return the step number in a line, or NaN if it has none."""
+    return next((counter.value for counter in counters_in(line)), math.nan)
+
+
+def progress_in(line: str) -> float:
+    """Return the step number in a line, or else the 50 of `[50/1251]`, which may count samples instead; or NaN."""
+    step = step_in(line)
+    if not math.isnan(step):
+        return step
+    fractions = [match for match in _FRACTION.finditer(line, 0, SCANNED) if not match[1]]
+    if not fractions:
+        return math.nan
+    return float(max(fractions, key=lambda match: int(match[3]))[2])
+
+
+def timestamp_in(line: str) -> str:
+    """Return the first date or time of day in a line, or else a Unix time in seconds, or else ""."""
+    if stamp := TIMESTAMP.search(line, 0, SCANNED):
+        return stamp[0]
+    if unix := UNIX_TIME.search(line, 0, SCANNED):
+        return f"{unix[1]}.{(unix[2] or '0').lstrip('.')}"
+    return ""
+
+
+def rank_in(line: str) -> str:
+    """Return the rank that a line names, or ""."""
+    if "ank" not in line and "ANK" not in line and "[default" not in line:  # the search is slow
+        return ""
+    rank = RANK.search(line)
+    return rank[1] if rank else ""
+
+
+def other_work_in(line: str, end: int = SCANNED) -> tuple[int, int]:
+    """Count the words for evaluation and for checkpoints in `line[:end]`.
+
+    Words after a loss do not count, because a training step may report the last validation loss next to its own. After
+    `end`, only a label such as `mode=val` counts, or a first loss that is named like `val_loss`.
+    """
+    text = line[:SCANNED].lower()
+    before_loss, loss, _ = text.partition("loss")
+    label = before_loss[:end]
+    evaluation = 0
+    if "val" in text or "test" in text or "sanity" in text:  # the search is slow
+        evaluation = len(_EVALUATION.findall(label))
+        is_bar = "it/s" in text or "s/it" in text  # which keeps showing the last validation loss
+        if _LABEL.search(text, len(label)) or (loss and not is_bar and _EVALUATION_LOSS.search(before_loss, end)):
+            evaluation += 1
+    saving = 0
+    if "save" in label or "saving" in label or "checkpoint" in label:
+        saving = len(_SAVING.findall(label))
+    return evaluation, saving
+
+
+def quoted(line: str, longest: int = 200) -> str:
+    """Return a line in quotes, shortened if it is long."""
+    text = line.strip()
+    if len(text) > longest:
+        text = f"{text[:longest]}…"
+    return repr(text)

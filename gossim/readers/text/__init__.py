@@ -1,0 +1,1 @@
+"""Tables in text files: encodings, separators, headers, numbers and units."""

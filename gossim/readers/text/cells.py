@@ -1,0 +1,154 @@
+"""Splitting of a table file into lines of string cells, with detection of its encoding and separator."""
+
+from __future__ import annotations
+
+import codecs
+import csv
+import io
+import os
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import islice
+from pathlib import Path
+from statistics import mode
+from typing import NamedTuple
+
+from ...errors import InputError
+from ...files.guards import require_regular_file
+from ...limits import LINE_CHARACTERS, NUMBERS_BYTES, TEXT_BYTES, Limit
+from .numerals import readings
+
+SEPARATORS = ";\t,| "
+"""The separators, in the order in which they are tried. With semicolons or tabs, a comma is part of a number."""
+
+
+COMMENT = re.compile(r"\s*(#(?!N/A|NV|[A-Z/0]+[!?])|%|//)")
+"""Matches the start of a comment. `#N/A` and `#DIV/0!` are spreadsheet error values, not comments."""
+
+DECORATION = re.compile(r"\s*(```\w*|[ |:+]*[-=]{3,}[-=|:+ ]*)\s*")
+"""Matches a line that only frames a table, such as a Markdown rule or a code fence."""
+
+ESCAPE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+
+SPACED = re.compile(r"\d+(,\d+)?( +(?!\d{3}\b)\d+(,\d+)?)+")
+"""Matches space-separated numbers whose commas are decimal commas."""
+
+
+class Line(NamedTuple):
+    """The line number, from 1, and the cells of a line, with surrounding whitespace removed."""
+
+    number: int
+    cells: list[str]
+
+    @property
+    def is_comment(self) -> bool:
+        return not self.cells[0][:1].isalnum() and COMMENT.match(self.cells[0]) is not None
+
+
+class TableText:
+    """The decoded text of a file and its candidate `separators`. Raises InputError if the file cannot be read."""
+
+    def __init__(self, file: str, text: str | None = None):
+        self.file = file
+        self.separators = SEPARATORS
+        lines = list(io.StringIO(decode_file(file) if text is None else text, newline=None))
+        LINE_CHARACTERS.require(max(map(len, lines), default=0), f"{file}, its longest line")
+        self._lines = ["\n" if not line[0].isalnum() and DECORATION.fullmatch(line) else line for line in lines]
+        if self._lines and (stated := re.fullmatch(r'"?sep=([^"\n])"?[;,\s]*', self._lines[0], re.IGNORECASE)):
+            self.separators = stated[1]
+            self._lines[0] = "\n"
+
+    def likely_separator(self) -> str:
+        """Return the most common separator of the last lines, since the first may be titles."""
+        candidates = []
+        for line in islice((line for line in reversed(self._lines) if line.strip() and not COMMENT.match(line)), 3):
+            unquoted = re.sub(r'"[^"]*"|\{.*\}|\s#.*', "", line).strip()
+            marks = unquoted.replace(",", "") if SPACED.fullmatch(unquoted) else unquoted
+            candidates += [mark for mark in self.separators if mark in marks][:1]
+        return mode(candidates) if candidates else self.separators[-1]
+
+    def lines(self, separator: str, strict: bool = True) -> Iterator[Line]:
+        """Yield the non-empty lines. With `strict`, a misplaced quote raises InputError."""
+        contents = (line.strip().replace("\t", " ") for line in self._lines) if separator == " " else self._lines
+        # A quote in a comment must not swallow the lines after it.
+        contents = (
+            line.replace('"', "") if '"' in line and re.match(r"\s*[#%]\s", line) else line for line in contents
+        )
+        reader = csv.reader(contents, delimiter=separator, skipinitialspace=True, strict=strict)
+        try:
+            for row in reader:
+                if any(cells := [cell.strip() for cell in row]):
+                    yield Line(reader.line_num, cells)
+        except csv.Error as error:
+            if strict:
+                raise InputError(f"{self.file}, line {reader.line_num}: is not valid CSV: {error}") from None
+
+
+def without_trailing_comment(line: Line) -> Line:
+    """Remove a comment that follows the last number of a line."""
+    for at, cell in enumerate(line.cells):
+        if "#" not in cell:
+            continue
+        if at and COMMENT.match(cell) and any(map(readings, line.cells[:at])):
+            return Line(line.number, line.cells[:at])
+        number, mark, _ = cell.partition(" #")
+        if mark and readings(number.strip()):
+            return Line(line.number, [*line.cells[:at], number.strip()])
+    return line
+
+
+def require_file_size(file: str, limit: Limit) -> None:
+    """Raise InputError if a file has too many bytes, or is not a regular file. A missing file is left to its reader."""
+    require_regular_file(file)
+    if os.path.isfile(file):
+        limit.require(os.path.getsize(file), file)
+
+
+def require_table_size(file: str, cells: Limit) -> None:
+    """Raise InputError if a table has too many cells. They are counted in constant memory, for any separator."""
+    require_file_size(file, NUMBERS_BYTES)
+    separators = dict.fromkeys(SEPARATORS.strip(" ").encode(), 0)
+    line_ends = dict.fromkeys(b"\r\n", 0)
+    words = 0
+    count = 0
+    with suppress(OSError, ValueError), open(file, "rb") as stream:  # `decode_file` reports these errors
+        while count <= cells.maximum and (chunk := stream.read(2**20)):
+            for counts in (separators, line_ends):
+                for byte in counts:
+                    counts[byte] += chunk.count(byte)
+            words += len(chunk.replace(b"\0", b"").split())
+            count = max(words, max(separators.values()) + max(line_ends.values()))
+    if count > cells.maximum:
+        raise InputError(f"{file}: is too large: {cells.exceeded()}")
+
+
+def text_lines(text: str) -> Iterator[str]:
+    """Yield the lines of a program's output, without the escape sequences that color it."""
+    for line in re.finditer(r"([^\r\n]*)(?:\r\n?|\n|\Z)", text):
+        yield (ESCAPE.sub("", line[1]) if "\x1b" in line[1] else line[1]).replace("\xa0", " ")
+
+
+def decode_file(file: str) -> str:
+    """Decode a file as UTF-8, UTF-16 or UTF-32, or else as Windows-1252, which can garble names but not numbers."""
+    require_file_size(file, TEXT_BYTES)
+    try:
+        content = Path(file).read_bytes()
+        if is_utf16(content):
+            text = content.decode("utf-32" if content.startswith(codecs.BOM_UTF32_LE) else "utf-16")
+        elif content[:4].count(0) == 2:  # UTF-16 without a byte-order mark
+            text = content.decode("utf-16-le" if content[0] else "utf-16-be")
+        else:
+            text = content.decode("utf-8-sig")
+    except UnicodeError:
+        text = content.decode("cp1252", errors="backslashreplace")
+    except (OSError, ValueError) as error:
+        raise InputError(f"{file}: cannot be read: {getattr(error, 'strerror', None) or error}") from None
+    if "\0" in text:
+        raise InputError(f"{file}: is not a text file; save a workbook as CSV, or unpack an archive")
+    return text
+
+
+def is_utf16(first: bytes) -> bool:
+    """Return whether these leading bytes of a file are a UTF-16 byte-order mark."""
+    return first.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))

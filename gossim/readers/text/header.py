@@ -1,0 +1,136 @@
+"""Detection of a table's header line, which may be below title lines, and lookup of columns in it."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Callable, Sequence
+from itertools import islice
+from typing import NamedTuple
+
+from ...errors import MANY, InputError, closest, nearest
+from .cells import Line, TableText
+from .column_units import stated_units, stem
+from .numerals import readings
+
+HEADER_SEARCH_LINES = 200
+"""The number of leading lines that are searched for the header."""
+
+
+class ColumnError(InputError):
+    """A required column is missing, or several columns match its name."""
+
+
+class Wanted(NamedTuple):
+    """A column to look up by `name`, or else by one of its `stems` with any unit, such as `down` in `down_ms`.
+
+    If `finds` is given, it returns the indices of the matching names instead.
+    """
+
+    name: str
+    stems: tuple[str, ...] = ()
+    may_be_empty: bool = False
+    finds: Callable[[Sequence[str]], list[int]] | None = None
+
+    def places(self, names: Sequence[str]) -> list[int]:
+        """Return the indices of the best-matching names: exact, then ignoring case and spacing, then by stem."""
+        if self.finds:
+            return self.finds(names)
+        return (
+            [at for at, name in enumerate(names) if name == self.name]
+            or [at for at, name in enumerate(names) if name and fold_name(name) == fold_name(self.name)]
+            or next(filter(None, (_with_stem(names, base) for base in self.stems)), [])
+        )
+
+
+def _with_stem(names: Sequence[str], wanted: str) -> list[int]:
+    return [at for at, name in enumerate(names) if name[:1].isalpha() and wanted in (stem(name), name.lower())]
+
+
+def fold_name(name: str) -> str:
+    """Normalise a name for comparison: ignore case, and treat any run of spaces and underscores as one space."""
+    return re.sub(r"[\s_]+", " ", unicodedata.normalize("NFKC", name)).strip().casefold()
+
+
+def find_header(text: TableText, columns: Sequence[Wanted]) -> tuple[str, Line]:
+    """Return the separator and the header, which is the widest line that contains all of these columns.
+
+    Raises:
+        InputError: If no line contains them all.
+    """
+    candidates: list[tuple[tuple[bool, int], str, Line]] = []
+    for separator in text.separators:
+        if separator == " " and (candidates or text.likely_separator() in ";\t|"):  # a title may contain the names
+            break
+        for line in islice(text.lines(separator, strict=False), HEADER_SEARCH_LINES):
+            names = _header_names(line, columns)
+            names = names[1:] if separator == " " and names[0] in ("#", "%") else names
+            if all(column.places(names) for column in columns):
+                follows_names = bool(candidates) and (candidates[-1][1], candidates[-1][2].number) == (
+                    separator,
+                    line.number - 1,
+                )
+                if (
+                    follows_names
+                    and not line.is_comment
+                    and len(names) > 1
+                    and len(names) != len(candidates[-1][2].cells)
+                ):
+                    candidates.pop()  # a title with the names in it
+                candidates.append(((names == line.cells, sum(map(bool, names))), separator, Line(line.number, names)))
+            elif candidates and candidates[-1][1] == separator and all(map(readings, names)):
+                break  # the data rows have begun
+    if not candidates:
+        raise _missing_column_error(text, columns)
+    _, separator, header = max(candidates, key=lambda candidate: candidate[0])
+    _reject_numeric_header(text.file, header)
+    return separator, header
+
+
+def _header_names(line: Line, columns: Sequence[Wanted]) -> list[str]:
+    """Return the names in a line. numpy writes `# ` before its header."""
+    first, *others = line.cells
+    if not line.is_comment or any(column.name == first for column in columns):
+        return line.cells
+    return [first.lstrip("#%/ ") or first, *others]
+
+
+def _reject_numeric_header(file: str, header: Line) -> None:
+    """Raise InputError if the header is a data row.
+
+    pandas' default names 0, 1, 2, … are accepted, except for exactly two columns.
+    """
+    names = header.cells
+    if all(map(readings, names)) and (len(names) == 2 or names != [str(place) for place in range(len(names))]):
+        shown = ", ".join(names[:3]) + (", …" if len(names) > 3 else "")
+        raise InputError(
+            f"{file}, line {header.number}: has only numbers ({shown}), but must be a header that names the columns"
+        )
+
+
+def likely_header(text: TableText) -> list[str]:
+    """Return the names in the line that has the most. Raises InputError if there are no names, or no rows."""
+    separator = text.likely_separator().replace(" ", ",")
+    lines = [line for line in islice(text.lines(separator), HEADER_SEARCH_LINES) if not line.is_comment]
+    if len(lines) < 2:
+        raise InputError(f"{text.file}: has no rows under its header")
+    header = max(lines, key=lambda line: sum(bool(cell) and not readings(cell) for cell in line.cells))
+    _reject_numeric_header(text.file, header)
+    return header.cells
+
+
+def _missing_column_error(text: TableText, columns: Sequence[Wanted]) -> InputError:
+    """Return the error for the first column that is missing from the most likely header."""
+    names = likely_header(text)
+    column = next((column for column in columns if not column.places(names)), columns[0]).name
+    return ColumnError(f"{text.file}: has no column '{column}'{_column_hint(column, names)}")
+
+
+def _column_hint(column: str, header: Sequence[str]) -> str:
+    """Return a hint that names the intended column. A column with a different unit is never suggested."""
+    units = stated_units(column).units
+    candidates = [name for name in header if name and (not units or stated_units(name).units in ((), units))]
+    if closest(column, candidates):
+        return nearest(column, candidates)
+    names = [name for name in header if name]
+    return f"; it has {', '.join(names) if 0 < len(names) <= MANY else f'{len(names)} others'}"

@@ -1,0 +1,354 @@
+"""Race the variants of an arm to the target, and stop each as soon as it cannot be the fastest.
+
+A trial is simulated as in a full run, but its probes evaluate only the measure of the target, and it stops when it
+reaches the target. Its time to the target is therefore that of the full trial, to the bit. A race cannot show that a
+trial would not diverge later, so its winners are only candidates, which `gossim.runner.tune` runs in full.
+"""
+
+from __future__ import annotations
+
+import itertools
+import logging
+import math
+from collections import deque
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import pandas as pd
+
+from ...analysis.target import Streak, is_higher_better
+from ...errors import Diverged, RunError
+from ...estimates.grouping import batching_key, groups_of
+from ...execute.planes import TrainingFactory, TrainingPlane
+from ...problems.scoring.metrics import of_mean_model, part_of
+from ...process.gc_control import collector_resting
+from ...process.global_rng import GLOBAL_RNG_LOCK
+from ...process.memory import is_out_of_memory, release_memory
+from ...program import Op
+from ...scenario.derived import parameter_bytes, window_size
+from ...scenario.scenario import Scenario
+from ...settings import Target
+from ...sim.state.probe_stats import ProbeStats
+from ...sim.world import World
+from ...tables.probe_rows import Observations
+from ..checkpoint import rows_in_use
+from ..plan import plan_run
+from ..progress import NoProgress
+from ..simulate import Job, new_world, task_threads, with_rates
+from ..task import OutOfMemory, Resources, Task
+from .search import SortKey, sort_key
+
+if TYPE_CHECKING:  # torch
+    import torch
+
+    from ...execute.recorder import OnProbe, Rows
+    from ...problems.problem import Losses, Problem
+
+WINDOW_GRADIENTS = 16
+"""Gradients per worker between two decisions. A trial runs up to this much longer than necessary."""
+
+MAX_GROUPS = {"cpu": 12, "cuda": 2}
+"""The maximum number of groups of trials that take turns, and are therefore in memory together."""
+
+MARGIN = 1 + 1e-9
+"""A variant is beaten only if it is slower by this factor, so that rounding in a mean never decides a tie."""
+
+UNBOUNDED: SortKey = (math.inf, math.inf, math.inf)
+
+
+class TrialBatch(NamedTuple):
+    """Variants of one arm that race in one process.
+
+    Attributes:
+        names: Their names in the scenario of the trials.
+        loss: The column of the loss that breaks ties.
+        bound: The sort key of the best variant of this arm outside the batch.
+        stops_losers: Whether to stop a variant that cannot win, for example because one of its trials has diverged.
+    """
+
+    names: Sequence[str]
+    loss: str
+    bound: SortKey = UNBOUNDED
+    stops_losers: bool = True
+
+
+@dataclass
+class TrialProgress:
+    """How far one trial has run.
+
+    Attributes:
+        time_s: The time to the target, or a lower bound on it.
+        steps: The gradient steps at that time.
+        curve: The time and the target's measure at each probe.
+        at_target: If it has reached the target, the totals and `consensus_max` at that probe, by column of `probes`.
+        members: The workers that count in x̄ at `time_s`.
+        error: Why it ended early, if it did.
+        has_failed: Whether that was not a divergence.
+    """
+
+    time_s: float = 0.0
+    steps: int = 0
+    curve: list[tuple[float, float]] = field(default_factory=list)
+    at_target: dict[str, float] | None = None
+    members: Sequence[int] = ()
+    error: str = ""
+    has_failed: bool = False
+
+
+class BatchResult(NamedTuple):
+    """The outcome of a batch.
+
+    Attributes:
+        keys: For each variant, None if it cannot win. Otherwise its sort key, provided that its full trials complete.
+            The final loss in a key is −∞ unless all trials missed the target, and so ran to their end.
+        courses: The course of each trial, by name and seed.
+        raised: The exception that stopped the batch, if any.
+    """
+
+    keys: dict[str, SortKey | None]
+    courses: dict[tuple[str, int], TrialProgress]
+    raised: BaseException | None = None
+
+
+def batch_capacity(task: Task) -> int:
+    """Return how many variants like that of `task` can race side by side with all their seeds."""
+    device = task.identity.device or "cpu"
+    key = batching_key(task.arm, task.seed, False, device)
+    return max(1, MAX_GROUPS[device] * key.most // task.scenario.repeats) if key else 1
+
+
+def run_batch(batch: TrialBatch, job: Job) -> BatchResult:
+    """Race the variants with all seeds. `job` has one of the trials, and receives the progress of all."""
+    try:
+        with task_threads(job.task, job.resources.threads):
+            return _Race(batch, job).run()
+    except Exception as error:  # a user's code may raise anything
+        return BatchResult({}, {}, OutOfMemory.caused_by(error, job.task) if is_out_of_memory(error) else error)
+
+
+def run_batch_locally(scenario: Scenario, batch: TrialBatch) -> BatchResult:
+    """Race arms of a scenario in this process. Raises InputError like a run, and whatever stops the batch."""
+    store, _ = plan_run(scenario, None, force=False, limits=True, jobs=1).prepare(progress := NoProgress())
+    result = run_batch(batch, Job(Task(scenario, store.identity, batch.names[0], scenario.seed), Resources(), progress))
+    if result.raised:
+        raise result.raised
+    return result
+
+
+class _OnePart:
+    """Stands in for a problem at probes. It evaluates one part of the data, and keeps the last model evaluated."""
+
+    def __init__(self, problem: Problem, part: str):
+        self.problem, self.part, self.local_losses = problem, part, problem.local_losses
+        self.dtype, self.device = problem.dtype, problem.device
+
+    def losses(self, x: torch.Tensor) -> Losses:
+        self.last = x.clone()
+        return self.problem.losses_on(x, self.part)
+
+
+class _Trial:
+    """One variant with one seed. `higher` says whether higher values of the target's measure are better.
+
+    Attributes:
+        state: `running`, `reached` or `missed` (the target), or `out` if its variant cannot win.
+        streak: Its latest probes that have all met the target.
+        final_loss: The loss at its end, if it has missed the target.
+    """
+
+    def __init__(self, task: Task, target: Target, higher: bool, loss: str):
+        self.task = task
+        self.loss = loss
+        self.column = target.measure
+        self.streak = Streak(target, higher)
+        self.state = "running"
+        self.course = TrialProgress()
+        self.final_loss = math.nan
+        self.first: dict[str, float] = {}  # the first probe of the streak
+        self.evaluated: Any = None
+        self.recorder: Any = None
+
+    def begin(self, problem: Problem) -> OnProbe:
+        """Start from the beginning, and return the function to call at each probe."""
+        from ...execute.recorder import Recorder  # imports torch
+
+        arm, seed, of_mean = self.task.arm, self.task.seed, of_mean_model(self.column)
+        probe = arm.probe.model_copy(update={"gradient_gap": False, "layers": False, "pairwise": False})
+        if not self.column.startswith("averaged_"):
+            probe = probe.model_copy(update={"running_average": None})
+        scored = () if of_mean == self.column else probe.scored_workers(arm.workers, seed)
+        self.streak.length = 0
+        self.course = TrialProgress()
+        self.evaluated = _OnePart(problem, part_of(of_mean) or "train")
+        self.recorder = Recorder(self.evaluated, Observations(self.task.name, seed), probe, scored, arm.own_measures)
+        return self.measure
+
+    def measure(self, rows: Rows, stats: ProbeStats) -> None:
+        if self.state != "running":
+            return
+        if not self.streak.length:
+            self.course.time_s, self.course.steps = stats.time_s, stats.gradient_steps
+        try:
+            measured = self.recorder.measured_alone(rows, stats)
+            scored = self.evaluated.last  # the final loss is not that of the running average
+            value = self.recorder.with_average(measured, stats).losses.get(self.column)
+            self.evaluated.last = scored
+        except Diverged as error:  # the full trial checks the same numbers and more, so it diverges too
+            return self.fail(error)
+        value = math.nan if value is None else value
+        self.streak.add(value)
+        self.course.curve.append((stats.time_s, value))
+        if self.streak.length == 1:
+            self.course.members = stats.participants
+            self.first = {
+                "time_s": stats.time_s,
+                "gradient_steps": stats.gradient_steps,
+                "bytes_sent": stats.bytes_sent,
+            }
+            self.first["consensus_max"] = max(measured.distances[worker] for worker in stats.participants)
+        if self.streak.is_held:
+            self.course.at_target = self.first
+            self.stop("reached")
+
+    def fail(self, error: RunError) -> None:
+        if self.state == "running":
+            self.course.error, self.course.has_failed = str(error), not isinstance(error, Diverged)
+        self.stop("out")
+
+    def miss(self) -> None:
+        """Record that the simulation has come to its end, if the trial is still running."""
+        from ...execute.runtime import repeatable, threads_for  # imports torch
+
+        if self.state == "running":
+            problem = self.evaluated.problem
+            with GLOBAL_RNG_LOCK, threads_for(problem), repeatable(problem.device, self.task.arm.dtype):
+                self.final_loss = problem.losses(self.evaluated.last).columns()[self.loss]
+            self.stop("missed")
+
+    def stop(self, state: str) -> None:
+        if self.state == "running":
+            self.state, self.evaluated, self.recorder = state, None, None
+
+
+class _Race:
+    """The trials of a batch, and the `keys` of the variants that are decided."""
+
+    def __init__(self, batch: TrialBatch, job: Job):
+        self.job, self.bound, self.stops_losers, scenario = job, batch.bound, batch.stops_losers, job.task.scenario
+        assert scenario.target is not None
+        rules = scenario.target, is_higher_better(scenario, scenario.target.measure), batch.loss
+        self.trials = {
+            name: [_Trial(job.task._replace(name=name, seed=seed), *rules) for seed in scenario.seeds]
+            for name in batch.names
+        }
+        self.keys: dict[str, SortKey | None] = {}
+
+    def run(self) -> BatchResult:
+        trials, device = [*itertools.chain(*self.trials.values())], self.job.task.identity.device or "cpu"
+        keyed = [(trial, batching_key(trial.task.arm, trial.task.seed, False, device)) for trial in trials]
+        groups = groups_of([(trial, key) for trial, key in keyed if key], processes=1)
+        has_failed = False
+        try:
+            self._take_turns(map(self._together, groups), MAX_GROUPS[device])
+        except Exception:  # a user's code may raise anything
+            logging.getLogger("gossim").debug("a group failed; its trials now run one at a time", exc_info=True)
+            has_failed = True
+        if has_failed:
+            release_memory()
+        # One after the other, because these may be large, or have a custom algorithm with a state outside its run.
+        for trial in trials:
+            if trial.state == "running":
+                self._take_turns([self._alone(trial)], 1)
+        self._decide()
+        return BatchResult(self.keys, {(trial.task.name, trial.task.seed): trial.course for trial in trials})
+
+    def _take_turns(self, simulations: Iterable[Iterator[World]], at_once: int) -> None:
+        """Advance up to `at_once` simulations in turn, by one window each, until all have stopped."""
+        waiting, active = iter(simulations), deque[Iterator[World]]()
+        while True:
+            active.extend(itertools.islice(waiting, at_once - len(active)))
+            if not active:
+                return
+            with collector_resting():
+                world = next(simulation := active.popleft(), None)
+            if world:
+                active.append(simulation)
+                self.job.progress.advance(world.clock.now_s, world.gradient_steps)
+            self._decide()
+
+    def _decide(self) -> None:
+        """Record the keys of variants whose trials have all stopped, and stop the variants that cannot win."""
+        undecided = {name: trials for name, trials in self.trials.items() if name not in self.keys}
+        for name, trials in undecided.items():
+            if all(trial.state in ("reached", "missed") for trial in trials):
+                self.keys[name] = key = _key(trials)
+                self.bound = min(self.bound, key)
+        for name, trials in undecided.items():
+            if self.stops_losers and name not in self.keys and _is_beaten(trials, self.bound):
+                self.keys[name] = None
+                for trial in trials:
+                    trial.stop("out")
+
+    def _alone(self, trial: _Trial) -> Iterator[World]:
+        task = trial.task
+        planes = TrainingFactory({task.name: task.arm}, task.identity.executor)
+        problem = planes.problem(task.arm, task.seed)
+        plane = TrainingPlane(problem, planes.executor(problem, trial.begin(problem)), task.arm.dtype)
+        try:
+            world = new_world(task, task.arm, with_timeline=False)
+            for window in _windows(world, task):
+                plane.run(window, rows_in_use(world))
+                yield world
+                if trial.state != "running":
+                    return
+        except RunError as error:  # the full trial fails with the same error, unless memory was short
+            if is_out_of_memory(error):
+                raise
+            trial.fail(error)
+        trial.miss()
+
+    def _together(self, clocks: list[list[_Trial]]) -> Iterator[World]:
+        """Simulate trials in one parameter buffer. Those of one clock differ only in their learning rate."""
+        from ...execute.shared_buffer import SharedBuffer  # imports torch
+
+        tasks = [lanes[0].task for lanes in clocks]
+        buffer = SharedBuffer(
+            [(task.arm, task.seed, [trial.begin for trial in lanes]) for task, lanes in zip(tasks, clocks, strict=True)]
+        )
+        worlds = [
+            new_world(task, with_rates([trial.task.arm for trial in lanes]), with_timeline=False)
+            for task, lanes in zip(tasks, clocks, strict=True)
+        ]
+        ahead = list(map(_windows, worlds, tasks))
+        while active := [clock for clock, lanes in enumerate(clocks) if any(t.state == "running" for t in lanes)]:
+            windows = {clock: window for clock in active if (window := next(ahead[clock], None)) is not None}
+            buffer.run((clock, window, rows_in_use(worlds[clock])) for clock, window in windows.items())
+            for trial in (trial for clock in active if clock not in windows for trial in clocks[clock]):
+                trial.miss()
+            yield worlds[active[0]]
+
+
+def _windows(world: World, task: Task) -> Iterator[list[Op]]:
+    """Return short windows. Their length does not affect any number."""
+    gradients, freed_rows = window_size(task.arm.workers, parameter_bytes(task.arm))
+    return world.windows(min(gradients, WINDOW_GRADIENTS * task.arm.workers), freed_rows)
+
+
+def _key(trials: Sequence[_Trial]) -> SortKey:
+    """Return the sort key of a variant whose trials have all reached or missed the target."""
+    times = pd.Series([trial.course.time_s if trial.state == "reached" else math.nan for trial in trials], dtype=float)
+    missed, mean, loss = sort_key(times, pd.Series([trial.final_loss for trial in trials], dtype=float))
+    return missed, mean, loss if missed == len(trials) else -math.inf
+
+
+def _is_beaten(trials: Sequence[_Trial], bound: SortKey) -> bool:
+    """Return whether a variant sorts after `bound` even if all its running trials reach the target at once.
+
+    A trial that reaches the target later only raises the mean time, and one that misses it raises the number of missed
+    targets, which counts first.
+    """
+    if any(trial.state == "out" for trial in trials):
+        return True
+    times = [trial.course.time_s for trial in trials if trial.state != "missed"]
+    return (len(trials) - len(times), math.fsum(times) / max(1, len(times))) > (bound[0], bound[1] * MARGIN)

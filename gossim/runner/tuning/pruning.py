@@ -1,0 +1,188 @@
+"""Screen the variants of a search: find the leaders of each arm, which are the only ones that need full trials.
+
+The leaders of an arm are the variants with the lowest sort key in a race (`early_stopping`). A variant is stopped only
+if another has a lower key, so the leaders do not depend on the order of the batches, the number of processes or
+interruptions. How far the other variants ran does depend on these, and is therefore not recorded.
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import BrokenExecutor, Future
+from contextlib import nullcontext, suppress
+from functools import partial
+from queue import Empty, SimpleQueue
+from typing import Any
+
+from ...errors import InputError, ProcessLost
+from ...files.atomic import delete_drafts, write_text
+from ...files.json_files import damaged, read_mapping
+from ...scenario.vary import Variant
+from ...tables.run_directory import SCENARIO, RunDirectory
+from ..backends.base import Backend
+from ..manifest import stale_weights
+from ..plan import RunPlan
+from ..progress import NoProgress, Progress, announce
+from ..scheduler import POLL_S, PROCESS_DIED, open_backend
+from ..task import Identity, Resources, Task, list_changes, warn_of_another_gossim
+from .early_stopping import UNBOUNDED, BatchResult, TrialBatch, batch_capacity, run_batch
+from .search import Search, SortKey
+
+STATE = "screening.json"
+"""The file next to the scenario of a screening. It has `IDENTITY_KEYS`, the `bounds`, and the `keys` found so far."""
+
+IDENTITY_KEYS = ("schema_version", "device", "executor", "inputs", "initial_weights", "versions")
+"""The keys of a run's manifest that a screening also stores."""
+
+
+class Screening:
+    """One screening, which resumes from its folder. Nothing is written before `run`.
+
+    Args:
+        search: The search.
+        variants: The variants to screen.
+        bounds: By arm, the best sort key among earlier full trials. A variant that sorts after it is not a leader.
+        plan: The validated run of these variants' trials, without a directory.
+        folder: Where the state is stored after each batch, if anywhere.
+
+    Attributes:
+        keys: The decided variants by name, as in `BatchResult`. In a finished screening, only leaders have a key.
+
+    Raises:
+        InputError: If the folder holds the results of a different screening, and `plan.force` is not set.
+    """
+
+    def __init__(
+        self,
+        search: Search,
+        variants: Sequence[Variant],
+        bounds: Mapping[str, SortKey],
+        plan: RunPlan,
+        folder: RunDirectory | None,
+    ):
+        self.loss, self.bounds, self.plan, self.folder = search.loss, dict(bounds), plan, folder
+        self.arms: dict[str, list[str]] = {}
+        for variant in variants:
+            self.arms.setdefault(variant.arm, []).append(variant.name)
+        self.keys: dict[str, SortKey | None] = {}
+        self.header: dict[str, Any] = {}
+        if folder and not plan.force:
+            self._load(folder)
+        if folder and self.is_finished:
+            folder.delete_leftovers()
+
+    @property
+    def is_finished(self) -> bool:
+        return len(self.keys) == len(self.plan.scenario.arms)
+
+    def leaders(self) -> set[str]:
+        """Return the names of the leaders so far."""
+        return {name for arm, names in self.arms.items() for name in names if self.keys.get(name) == self._best(arm)}
+
+    def run(self, progress: Progress | None) -> None:
+        """Race the variants that are not decided yet. Raises InputError and RunError, like a run."""
+        progress, scenario = progress or NoProgress(), self.plan.scenario
+        store, jobs = self.plan.prepare(progress)
+        if self.header.get("device") != store.identity.device:
+            self.keys = {}
+            self.header = {key: store.manifest[key] for key in IDENTITY_KEYS if key in store.manifest}
+        for name, seed in itertools.product(self.keys, scenario.seeds):
+            progress.kept(name, seed)
+        task = partial(Task, scenario, store.identity, seed=scenario.seed)
+        batches = self._heats(lambda name: batch_capacity(task(name)))
+        with (
+            self.folder.reserved() if self.folder else nullcontext(),
+            open_backend(None, min(jobs, len(batches)), store.identity.device == "cuda") as backend,
+        ):
+            self._save(with_scenario=True)
+            try:
+                for result in self._results(batches, task, backend, progress):
+                    self.keys |= result.keys
+                    self._save()
+                    for (name, seed), course in result.courses.items():
+                        announce(progress, name, seed, scenario.arms[name])
+                        progress.advance(course.time_s, course.steps)
+                        progress.done(None)
+            except BaseException as error:
+                backend.cancel()
+                if isinstance(error, BrokenExecutor):
+                    raise ProcessLost(PROCESS_DIED) from None
+                raise
+
+    def _best(self, arm: str) -> SortKey:
+        return min([self.bounds.get(arm, UNBOUNDED), *filter(None, map(self.keys.get, self.arms[arm]))])
+
+    def _heats(self, size_of: Callable[[str], int]) -> list[tuple[str, list[str]]]:
+        """Divide the undecided variants into batches, and return the arm and the names of each.
+
+        The middle of a grid comes first, because it is most likely to give a tight bound for the rest. The arms
+        alternate, so that a batch seldom starts before the previous one of its arm has finished.
+        """
+        by_arm = []
+        for arm, names in self.arms.items():
+            distance = {name: abs(place - (len(names) - 1) / 2) for place, name in enumerate(names)}
+            todo = sorted((name for name in names if name not in self.keys), key=distance.__getitem__)
+            size = min(map(size_of, todo), default=1)
+            by_arm.append([(arm, todo[first : first + size]) for first in range(0, len(todo), size)])
+        return [batch for turn in itertools.zip_longest(*by_arm) for batch in turn if batch]
+
+    def _results(
+        self, batches: list[tuple[str, list[str]]], task: Callable[[str], Task], backend: Backend, progress: Progress
+    ) -> Iterator[BatchResult]:
+        """Yield the results of the batches. None is queued: each starts with the best bound known at that time."""
+        done, todo, running = SimpleQueue[Future[BatchResult]](), iter(batches), 0
+        for _ in batches:
+            for arm, names in itertools.islice(todo, backend.processes - running):
+                work = partial(run_batch, TrialBatch(names, self.loss, self._best(arm)))
+                backend.start_work(work, task(names[0]), Resources(), progress).add_done_callback(done.put)
+                running += 1
+            future = None
+            while future is None:
+                backend.poll()
+                with suppress(Empty):
+                    future = done.get(timeout=POLL_S)
+            result, running = future.result(), running - 1
+            if result.raised:
+                raise result.raised
+            yield result
+
+    def _load(self, folder: RunDirectory) -> None:
+        if not (file := folder.checked_path(STATE)).exists():
+            return
+        stored = read_mapping(file)
+        try:
+            keys = {name: key and _sort_key(key) for name, key in stored.pop("keys").items()}
+            bounds = {arm: _sort_key(key) for arm, key in stored.pop("bounds").items()}
+        except (ValueError, TypeError, KeyError, AttributeError):
+            raise damaged(file, "it has no valid keys and bounds") from None
+        if not keys:
+            return
+        identity, scenario = self.plan.identity, self.plan.scenario
+        if changes := identity.changes(Identity.stored(folder, stored)) or stale_weights(folder.path, stored, scenario):
+            raise InputError(
+                f"{folder.path}: holds the trials of another search; replace it with --force or choose another with "
+                f"--out; the requested run differs: {list_changes(changes)}"
+            )
+        if bounds == self.bounds:
+            warn_of_another_gossim(folder.path, stored)
+            self.header, self.keys = stored, {name: keys[name] for name in scenario.arms if name in keys}
+
+    def _save(self, with_scenario: bool = False) -> None:
+        if self.is_finished:
+            leaders = self.leaders()
+            self.keys = {name: self.keys[name] if name in leaders else None for name in self.plan.scenario.arms}
+        if self.folder is None:
+            return
+        # The state comes first, so that the keys of a replaced screening are never stored with the new scenario.
+        state = self.header | {"bounds": self.bounds, "keys": self.keys}
+        write_text(self.folder.path / STATE, json.dumps(state, indent=2) + "\n", lasting=True)
+        if with_scenario:
+            delete_drafts(self.folder.path)
+            write_text(self.folder.path / SCENARIO, self.plan.scenario.to_yaml(), lasting=True)
+
+
+def _sort_key(stored: Sequence[Any]) -> SortKey:
+    missed, mean, loss = map(float, stored)
+    return missed, mean, loss

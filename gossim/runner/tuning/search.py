@@ -1,0 +1,251 @@
+"""Per-arm hyperparameter search: build the grid, select the best values, and extend the grid at its boundaries."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import Any
+
+import pandas as pd
+
+from ...analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed
+from ...errors import InputError, nearest
+from ...files.trust import trusting
+from ...problems.scoring.metrics import on_part, part_of
+from ...scenario.scenario import Scenario
+from ...scenario.sweep import cells
+from ...scenario.vary import Values, Variant, variant_of, variants, with_arms
+from ...tables.run_data import RunData
+from .widening import beyond, edge
+
+PRUNED = "pruned"
+"""The status of a trial that was stopped because its values could not win. It has no measurements."""
+
+SortKey = tuple[float, float, float]
+"""The number of seeds without a value of the metric, the signed mean of the metric, and the mean final loss."""
+
+
+def sort_key(measured: pd.Series, final_losses: pd.Series, sign: float = 1.0) -> SortKey:
+    """Return the key of a variant from its metric and final loss by seed. The lowest key wins."""
+    mean, loss = sign * float(measured.mean()) if measured.notna().any() else 0.0, float(final_losses.mean())
+    return float(measured.isna().sum()), mean, math.inf if math.isnan(loss) else loss
+
+
+def trial_criteria(scenario: Scenario) -> tuple[str, dict[str, Any]]:
+    """Return the column of the final loss that compares trials, and their section `target`, which may be empty.
+
+    Both refer to validation data instead of test data, if there is any.
+    """
+    has_validation = all(item.measures("validation_loss") for item in (scenario, *scenario.arms.values()))
+    loss, target = "validation_loss" if has_validation else "train_loss", scenario.target
+    if all(arm.measures("mean_error") for arm in scenario.arms.values()):  # plain averaging has no loss
+        loss = "mean_error"
+    if target is None:
+        return loss, {}
+    is_replaced = has_validation and part_of(target.measure) == "test"
+    return loss, target.on(on_part("validation", target.measure) if is_replaced else target.measure)
+
+
+class NoValueWorks(InputError):
+    """An arm diverged or failed for every value that was tried."""
+
+
+class Search:
+    """The state of a grid search.
+
+    Attributes:
+        values: The values in the grid so far, by arm and key.
+        first: The variants of the initial grid.
+        known: All variants so far, by name.
+    """
+
+    def __init__(self, scenario: Scenario, over: Values, seeds: int, metric: str | None):
+        if type(seeds) is not int or seeds < 1:
+            raise InputError(f"seeds = {seeds!r}: must be an integer >= 1")
+        if not over:
+            raise InputError("over: must name at least one key, such as {'optimizer.learning_rate': [0.1, 0.3]}")
+        self.scenario, self.seeds, self.keys = scenario, seeds, list(over)
+        self.loss, self.target = trial_criteria(scenario)
+        self.metric, self.sign = _metric(scenario, metric or (TIME_TO_TARGET if self.target else self.loss))
+        self.first = [item for item in variants(scenario, over) if item.values]
+        self.known = {item.name: item for item in self.first}
+        self.values: dict[str, dict[str, list[Any]]] = {}
+        for item in self.first:
+            for key, value in item.values.items():
+                grid = self.values.setdefault(item.arm, {}).setdefault(key, [])
+                grid.extend([value] if value not in grid else [])
+
+        self._unsaved = _without_saved_models(scenario)
+        self._first_trials = self._new_trial(self.first)  # kept, because validating many arms is slow
+        self._require_comparable_trials()
+
+    def _require_comparable_trials(self) -> None:
+        """Raise InputError if the selection metric is not comparable across the trials of an arm.
+
+        This is the case if the trials use different loss functions or datasets.
+        """
+        timed, trial = self._is_timed, self._first_trials
+        for arm in self.values:
+            names = [variant.name for variant in self.first if variant.arm == arm]
+            if mismatch := trial.unlike(self.loss if timed else self.metric, names):
+                fallback = f"if no trial reaches the target, {self.loss} is used, which " if timed else ""
+                rule = f"{fallback}is not comparable across trials ({mismatch}); choose a metric that is"
+                raise InputError(f"metric = {self.metric}: {rule}")
+
+    def trial(self, arms: Sequence[Variant]) -> Scenario:
+        """Return a scenario that runs these variants with the trial seeds, which follow the scenario's seeds."""
+        return self._first_trials if arms is self.first else self._new_trial(arms)
+
+    def _new_trial(self, arms: Sequence[Variant]) -> Scenario:
+        first = self.scenario.seed + self.scenario.repeats
+        return with_arms(self._unsaved, arms, "the trials", seed=first, repeats=self.seeds, target=self.target or None)
+
+    @property
+    def can_prune(self) -> bool:
+        """Whether the beginning of a trial gives an exact bound on its metric, as it does for the time to a target."""
+        if self.metric != TIME_TO_TARGET or part_of(self.measure) is None:
+            return False
+        return all(arm.measures(self.measure) and arm.measures(self.loss) for arm in self._first_trials.arms.values())
+
+    def rows(self, runs: Sequence[RunData], pruned: Sequence[Variant] = ()) -> pd.DataFrame:
+        """Return one row per seed for each variant that is in `runs` or was `pruned`, in the order of the grid."""
+        statuses = {(entry["arm"], entry["seed"]): entry["status"] for run in runs for entry in run.manifest["runs"]}
+        trials = [dict(row) for run in runs for _, row in per_seed(run).iterrows()]
+        for variant, seed in itertools.product(pruned, self._first_trials.seeds):
+            trials.append({"arm": variant.name, "seed": seed})
+            statuses[variant.name, seed] = PRUNED
+        rows, places = [], {name: place for place, name in enumerate(self.known)}
+        for row in sorted(trials, key=lambda row: places[row["arm"]]):
+            variant = self.known[row["arm"]]
+            values = {key: variant.values.get(key) for key in self.keys}
+            status = statuses.get((row["arm"], row["seed"]), "failed")
+            rows.append({**row, "arm": variant.arm, **values, "status": status, "name": variant.name})
+        front = ["arm", *self.keys, "seed", "status"]
+        frame = pd.DataFrame(rows)
+        for key in self.keys:
+            frame[key] = cells([row[key] for row in rows])
+        return frame[[*front, *(name for name in frame if name not in front)]]
+
+    def best(self, trials: pd.DataFrame) -> dict[str, Variant]:
+        """Return the best variant of each arm."""
+        best = {}
+        for arm in self.values:
+            ranked = sorted(self._ranked(trials[trials["arm"] == arm]))
+            if not ranked:
+                raise NoValueWorks(f"arms.{arm}: diverged or failed at every value; try other values")
+            best[arm] = self.known[ranked[0][-1]]
+        return best
+
+    def best_keys(self, trials: pd.DataFrame) -> dict[str, SortKey]:
+        """Return the lowest sort key of each arm that has a variant whose trials all completed."""
+        ranked = {arm: sorted(self._ranked(trials[trials["arm"] == arm])) for arm in self.values if len(trials)}
+        return {arm: entries[0][0] for arm, entries in ranked.items() if entries}
+
+    def _ranked(self, trials: pd.DataFrame) -> Iterator[tuple[SortKey, int, str]]:
+        """Yield the sort key, the position in the grid and the name of each variant whose trials all completed."""
+        for position, (name, rows) in enumerate(trials.groupby("name", sort=False)):
+            if len(rows) < self.seeds or (rows["status"] != "complete").any():
+                continue
+            yield sort_key(rows[self.metric], rows[self.loss], self.sign), position, str(name)
+
+    def edges(self, best: Mapping[str, Variant]) -> Iterator[tuple[str, str, Any, str]]:
+        """Yield `(arm, key, value, "lowest" | "highest")` for each best value on the boundary of a numeric grid."""
+        for arm, variant in best.items():
+            for key, value in variant.values.items():
+                if side := edge(self.values[arm][key], value):
+                    yield arm, key, value, side
+
+    def widened_grid(self, best: Mapping[str, Variant], keys: Collection[str]) -> list[Variant]:
+        """Extend the grid of these keys by one value past each boundary in `edges`, and return the new variants.
+
+        Each new value is combined with all values of the other keys.
+        """
+        added = []
+        for arm, key, value, _ in self.edges(best):
+            numbers = sorted(self.values[arm][key])
+            next_value = beyond(numbers, value)
+            if key not in keys or next_value is None or not self._is_allowed_value(arm, best[arm], key, next_value):
+                continue
+            others = [
+                variant for variant in self.known.values() if variant.arm == arm and variant.values[key] == numbers[0]
+            ]
+            new_variants = [variant_of(arm, {**variant.values, key: next_value}, self.keys) for variant in others]
+            self.known |= {variant.name: variant for variant in new_variants}
+            added += new_variants
+            self.values[arm][key].append(next_value)
+        return added
+
+    def _is_allowed_value(self, arm: str, variant: Variant, key: str, value: Any) -> bool:
+        try:
+            self.trial([variant_of(arm, {**variant.values, key: value}, self.keys)])
+        except InputError:
+            return False
+        return True
+
+    def final(self, best: Mapping[str, Variant]) -> Scenario:
+        """Return the scenario in which each arm has its best values and its original name."""
+        arms = [best.get(arm, Variant(arm, {}, arm))._replace(name=arm) for arm in self.scenario.arms]
+        return with_arms(self.scenario, arms, "the tuned scenario")
+
+    def warnings(self, best: Mapping[str, Variant], trials: pd.DataFrame, untuned: bool = True) -> list[str]:
+        """Return warnings about the reliability of the search result, and with `untuned` about the arms left out."""
+        messages = [
+            f"arm '{arm}': {key} = {value:g} is the {side} value that was tried; a better one may lie beyond it"
+            for arm, key, value, side in self.edges(best)
+        ]
+        chosen = trials[trials["name"].isin({variant.name for variant in best.values()})]
+        for arm in best:
+            if chosen[chosen["arm"] == arm][self.metric].isna().all():
+                messages.append(f"arm '{arm}': no value reached the target; selected by final {self.loss} instead")
+        shared = [key for key in self.keys if not key.startswith("arms.")]
+        for arm in self.scenario.arms if untuned else ():
+            tried = {key.removeprefix(f"arms.{arm}.") for key in self.values.get(arm, ())}
+            for key in (key for key in shared if key not in tried):
+                messages.append(f"arm '{arm}': overrides {key}; to tune it, rerun with the key arms.{arm}.{key}")
+            if not (shared or tried):
+                messages.append(f"arm '{arm}': was not tuned, because no key applies to it")
+        problem = self.scenario.problem
+        if part_of(self.measure) == "test" and problem and problem.data:
+            remedy = "a validation metric" if problem.data.validates else "problem.data.validation = 0.1"
+            messages.append(f"values were chosen on test data, so the results are optimistic; use {remedy} instead")
+        return messages
+
+    @property
+    def _is_timed(self) -> bool:
+        return self.metric in (TIME_TO_TARGET, TIME_TO_MODEL)
+
+    @property
+    def measure(self) -> str:
+        """The column of `probes` that is used to select values."""
+        return next(iter(self.target)) if self._is_timed else self.metric
+
+    @property
+    def criterion(self) -> str:
+        """A description of the selection criterion."""
+        words = self.measure.replace("_", " ")
+        if (target := self._first_trials.target) and self._is_timed:
+            return f"time to {target.words}{', with the final average' * (self.metric == TIME_TO_MODEL)}"
+        return f"final {words}"
+
+
+def _without_saved_models(scenario: Scenario) -> Scenario:
+    """Return the scenario in which no arm saves its models, as is wanted for trials."""
+    if all(arm.save_models == "none" for arm in scenario.arms.values()):
+        return scenario
+    data = scenario.written()
+    for section in (data, *data["arms"].values()):
+        section.pop("save_models", None)
+    with trusting(scenario.trust):
+        return Scenario.parse(data, "the trials")
+
+
+def _metric(scenario: Scenario, metric: str) -> tuple[str, float]:
+    """Return the column to compare and its sign: 1 if lower is better, −1 otherwise."""
+    measured = {name: measure for name, measure in scenario.measured.items() if measure.better is not None}
+    known = [*measured, *([TIME_TO_TARGET, TIME_TO_MODEL] if scenario.target else [])]
+    if metric in ("cost", "energy_kwh") and metric not in known:
+        raise InputError(f"metric = {metric}: does not measure training progress; choose one of {', '.join(known)}")
+    if metric not in known:
+        raise InputError(f"metric = {metric}: is not measured in this scenario{nearest(metric, known)}")
+    return metric, -1.0 if metric in measured and measured[metric].better == "higher" else 1.0

@@ -1,0 +1,212 @@
+"""The stages of a hyperparameter search, and the search for learning rates that the controls and the map use."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+
+from ...analysis.controls.arms import rate_grids, with_controls
+from ...errors import InputError, RunError
+from ...estimates.limits import require_feasible, require_feasible_cluster
+from ...files.atomic import atomic_path
+from ...process.call_cache import one_call
+from ...results import Results
+from ...scenario.scenario import Scenario
+from ...scenario.vary import Variant
+from ...tables.run_directory import TRIALS, TRIALS_TABLE, RunDirectory
+from ..manifest import finished_results, has_all_tasks, reject_overwrite, stored_state
+from ..plan import plan_run, usable_directory
+from ..progress import NoProgress, Progress
+from ..scheduler import AnyCluster, check_backend
+from ..task import Identity
+from .pruning import Screening
+from .search import Search, SortKey
+from .widening import MAX_ROUNDS
+
+Bars = Callable[[Scenario], AbstractContextManager[Progress]]
+
+
+RATE_SEEDS = 3
+"""The number of trial seeds of `tune_rates`."""
+
+SCREENING = "screening_"
+LEADERS = "leaders_"
+"""The prefixes of the numbered folders of a search with pruning: for a screening, and for its leaders' full trials."""
+
+
+@dataclass
+class Stages:
+    """Runs the stages of a search, each in its own folder. It has the options of `tune`, and counts `screenings`."""
+
+    search: Search
+    directory: RunDirectory | None
+    progress: Bars | None
+    force: bool
+    limits: bool
+    jobs: int | None
+    cluster: AnyCluster
+    screenings: int = 0
+
+    def trials(self, widened: Collection[str], prune: bool) -> tuple[pd.DataFrame, dict[str, Variant]]:
+        """Run all trials, widening the grids of the keys `widened`, and return them with each arm's best values."""
+        if self.directory and self.force:
+            self.directory.require_replaceable()
+        search = self.search
+        prune = prune and not self._has_full_trials()
+        trials = pd.DataFrame()
+        todo = search.first
+        best = {}
+        for number in range(1 + MAX_ROUNDS):
+            if todo and prune:
+                trials = pd.concat([trials, self._pruned_round(todo, search.best_keys(trials))], ignore_index=True)
+            elif todo:
+                results = self.run(search.trial(todo), str(number + 1))
+                trials = pd.concat([trials, search.rows([results])], ignore_index=True)
+            best = search.best(trials)
+            todo = search.widened_grid(best, widened)
+            if not todo:
+                break
+        return trials, best
+
+    def final(self, scenario: Scenario, trials: pd.DataFrame) -> Results:
+        """Store the table of the `trials`, and then run the chosen values, whose manifest completes the directory."""
+        if self.directory:
+            if not self.force:
+                stored_state(self.directory, scenario, Identity.of(scenario))  # another run keeps its table
+            with self.directory.reserved(), atomic_path(self.directory.path / TRIALS_TABLE, lasting=True) as temporary:
+                trials.to_parquet(temporary, engine="pyarrow", index=False)
+        return self.run(scenario)
+
+    @one_call()
+    def run(self, scenario: Scenario, trial: str | None = None) -> Results:
+        """Return the results of full trials, or of the final run. Errors of tasks are recorded in the manifest."""
+        folder = self._folder(trial) if trial else self.directory
+        if trial and folder and not self.force and not _has_results(folder, scenario):
+            self._reject_overwrite()
+        try:
+            with self._bars(scenario) as bar:
+                options: dict[str, Any] = {"force": self.force, "limits": self.limits, "jobs": self.jobs}
+                plan = plan_run(scenario.trusted(), folder.path if folder else None, cluster=self.cluster, **options)
+                return plan.require_success(plan.execute(bar or NoProgress()))
+        except RunError as error:
+            return finished_results(error, scenario)
+
+    def _pruned_round(self, variants: Sequence[Variant], bounds: Mapping[str, SortKey]) -> pd.DataFrame:
+        """Return the trials of these variants, of which only the leaders of a screening run in full.
+
+        This chooses what full trials of all variants would. A screening finds the number of missed targets and the mean
+        time of a variant exactly, so a leader that completes its trials beats all variants that are not leaders. Ties
+        are decided by the full trials. If no leader of an arm completes, its other variants are screened again.
+        """
+        search, todo, runs = self.search, variants, list[Results]()
+        while leaders := self._leaders(todo, bounds):
+            runs.append(self.run(search.trial(leaders), f"{LEADERS}{self.screenings}"))
+            failed = {variant.arm for variant in leaders} - search.best_keys(search.rows(runs[-1:])).keys()
+            todo = [variant for variant in todo if variant.arm in failed and variant not in leaders]
+        in_full = {name for results in runs for name in results.scenario.arms}
+        return search.rows(runs, [variant for variant in variants if variant.name not in in_full])
+
+    def _leaders(self, variants: Sequence[Variant], bounds: Mapping[str, SortKey]) -> list[Variant]:
+        if not variants:
+            return []
+        self.screenings += 1
+        scenario, folder = self.search.trial(variants), self._folder(f"{SCREENING}{self.screenings}")
+        plan = plan_run(scenario, None, force=self.force, limits=self.limits, jobs=self.jobs)
+        screening = Screening(self.search, variants, bounds, plan, folder)
+        if not screening.is_finished:
+            self._reject_overwrite()
+            with self._bars(scenario) as bar:
+                screening.run(bar)
+        names = screening.leaders()
+        return [variant for variant in variants if variant.name in names]
+
+    def _has_full_trials(self) -> bool:
+        """Return whether the directory holds a search without pruning, which is then resumed as it was started."""
+        full, screened = self._folder("1"), self._folder(f"{SCREENING}1")
+        return bool(full and screened and not self.force and full.begun and not screened.path.exists())
+
+    def _reject_overwrite(self) -> None:
+        """Raise InputError before new trials if there is a final run, because they may choose other values."""
+        if self.directory and not self.force:
+            reject_overwrite(self.directory)
+
+    def _folder(self, name: str) -> RunDirectory | None:
+        return self.directory and RunDirectory(self.directory.path / TRIALS / name)
+
+    def _bars(self, scenario: Scenario) -> AbstractContextManager[Progress | None]:
+        return self.progress(scenario) if self.progress else nullcontext()
+
+
+def tune_rates(
+    scenario: Scenario,
+    names: Sequence[str],
+    out: str | Path | None,
+    *,
+    force: bool,
+    limits: bool,
+    jobs: int | None,
+    progress: Bars | None = None,
+) -> tuple[Scenario, pd.DataFrame, list[str]]:
+    """Tune the learning rates of some arms on grids around their own, with widening and pruning, and run nothing else.
+
+    Returns:
+        The scenario with the best rates, the trials of these rates, and warnings about the choice.
+    """
+    search = Search(scenario, rate_grids(scenario, names, {}), RATE_SEEDS, None)
+    if limits:
+        require_feasible_trials(search)
+    stages = Stages(search, usable_directory(out), progress, force, limits, jobs, None)
+    trials, best = stages.trials(search.keys, search.can_prune)
+    chosen = trials[trials["name"].isin({variant.name for variant in best.values()})]
+    return search.final(best), chosen, search.warnings(best, trials, untuned=False)
+
+
+def tune_controls(
+    scenario: Scenario,
+    out: str | Path | None,
+    *,
+    force: bool,
+    limits: bool,
+    jobs: int | None,
+    gradients: bool = True,
+    progress: Bars | None = None,
+) -> tuple[Scenario, list[str]]:
+    """Add the controls to a scenario, each with its best learning rate. The trials are stored in `out`, as by `tune`.
+
+    Returns:
+        The scenario to run, and warnings about the controls. Without gradients, nothing is tuned.
+
+    Raises:
+        InputError: If the controls cannot be added, or `out` holds another run.
+    """
+    check_backend(None, jobs)
+    controlled, notes = with_feasible_controls(scenario, limits, gradients)
+    if not (gradients and scenario.problem):
+        return controlled, notes
+    added = [name for name in controlled.arms if name not in scenario.arms]
+    tuned, _, warnings = tune_rates(controlled, added, out, force=force, limits=limits, jobs=jobs, progress=progress)
+    return tuned, [*notes, *warnings]
+
+
+def with_feasible_controls(scenario: Scenario, limits: bool, gradients: bool) -> tuple[Scenario, list[str]]:
+    if limits:
+        require_feasible_cluster(scenario, gradients)
+    return with_controls(scenario)
+
+
+def require_feasible_trials(search: Search) -> None:
+    try:
+        require_feasible(search.trial(search.first))
+    except InputError as error:
+        raise InputError(f"the trials, with seeds = {search.seeds}: {error}") from None
+
+
+def _has_results(folder: RunDirectory, scenario: Scenario) -> bool:
+    """Return whether the folder holds all tasks of this run. Raises InputError if it holds a different run."""
+    state = stored_state(folder, scenario, Identity.of(scenario))
+    return state != "none" and has_all_tasks(folder.manifest(), scenario)

@@ -1,0 +1,35 @@
+"""Widen a grid of values for one hyperparameter when the best value lies at its edge."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import Any, Literal
+
+from ...formatting import round_significant
+
+MAX_ROUNDS = 8
+"""The maximum number of times that a grid is widened. An optimum beyond that suggests a different problem."""
+
+
+def edge(values: Sequence[Any], best: Any) -> Literal["lowest", "highest"] | None:
+    """Return at which edge of the grid `best` lies. Only a grid of at least two numbers has edges."""
+    if len(values) < 2 or not all(isinstance(value, int | float) and not isinstance(value, bool) for value in values):
+        return None
+    return "lowest" if best == min(values) else "highest" if best == max(values) else None
+
+
+def beyond(values: Sequence[Any], best: Any) -> float | None:
+    """Return the value to try next if `best` lies at an edge of the grid.
+
+    It repeats the last step towards that edge: as a factor if all values are positive, and otherwise as a difference.
+    The result is None if `best` is not at an edge, or if the step gives no new finite value. The caller must check that
+    the hyperparameter allows the value.
+    """
+    if (side := edge(values, best)) is None:
+        return None
+    before, last = sorted(values, reverse=side == "lowest")[-2:]
+    extrapolated = last * (last / before) if min(values) > 0 else last + (last - before)
+    if all(isinstance(value, int) for value in values):
+        return round(extrapolated) if round(extrapolated) != last else None
+    return round_significant(extrapolated, 6) if math.isfinite(extrapolated) else None
