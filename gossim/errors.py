@@ -128,7 +128,8 @@ def closest(name: object, valid: Iterable[str]) -> str | None:
 
     A name that differs in its digits, or by a word in OPPOSITES, is never suggested.
     """
-    text, names = str(name)[:100], sorted(valid)
+    text = str(name)[:100]
+    names = sorted(valid)
     if SYNONYMS.get(text.lower()) in names:
         return SYNONYMS[text.lower()]
     words = _name_tokens(text)

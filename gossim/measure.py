@@ -82,14 +82,16 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
     from .scenario.scenario import load
 
     scenario = load(file)
-    if (problem := scenario.problem) is None or problem.data is None:
+    problem = scenario.problem
+    if problem is None or problem.data is None:
         raise InputError(f"{file}: has no model with data, so there are no gradients to time")
     counts = sorted({*(sizes or (max(2, round(max(8, *scenario.batch_sizes) * 2.0**n)) for n in range(-2, 4)))})
     if len(counts) < 2 or min(*counts, repeats) < 1:
         raise InputError("--batch-sizes needs at least two different values; they and --repeats must be at least 1")
     problem.require_samples()
     samples = samples_of(problem.data, DTYPES[scenario.dtype], device_named(scenario.device))
-    loss, autocast = problem.loss_function(), getattr(torch, problem.autocast) if problem.autocast else None
+    loss = problem.loss_function()
+    autocast = getattr(torch, problem.autocast) if problem.autocast else None
     times = np.array([time_gradient(problem.built(), loss, samples, n, repeats, autocast) for n in counts])
     terms = np.column_stack([1 / times, counts / times])
     fixed_s, sample_s = fitted = nnls(terms, np.ones(len(counts)))[0]
@@ -121,7 +123,8 @@ def measure_operations(sizes: Sequence[int], repeats: int, backend: str = "gloo"
     - allreduce: timed from the moment when the last rank starts it.
     """
     device = _local_gpu() if backend == "nccl" else torch.device("cpu")
-    workers, request = dist.get_world_size(), torch.zeros(1, dtype=torch.float64, device=device)
+    workers = dist.get_world_size()
+    request = torch.zeros(1, dtype=torch.float64, device=device)
     requests: list[float] = []
     for _ in range(repeats):
         requests.append(_round_trip_s(request, request) / 2)
@@ -144,7 +147,8 @@ def _round_trip_s(message: torch.Tensor, reply: torch.Tensor, idle_s: float = 0.
 
     The timed round trip follows a warm-up round trip and a pause of `idle_s`.
     """
-    rank, begun_s = dist.get_rank(), 0.0
+    rank = dist.get_rank()
+    begun_s = 0.0
     for silence_s in (0.0, idle_s):
         if rank == 0:
             time.sleep(silence_s)
@@ -176,7 +180,8 @@ def _all_reduce_s(vector: torch.Tensor) -> float:
 
 def _local_gpu() -> torch.device:
     """Return the GPU of this rank. Raises InputError if it has none, because NCCL needs one for each rank."""
-    rank, gpus = int(os.environ.get("LOCAL_RANK", 0)), torch.cuda.device_count()
+    rank = int(os.environ.get("LOCAL_RANK", 0))
+    gpus = torch.cuda.device_count()
     if rank >= gpus:
         raise InputError(
             f"--backend nccl: local rank {rank} needs a separate GPU, but only {gpus} are visible; use gloo"

@@ -100,7 +100,8 @@ class Stopwatch:
         self.settle()
         now = self._clock()
         self.seconds[self._running] = self.seconds.get(self._running, 0.0) + now - self._since
-        self._running, self._since = name, now
+        self._running = name
+        self._since = now
 
 
 class NullStopwatch:

@@ -15,7 +15,9 @@ from typing import Any
 
 import numpy as np
 
-FIRST_BLOCK, LARGEST_BLOCK, GROWTH = 32, 512, 4
+FIRST_BLOCK = 32
+LARGEST_BLOCK = 512
+GROWTH = 4
 """Sizes of the blocks in which numbers are drawn.
 
 The first block is small, because a hundred thousand workers may take only a few steps each. Each further block is
@@ -116,7 +118,8 @@ def _placeholder_seed() -> Any:
     return Unseeded()
 
 
-WORD, FLOAT = 16, 8
+WORD = 16
+FLOAT = 8
 """The size in bytes of an integer in the generator's state, and of a drawn number."""
 
 
@@ -191,5 +194,6 @@ class PeerRandom(Blocks):
     def _current_block(self) -> np.ndarray:
         """Return the block that contains the next number, drawing a new one if necessary."""
         if FLOAT * self._position == len(self._block):
-            self._block, self._position = self.take(draw_uniform).tobytes(), 0
+            self._block = self.take(draw_uniform).tobytes()
+            self._position = 0
         return np.frombuffer(self._block)

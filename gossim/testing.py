@@ -32,7 +32,8 @@ __all__ = ["check_algorithm", "events", "trajectory", "transfer_times"]
 
 TIMES = (0.1, {"distribution": "expon", "scale": 0.1}, {"distribution": "lognorm", "s": 1.0, "scale": 0.07})
 LATENCIES = (0.0, 0.02, 0.1, {"distribution": "gamma", "a": 2.0, "scale": 0.02})
-TIMING_RUN_S, TRAINING_RUN_S = 24.0, 3.0
+TIMING_RUN_S = 24.0
+TRAINING_RUN_S = 3.0
 """The simulated duration of the timing-only runs and of the runs with gradients."""
 
 
@@ -118,7 +119,8 @@ def arm_of(algorithm: dict[str, Any] | Algorithm, cluster: dict[str, Any]) -> Ar
 
 def check_timing(arm: Arm, seed: int = 0) -> None:
     """Check the sum of the weights, the workers' progress and the rows in use, event by event."""
-    world, end_s = World(arm, arm.algorithm, seed, 40, steps_limit(arm), one=Fraction(1)), arm.until.time_s or math.inf
+    world = World(arm, arm.algorithm, seed, 40, steps_limit(arm), one=Fraction(1))
+    end_s = arm.until.time_s or math.inf
     early, late = 0, math.inf  # rows in use: the maximum in the first quarter, the minimum in the last
     computed: list[int] = []
     while not world.finished:
@@ -173,7 +175,8 @@ def check_recording(arm: Arm, seed: int = 0) -> None:
 def check_single_worker(arm: Arm, plain: Arm, seed: int = 0) -> None:
     """Check that a single worker sends nothing and follows the same trajectory as the arm `plain`."""
     (_, stats, rows), (_, plain_stats, plain_rows) = (trajectory(entry, seed=seed) for entry in (arm, plain))
-    steps, plain_steps = stats[-1].gradient_steps, plain_stats[-1].gradient_steps
+    steps = stats[-1].gradient_steps
+    plain_steps = plain_stats[-1].gradient_steps
     assert not stats[-1].bytes_sent, f"a single worker sends {stats[-1].bytes_sent} bytes"
     assert steps == plain_steps, f"a single worker takes {steps} steps where SGD takes {plain_steps}"
     check_close(rows, plain_rows, "the parameters of a single worker differ from those of SGD")
@@ -203,8 +206,10 @@ def transfer_times(rates: Sequence[tuple[float, float]], flows: Sequence[tuple[i
             raise InputError(f"flows[{number}]: {sender} → {receiver}: the workers are 0 to {len(rates) - 1}")
         if not (0 <= size_bytes < math.inf and 0 <= start_s < math.inf):
             raise InputError(f"flows[{number}]: {size_bytes} bytes at {start_s} s: both must be >= 0 and finite")
-    clock, rates_of_worker = Clock(), [Rates(*entry) for entry in rates]
-    links, ended = Fair(clock, only_workers(rates_of_worker.__getitem__)), [math.nan] * len(flows)
+    clock = Clock()
+    rates_of_worker = [Rates(*entry) for entry in rates]
+    links = Fair(clock, only_workers(rates_of_worker.__getitem__))
+    ended = [math.nan] * len(flows)
 
     def begin(number: int) -> None:
         sender, receiver, size_bytes, _ = flows[number]

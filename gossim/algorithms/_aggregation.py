@@ -119,7 +119,8 @@ class RobustReduction:
     """The `decode` of an all-reduce, which replaces each mean by a robust aggregate, and keeps the latest as centre."""
 
     def __init__(self, aggregate: Aggregate, program: Program):
-        self.aggregate, self.centre = aggregate, program.rows.allocate()
+        self.aggregate = aggregate
+        self.centre = program.rows.allocate()
         program.combine(self.centre, [])
 
     def __call__(self, program: Program, mean: int, terms: Terms) -> None:

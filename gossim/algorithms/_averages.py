@@ -24,18 +24,21 @@ class ProductFunction(NamedTuple):
 
 def mean(node: Node, weights: Sequence[float], rows: Sequence[int]) -> int:
     """Return a new row with Σ w · row/Σ w."""
-    average, total = node.draft(), sum(weights)
+    average = node.draft()
+    total = sum(weights)
     node.combine(average, *((weight / total, row) for weight, row in zip(weights, rows, strict=True)))
     return average
 
 
 def norm_and_direction(node: Node, weights: Sequence[float], rows: Sequence[int]) -> int:
     """Return a new row with (Σ w · ‖row‖/Σ w) · unit(Σ w · unit(row)), or 0 if the directions cancel."""
-    units, norms = [node.draft() for _ in rows], [node.draft() for _ in rows]
+    units = [node.draft() for _ in rows]
+    norms = [node.draft() for _ in rows]
     for row, unit, norm in zip(rows, units, norms, strict=True):
         node.apply(unit, UnitFunction(), (row,))
         node.apply(norm, NormFunction(), (row,))
-    length, average = mean(node, weights, norms), mean(node, weights, units)
+    length = mean(node, weights, norms)
+    average = mean(node, weights, units)
     node.apply(average, UnitFunction(roundings=2.0 * len(rows)), (average,))
     node.apply(average, ProductFunction(), (length, average))
     for row in (*units, *norms, length):

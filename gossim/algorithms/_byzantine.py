@@ -12,10 +12,13 @@ from ._fragments import InFragments
 
 def check_byzantine(algorithm: Algorithm, settings: Settings) -> None:
     """Raise a validation error of the arm unless its section `byzantine` can be simulated faithfully."""
-    rules, problem = settings.byzantine, settings.problem
-    if not (faulty := most_faulty(rules, settings.workers)):
+    rules = settings.byzantine
+    problem = settings.problem
+    faulty = most_faulty(rules, settings.workers)
+    if not faulty:
         return
-    shown, elsewhere = [rule.model_dump(mode="json", exclude_none=True) for rule in rules], "; set it to [] in this arm"
+    shown = [rule.model_dump(mode="json", exclude_none=True) for rule in rules]
+    elsewhere = "; set it to [] in this arm"
     if problem is None:
         raise broken_at(
             ("byzantine",), shown, f"has no effect without a problem, because it changes no times{elsewhere}"

@@ -77,7 +77,8 @@ class Compressor:
     def __init__(
         self, w: Worker, algorithm: Algorithm, fragment: FragmentFunction | None = None, droppable: bool = False
     ):
-        self.w, self.fragment = w, fragment
+        self.w = w
+        self.fragment = fragment
         compressing = algorithm if isinstance(algorithm, Compressing) and algorithm.compresses and not w.alone else None
         self.compression = compressing.compression if compressing else None
         self.feedback = compressing.error_feedback if isinstance(compressing, WithErrorFeedback) else 0.0

@@ -69,7 +69,8 @@ class FragmentFunction(NamedTuple):
 
     def sent_bytes(self, node: Node) -> int:
         """Return the transmitted size of the fragment, in bytes. All fragments add up to the size of the vector."""
-        size_bytes, number_bits = node.context.message_bytes, node.context.settings.number_bits
+        size_bytes = node.context.message_bytes
+        number_bits = node.context.settings.number_bits
         numbers = size_bytes * 8 // number_bits
         begin, end = self.bounds(numbers)
         rest = size_bytes - numbers * number_bits // 8 if self.number == self.parts - 1 else 0

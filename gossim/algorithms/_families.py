@@ -155,7 +155,8 @@ class Overlapping(WithCollective):
             yield from w.local_steps(count)
             return
         yield from w.local_steps(count - 1)
-        gradient, computed = w.gradient(), w.compute()
+        gradient = w.gradient()
+        computed = w.compute()
         group.computes(w)
         yield computed
         w.step(gradient)
@@ -290,7 +291,9 @@ class LocalStepsWithServer(WithServer):
     local_steps: Period
 
     def worker(self, w: Worker) -> Process:
-        start, compress, steps = w.draft(w.row), Compressor(w, self), self.local_steps
+        start = w.draft(w.row)
+        compress = Compressor(w, self)
+        steps = self.local_steps
         while True:
             began_s = w.now_s
             yield from w.local_steps(steps)

@@ -69,7 +69,8 @@ class InFragments(WithErrorFeedback):
 
     def broadcast(self, server: Server, number: int) -> None:
         """Send a fragment of the server's parameters to all workers."""
-        fragment, row = self.fragment(number), server.draft(server.row)
+        fragment = self.fragment(number)
+        row = server.draft(server.row)
         if fragment:
             server.apply(row, fragment, (row,))
         for worker in server.known:
@@ -88,11 +89,14 @@ class Fragment:
     """
 
     def __init__(self, w: Worker, algorithm: InFragments, number: int):
-        self.w, self.number, self.keep = w, number, algorithm.mix
+        self.w = w
+        self.number = number
+        self.keep = algorithm.mix
         self.function = algorithm.fragment(number)
         self.theta = self.copy()
         self.compress = Compressor(w, algorithm, self.function)
-        self.version, self.since = 0, w.steps
+        self.version = 0
+        self.since = w.steps
 
     def copy(self) -> int:
         """Return a new row with θ_m."""

@@ -84,7 +84,8 @@ class ACiD(Compressing):
         """Exchange parameters with `peer` while a gradient is being computed."""
         w.flow()
         exchange = ParameterExchange(w, self)
-        sent, size_bytes = exchange.brought(), exchange.size_bytes
+        sent = exchange.brought()
+        size_bytes = exchange.size_bytes
         exchange.end()
         asked = w.ask(peer, "exchange", [sent], self.timeout_s, by_lot=False, meanwhile=True, size_bytes=size_bytes)
         answer = yield from w.answered(asked, computed)
@@ -105,7 +106,8 @@ class ACiD(Compressing):
 
     def move(self, w: Worker, message: Message, sent: int) -> None:
         """Update x ← x + ½d, x̃ ← x̃ + α̃d, where d is the received x minus the sent x in row `sent`."""
-        alpha, peer_row = self.constants(w)[1], message.row
+        alpha = self.constants(w)[1]
+        peer_row = message.row
         w.flow()
         w.move_both(
             ((1.0, w.row), (0.5, peer_row), (-0.5, sent)), ((1.0, w.companion), (alpha, peer_row), (-alpha, sent))

@@ -54,8 +54,13 @@ class AsyncLocalSGD(WithErrorFeedback, LocalStepsWithServer):
 
     def arrived(self, server: Server, message: Message, reply: Reply) -> None:
         """Apply a worker's update on the server, and reply."""
-        eta, beta, n, c = self.server_rate, self.server_momentum, self.delay, self.spread
-        worker, momentum, total = message.sender, server.kept("momentum"), server.kept("total")
+        eta = self.server_rate
+        beta = self.server_momentum
+        n = self.delay
+        c = self.spread
+        worker = message.sender
+        momentum = server.kept("momentum")
+        total = server.kept("total")
         server.combine(total, (1.0, total), (1.0, message.row))
         part = c * beta
         if (server.version + 1) % n == 0:

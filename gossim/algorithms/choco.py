@@ -58,7 +58,8 @@ class Choco(BetweenExchanges, InRounds):
         return super().unfit_topology(settings)
 
     def worker(self, w: Worker) -> Process:
-        public, weighted_sum = w.draft(), w.draft()
+        public = w.draft()
+        weighted_sum = w.draft()
         size_bytes = self.compression.sent_bytes(w)
         while True:
             yield from w.local_steps(self.local_steps - 1)

@@ -16,7 +16,8 @@ from ._families import BiasCorrected
 MANY_LINKS = 10**6
 """Total number of links above which checking the mixing matrix takes seconds."""
 
-LIMIT, ROUNDING = -1 / 3, 1e-9
+LIMIT = -1 / 3
+ROUNDING = 1e-9
 """The least eigenvalue that D² can use, and the error up to which a computed eigenvalue equals it."""
 
 AT_THE_LIMIT = (
@@ -89,7 +90,8 @@ class D2(BiasCorrected):
                 raise RunError(f"the algorithm '{self.name}' {unfit}")
             if _is_checked_at_start(w.context.settings) and self._is_at_limit(w.context.settings, w.context.seed):
                 logging.getLogger("gossim").warning("%s, seed %d: %s", self.name, w.context.seed, AT_THE_LIMIT)
-        before, exchange = w.draft(w.row), ParameterExchange(w, self)
+        before = w.draft(w.row)
+        exchange = ParameterExchange(w, self)
         while True:
             w.combine(before, (1.0, w.row), (-1.0, before))  # x − ψ⁻
             gradient = yield from self.corrected_steps(w, (1.0, before))

@@ -81,7 +81,9 @@ class DecoupledDiLoCo(InFragments):
                     fragments[message.note].adopt(message)
             steps = w.steps - fragment.since
             if steps:  # zero if the fragment has just been received
-                change, size_bytes, note = fragment.change(), fragment.compress.size_bytes, (fragment.number, steps)
+                change = fragment.change()
+                size_bytes = fragment.compress.size_bytes
+                note = (fragment.number, steps)
                 w.ask(w.server(), "add", [change], by_lot=False, meanwhile=True, size_bytes=size_bytes, note=note)
                 w.drop(change)
 
@@ -94,7 +96,8 @@ class DecoupledDiLoCo(InFragments):
         batches = server.context.settings.batch_sizes
         weights = [change.note[1] * batches[change.sender] ** 2 for change in changes]
         average = mean if self.average == "mean" else norm_and_direction
-        change, v = average(server, weights, [change.row for change in changes]), server.kept(f"velocity {number}")
+        change = average(server, weights, [change.row for change in changes])
+        v = server.kept(f"velocity {number}")
         server.combine(v, (self.outer_momentum, v), (1.0, change))
         outer = (-self.outer_rate, change), (-self.outer_rate * self.outer_momentum, v)
         server.combine(server.row, (1.0, server.row), *outer)

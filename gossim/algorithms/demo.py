@@ -78,17 +78,20 @@ class DeMo(WithCollective):
         return super().unfit(settings)
 
     def worker(self, w: Worker) -> Process:
-        group, problem = w.allreduce(self.averaging, timeout_s=self.timeout_s), w.context.settings.problem
+        group = w.allreduce(self.averaging, timeout_s=self.timeout_s)
+        problem = w.context.settings.problem
         if not isinstance(group.decode, Direction):  # once for all workers, because it builds the model
             shapes = problem.tensor_shapes() if problem and problem.data else ()
             group.decode = Direction(Blocks(shapes, self.chunk), self.sign)
         blocks = group.decode.blocks
-        momentum, size_bytes = w.draft(), self._sent_bytes(w, blocks)
+        momentum = w.draft()
+        size_bytes = self._sent_bytes(w, blocks)
         if not group.includes(w):
             yield group.join(w)
         while True:
             round_ = group.enter(w)
-            row, computed = w.gradient(), w.compute()
+            row = w.gradient()
+            computed = w.compute()
             yield computed | round_.closed if self.timeout_s else computed
             if not (self.timeout_s and round_.closed.triggered):
                 factor = w.optimizer.settings.schedule.at(w.optimizer.steps, w.now_s) if w.optimizer else 1.0

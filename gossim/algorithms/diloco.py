@@ -96,7 +96,9 @@ class DiLoCo(InFragments, Overlapping):
             extra = 0 if round_.number else self.extra_first_steps
             yield from self.local_steps(w, group, self.period // self.fragments - late + extra)
             number = round_.number % self.fragments  # from the shared round, so that a recovered worker stays in sync
-            fragment, outer, late = fragments[number], outers[number], self.overlap_steps
+            fragment = fragments[number]
+            outer = outers[number]
+            late = self.overlap_steps
             sent = fragment.change() if self.compresses else fragment.copy()
             averaged = group.arrive(round_, w, sent, size_bytes=fragment.compress.size_bytes, meanwhile=late > 0)
             if late:

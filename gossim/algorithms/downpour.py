@@ -71,7 +71,8 @@ class Downpour(WithErrorFeedback, WithServer):
 
     def step(self, server: Server, message: Message, reply: Reply) -> None:
         """Apply a gradient on the server, and reply with x̃."""
-        stale, workers = server.version - (message.version or 0), len(server.known)
+        stale = server.version - (message.version or 0)
+        workers = len(server.known)
         scale = workers / max(workers, stale) if self.delay_adaptive else 1 / max(1, stale * self.staleness_aware)
         server.step_along(message, self.gradient_scale * scale)
         server.answer(message.sender, reply)

@@ -49,7 +49,8 @@ class EASGD(Compressing, WithServer):
     order: Literal["published", "move_first"] = "published"
 
     def worker(self, w: Worker) -> Process:
-        published, exchange = self.order == "published", ParameterExchange(w, self)
+        published = self.order == "published"
+        exchange = ParameterExchange(w, self)
         while True:
             if w.alone or not published:
                 yield from w.local_steps(self.period)

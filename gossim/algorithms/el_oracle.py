@@ -48,10 +48,12 @@ class ELOracle(BetweenExchanges, InRounds):
         return self.graphs(settings.workers).degree
 
     def worker(self, w: Worker) -> Process:
-        exchange, graphs = ParameterExchange(w, self), self.graphs(w.workers).build(w.workers, w.context.seed)
+        exchange = ParameterExchange(w, self)
+        graphs = self.graphs(w.workers).build(w.workers, w.context.seed)
         while True:
             yield from w.local_steps(self.local_steps)
-            weights, sent = graphs.weights(w.index, w.round), exchange.sent(w.row)
+            weights = graphs.weights(w.index, w.round)
+            sent = exchange.sent(w.row)
             for peer in weights:
                 w.post(w.pack(peer, *sent, round=w.round), exchange.size_bytes)
             yield from exchange.mix_in(self.timeout_s, weights)

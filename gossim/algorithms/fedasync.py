@@ -52,7 +52,8 @@ class FedAsync(Compressing, LocalStepsWithServer):
 
     def arrived(self, server: Server, message: Message, reply: Reply) -> None:
         """Move the server's parameters towards a worker's, and reply."""
-        stale, worker = server.version - (message.version or 0), message.sender
+        stale = server.version - (message.version or 0)
+        worker = message.sender
         alpha = self.mixing_rate * self.weight(stale)
         server.combine(server.row, (1 - alpha, server.row), (alpha, message.row))
         server.use_up(message)

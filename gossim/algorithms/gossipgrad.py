@@ -57,7 +57,8 @@ class GossipGraD(BetweenExchanges, InRounds):
             w.step(gradient)
             if hops:
                 ring, places = ring_order(w.context.seed, w.workers, w.round // hops)
-                place, hop = int(places[w.index]), 2 ** (w.round % hops)
+                place = int(places[w.index])
+                hop = 2 ** (w.round % hops)
                 receiver = int(ring[(place + hop) % w.workers])
                 w.post(w.pack(receiver, *exchange.sent(w.row), round=w.round), exchange.size_bytes)
                 sender = int(ring[(place - hop) % w.workers])

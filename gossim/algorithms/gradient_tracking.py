@@ -45,7 +45,8 @@ class GradientTracking(BetweenExchanges, InRounds):
         return super().unfit(settings)
 
     def worker(self, w: Worker) -> Process:
-        exchange, combine_first = ParameterExchange(w, self), self.order == "combine_then_adapt"
+        exchange = ParameterExchange(w, self)
+        combine_first = self.order == "combine_then_adapt"
         latest = w.gradient()
         yield w.compute()
         y = w.draft(latest)

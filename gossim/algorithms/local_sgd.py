@@ -63,7 +63,8 @@ class LocalSGD(WithErrorFeedback, Overlapping):
 
     def worker(self, w: Worker) -> Process:
         group = w.allreduce(self.averaging, 0, self.reduction_s_per_byte, self.timeout_s, overlap=self.overlap)
-        compress, last = Compressor(w, self), w.draft(w.row) if self.compresses and not w.alone else None
+        compress = Compressor(w, self)
+        last = w.draft(w.row) if self.compresses and not w.alone else None
         centre = w.draft(w.row) if self.proximal_mu else None
         if centre is not None:
             w.add_proximal_term(self.proximal_mu, centre)

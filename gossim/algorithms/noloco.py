@@ -58,8 +58,11 @@ class NoLoCo(InRounds):
 
     def worker(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)
-        anchor, velocity = w.draft(w.row), w.draft()
-        alpha, beta, gamma = self.outer_momentum, self.outer_rate, self.consensus_rate
+        anchor = w.draft(w.row)
+        velocity = w.draft()
+        alpha = self.outer_momentum
+        beta = self.outer_rate
+        gamma = self.consensus_rate
         while True:
             yield from w.local_steps(self.period)
             partners = partners_of(w.context.seed, w.workers, self.group_size, w.round)[w.index]

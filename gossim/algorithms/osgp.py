@@ -57,7 +57,8 @@ class OSGP(BetweenExchanges, InRounds):
         while True:
             exchange.spread(w.neighbours(), w.round)
             w.expect(w.weights())
-            steps, received = 0, None
+            steps = 0
+            received = None
             while received is None:
                 yield from self.scaled_steps(w)
                 steps += 1

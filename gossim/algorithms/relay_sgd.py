@@ -95,7 +95,9 @@ class RelaySGD(BetweenExchanges, InRounds):
 
     def _relay(self, w: Worker, peer: int, trees: list[list[int]], others: list[Relayed]) -> None:
         """Send a peer one message, with the sums of all trees in which it is a neighbour."""
-        terms, counts, out = {}, {}, w.draft()
+        terms = {}
+        counts = {}
+        out = w.draft()
         for tree, neighbours in enumerate(trees):
             if peer in neighbours:
                 rows, counts[tree] = _rows_to_sum(w, tree, others)

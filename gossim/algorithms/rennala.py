@@ -57,7 +57,8 @@ class Rennala(WithErrorFeedback, WithServer):
         return self.batch_gradients
 
     def worker(self, w: Worker) -> Process:
-        total, compress = w.draft(), Compressor(w, self, droppable=True)
+        total = w.draft()
+        compress = Compressor(w, self, droppable=True)
         cycle = self.batch_gradients + (self.restart_rule == "old")  # the gradients of a single worker per update
         while True:
             gradient = w.gradient()
@@ -87,7 +88,9 @@ class Rennala(WithErrorFeedback, WithServer):
 
     def add(self, server: Server, message: Message, reply: Reply) -> None:
         """Buffer a gradient unless it is stale, take a step if the batch is complete, and reply."""
-        worker, complete, fresh = message.sender, False, message.version == server.version
+        worker = message.sender
+        complete = False
+        fresh = message.version == server.version
         if fresh:
             server.collect(message)
             complete = server.collected == self.batch_gradients

@@ -65,7 +65,8 @@ class Ringleader(WithErrorFeedback, WithServer):
 
     def add(self, server: Server, message: Message, reply: Reply) -> None:
         """Add a gradient to the server's table, take its sender's step if that is pending, and reply."""
-        table, worker = server.state(GradientTable), message.sender
+        table = server.state(GradientTable)
+        worker = message.sender
         table.add(worker, message.row)
         server.use_up(message)
         if worker in table.due:
@@ -89,7 +90,8 @@ class GradientTable:
     def __init__(self, server: Server):
         self.server = server
         self.means = [server.draft() for _ in server.known]
-        self.stepping, self.filling = server.draft(), server.draft()
+        self.stepping = server.draft()
+        self.filling = server.draft()
         self.due: set[int] = set()
         self.counts: Counter[int] = Counter()
         self.unused: list[int] = []
@@ -97,7 +99,9 @@ class GradientTable:
     def add(self, worker: int, gradient: int) -> None:
         """Add a gradient to the mean of a worker. If that completes the table, the steps of all workers become due."""
         self.counts[worker] += 1
-        share, mean, workers = 1 / self.counts[worker], self.means[worker], len(self.means)
+        share = 1 / self.counts[worker]
+        mean = self.means[worker]
+        workers = len(self.means)
         total = self.stepping if worker in self.due else self.filling
         self.server.combine(total, (1.0, total), (share / workers, gradient), (-share / workers, mean))
         self.server.combine(mean, (1 - share, mean), (share, gradient))

@@ -63,7 +63,8 @@ class Ringmaster(WithErrorFeedback, WithServer):
 
     def step(self, server: Server, message: Message, reply: Reply) -> None:
         """Apply a gradient unless it is too stale, reply, and restart workers that have reached the delay bound."""
-        worker, fresh = message.sender, server.version - (message.version or 0) < self.delay_bound
+        worker = message.sender
+        fresh = server.version - (message.version or 0) < self.delay_bound
         if fresh:
             server.step_along(message, self.gradient_scale)
         else:

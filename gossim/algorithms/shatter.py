@@ -60,11 +60,13 @@ class Shatter(BetweenExchanges, InRounds):
     def worker(self, w: Worker) -> Process:
         if w.alone:
             yield from w.local_steps()
-        exchange, parts = ParameterExchange(w, self), self.virtual_nodes
+        exchange = ParameterExchange(w, self)
+        parts = self.virtual_nodes
         sizes = [self.compression.sent_bytes(w, FragmentFunction(number, parts)) for number in range(parts)]
         while True:
             yield from w.local_steps(self.local_steps)
-            (sent,), links = exchange.sent(w.row), self._copies_by_receiver(w)
+            (sent,) = exchange.sent(w.row)
+            links = self._copies_by_receiver(w)
             to_self = links.pop(w.index, Counter())
             for peer, copies in links.items():
                 # The full vector is passed, but the receiver reads only the fragments in the note.

@@ -56,7 +56,8 @@ class SlowMo(BetweenExchanges, InRounds, WithCollective):
     def worker(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)
         group = w.allreduce(self.averaging, timeout_s=self.timeout_s)
-        anchor, velocity = w.draft(w.row), w.draft()
+        anchor = w.draft(w.row)
+        velocity = w.draft()
         while True:
             round_ = group.enter(w)
             yield from w.local_steps(self.local_steps - 1)

@@ -51,9 +51,12 @@ class SWIFT(BetweenExchanges, Compressing):
         return settings.topology.mean_degree(settings.workers)
 
     def worker(self, w: Worker) -> Process:
-        exchange, weights = ParameterExchange(w, self), w.weights()
-        received, sent_at = {peer: w.draft(w.row) for peer in weights}, dict.fromkeys(weights, -1)
-        peer_terms, total = [(weights[peer], row) for peer, row in received.items()], sum(weights.values())
+        exchange = ParameterExchange(w, self)
+        weights = w.weights()
+        received = {peer: w.draft(w.row) for peer in weights}
+        sent_at = dict.fromkeys(weights, -1)
+        peer_terms = [(weights[peer], row) for peer, row in received.items()]
+        total = sum(weights.values())
         while True:
             yield from w.local_steps(self.local_steps - 1)
             gradient = w.gradient()

@@ -126,7 +126,8 @@ def compare(results: RunData) -> pd.DataFrame:
 
 
 def _time_ratio(both: pd.DataFrame, measure: str) -> dict[str, Any]:
-    first_s, second_s = both[f"{TIME_TO_TARGET}_1"], both[f"{TIME_TO_TARGET}_2"]
+    first_s = both[f"{TIME_TO_TARGET}_1"]
+    second_s = both[f"{TIME_TO_TARGET}_2"]
     reached = {"first_reached": first_s.notna().sum(), "second_reached": second_s.notna().sum()}
     result = {"pairs": 0, "estimate": math.nan, "low": math.nan, "high": math.nan, **reached}
     if (first_s == 0).any() or (second_s == 0).any():
@@ -149,7 +150,8 @@ def spent_to_target(results: RunData, column: str) -> dict[str, list[float]]:
 
     The value is NaN if the run missed the target or did not complete.
     """
-    scenario, target = results.scenario, results.scenario.target
+    scenario = results.scenario
+    target = results.scenario.target
     assert target is not None
     finished = {(entry["arm"], entry["seed"]) for entry in results.manifest["runs"] if entry["status"] == "complete"}
     higher = is_higher_better(scenario, target.measure)

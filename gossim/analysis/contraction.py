@@ -59,9 +59,11 @@ def measured_factors(arm: Arm, probes: pd.DataFrame) -> pd.DataFrame:
         A table with the columns `steps`, the mean number of steps of a worker so far, `count`, those since the last
         row, and `factor`.
     """
-    steps, spread = probes["gradient_steps"].to_numpy() / arm.workers, np.sqrt(probes["consensus_variance"].to_numpy())
+    steps = probes["gradient_steps"].to_numpy() / arm.workers
+    spread = np.sqrt(probes["consensus_variance"].to_numpy())
     floor = rounding_floor(arm, spread)
-    rows, before = [], next(iter(np.flatnonzero(spread > 0)), len(steps))
+    rows = []
+    before = next(iter(np.flatnonzero(spread > 0)), len(steps))
     for now in range(before + 1, len(steps)):
         count = steps[now] - steps[before]
         if count < _local_steps(arm):

@@ -35,12 +35,15 @@ def how_far_off(first: RunData, second: RunData) -> list[str]:
     if first.is_real == second.is_real:
         return []
     real, simulated = map(totals, (first, second) if first.is_real else (second, first))
-    both, lines = real.index.intersection(simulated.index), []
+    both = real.index.intersection(simulated.index)
+    lines = []
     for arm in first.scenario.arms:
-        if not (common := [key for key in both if key[0] == arm]):
+        common = [key for key in both if key[0] == arm]
+        if not common:
             lines.append(f"{arm}: no seed completed in both the real run and the simulation.")
             continue
-        real_mean, simulated_mean = real.loc[common].mean(), simulated.loc[common].mean()
+        real_mean = real.loc[common].mean()
+        simulated_mean = simulated.loc[common].mean()
         errors = (simulated_mean / real_mean - 1)[real_mean > 0].dropna()
         parts = [
             f"{errors[key]:+z.1%} in {name}"

@@ -34,7 +34,8 @@ from ..sim.state.accounting import accounting_totals
 from ..sim.state.context import Context
 from ..units import PER_SECOND, ticks
 
-MAX_ALL_PAIRS, MAX_RING = 64, 1024
+MAX_ALL_PAIRS = 64
+MAX_RING = 1024
 """The most workers for which about M² messages are timed one by one, and for which a ring is timed by its rounds."""
 
 RECORDED = "final_average"
@@ -70,7 +71,8 @@ def average_over_links(arm: Arm, seed: int = 0, time_s: float = 0.0, members: It
         time_s: The simulated time at which the average starts.
         members: The workers that take part; by default all.
     """
-    members, network = list(range(arm.workers) if members is None else members), arm.network
+    members = list(range(arm.workers) if members is None else members)
+    network = arm.network
     if len(members) < 2 or network is None:
         return Charge()
     if network.share_lost == 1:
@@ -83,7 +85,8 @@ def average_over_links(arm: Arm, seed: int = 0, time_s: float = 0.0, members: It
 
 def lean_collectives(network: NetworkSettings, members: int) -> list[Collective]:
     """Return the collectives that send 2(M − 1) vectors, except those that would take long to simulate."""
-    events, is_uniform = network.has_jitter_or_loss, not network.has_heterogeneous_links
+    events = network.has_jitter_or_loss
+    is_uniform = not network.has_heterogeneous_links
     is_quick = {
         RingCollective: is_uniform or members <= MAX_RING,
         Direct: is_uniform or bool(network.places),
@@ -173,14 +176,16 @@ def simulate_collective(
 ) -> Charge:
     """Run one collective from `time_s`. If it meets a network partition, it starts again when that has ended."""
     only_links = {"algorithm": SGD(), "problem": None, "optimizer": None, "topology": Complete(), "times_of": None}
-    arm, start = arm.model_copy(update=only_links | {"until": Until(time_s=1.0)}), ticks(time_s)
+    arm = arm.model_copy(update=only_links | {"until": Until(time_s=1.0)})
+    start = ticks(time_s)
     assert arm.network is not None
     while True:
         context = Context(
             arm, arm.algorithm, seed, size_bytes,
             with_gradients=False, stepwise=True, gradient_steps=None, timeline_limit=0, finish=lambda time_s: None,
         )  # fmt: skip
-        clock, done = context.clock, context.clock.event()
+        clock = context.clock
+        done = context.clock.event()
         clock.at(start, CollectiveRun(context, collective, 0.0).begin, members, done.succeed)
         healed = None
         while not done.triggered and healed is None:

@@ -27,7 +27,8 @@ class SavedModel(NamedTuple):
     @classmethod
     def of(cls, run: RunData, arm: str, seed: int | None, worker: int | None) -> Self:
         """Locate the scored model, or a worker's. Raises InputError if the run has not saved it."""
-        arms, seeds = run.scenario.arms, run.scenario.seeds
+        arms = run.scenario.arms
+        seeds = run.scenario.seeds
         seed = seeds[0] if seed is None else seed
         if arm not in arms:
             raise InputError(f"arm = {arm!r}: unknown arm{nearest(arm, arms)}")
@@ -44,7 +45,8 @@ class SavedModel(NamedTuple):
         if status != "complete":
             why = status if status in ("diverged", "failed") else "has not finished"
             raise InputError(f"arm '{arm}', seed {seed}: {why}, so it has no model")
-        if (directory := run.model_files.directory) is not None:
+        directory = run.model_files.directory
+        if directory is not None:
             stored = RunDirectory(directory).manifest()
             fixed = ("started", "files") if run.manifest["status"] == "complete" else ("started",)
             if any(stored.get(key) != run.manifest.get(key) for key in fixed):
@@ -67,7 +69,8 @@ class SavedModel(NamedTuple):
         """Build the module. Raises InputError if the file is damaged, or if the model may not be imported."""
         from ..problems.trained import trained_module  # imports torch
 
-        settings, content = self.run.scenario.arms[self.arm], self.run.model_files.read(self.relative)
+        settings = self.run.scenario.arms[self.arm]
+        content = self.run.model_files.read(self.relative)
         assert settings.problem is not None
         with trusting(self.run.scenario.trust):
             return trained_module(settings.problem, self.seed, settings.number_bits, content, self.relative.as_posix())

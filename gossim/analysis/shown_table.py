@@ -97,7 +97,8 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
         measures["bytes_sent"] = (f"sent\n[{unit}]", _column_format(summary["bytes_sent"] * scale, 2), scale)
     headings = [heading for heading, _, _ in measures.values()]
     times = {}
-    if (target := scenario.target) and with_gradients:
+    target = scenario.target
+    if target and with_gradients:
         times[TIME_TO_TARGET] = f"seconds\nto {target.measure.replace('_', chr(10))} {target.goal:g}"
         if _is_charged(summary, "time_s"):
             times[TIME_TO_MODEL] = "with\nfinal\naverage"
@@ -155,7 +156,8 @@ def _arm_label(arm: str, row: Any) -> str:
 
 def _format_cell(row: Any, name: str, form: str, scale: float) -> str:
     """Format a mean and its standard error in the column's format, but with at least two significant digits."""
-    mean, error = row[name] * scale, row[f"{name}_se"] * scale
+    mean = row[name] * scale
+    error = row[f"{name}_se"] * scale
     if mean != mean:
         return "–"
     shown = form.format(mean)

@@ -26,7 +26,8 @@ from numpy.typing import ArrayLike
 
 from ..errors import InputError
 
-POWER, MAX_SEEDS = 0.8, 1000
+POWER = 0.8
+MAX_SEEDS = 1000
 
 ROUNDING = 1e-9
 """A relative difference below this may be a rounding error."""
@@ -138,18 +139,23 @@ def verdict(
         ratio: Whether to estimate a ratio, which needs values of at least 0, instead of a difference.
     """
     both = np.stack([_missing_as_infinite(values), _missing_as_infinite(reference)])
-    seeds, medians = both.shape[1], np.median(both, axis=1)
+    seeds = both.shape[1]
+    medians = np.median(both, axis=1)
     scale = np.log if ratio else np.positive
     one, other = scale(medians)
     estimate = 0.0 if one == other < math.inf else float(one - other)
     present = np.isfinite(both)
     capped = np.minimum(both, both.max(initial=-math.inf, where=present))
     is_paired = present[int(other < one)].all() and np.isfinite(scale(capped)).all()
-    low, high, needed, is_resolved = math.nan, math.nan, None, False
+    low = math.nan
+    high = math.nan
+    needed = None
+    is_resolved = False
     if is_paired:
         steps = resolution / capped if ratio else np.full_like(both, resolution)
         low, high, needed = _paired_interval(scale(capped[0]) - scale(capped[1]), steps, comparisons)
-        low, high = float(np.minimum(low, estimate)), float(np.maximum(high, estimate))
+        low = float(np.minimum(low, estimate))
+        high = float(np.maximum(high, estimate))
         noise = ROUNDING * (1 if ratio else np.abs(capped).max())
         is_resolved = low > noise or high < -noise
     if not (is_resolved or (is_paired and math.isfinite(estimate))):
@@ -245,7 +251,8 @@ def _paired_interval(differences: np.ndarray, steps: np.ndarray, comparisons: in
 
     `steps`, of shape `(2, seeds)`, is the resolution of each value. The variance is at least that of rounding to it.
     """
-    seeds, mean = differences.size, float(differences.mean())
+    seeds = differences.size
+    mean = float(differences.mean())
     if seeds == 1:
         return math.nan, math.nan, None
     from scipy.special import stdtrit  # slow to import, and not needed with a single seed
@@ -273,7 +280,8 @@ def _seeds_for_t_test(mean: float, deviation: float, comparisons: int, power: fl
 
 def _rank_test(both: np.ndarray, comparisons: int) -> tuple[float, float, int | None]:
     """Return the p-value, P(arm > reference) − 1/2, and the seeds needed under the normal approximation."""
-    seeds, missed = both.shape[1], np.isinf(both).sum(axis=1)
+    seeds = both.shape[1]
+    missed = np.isinf(both).sum(axis=1)
     if sorted(missed) == [0, seeds]:
         return 2 / 4**seeds, 0.5 if missed[0] else -0.5, fewest_seeds(comparisons)
     from scipy.stats import mannwhitneyu, norm  # slow to import

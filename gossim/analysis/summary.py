@@ -70,7 +70,8 @@ def spent_columns(scenario: Scenario) -> list[str]:
 
 def format_counts(counts: pd.Series) -> str:
     """Format the range of some counts, for example as `3` or `2 to 3`."""
-    low, high = int(counts.min()), int(counts.max())
+    low = int(counts.min())
+    high = int(counts.max())
     return f"{high}" if low == high else f"{low} to {high}"
 
 
@@ -88,7 +89,8 @@ def time_to_target(probes: pd.DataFrame, target: Target, higher: bool, column: s
 
 def _idle_share(results: RunData) -> pd.Series:
     """Return the fraction of the workers' time spent waiting rather than computing, by arm and seed."""
-    keys, durations = ["arm", "seed", "worker"], ["busy_s", "waiting_s"]
+    keys = ["arm", "seed", "worker"]
+    durations = ["busy_s", "waiting_s"]
     last: pd.DataFrame | None = None
     for piece in results.pieces("workers", [*keys, *durations]):
         latest = piece.groupby(keys)[durations].last()
@@ -142,7 +144,9 @@ def per_seed(results: RunData) -> pd.DataFrame:
 
 def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]:
     """Return `per_seed`, and for each arm whose final average is unknown, the reason."""
-    scenario, final, spent = results.scenario, final_columns(results.scenario), _spent(results.scenario)
+    scenario = results.scenario
+    final = final_columns(results.scenario)
+    spent = _spent(results.scenario)
     target = scenario.target
     higher = target is not None and is_higher_better(scenario, target.measure)
     last_probes: dict[Any, pd.Series] = {}
@@ -153,7 +157,9 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
             if target:
                 arrivals.setdefault(key, TargetDetector(target, higher)).add(probes)
     entries = {(entry["arm"], entry["seed"]): entry for entry in results.manifest["runs"]}
-    rows, idle, unknown = [], _idle_share(results), {}
+    rows = []
+    idle = _idle_share(results)
+    unknown = {}
     for (arm, seed), last in last_probes.items():
         row = {"arm": arm, "seed": seed, **{name: last[name] for name in final}}
         row["steps_per_s"] = last["gradient_steps"] / last["time_s"] if last["time_s"] else math.nan
@@ -185,9 +191,11 @@ def summarise(results: RunData) -> pd.DataFrame:
     it, because a mean over only the successful seeds would be biased in the arm's favour. The same holds for the
     other columns to the target and to the model. `median_time_to_model_s` counts a miss or a divergence as infinity.
     """
-    runs, status = per_seed(results), pd.DataFrame(results.manifest["runs"], columns=["arm", "seed", "status"])
+    runs = per_seed(results)
+    status = pd.DataFrame(results.manifest["runs"], columns=["arm", "seed", "status"])
     finished = runs.merge(status[status["status"] == "complete"], on=["arm", "seed"])
-    rows, to_target = [], spent_columns(results.scenario)
+    rows = []
+    to_target = spent_columns(results.scenario)
     for arm in results.scenario.arms:
         arm_runs = finished[finished["arm"] == arm]
         diverged = ((status["arm"] == arm) & (status["status"] == "diverged")).sum()

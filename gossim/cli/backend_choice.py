@@ -49,7 +49,8 @@ def require_memory_for_ranks(scenario: Scenario, gradients: bool, split: bool = 
     from ..estimates.limits import affordable_jobs
 
     local_ranks = int(os.environ["LOCAL_WORLD_SIZE"])
-    if (affordable := affordable_jobs(scenario, gradients, local_ranks)) < local_ranks:
+    affordable = affordable_jobs(scenario, gradients, local_ranks)
+    if affordable < local_ranks:
         raise InputError(
             f"torchrun --nproc-per-node {local_ranks}: there is memory for only {affordable} at a time; "
             "--no-limits runs it anyway"
@@ -90,7 +91,8 @@ def _print_hint_on_sigterm() -> None:
     The signal can interrupt anything, including the report of the lost connection, so the handler itself prints. Ranks
     0 and 1 both do this, because either may be the one that died.
     """
-    rank, previous = os.environ["RANK"], signal.getsignal(signal.SIGTERM)
+    rank = os.environ["RANK"]
+    previous = signal.getsignal(signal.SIGTERM)
     if rank not in ("0", "1") or not callable(previous):
         return
     hint = f"rank {rank} was terminated; finished work is kept, and the same command continues from there\n"

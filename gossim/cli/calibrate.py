@@ -61,10 +61,8 @@ def calibrate_command(
         raise InputError(f"--collective {collective}: unknown collective{nearest(collective, valid_names)}")
     chosen = COLLECTIVES[collective](name=collective)
     measured = measured_network([*map(str, files)], chosen, workers, OPTIONS)
-    section, notes = (
-        network_section(measured.fitted, bandwidth),
-        new_console(stderr=True, highlight=False, soft_wrap=True),
-    )
+    section = network_section(measured.fitted, bandwidth)
+    notes = new_console(stderr=True, highlight=False, soft_wrap=True)
     for account in measured.accounts:
         notes.print(printable("\n  ".join([f"{account.file}: {account.format}", *account.details()])), markup=False)
         show_warnings([*map(printable, dict.fromkeys(account.warnings))])

@@ -29,7 +29,8 @@ def catalogue(topic: str, workers: int = 16) -> Table:
     table.add_column("name", no_wrap=True)
     if topic == "scenarios":
         table.add_column("title", overflow="fold")
-        table.show_lines, table.caption = False, "`gossim run NAME` runs one, and `gossim new NAME` copies it"
+        table.show_lines = False
+        table.caption = "`gossim run NAME` runs one, and `gossim new NAME` copies it"
         for name, path in shipped_scenarios().items():
             table.add_row(name, escape(yaml12.read(path.read_text(encoding="utf-8"))["title"]))
         return table
@@ -114,7 +115,8 @@ def _data_summary(name: str) -> str:
     kind: type[DataSpec] = DATA.get(name, DataFactory)
     task = kind.model_fields.get("task")
     lines = [" or ".join(get_args(task.annotation)) if task else getattr(kind, "task", "classification")]
-    classes, samples = getattr(kind, "classes", None), getattr(kind, "train_samples", None)
+    classes = getattr(kind, "classes", None)
+    samples = getattr(kind, "train_samples", None)
     if task is not None:
         return "\n".join([*lines, "given by the data" if name == "package.module:factory" else "given by the file"])
     lines.append(f"{classes} classes" if classes else "1 output")

@@ -24,10 +24,12 @@ def doctor_command(
     from ..doctor import MODELS, TOLERANCES, WORKERS, describe_machine, diagnose
     from ..problems.device import device_named
 
-    selected, console = device_named(device), new_console(highlight=False, markup=False)
+    selected = device_named(device)
+    console = new_console(highlight=False, markup=False)
     for label, value in describe_machine(selected, device).items():
         console.print(f"{label:<8}{value}", soft_wrap=True)
-    table, faults = Table("model", "result", box=box.HORIZONTALS, pad_edge=False), []
+    table = Table("model", "result", box=box.HORIZONTALS, pad_edge=False)
+    faults = []
     for heading in (*(f"error in\n{dtype}" for dtype in TOLERANCES), "steps/s", "reference\nsteps/s"):
         table.add_column(heading, justify="right")
     for model in MODELS:

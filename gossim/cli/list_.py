@@ -45,7 +45,8 @@ def list_command(
         raise InputError(
             f"--workers {workers}: applies only to topologies, as in `gossim list topologies --workers {workers}`"
         )
-    console, topics = new_console(highlight=False), [member.value for member in Topic]
+    console = new_console(highlight=False)
+    topics = [member.value for member in Topic]
     if topic in topics or workers:
         console.print(catalogue(topic or Topic.TOPOLOGIES, workers or 16))
     elif topic is None:

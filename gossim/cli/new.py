@@ -36,13 +36,11 @@ def new_command(
     from ..scenario.json_schema import json_schema
 
     if name not in named_scenarios():
-        hint = (
-            f"did you mean '{likely}'?"
-            if (likely := closest(name, named_scenarios()))
-            else "see `gossim list scenarios` and `gossim reproduce`"
-        )
+        likely = closest(name, named_scenarios())
+        hint = f"did you mean '{likely}'?" if likely else "see `gossim list scenarios` and `gossim reproduce`"
         raise InputError(f"{name}: unknown scenario; {hint}")
-    text, file = named_scenarios()[name].read_text(encoding="utf-8"), Path(out)
+    text = named_scenarios()[name].read_text(encoding="utf-8")
+    file = Path(out)
     with path_errors(file):
         if out.endswith(("/", os.sep)) or file.is_dir():
             file /= f"{name}.yaml"

@@ -20,7 +20,8 @@ if TYPE_CHECKING:
     from ..tables.run_data import RunData
     from ..tables.run_directory import RunDirectory
 
-MIN_WIDTH, MAX_WIDTH = 3.0, 40.0
+MIN_WIDTH = 3.0
+MAX_WIDTH = 40.0
 """The allowed range of figure widths, in inches."""
 
 PAPER_DPI = 300
@@ -210,7 +211,8 @@ def _plot_comparison(
         if run.manifest["status"] != "complete":
             status = run.manifest["status"]
             print(f"{name}: status '{status}'; showing the partial results", file=sys.stderr)
-    figures, reasons = draw_pair(pair, options.width, options.look), left_out(pair)
+    figures = draw_pair(pair, options.width, options.look)
+    reasons = left_out(pair)
     for figure in COMPARED:
         if figure not in figures and (figure != "metrics" or requested_metrics(pair)):
             print(f"no figure {figure}: {reasons.get(figure, 'every seed diverged')}", file=sys.stderr)

@@ -41,7 +41,8 @@ def reproduce_command(
     from ..published.catalogue import RESULTS
     from ..published.comparison import LEGEND, compare
 
-    console, chosen = new_console(highlight=False, markup=False), _choose([*(names or []), *["all"] * quick])
+    console = new_console(highlight=False, markup=False)
+    chosen = _choose([*(names or []), *["all"] * quick])
     options = {"--set": changes, "--vary": vary, "--out": out, "--jobs": jobs, "--from": finished}
     given = [option for option, value in options.items() if value]
     if given and not chosen:
@@ -52,7 +53,8 @@ def reproduce_command(
         _show_list(console)
         return
     permit_imports()
-    grid, rows = parse_vary_option(vary), []
+    grid = parse_vary_option(vary)
+    rows = []
     scenarios = {name: load_with_changes(named_scenarios()[name], changes, {}, grid) for name in chosen}
     for name, scenario in scenarios.items():
         directory = out and out / default_name(Path(name), [*changes, *vary])
@@ -86,7 +88,8 @@ def open_finished(directory: Path) -> Results:
     from ..results import Results
 
     results = Results.open(directory)
-    if (status := results.manifest["status"]) != "complete":
+    status = results.manifest["status"]
+    if status != "complete":
         raise InputError(f"{directory}: its status is '{status}', but only a complete run can be compared")
     return results
 

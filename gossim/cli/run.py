@@ -95,7 +95,8 @@ def run_command(
         reject_with_controls(vary=vary, real=real, times_of=times_of, cluster=cluster or world_size() > 1)
     processes = real_processes(context, verify, patience) if real else None
     announce_reading(scenario, quiet)
-    stopwatch, notes = Stopwatch() if profile else None, new_console(stderr=True, quiet=quiet)
+    stopwatch = Stopwatch() if profile else None
+    notes = new_console(stderr=True, quiet=quiet)
     with (stopwatch or NullStopwatch()).share("preparing"), _errors_prefixed_with_path(scenario):
         on_device = {} if device is None else {"device": device}
         flags = {"real": real, "times_of": times_of, "controls": controls}
@@ -166,7 +167,8 @@ def _with_tuned_controls(
     from ..runner.tuning.stages import tune_controls
 
     require_trackers(log)
-    console, notes = new_console(quiet=quiet), new_console(stderr=True, quiet=quiet)
+    console = new_console(quiet=quiet)
+    notes = new_console(stderr=True, quiet=quiet)
     try:
         controlled, warnings = tune_controls(scenario, out, progress=partial(LiveProgress, console=notes), **options)
     except KeyboardInterrupt:
@@ -200,14 +202,16 @@ def _run_with_bars(plan: RunPlan, store: RunDirectory, notes: Console) -> tuple[
     """Run with progress bars. Returns what was recorded, and the exception that stopped the run, if any."""
     from ..runner.progress_bars import LiveProgress
 
-    bars, failure = LiveProgress(plan.scenario, notes, plan.identity.real), None
+    bars = LiveProgress(plan.scenario, notes, plan.identity.real)
+    failure = None
     try:
         with bars:
             results = plan.require_success(plan.execute(bars))
     except (RunError, KeyboardInterrupt) as error:
         if vars(error).get("results") is None:
             raise
-        results, failure = vars(error)["results"], error
+        results = vars(error)["results"]
+        failure = error
     if isinstance(failure, KeyboardInterrupt):
         note = f"interrupted; partial results are in {store.path}, and the same command continues from there"
         notes.print(note, highlight=False, markup=False)

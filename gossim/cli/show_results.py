@@ -23,7 +23,8 @@ def show_arms(console: Console, results: Results) -> None:
     show(console, comparison(results))
     for names in dict.fromkeys(map(short, results.manifest.get("classes", {}).values())):
         console.print(f"classes, numbered from 0: {names}", highlight=False, markup=False)
-    if (rate := _shared_rate(results)) is not None:
+    rate = _shared_rate(results)
+    if rate is not None:
         advice = "which may favor some of them; `gossim tune` finds the best for each"
         console.print(f"All arms have the learning rate {short(rate)}, {advice}.", highlight=False, markup=False)
     show_verdicts(console, results)

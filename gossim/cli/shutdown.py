@@ -36,7 +36,8 @@ class _SignalHandler:
     """The signal handler. It uses `_thread`, because the interrupted code may hold the locks of `threading`."""
 
     def __init__(self, pipe: int | None):
-        self.pipe, self.presses = pipe, 0
+        self.pipe = pipe
+        self.presses = 0
 
     def handle(self, number: int, _: FrameType | None) -> None:
         if number != signal.SIGINT:

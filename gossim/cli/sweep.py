@@ -57,7 +57,8 @@ def sweep_command(
     from ..scenario.sweep import Sweep, override_sweep
     from ..scenario.yaml_file import read_scenario
 
-    overrides, place = parse_set_option(changes), None if part is None else _parse_part(part)
+    overrides = parse_set_option(changes)
+    place = None if part is None else _parse_part(part)
     source = f"{scenario} with {', '.join(overrides)}" if overrides else str(scenario)
     part_name = f",part={place[0]}of{place[1]}" if place else ""
     store = out or Path("runs") / f"{default_name(scenario, changes)}{part_name}"

@@ -100,7 +100,8 @@ def _show(tuning: Callable[..., Any], store: Path, quiet: bool) -> None:
     from ..runner.progress_bars import LiveProgress
     from .tables import comparison, show
 
-    console, notes = new_console(quiet=quiet), new_console(stderr=True, quiet=quiet)
+    console = new_console(quiet=quiet)
+    notes = new_console(stderr=True, quiet=quiet)
     try:
         tuned = tuning(store, quiet=True, progress=lambda scenario: LiveProgress(scenario, notes))
     except KeyboardInterrupt:

@@ -21,7 +21,8 @@ KILL_AFTER_S = 3.0
 
 def watch(command: int) -> None:
     """Read signals from standard input until it is closed, or until the process `command` has to be killed."""
-    presses, waiting = 0, False
+    presses = 0
+    waiting = False
     while select.select([0], [], [], KILL_AFTER_S if waiting else None)[0]:
         byte = os.read(0, 1)
         if not byte:

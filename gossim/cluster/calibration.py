@@ -49,7 +49,8 @@ def fit(times: dict[MeasuredCase, float], collective: Collective | None = None, 
     Raises:
         InputError: If there are fewer than two message or all-reduce sizes, so that the bandwidth is undetermined.
     """
-    collective, cases = collective or RingCollective(), list(times)
+    collective = collective or RingCollective()
+    cases = list(times)
     present = {case.operation for case in cases}
     sizes = {case.size_bytes for case in cases if case.operation in ("point_to_point", "allreduce")}
     if len(sizes) < 2:
@@ -60,7 +61,8 @@ def fit(times: dict[MeasuredCase, float], collective: Collective | None = None, 
     both = {"point_to_point", "allreduce"} <= present
     free = [True, "request" in present, True, "after_idle" in present, both]
     largest = max(cases, key=lambda case: case.size_bytes)
-    shortest_s, per_byte = measured.min(), times[largest] / largest.size_bytes
+    shortest_s = measured.min()
+    per_byte = times[largest] / largest.size_bytes
     scale = np.array([shortest_s, shortest_s, per_byte, shortest_s, per_byte])
 
     def ratios(scaled: np.ndarray) -> np.ndarray:

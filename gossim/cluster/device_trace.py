@@ -85,7 +85,8 @@ WORKER_COLUMNS = ("worker", "rank")
 
 @cache_by_file
 def _read(file: str, columns: tuple[str, ...], units: TraceUnits) -> Reading[tuple[Device, ...]]:
-    table, values = Table(file, *(Wanted(column, STEMS.get(column, ())) for column in columns)), []
+    table = Table(file, *(Wanted(column, STEMS.get(column, ())) for column in columns))
+    values = []
     for column, (key, usual) in zip(columns, COLUMNS.items(), strict=True):
         factor = table.factor(column, usual, getattr(units, key), f"units: {{{{{key}: {{}}}}}}", SAMPLES)
         values.append([number * factor for number in table.numbers(column, POSITIVE)])

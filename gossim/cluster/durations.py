@@ -75,7 +75,8 @@ class ScipyDistribution(Distribution):
             raise rule_error(
                 f"unknown distribution '{self.distribution}'{nearest(self.distribution, [*DISTRIBUTIONS, *known])}"
             )
-        family, given = known[self.distribution], self.__pydantic_extra__
+        family = known[self.distribution]
+        given = self.__pydantic_extra__
         shapes = [shape.strip() for shape in (family.shapes or "").split(",") if shape.strip()]
         for parameter in given:
             if parameter not in (*shapes, "loc", "scale"):
@@ -99,7 +100,8 @@ class ScipyDistribution(Distribution):
         return self
 
     def quantile(self, share: float) -> float:
-        given, shapes = self.__pydantic_extra__, SIMPLE_SHAPES.get(self.distribution, ())
+        given = self.__pydantic_extra__
+        shapes = SIMPLE_SHAPES.get(self.distribution, ())
         simple = SIMPLE_QUANTILES.get(self.distribution)
         if simple is None:
             return float(continuous_distributions()[self.distribution].ppf(share, **given))
@@ -110,7 +112,8 @@ class ScipyDistribution(Distribution):
         return standard * given.get("scale", 1.0) + given.get("loc", 0.0)
 
     def draw(self, generator: np.random.Generator, count: int) -> np.ndarray:
-        given, shapes = self.__pydantic_extra__, SIMPLE_SHAPES.get(self.distribution)
+        given = self.__pydantic_extra__
+        shapes = SIMPLE_SHAPES.get(self.distribution)
         if shapes is None:
             return continuous_distributions()[self.distribution].rvs(**given, size=count, random_state=generator)
         values = [given[shape] for shape in shapes]

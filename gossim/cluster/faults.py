@@ -92,7 +92,8 @@ class Churn(Fault):
     parameters: RecoveryMode
 
     def outages(self, seed: int, number: int, worker: int) -> Iterator[Outage]:
-        random, time_s = stream(seed, Purpose.FAULTS, number, worker), 0.0
+        random = stream(seed, Purpose.FAULTS, number, worker)
+        time_s = 0.0
         while True:
             down_s = time_s + random.exponential(self.mean_up_s)
             time_s = down_s + random.exponential(self.mean_down_s)
@@ -112,7 +113,8 @@ class Failures(Fault):
     parameters: RecoveryMode = "fetched"
 
     def outages(self, seed: int, number: int, worker: int) -> Iterator[Outage]:
-        random, time_s = stream(seed, Purpose.FAULTS, number, worker), 0.0
+        random = stream(seed, Purpose.FAULTS, number, worker)
+        time_s = 0.0
         while True:
             down_s = time_s + random.exponential(self.mean_time_to_failure_s / self.machines_per_worker)
             yield Outage(down_s, time_s := down_s + self.repair_s, self.parameters)
@@ -194,12 +196,12 @@ def _read_rows(file: str, unit: str | None) -> Reading[tuple[_Row, ...]]:
     table = Table(
         file, Wanted("worker", ("rank",)), Wanted("down_s", ("down",)), Wanted("up_s", ("up",), may_be_empty=True)
     )
-    workers, downs, ups = (
-        table.integers("worker", RANK),
-        table.numbers("down_s", SECONDS),
-        table.numbers("up_s", SECONDS),
-    )
-    down_to_s, up_to_s, rows = table.factor("down_s", "s", unit), table.factor("up_s", "s", unit), []
+    workers = table.integers("worker", RANK)
+    downs = table.numbers("down_s", SECONDS)
+    ups = table.numbers("up_s", SECONDS)
+    down_to_s = table.factor("down_s", "s", unit)
+    up_to_s = table.factor("up_s", "s", unit)
+    rows = []
     for at, (worker, down, up) in enumerate(zip(workers, downs, ups, strict=True)):
         row = _Row(table.rows[at].number, worker, down * down_to_s, math.inf if math.isnan(up) else up * up_to_s)
         if row.up_s <= row.down_s:
@@ -242,17 +244,20 @@ def outages_of(
         if fault.applies_to(worker, workers, seed, number)
     ]
     merged = itertools.takewhile(lambda outage: end_s is None or outage.down_s <= end_s, heapq.merge(*per_fault))
-    current, joined = next(merged, None), 0
+    current = next(merged, None)
+    joined = 0
     while current:
         following = next(merged, None) if math.isfinite(current.up_s) else None
         if following and following.down_s <= current.up_s:
             last = max(current, following, key=lambda outage: outage.up_s)
-            current, joined = Outage(current.down_s, last.up_s, last.parameters), joined + 1
+            current = Outage(current.down_s, last.up_s, last.parameters)
+            joined = joined + 1
             if joined > OVERLAPPING_OUTAGES.maximum:
                 raise RunError(f"worker {worker}: its outages keep overlapping, so it never recovers")
         else:
             yield current
-            current, joined = following, 0
+            current = following
+            joined = 0
 
 
 AnyFault = Annotated[Fault, ChosenBy("name", FAULTS)]

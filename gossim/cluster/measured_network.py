@@ -40,7 +40,8 @@ def measured_network(
     Raises:
         InputError: If a file is invalid, or the files do not determine both the latency and the bandwidth.
     """
-    contents, names = {file: contents_of(file) for file in files}, listed(files)
+    contents = {file: contents_of(file) for file in files}
+    names = listed(files)
     if not any(found & LINK_TESTS for found in contents.values()):
         times, accounts = read_measurements(files, workers, format_hint)
         fitted = fit(times, collective, names)
@@ -49,13 +50,17 @@ def measured_network(
         return MeasuredNetwork(fitted, times, accounts)
     if other := next((file for file, found in contents.items() if not found & LINK_TESTS), None):
         raise InputError(f"{other}: cannot be combined with the output of ping or iperf3; give one or the other")
-    values, accounts = list[float](), []
+    values: list[float] = []
+    accounts = []
     for content, quantity in ((Content.PING, "latency"), (Content.IPERF, "bandwidth")):
-        if not (own := [file for file, found in contents.items() if content in found]):
+        own = [file for file, found in contents.items() if content in found]
+        if not own:
             raise InputError(f"{names}: does not give the {quantity}; add a file with the output of {content}")
         links, read = read_links(own, content is Content.PING)
         if links.differ:
-            slowest, fastest = links.readable(links.slowest), links.readable(links.fastest)
+            slowest = links.readable(links.slowest)
+            fastest = links.readable(links.fastest)
             read[0].warn(f"the slowest link, with {slowest}, is used for all; the fastest has {fastest}")
-        values, accounts = [*values, links.slowest], accounts + read
+        values = [*values, links.slowest]
+        accounts = accounts + read
     return MeasuredNetwork(Fit(values[0], None, 1 / values[1], None), {}, accounts)

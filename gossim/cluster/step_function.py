@@ -59,7 +59,8 @@ def bytes_carried(rates: Sequence[StepFunction], end: int) -> float:
 
 def _steps(function: StepFunction, end: int) -> tuple[np.ndarray, np.ndarray]:
     """Return the start tick and the value of each step, up to at least `end`."""
-    since, values = np.array(function.since, dtype=float), np.array(function.values)
+    since = np.array(function.since, dtype=float)
+    values = np.array(function.values)
     if function.period is None:
         return since, values
     times = end // function.period + 1
@@ -80,9 +81,11 @@ def transfer_pieces(rates: Sequence[StepFunction], begins: int, size_bytes: floa
     The transfer runs at the pointwise minimum of `rates`, which are in bytes per second.
     """
     pieces: list[Piece] = []
-    now, left = begins, size_bytes
+    now = begins
+    left = size_bytes
     while True:
-        rate, until = min(rate.at(now) for rate in rates) / PER_SECOND, next_step(rates, now)
+        rate = min(rate.at(now) for rate in rates) / PER_SECOND
+        until = next_step(rates, now)
         ends = now + ticks(left / rate / PER_SECOND)
         if until is None or ends <= until:
             return [*pieces, Piece(now, ends, rate)]

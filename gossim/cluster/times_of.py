@@ -76,7 +76,8 @@ def _read(file: str, arm: str) -> dict[int, dict[Kind, np.ndarray]]:
         times = pd.read_parquet(file, columns=["arm", "seed", *Kind._fields, "duration_s"])
     except (OSError, ValueError) as error:
         raise InputError(f"{file}: is not the table `times` of a real run: {error_line(error)}") from None
-    if (arm_rows := times[times["arm"] == arm].fillna({"receiver": -1, "size_bytes": -1})).empty:
+    arm_rows = times[times["arm"] == arm].fillna({"receiver": -1, "size_bytes": -1})
+    if arm_rows.empty:
         raise InputError(f"{file}: has no arm '{arm}', only: {', '.join(times['arm'].unique())}")
     by_seed: dict[int, dict[Kind, np.ndarray]] = {}
     for (seed, activity, *numbers), rows in arm_rows.groupby(["seed", *Kind._fields]):

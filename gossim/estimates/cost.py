@@ -23,18 +23,29 @@ from ..scenario.derived import steps_limit, window_size
 from ..sim.core.timeline import TIMELINE_INTERVALS
 from .machine import concurrent_gradients, torch_threads
 
-PYTHON_BYTES, TORCH_BYTES, WORKER_BYTES, LINK_BYTES, TABLE_ROW_BYTES, TASK_BYTES = 15e7, 35e7, 3000, 400, 250, 5000
+PYTHON_BYTES = 15e7
+TORCH_BYTES = 35e7
+WORKER_BYTES = 3000
+LINK_BYTES = 400
+TABLE_ROW_BYTES = 250
+TASK_BYTES = 5000
 
 ROWS = 8
 """The rows per worker of a small model: parameters, gradient, optimizer state, and copies for batches and probes."""
 
-SHARED_ROWS, CHECK_ROWS = 4, 12
+SHARED_ROWS = 4
+CHECK_ROWS = 12
 """The rows that a large model needs regardless of the workers (module, initial value, mean), and at start-up."""
 
-STORED_ROWS, MINIBATCHES = 2**17, 64
+STORED_ROWS = 2**17
+MINIBATCHES = 64
 """The table rows held in memory if tables are written to disk, and the minibatches drawn at a time per worker."""
 
-TASK_S, EVENT_S, PROBE_S, FLOPS_PER_S, REUSES = 5e-3, 3e-5, 1e-3, 2e10, 15
+TASK_S = 5e-3
+EVENT_S = 3e-5
+PROBE_S = 1e-3
+FLOPS_PER_S = 2e10
+REUSES = 15
 """The speed of one core, and a guess of how often per sample a convolutional or custom model uses each parameter."""
 
 INTERVAL_ROWS = 3
@@ -76,7 +87,8 @@ def cost(
     dim = dim or (arm.problem and arm.problem.parameters()) or 0
     size_bytes = (arm.network and arm.network.message_bytes) or dim * arm.number_bits // 8
     steps, end_s = run_length(arm, size_bytes)
-    probes, peers = end_s / arm.probe.every_s + 2, arm.algorithm.peers_each(arm) if arm.workers > 1 else 0
+    probes = end_s / arm.probe.every_s + 2
+    peers = arm.algorithm.peers_each(arm) if arm.workers > 1 else 0
     events = {
         "gradient steps (until, workers, compute.time_s)": steps * arm.accumulate + arm.workers,
         "messages (until, workers, compute.time_s, topology)": steps * peers if peers else 0,
@@ -92,7 +104,8 @@ def cost(
         "for workers and links (workers, topology)": arm.workers * (WORKER_BYTES + peers * LINK_BYTES),
         "for tables (probe.every_s, workers, until, repeats)": rows * TABLE_ROW_BYTES + seeds * TASK_BYTES,
     }
-    work_s, gpu_memory = TASK_S + sum(events.values()) * EVENT_S, {}
+    work_s = TASK_S + sum(events.values()) * EVENT_S
+    gpu_memory = {}
     if gradients and arm.problem:
         tensors = _tensor_memory(arm, dim, steps, peers, on_gpu)
         memory |= {"for torch (the scenario)": TORCH_BYTES} | ({} if on_gpu else tensors)
@@ -103,18 +116,18 @@ def cost(
 
 def run_length(arm: Arm, size_bytes: float) -> tuple[float, float]:
     """Estimate the total steps and the simulated seconds. If workers wait for peers, a step includes one message."""
-    end_s, limit, time_s = (
-        min(arm.until.time_s or math.inf, arm.budget_s()),
-        max(steps_limit(arm) or math.inf, arm.algorithm.steps_counted_together()),
-        arm.compute.time_s,
-    )
+    end_s = min(arm.until.time_s or math.inf, arm.budget_s())
+    limit = max(steps_limit(arm) or math.inf, arm.algorithm.steps_counted_together())
+    time_s = arm.compute.time_s
     if isinstance(time_s, Replay) and time_s.at_end == "stop":
         limit = min(limit, sum(map(len, time_s.recorded().values())) // arm.accumulate)
-    if not (step_s := mean_gradient_s(arm, end_s)):  # the run fails immediately
+    step_s = mean_gradient_s(arm, end_s)
+    if not step_s:  # the run fails immediately
         return 0, 0
     shortest_s = min(end_s, limit / arm.workers * step_s)
     if arm.network and arm.workers > 1 and arm.algorithm.waits_for != "nobody":
-        latency_s, bytes_per_s = arm.network.latency_s, arm.network.bandwidth_bytes_per_s
+        latency_s = arm.network.latency_s
+        bytes_per_s = arm.network.bandwidth_bytes_per_s
         step_s += latency_s if isinstance(latency_s, float) else 0
         step_s += size_bytes / bytes_per_s if isinstance(bytes_per_s, float) else 0
     return min(limit, arm.workers * end_s / step_s), shortest_s
@@ -165,13 +178,17 @@ def _state_changes(arm: Arm, end_s: float) -> float:
 
 def _tensor_memory(arm: Arm, dim: int, steps: float, peers: float, on_gpu: bool) -> Amounts:
     """Estimate the memory on the device that computes gradients."""
-    problem, itemsize, samples, footprint = arm.problem, arm.number_bits // 8, 0.0, _footprint(arm)
+    problem = arm.problem
+    itemsize = arm.number_bits // 8
+    samples = 0.0
+    footprint = _footprint(arm)
     if problem and problem.data and dim * itemsize >= LARGE_ROW_BYTES["cuda" if on_gpu else "cpu"]:
         rows = _large_rows(arm, peers)
     else:
         rows = arm.nodes * ROWS + min(steps, *window_size(arm.workers, max(1, dim * itemsize)))
     if problem and problem.data:
-        data, batch = problem.data, max(problem.batch_sizes(1))
+        data = problem.data
+        batch = max(problem.batch_sizes(1))
         activations = batch * footprint.activations * itemsize
         if activations and not on_gpu:
             activations *= min(arm.workers, torch_threads(), concurrent_gradients(activations + dim * itemsize))
@@ -202,7 +219,8 @@ def _large_rows(arm: Arm, peers: float) -> float:
 
 def _operations(arm: Arm, dim: int, steps: float, probes: float) -> float:
     """Estimate the arithmetic operations. Moving a parameter through memory counts as 100."""
-    problem, moved = arm.problem, 100 * dim * (steps + probes * arm.workers)
+    problem = arm.problem
+    moved = 100 * dim * (steps + probes * arm.workers)
     if problem is None or problem.data is None:
         return moved
     uses = 1 if problem.model.name in ("mlp", "logistic", "linear") else REUSES

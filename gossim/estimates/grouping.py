@@ -19,7 +19,8 @@ from .cost import cost
 
 Run = TypeVar("Run")
 
-MIN_GROUPED_STEPS, MAX_GROUPED_STEP_S = 64, 5e-4
+MIN_GROUPED_STEPS = 64
+MAX_GROUPED_STEP_S = 5e-4
 """Grouping does not speed up a run with fewer steps, or on a CPU one with longer steps, where arithmetic dominates."""
 
 MAX_RUNS = 24
@@ -40,7 +41,8 @@ def batching_key(arm: Arm, seed: int, has_timeline: bool, device: str) -> Batchi
     """Return what a run with gradients can share with others, or None if it runs alone."""
     if ("batching key", id(arm)) not in call_cache():
         call_cache()["batching key", id(arm)] = arm, _of_arm(arm, device)  # holds the arm, so its id is not reused
-    if (key := call_cache()["batching key", id(arm)][1]) is None:
+    key = call_cache()["batching key", id(arm)][1]
+    if key is None:
         return None
     # A custom model may have frozen parameters or constants that depend on the seed.
     is_custom = arm.problem is not None and ":" in arm.problem.model.name
@@ -56,7 +58,8 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
         or Capability.STATELESS not in capabilities_of(arm.algorithm)
     ):
         return None
-    row_bytes, (workers, size_bytes) = parameter_bytes(arm), ROOM[device]
+    row_bytes = parameter_bytes(arm)
+    workers, size_bytes = ROOM[device]
     most = min(MAX_RUNS, min(workers, size_bytes // row_bytes) // arm.workers)
     estimate = cost(arm, dim=row_bytes * 8 // arm.number_bits)
     is_slow = device == "cpu" and estimate.work_s - estimate.clock_s > MAX_GROUPED_STEP_S * estimate.steps

@@ -108,7 +108,8 @@ def _require_memory(memory: Mapping[str, Amounts], available: float, owner: str,
 
 def _largest(amounts: Amounts, formatted: Callable[[float], str]) -> str:
     """List the amounts that are at least a tenth of the total, largest first."""
-    threshold, ordered = sum(amounts.values()) / 10, sorted(amounts.items(), key=lambda pair: -pair[1])
+    threshold = sum(amounts.values()) / 10
+    ordered = sorted(amounts.items(), key=lambda pair: -pair[1])
     return ", ".join(f"{formatted(amount)} {label}" for label, amount in ordered if amount >= threshold)
 
 
@@ -133,7 +134,8 @@ def affordable_jobs(scenario: Scenario, gradients: bool, jobs: int) -> int:
     on_gpu = likely_device(scenario, gradients) == "cuda"
     costs = [cost(arm, 1, gradients, stored=True, on_gpu=on_gpu) for arm in scenario.arms.values()]
     task_bytes = [sum(each.memory.values()) for each in costs]
-    largest, available = sorted(task_bytes * min(scenario.repeats, jobs), reverse=True)[:jobs], machine_bytes()
+    largest = sorted(task_bytes * min(scenario.repeats, jobs), reverse=True)[:jobs]
+    available = machine_bytes()
     return next((max(1, count) for count, total in enumerate(accumulate(largest)) if total > available), jobs)
 
 

@@ -56,7 +56,8 @@ def concurrent_gradients(gradient_bytes: float) -> int:
 
 def gpu_bytes() -> float:
     """Return the memory of the current GPU, or infinity without a GPU or before torch is imported."""
-    if (torch := sys.modules.get("torch")) and torch.cuda.is_available():
+    torch = sys.modules.get("torch")
+    if torch and torch.cuda.is_available():
         return float(torch.cuda.get_device_properties(torch.cuda.current_device()).total_memory)
     return math.inf
 
@@ -112,7 +113,8 @@ def _cgroups(controller: str) -> set[Path]:
     groups = {CGROUP, CGROUP / controller}
     for controllers, name in re.findall(r"^\d+:([^:]*):/(.*)$", _read(PROCESS_CGROUP), re.MULTILINE):
         if not controllers or controller in controllers.split(","):
-            root, path = CGROUP / controller if controllers else CGROUP, PurePosixPath(name)
+            root = CGROUP / controller if controllers else CGROUP
+            path = PurePosixPath(name)
             groups.update(root / ancestor for ancestor in (path, *path.parents))
     return groups
 

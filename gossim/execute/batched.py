@@ -36,10 +36,13 @@ class ParameterBuffer:
     watch: Stopwatch | NullStopwatch = NullStopwatch()
 
     def __init__(self, problem: Problem, lanes: int = 1):
-        self.problem, self.lanes = problem, lanes
+        self.problem = problem
+        self.lanes = lanes
         initial = problem.initial()
-        self.dim, self.slots = len(initial), initial.new_empty(0, lanes, len(initial))
-        self.used, self.tenants = 0, list[Tenant]()
+        self.dim = len(initial)
+        self.slots = initial.new_empty(0, lanes, len(initial))
+        self.used = 0
+        self.tenants: list[Tenant] = []
         # `testing.trajectory` accepts any object with `initial` and `gradients` as a problem.
         fitting = getattr(problem, "piece_bytes", Problem.piece_bytes) // (lanes * initial.nbytes)
         self.width = max(1, fitting)
@@ -82,10 +85,8 @@ class ParameterBuffer:
         sums = [batch for batch in batches if batch.kind is Combine]
         numbers = self._by_lane([number for batch in sums for number in batch.details])
         sizes = [len(batch.outs) for batch in sums for _ in range(len(batch.reads) // len(batch.outs))]
-        coefficients, steps = (
-            iter(numbers.split_with_sizes(sizes)),
-            [self._common(factors) for factors in zip(*rates, strict=True)],
-        )
+        coefficients = iter(numbers.split_with_sizes(sizes))
+        steps = [self._common(factors) for factors in zip(*rates, strict=True)]
         for (_, kind, values, read_values, details), reads, outs in zip(batches, indices, indices, strict=True):
             if kind is Combine:
                 columns = [next(coefficients) for _ in range(len(read_values) // len(values))]

@@ -66,7 +66,8 @@ class Divided(Executor):
         workers: int,
         exchange: RowExchange,
     ):
-        self.recorder, self.exchange = recorder, exchange
+        self.recorder = recorder
+        self.exchange = exchange
         self.local_executor = executor(recorder.problem, self._measure)
         self.division = Division(workers, exchange.ranks)
         self.windows = 0
@@ -81,7 +82,8 @@ class Divided(Executor):
         """
         self.windows += 1
         self._require_same_window(ops)
-        self._probes, self._measured = [op for op in ops if isinstance(op, Probe)], {}
+        self._probes = [op for op in ops if isinstance(op, Probe)]
+        self._measured = {}
         failure: Exception | None = None
         for stage in self.division.divide(ops)[self.exchange.rank]:
             self._receive(stage.receives, failed=failure is not None)
@@ -97,7 +99,8 @@ class Divided(Executor):
 
     def values(self, rows: Sequence[int]) -> torch.Tensor:
         """Gather these rows, `(rows, dim)`, on rank 0. Other ranks return an empty tensor."""
-        rank, places = self.exchange.rank, self._places(rows)
+        rank = self.exchange.rank
+        places = self._places(rows)
         slots = [self.division.slot_tables[rank].slot_of[rows[place]] for place in places[rank]]
         local = self.local_executor.values(slots) if slots else self._empty(0)
         if rank:
@@ -115,7 +118,8 @@ class Divided(Executor):
 
     def restore(self, rows: Sequence[int], values: torch.Tensor) -> None:
         """Set these rows to `values`, `(rows, dim)`. Only rank 0 needs to have the values; it scatters them."""
-        rank, slots = self.exchange.rank, self.division.move(rows)
+        rank = self.exchange.rank
+        slots = self.division.move(rows)
         local = self._empty(len(slots[rank]))
         if rank and slots[rank]:
             self.exchange.receive(0, local)
@@ -173,7 +177,8 @@ class Divided(Executor):
         for number, probe in enumerate(self._probes):
             if number not in measured:
                 break
-            if (numbers := measured[number]) is None:
+            numbers = measured[number]
+            if numbers is None:
                 raise Diverged(probe.stats.time_s, probe.stats.gradient_steps)
             if self.exchange.rank == 0:
                 self.recorder.observed.add(probe.stats, self.recorder.with_average(numbers, probe.stats))

@@ -78,9 +78,11 @@ def noise(functions: Sequence[NoiseFunction], v: torch.Tensor) -> torch.Tensor:
 
 def trimmed_mean(functions: Sequence[TrimmedMeanFunction], *vectors: torch.Tensor) -> torch.Tensor:
     """NaN sorts last, so it is discarded like the largest number."""
-    out, count = torch.zeros_like(vectors[0]), len(vectors)
+    out = torch.zeros_like(vectors[0])
+    count = len(vectors)
     trims = torch.tensor([[f.trim] for f in functions], device=out.device)
-    least, width = min(f.trim for f in functions), max(1, SORTED_AT_ONCE // (count * len(out)))
+    least = min(f.trim for f in functions)
+    width = max(1, SORTED_AT_ONCE // (count * len(out)))
     for total, *parts in zip(*(tensor.split(width, dim=1) for tensor in (out, *vectors)), strict=True):
         ordered = torch.stack(parts, dim=2).sort(dim=2).values
         for rank in range(least, count - least):

@@ -29,7 +29,8 @@ from .partitioning import rows_of
 from .recorder import OnProbe
 from .tiled import KERNELS, UNDIVIDED, Kernel, combine
 
-CPU_TILE, GPU_TILE = 2**17, 2**24
+CPU_TILE = 2**17
+GPU_TILE = 2**24
 """The number of elements in a tile. On a CPU, the tiles of a few operands fit into the cache of a core."""
 
 
@@ -39,7 +40,8 @@ class _Storage:
     __slots__ = ("row", "tiles")
 
     def __init__(self, row: torch.Tensor):
-        self.row, self.tiles = row, row.split(GPU_TILE if is_gpu(row.device) else CPU_TILE)
+        self.row = row
+        self.tiles = row.split(GPU_TILE if is_gpu(row.device) else CPU_TILE)
 
 
 class _Value:
@@ -57,7 +59,9 @@ class _Value:
     storage: _Storage
 
     def __init__(self, identity: object, op: Op | None = None, operands: Sequence[_Value] = ()):
-        self.identity, self.op, self.operands = identity, op, operands
+        self.identity = identity
+        self.op = op
+        self.operands = operands
         self.uses = self.missing = 0  # `missing` counts the operands that are not computed yet
         self.readers: list[int] = []  # positions in the window of the operations that wait for it
 
@@ -71,8 +75,11 @@ class LargeRows(Executor):
     has_large_rows = True
 
     def __init__(self, problem: Problem, measure: OnProbe, watch: Stopwatch | NullStopwatch | None = None):
-        self.problem, self.measure, self.watch = problem, measure, watch or NullStopwatch()
-        self._serials, self._free = itertools.count(), list[_Storage]()
+        self.problem = problem
+        self.measure = measure
+        self.watch = watch or NullStopwatch()
+        self._serials = itertools.count()
+        self._free: list[_Storage] = []
         initial = _Value(next(self._serials))
         initial.storage = _Storage(problem.initial())
         self.rows = {INITIAL_ROW: initial}
@@ -115,7 +122,8 @@ class LargeRows(Executor):
 
     def _values_of(self, ops: Sequence[Op], known: dict[object, _Value]) -> list[_Value]:
         """Point each row at its value after `ops`. Returns the values that are new, in program order."""
-        rows, pending = self.rows, []
+        rows = self.rows
+        pending = []
         for op in expanded(ops):
             if type(op) is Combine and len(op.terms) == 1 and op.terms[0][0] == 1:
                 rows[op.out] = rows[op.terms[0][1]]
@@ -174,7 +182,8 @@ class LargeRows(Executor):
         for position, value in enumerate(pending):
             awaited = [operand for operand in value.operands if operand.op is not None]
             if type(value.op) is Probe:  # probes are recorded in order
-                awaited, last_probe = awaited + ([last_probe] if last_probe else []), value
+                awaited = awaited + ([last_probe] if last_probe else [])
+                last_probe = value
             value.missing = len(awaited)
             for operand in awaited:
                 operand.readers.append(position)
@@ -185,7 +194,8 @@ class LargeRows(Executor):
             batch = [pending[heappop(ready)[1]] for _ in range(count)]
             self._compute(batch)
             for value in batch:
-                value.op, value.operands = None, ()
+                value.op = None
+                value.operands = ()
                 for position in value.readers:
                     reader = pending[position]
                     reader.missing -= 1
@@ -194,13 +204,16 @@ class LargeRows(Executor):
 
     def _compute(self, batch: list[_Value]) -> None:
         """Compute several gradients, or one other operation, and release the operands."""
-        first, op = batch[0], batch[0].op
+        first = batch[0]
+        op = batch[0].op
         operands = [operand for value in batch for operand in value.operands]
         rows = [operand.storage.row for operand in operands]
         if tiled := self._kernel_of(op):
             tiles = [operand.storage.tiles for operand in operands]
             self._release(operands[:1])  # so that the result can overwrite it
-            first.storage, operands, (kernel, parameters) = self._allocate(), operands[1:], tiled
+            first.storage = self._allocate()
+            operands = operands[1:]
+            kernel, parameters = tiled
             with one_thread():  # rounding must not depend on where threads divide a tile
                 if kernel in UNDIVIDED:
                     kernel(parameters, first.storage.row, self._scratch[0], rows)

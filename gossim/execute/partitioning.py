@@ -72,7 +72,9 @@ class SlotTable:
     def end_window(self) -> None:
         """Free the released slots of remote rows, and clear the bookkeeping of this window."""
         self.free += [slot for _, slot in self._released]
-        self.received, self.read, self._released = {}, {}, []
+        self.received = {}
+        self.read = {}
+        self._released = []
 
     def drop(self, rows: Sequence[int]) -> None:
         """Free the slots of these rows."""
@@ -131,14 +133,17 @@ class Division:
         written = [op.row if isinstance(op, LocalSteps) else op.out for op in ops if not isinstance(op, Probe)]
         phases = Phases(1 + max([*written, *self.owners]))
         placed: list[list[tuple[int, Op]]] = [[] for _ in self.slot_tables]
-        self.transfers, probes = {}, 0
+        self.transfers = {}
+        probes = 0
         for op, lookahead in zip(ops, self._lookaheads(ops), strict=True):
             reads, out = rows_of(op)
             if isinstance(op, Grad | LocalSteps):
                 rank = self.rank_of[op.worker]
             elif isinstance(op, Probe):  # round-robin, because evaluating the model is expensive
                 rank = self._probes % len(self.slot_tables)
-                op, probes, self._probes = op._replace(stats=probes), probes + 1, self._probes + 1
+                op = op._replace(stats=probes)
+                probes = probes + 1
+                self._probes = self._probes + 1
             else:
                 rank = self._place(reads, op.out, lookahead)
             ready = [phases.written[row] for row in reads]
@@ -146,7 +151,8 @@ class Division:
             if isinstance(op, LocalSteps):
                 first -= (op.steps - 1) * WAVE
             elif isinstance(op, Probe) and lookahead.is_last:  # deferred, so that no process waits for it
-                ready, first = [FINAL_PHASE] * len(reads), FINAL_PHASE + 1
+                ready = [FINAL_PHASE] * len(reads)
+                first = FINAL_PHASE + 1
             slots = [self._read(rank, row, since, first) for row, since in zip(reads, ready, strict=True)]
             if out is not None:
                 self._write(rank, out)
@@ -179,7 +185,8 @@ class Division:
             reads, out = rows_of(op)
             if out is not None:
                 read.discard(out)
-            changes, spent = not written.isdisjoint(reads), [row for row in reads if row not in read]
+            changes = not written.isdisjoint(reads)
+            spent = [row for row in reads if row not in read]
             lookahead = Lookahead(None, changes, spent, not changes and len(spent) == len(reads))
             read.update(reads)
             if isinstance(op, Grad | LocalSteps):
@@ -211,14 +218,16 @@ class Division:
 
     def _read(self, rank: int, row: int, written: int, phase: int) -> int:
         """Return the slot from which process `rank` reads a row in `phase`. If it is remote, schedule a transfer."""
-        owner, table = self.owners[row], self.slot_tables[rank]
+        owner = self.owners[row]
+        table = self.slot_tables[rank]
         if owner == rank:
             return table.slot_of[row]
         if row not in table.received:
             transfer = self.transfers.setdefault((owner, rank, written), Transfer(owner, rank, written, phase))
             transfer.source_slots.append(self.slot_tables[owner].slot_of[row])
             transfer.target_slots.append(table.put(row, written))
-            table.received[row], table.read[row] = transfer, phase
+            table.received[row] = transfer
+            table.read[row] = phase
         transfer = table.received[row]
         transfer.needed, table.read[row] = min(transfer.needed, phase), max(table.read[row], phase)
         return table.slot_of[row]

@@ -20,7 +20,8 @@ class Phases:
         self.last_probe = 0
 
     def of(self, op: Op) -> int:
-        written, read = self.written, self.read
+        written = self.written
+        read = self.read
         if isinstance(op, LocalSteps):
             first = (max(written[op.row], read[op.row]) // WAVE + 1) * WAVE
             phase = written[op.row] = read[op.row] = first + (op.steps - 1) * WAVE

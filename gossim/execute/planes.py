@@ -57,7 +57,8 @@ class Plane(Protocol):
 class TimingOnlyFactory:
     """Creates the planes of a timing-only simulation, which only record probes and do not import PyTorch."""
 
-    device, device_name = "none", "none"
+    device = "none"
+    device_name = "none"
 
     def check(self, arm: Arm, seeds: Sequence[int]) -> None:
         """Do nothing, because there is no model or data to check."""
@@ -115,7 +116,8 @@ class TrainingFactory:
             self.executor = partial(profiled, executor, stopwatch)
         self.devices = {arm.device: device_named(arm.device) for arm in arms.values()}
         first = next(iter(self.devices.values()))
-        self.device, self.device_name = first.type, device_name(first)
+        self.device = first.type
+        self.device_name = device_name(first)
         self.partitioned: list[tuple[Any, int]] = []  # the pairs of data and worker count already checked
 
     def check(self, arm: Arm, seeds: Sequence[int]) -> None:

@@ -23,10 +23,15 @@ class TimedGradients(Problem):
     """Wraps a problem, and times its gradients."""
 
     def __init__(self, watch: Stopwatch, problem: Problem):
-        self.watch, self.problem = watch, problem
-        self.dim, self.dtype, self.device = problem.dim, problem.dtype, problem.device
-        self.large_operations, self.piece_bytes = problem.large_operations, problem.piece_bytes
-        self.needs_autograd, self.large_rows = problem.needs_autograd, problem.large_rows
+        self.watch = watch
+        self.problem = problem
+        self.dim = problem.dim
+        self.dtype = problem.dtype
+        self.device = problem.device
+        self.large_operations = problem.large_operations
+        self.piece_bytes = problem.piece_bytes
+        self.needs_autograd = problem.needs_autograd
+        self.large_rows = problem.large_rows
         self.activation_bytes = problem.activation_bytes
 
     @property

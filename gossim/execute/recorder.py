@@ -48,9 +48,13 @@ class Recorder:
         modes: Modes | None = None,
     ):
         self.problem = problem
-        self.observed, self.save_models = observed, save_models
-        self.probe, self.scored, self.scores = probe, set(scored), scores or {}
-        layers, true_mean = problem.layers if probe.layers else {}, getattr(problem, "true_mean", None)
+        self.observed = observed
+        self.save_models = save_models
+        self.probe = probe
+        self.scored = set(scored)
+        self.scores = scores or {}
+        layers = problem.layers if probe.layers else {}
+        true_mean = getattr(problem, "true_mean", None)
         self.extras = Extras(layers, true_mean, probe.pairwise, modes)
 
     @classmethod
@@ -72,7 +76,8 @@ class Recorder:
 
     def with_average(self, measured: Measurements, stats: ProbeStats) -> Measurements:
         """Add the model of the next probe to the running average, if there is one, and score that average."""
-        model, settings = measured.scored_model, self.probe.running_average
+        model = measured.scored_model
+        settings = self.probe.running_average
         if model is None or settings is None:
             return measured
         before = self.observed.running_average or RunningAverage(model, 0.0, stats.time_s)
@@ -132,9 +137,11 @@ class Recorder:
         present = stats.participants
         steps = [stats.by_worker.gradients[worker] for worker in present]
         # Two calls with the same shape, so that equal parameters have exactly equal gradients.
-        count, gaps = 1 if self.problem.large_rows else len(present), list[tuple[float, float]]()
+        count = 1 if self.problem.large_rows else len(present)
+        gaps: list[tuple[float, float]] = []
         for first in range(0, len(present), count):
-            workers, next_steps = present[first : first + count], steps[first : first + count]
+            workers = present[first : first + count]
+            next_steps = steps[first : first + count]
             local = self.problem.gradients(
                 torch.stack([rows[worker] for worker in workers]), workers, next_steps
             ).double()

@@ -78,7 +78,10 @@ class Schedule:
         linear combinations differ in length. A worker has at most one `Grad` per wave, and all zero vectors share one
         value, which bounds the number of live values in the buffer.
         """
-        rows, phases, groups, first = tenant.rows, self._phases, self._groups, tenant.first_worker
+        rows = tenant.rows
+        phases = self._phases
+        groups = self._groups
+        first = tenant.first_worker
         waves: dict[int, int] = defaultdict(int)  # the last wave of each worker
         probed = zero = 0
         for op in ops:
@@ -91,7 +94,9 @@ class Schedule:
                 if not terms and (zero := zero or value) != value:
                     rows[out] = zero
                     continue
-                phase, reads, coefficients = 1, [], []
+                phase = 1
+                reads = []
+                coefficients = []
                 for coefficient, row in terms:
                     reads.append(read := rows[row])
                     coefficients.append(coefficient)
@@ -104,11 +109,13 @@ class Schedule:
                 groups[phase := wave * WAVE, Grad, 1].append((value, (rows[at],), (first + worker, step)))
             elif type(op) is LocalSteps:
                 out, worker, step, count = op[:4]
-                wave, rates = phases[rows[out]] // WAVE, self.rates.setdefault(op[4:], len(self.rates))
+                wave = phases[rows[out]] // WAVE
+                rates = self.rates.setdefault(op[4:], len(self.rates))
                 self._local.append((wave + 1, count, value, rows[out], first + worker, step, rates))
                 phase = (wave + count) * WAVE
             elif type(op) is Apply:
-                out, reads = op.out, [rows[row] for row in op.rows]
+                out = op.out
+                reads = [rows[row] for row in op.rows]
                 phase = 1 + max([phases[read] for read in reads], default=0)
                 groups[phase, Apply, (type(op.function), len(op.rows))].append((value, reads, op.function))
             elif type(op) is Probe:
@@ -140,7 +147,8 @@ class Schedule:
         nth = np.arange(counts.sum()) - np.repeat(counts.cumsum() - counts, counts)
         wave, _, out, read, worker, step, rates = np.repeat(local, counts, axis=0).T
         order = np.argsort(wave + nth, kind="stable")
-        outs, reads = out[order].tolist(), np.where(nth, out, read)[order].tolist()
+        outs = out[order].tolist()
+        reads = np.where(nth, out, read)[order].tolist()
         details = np.column_stack([worker, step + nth, rates])[order]
         numbers, firsts = np.unique((wave + nth)[order], return_index=True)
         for number, span in zip(numbers.tolist(), itertools.pairwise([*firsts.tolist(), len(outs)]), strict=True):
@@ -154,24 +162,29 @@ class Schedule:
             One array with the input slots and then the output slots of each batch, and the lengths of these parts.
         """
         parts = [part for batch in batches for part in (batch.reads, batch.outs)]
-        lengths, count = list(map(len, parts)), len(self._phases)
+        lengths = list(map(len, parts))
+        count = len(self._phases)
         values = np.fromiter(itertools.chain.from_iterable(parts), np.int64, sum(lengths))
         times = np.repeat(np.arange(len(parts)), lengths)
-        first, last = np.full(count, len(parts)), np.full(count, -1)
+        first = np.full(count, len(parts))
+        last = np.full(count, -1)
         np.minimum.at(first, values, times)
         np.maximum.at(last, values, times)
         for tenant in tenants:
             last[list(tenant.rows.values())] = len(parts)
-        new, ending = np.arange(self.slots, count), np.flatnonzero(last < len(parts))
+        new = np.arange(self.slots, count)
+        ending = np.flatnonzero(last < len(parts))
         order = np.argsort(np.concatenate([first[new], last[ending]]), kind="stable")
-        slot_of, free = list(range(count)), []
+        slot_of = list(range(count))
+        free = []
         for value in np.concatenate([new, ~ending])[order].tolist():
             if value < 0:
                 free.append(slot_of[~value])
             elif free:
                 slot_of[value] = free.pop()
             else:
-                slot_of[value], self.slots = self.slots, self.slots + 1
+                slot_of[value] = self.slots
+                self.slots = self.slots + 1
         for tenant in tenants:
             tenant.rows = {row: slot_of[value] for row, value in tenant.rows.items()}
         return np.array(slot_of)[values], lengths

@@ -28,7 +28,10 @@ class Lane:
     diverged: Diverged | None = None
 
     def __init__(self, buffer: ParameterBuffer, clock: int, lane: int, record: OnProbe):
-        self.buffer, self.clock, self.lane, self.record = buffer, clock, lane, record
+        self.buffer = buffer
+        self.clock = clock
+        self.lane = lane
+        self.record = record
 
     def measure(self, rows: Rows, stats: Any) -> None:
         try:
@@ -47,13 +50,15 @@ class SharedBuffer:
     """Executes the windows of several `clocks`. Each is an arm, a seed, and a recorder for each of its lanes."""
 
     def __init__(self, clocks: Sequence[tuple[Arm, int, Sequence[NewRecorder]]], stopwatch: Stopwatch | None = None):
-        dtype, built = clocks[0][0].dtype, dict[tuple[int, int], Problem]()
+        dtype = clocks[0][0].dtype
+        built: dict[tuple[int, int], Problem] = {}
         for arm, seed, _ in clocks:
             if (arm.workers, seed) not in built:
                 first = next(iter(built.values()), None)
                 built[arm.workers, seed] = TrainingFactory({"": arm}, "batched").problem(arm, seed, first)
         problems = [built[arm.workers, seed] for arm, seed, _ in clocks]
-        self.problem, self.dtype = problems[0].concatenate(problems), dtype
+        self.problem = problems[0].concatenate(problems)
+        self.dtype = dtype
         for arm, seed, _ in clocks:
             require_gradients(self.problem, arm, seed)
         self.run_context = partial(training_context, problems[0], dtype)

@@ -18,7 +18,9 @@ from ..tables.probe_rows import Columns
 Rows = torch.Tensor | Sequence[torch.Tensor]
 """Parameter vectors: a tensor of shape `(rows, dim)`, or a list of tensors of shape `(dim,)`."""
 
-MAX_UNTILED_ELEMENTS, TILE_ELEMENTS, MIN_COLUMNS = 2**22, 2**18, 64
+MAX_UNTILED_ELEMENTS = 2**22
+TILE_ELEMENTS = 2**18
+MIN_COLUMNS = 64
 """Above `MAX_UNTILED_ELEMENTS` in total, rows are converted to float64 in column tiles of about `TILE_ELEMENTS`."""
 
 
@@ -31,7 +33,8 @@ class Modes:
     def __init__(self, matrix: np.ndarray, device: torch.device):
         with one_thread():
             values, vectors = torch.linalg.eigh(torch.from_numpy(matrix))
-        self.basis, eigenvalues = vectors.flip(1).T.contiguous().to(device), values.flip(0).numpy()
+        self.basis = vectors.flip(1).T.contiguous().to(device)
+        eigenvalues = values.flip(0).numpy()
         self.starts = np.flatnonzero(np.diff(eigenvalues, prepend=np.inf) < -ROUNDING)
         self.fixed = {
             "mode": np.arange(len(self.starts)),
@@ -76,11 +79,15 @@ class Spread(NamedTuple):
 
 def spread(rows: Rows, stats: ProbeStats, extras: Extras) -> Spread:
     """Measure the parameters of the workers, `(workers, dim)`."""
-    present, mean, count, dim = stats.participants, torch.empty_like(rows[0]), len(rows), len(rows[0])
+    present = stats.participants
+    mean = torch.empty_like(rows[0])
+    count = len(rows)
+    dim = len(rows[0])
     shares = None if stats.counts_for is None else mean.new_tensor(stats.shares, dtype=torch.float64)
     tile = TILE_ELEMENTS * (64 if is_gpu(mean.device) else 1)
     width = dim if count * dim <= MAX_UNTILED_ELEMENTS else min(dim, max(MIN_COLUMNS, tile // count))
-    begins, ends = range(0, dim, width), itertools.accumulate(extras.layers.values())
+    begins = range(0, dim, width)
+    ends = itertools.accumulate(extras.layers.values())
     spans = dict(zip(extras.layers, itertools.pairwise([0, *ends]), strict=True))
     layer_norms = {name: list[torch.Tensor]() for name in spans}
     # All allocated before the loop: small tensors that outlive an iteration would fragment the heap.

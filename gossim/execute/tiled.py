@@ -91,7 +91,8 @@ def _piecewise(f: Piecewise, out: torch.Tensor, scratch: torch.Tensor, operands:
         function, places = piece = f.pieces[owner]
         if piece == UNCHANGED and out is operands[0]:
             continue
-        kernel, arguments = KERNELS[type(function)], [segments[place] for place in places]
+        kernel = KERNELS[type(function)]
+        arguments = [segments[place] for place in places]
         if kernel in UNDIVIDED:
             kernel(function, result, scratch, arguments)
             continue

@@ -18,7 +18,8 @@ class WindowWaves:
 
     def __init__(self, ops: Sequence[Op], rows: int):
         phases = Phases(rows)
-        self.ops, self.last_waves = ops, [phases.of(op) // WAVE for op in ops]
+        self.ops = ops
+        self.last_waves = [phases.of(op) // WAVE for op in ops]
         self.count = 1 + max(self.last_waves, default=0)
 
     def between(self, begin: int, end: int) -> list[Op]:
@@ -27,7 +28,8 @@ class WindowWaves:
         for op, last in zip(self.ops, self.last_waves, strict=True):
             if type(op) is LocalSteps:
                 first = last + 1 - op.steps
-                if (steps := min(end, last + 1) - max(begin, first)) > 0:
+                steps = min(end, last + 1) - max(begin, first)
+                if steps > 0:
                     selected.append(op._replace(first=op.first + max(begin - first, 0), steps=steps))
             elif begin <= last < end:
                 selected.append(op)

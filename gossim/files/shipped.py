@@ -24,7 +24,8 @@ def _scenarios_in(subfolder: str) -> dict[str, Path]:
 
 def scenario_file(name: str | Path) -> str | Path:
     """Resolve a path or the name of a shipped scenario to a file. A local file of that name takes precedence."""
-    if (shipped := named_scenarios().get(str(name))) is None:
+    shipped = named_scenarios().get(str(name))
+    if shipped is None:
         return name
     return next(
         path for path in (*(Path(f"{name}{suffix}") for suffix in ("", ".yaml", ".yml")), shipped) if path.is_file()

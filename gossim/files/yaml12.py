@@ -60,7 +60,8 @@ class _Loader(yaml.SafeLoader):
     def compose_node(self, parent: Any, index: Any) -> Any:
         """Compose a node as PyYAML does, but reject small files whose aliases would expand beyond the limits."""
         alias = self.check_event(yaml.AliasEvent)
-        event, before = self.peek_event(), self._values
+        event = self.peek_event()
+        before = self._values
         self._depth += 1
         if self._depth > YAML_NESTING.maximum:
             raise _too_large(YAML_NESTING.exceeded(), event)
@@ -133,7 +134,9 @@ if CParser is not None:
     class _FastLoader(_Loader, CParser):
         """`_Loader` with libyaml's C parser, which is six times faster but gives less helpful error messages."""
 
-        check_event, get_event, peek_event = CParser.check_event, CParser.get_event, CParser.peek_event
+        check_event = CParser.check_event
+        get_event = CParser.get_event
+        peek_event = CParser.peek_event
         dispose = CParser.dispose
 
         def __init__(self, text: str):
@@ -142,7 +145,8 @@ if CParser is not None:
             yaml.constructor.SafeConstructor.__init__(self)
             yaml.resolver.Resolver.__init__(self)
             self._values = self._depth = 0
-            self._sizes, self._checked = {}, set()
+            self._sizes = {}
+            self._checked = set()
 
 
 _READ_DIFFERENTLY = re.compile(r"[\t\ufeff]|!(?!\S)|[|>]\S*#")

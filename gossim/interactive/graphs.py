@@ -9,7 +9,8 @@ from ..errors import InputError
 from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
 
-GRAPH, WEIGHTS = "graph", "weights"
+GRAPH = "graph"
+WEIGHTS = "weights"
 
 AS_WRITTEN = "as in the scenario"
 """The first choice if the scenario's graph or weights are none of the others."""
@@ -43,7 +44,8 @@ def set_graph(scenario: Scenario, data: dict[str, Any], graph: float | str | Non
     Raises:
         InputError: If a graph that has its own weights is to get others, or the reverse.
     """
-    graph, weights = graph or _graph_name(scenario), weights or _mixing(scenario)
+    graph = graph or _graph_name(scenario)
+    weights = weights or _mixing(scenario)
     if (graph, weights) == (_graph_name(scenario), _mixing(scenario)):
         return
     is_weighted = WEIGHTS in graph_choices(scenario)

@@ -114,7 +114,8 @@ def view(scenario: Scenario, budget_s: float) -> panel.viewable.Viewable:
     arms = panel.widgets.CheckBoxGroup(
         name="arms", options={name: name for name in scenario.arms}, value=first_arms(scenario)
     )
-    figures, latest = Figures(), Cancellable()
+    figures = Figures()
+    latest = Cancellable()
 
     def redraw(*_: Any) -> None:
         """Show a short run immediately, then a longer one unless a slider moves in the meantime."""

@@ -50,7 +50,8 @@ The estimate can be off by a factor of two or three, so `measured_budget_s` cali
 MAX_BUDGET_FACTOR = 4
 """A run is rejected if even its shortest version exceeds both the given budget and this multiple of BUDGET_S."""
 
-MIN_PROBES, MAX_PROBES = 20, 60
+MIN_PROBES = 20
+MAX_PROBES = 60
 
 MIN_STEPS = 5.0
 """The minimum mean number of steps per worker."""
@@ -122,9 +123,11 @@ def run_preview(
     """Run a shortened version of the scenario with the sliders set to `values`, and draw the results."""
     try:
         small, note = shorten_scenario(apply_sliders(scenario, values, arms), budget_s)
-        results, failure = run(small, progress=progress, quiet=True), ""
+        results = run(small, progress=progress, quiet=True)
+        failure = ""
     except RunError as error:
-        results, failure = error.results, str(error)
+        results = error.results
+        failure = str(error)
     except InputError as error:
         return Preview([], error=str(error))
     if "workers" in values and float(values["workers"]) < scenario.workers > MAX_WORKERS:
@@ -139,10 +142,12 @@ def run_preview(
 
 def preview_charts(results: Results) -> list[Chart]:
     """Return the charts of the loss or error, consensus distance, Σα, values and timeline that have data."""
-    charts, end_s = over_time(results), float(results.probes["time_s"].max())
+    charts = over_time(results)
+    end_s = float(results.probes["time_s"].max())
     for index, chart in enumerate(charts):
         _apply_layout(chart.figure, end_s, legend=index == 0)
-    if (values := values_chart(results)) is not None:
+    values = values_chart(results)
+    if values is not None:
         values.figure.update_layout(font=FONT)
         charts.insert(0, values)
     drawn = timeline_chart(results)
@@ -174,7 +179,8 @@ def shorten_scenario(scenario: Scenario, budget_s: float = BUDGET_S) -> Shortene
     Raises:
         InputError: If even the shortest run takes too long.
     """
-    fitted, limit_s = _fit_to_budget(scenario, budget_s, samples=None), max(budget_s, MAX_BUDGET_FACTOR * BUDGET_S)
+    fitted = _fit_to_budget(scenario, budget_s, samples=None)
+    limit_s = max(budget_s, MAX_BUDGET_FACTOR * BUDGET_S)
     if (fitted.share < MIN_SHARE or work_s(fitted.scenario) > budget_s) and _has_samples(scenario):
         fitted = _fit_to_budget(scenario, budget_s, SAMPLES)
     if work_s(fitted.scenario) > limit_s:
@@ -192,10 +198,12 @@ class _Fitted(NamedTuple):
 
 
 def _fit_to_budget(scenario: Scenario, budget_s: float, samples: int | None) -> _Fitted:
-    share, min_share = 1.0, _min_share(scenario)
+    share = 1.0
+    min_share = _min_share(scenario)
     for _ in range(TRIES):
         small = _shorten_scenario(scenario, share, samples)
-        if (estimated_s := work_s(small)) <= budget_s or share == min_share:
+        estimated_s = work_s(small)
+        if estimated_s <= budget_s or share == min_share:
             break
         share = max(share * min(0.9 * budget_s / estimated_s, 0.9), min_share)
     return _Fitted(small, share, samples)
@@ -250,7 +258,8 @@ def _describe(scenario: Scenario, fitted: _Fitted) -> Iterator[str]:
     small = fitted.scenario
     units = {"time_s": "s of simulated time", "gradient_steps": "gradient steps", "epochs": "epochs"}
     if fitted.share < 1:
-        ends, full = small.until.model_dump(), scenario.until.model_dump()
+        ends = small.until.model_dump()
+        full = scenario.until.model_dump()
         parts = [f"{ends[key]:g} of {full[key]:g} {unit}" for key, unit in units.items() if full.get(key)]
         yield f"This is a shortened run: {' or '.join(parts)}."
     if scenario.repeats > 1:

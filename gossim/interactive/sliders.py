@@ -16,7 +16,8 @@ from .graphs import GRAPH, WEIGHTS, graph_choices, set_graph
 PROBABILITIES = ("push_probability", "pull_probability")
 """The algorithm parameters that the slider `p` sets, in every arm that has one of them."""
 
-LATENCY, BANDWIDTH = "network.latency_s", "network.bandwidth_bytes_per_s"
+LATENCY = "network.latency_s"
+BANDWIDTH = "network.bandwidth_bytes_per_s"
 
 RULES = ("compute.stragglers", "faults", "byzantine")
 """The lists of rules that may name workers."""
@@ -152,7 +153,8 @@ def _candidate_sliders(scenario: Scenario) -> Iterator[Slider]:
         if isinstance(rule.get("factor"), float) and _is_inherited(dumped, key):
             suffix = "" if index == 0 else f" of rule {index}"
             yield _make_slider(key, f"slowdown factor{suffix}", FACTORS, rule["factor"])
-    if (p := _gossip_probability(scenario)) is not None:
+    p = _gossip_probability(scenario)
+    if p is not None:
         yield _make_slider("p", "p, probability of a push or pull after a step", SHARES, p)
     if multi_worker and _is_inherited(dumped, "workers") and not _lists_workers(scenario):
         yield _make_slider("workers", "workers", WORKERS, min(scenario.workers, MAX_WORKERS))

@@ -17,7 +17,8 @@ from ..tables.run_data import RunData
 LANES = {**{name: (colour, 0.62, -0.4) for name, colour in ACTIVITIES.items()}, "message": (MESSAGE, 0.2, 0.25)}
 """For each activity: the colour, the bar height, and the bar's offset from the centre of the worker's row."""
 
-ROW_PIXELS, HEAD_PIXELS = 18, 80
+ROW_PIXELS = 18
+HEAD_PIXELS = 80
 
 
 def timeline_chart(results: RunData) -> go.Figure | None:

@@ -14,7 +14,8 @@ from ..report.curves import Chart
 from ..tables.run_data import RunData
 from ..testing import trajectory
 
-COLUMNS, PANEL_PIXELS = 2, 210
+COLUMNS = 2
+PANEL_PIXELS = 210
 
 
 def values_chart(results: RunData) -> Chart | None:
@@ -45,7 +46,8 @@ def values_chart(results: RunData) -> Chart | None:
     has_vectors = any(arm.problem and arm.problem.parameters() != 1 for arm in arms.values())
     notes += ["Only the first coordinate is shown."] * has_vectors
     for name in arms:
-        if (factor := complete[name].get("spectral_factor")) is not None:
+        factor = complete[name].get("spectral_factor")
+        if factor is not None:
             notes.append(
                 f"In the arm {name}, the spectrum predicts a factor of {factor:.4f} per step for the disagreement."
             )
@@ -65,5 +67,6 @@ def _lines(results: RunData, name: str) -> list[go.Scatter]:
         go.Scatter(x=times_s, y=values[:, worker], mode="lines", line={"color": colour}, name=f"worker {worker}")
         for worker, colour in enumerate(colours)
     ]
-    mean, dashed = [np.nanmean(values[0])] * 2, {"color": "#888888", "dash": "dash"}
+    mean = [np.nanmean(values[0])] * 2
+    dashed = {"color": "#888888", "dash": "dash"}
     return [*lines, go.Scatter(x=[0, times_s[-1]], y=mean, mode="lines", line=dashed, name="true mean")]

@@ -70,7 +70,9 @@ class AdamOptimizer(Optimizer):
             self.scratch = [program.rows.allocate()]
 
     def _update(self, gradient: int, eta: float) -> None:
-        program, settings, x = self.program, self.settings, self.parameters
+        program = self.program
+        settings = self.settings
+        x = self.parameters
         m, v = self.state
         for row in self.scratch:  # at most one; the gradient is not overwritten, as it may be read later
             program.combine(row, [(1.0, gradient), (settings.weight_decay, x)])

@@ -190,6 +190,7 @@ class Optimizer:
 
     def take_over(self, other: Optimizer) -> None:
         """Copy the state and step count, but not the parameters, from an optimizer with the same settings."""
-        self.steps, self.reset_at_step = other.steps, other.reset_at_step
+        self.steps = other.steps
+        self.reset_at_step = other.reset_at_step
         for row, other_row in zip(self.state, other.state, strict=True):
             self.program.combine(row, [(1.0, other_row)])

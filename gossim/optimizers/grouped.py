@@ -35,8 +35,11 @@ def layout_of(settings: OptimizerSettings, shapes: Shapes, path: str = "optimize
     Raises:
         InputError: If a group is empty, or an optimizer for matrices gets another tensor.
     """
-    by_group, numbers = settings.by_group(), group_numbers(settings.groups, shapes, path)
-    sizes, owners, parts = list[int](), list[int](), dict[tuple[int, tuple[int, ...]], int]()
+    by_group = settings.by_group()
+    numbers = group_numbers(settings.groups, shapes, path)
+    sizes: list[int] = []
+    owners: list[int] = []
+    parts: dict[tuple[int, tuple[int, ...]], int] = {}
     for shape, number in zip(shapes.values(), numbers, strict=True):
         if not math.prod(shape):
             continue
@@ -93,20 +96,24 @@ class GroupedOptimizer(Optimizer):
         classes: Callable[[OptimizerSettings], type[Optimizer]],
     ):
         super().__init__(settings, program, parameters, clock)
-        self.layout, self.writes, by_group = layout, _Writes(), settings.by_group()
+        self.layout = layout
+        self.writes = _Writes()
+        by_group = settings.by_group()
         self.parts = [classes(by_group[n])(by_group[n], self.writes, parameters, clock) for n, _ in layout.parts]
         self.scratch = [program.rows.allocate() for _ in range(max(len(part.scratch) for part in self.parts))]
         for row in self.scratch:  # parts without a scratch row copy their segments of it
             program.combine(row, [])
         for part, (_, shape) in zip(self.parts, layout.parts, strict=True):
-            part.state, part.scratch = self.state[: len(part.state)], self.scratch[: len(part.scratch)]
+            part.state = self.state[: len(part.state)]
+            part.scratch = self.scratch[: len(part.scratch)]
             part.shape = shape
 
     def _step(self, gradient: int, scale: float, at: float) -> None:
         steps = []
         for part in self.parts:
             self.writes.by_row = {}
-            part.steps, part.reset_at_step = self.steps, self.reset_at_step
+            part.steps = self.steps
+            part.reset_at_step = self.reset_at_step
             part._step(gradient, scale, at)
             steps.append(self.writes.by_row)
         for row in (*self.scratch, *self.state):
@@ -124,7 +131,8 @@ class GroupedOptimizer(Optimizer):
             self.program.apply(row, first.function, first.rows)
 
     def _write_pieces(self, out: int, ops: Sequence[Combine | Apply | None]) -> None:
-        places, pieces = {out: 0}, []
+        places = {out: 0}
+        pieces = []
         for op in ops:
             if op is None:
                 pieces.append(UNCHANGED)

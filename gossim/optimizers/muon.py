@@ -84,10 +84,15 @@ class MuonOptimizer(Optimizer):
     settings: MuonSettings
 
     def _update(self, gradient: int, eta: float) -> None:
-        settings, x, mu = self.settings, self.parameters, self.settings.momentum
-        (m,), (height, width), triples = self.state, self.shape, settings.ns_coefficients
+        settings = self.settings
+        x = self.parameters
+        mu = self.settings.momentum
+        (m,) = self.state
+        height, width = self.shape
+        triples = settings.ns_coefficients
         self.program.combine(m, [(mu, m), (1 - mu, gradient)])
         rate = eta * RATE_FACTORS[settings.adjust_lr_fn](height, width)
-        keep, share = 1 - eta * settings.weight_decay, mu if settings.nesterov else 1.0
+        keep = 1 - eta * settings.weight_decay
+        share = mu if settings.nesterov else 1.0
         step = MuonStep(keep, rate, share, height, triples * (settings.ns_steps // len(triples)), settings.epsilon)
         self.program.apply(x, step, (x, gradient, m))

@@ -52,7 +52,9 @@ class SGDOptimizer(Optimizer):
             self.plain = 1 - settings.learning_rate * settings.weight_decay, settings.learning_rate
 
     def _update(self, gradient: int, eta: float) -> None:
-        x, mu, decay = self.parameters, self.settings.momentum, self.settings.weight_decay
+        x = self.parameters
+        mu = self.settings.momentum
+        decay = self.settings.weight_decay
         plain = [(1 - eta * decay, x), (-eta, gradient)]
         if not mu:
             self.program.combine(x, plain)

@@ -25,10 +25,8 @@ def alpha(results: RunData) -> Figure | None:
     figure, grid = panels(len(arms), width=11, height=4.2)
     for axes, arm in zip(grid, arms, strict=True):
         probes = of_first_seed(results, "probes", arm)
-        held, rest = (
-            _worker_weights(results, arm, probes["time_s"]),
-            probes[["alpha_in_flight", "alpha_lost"]].to_numpy().T,
-        )
+        held = _worker_weights(results, arm, probes["time_s"])
+        rest = probes[["alpha_in_flight", "alpha_lost"]].to_numpy().T
         bands = [*held.to_numpy().T, *rest]
         # Bands that are always zero are omitted from the legend.
         names = [name if band.any() else HIDDEN + name for name, band in zip(("in flight", "lost"), rest, strict=True)]
@@ -72,8 +70,10 @@ def _stragglers(results: RunData, arm: str) -> set[int]:
 
 def _band_colours(results: RunData, arm: str, columns: list[int | str]) -> list[tuple[float, float, float]]:
     """Return shades of blue for normal workers and shades of red for stragglers."""
-    slow, shades = _stragglers(results, arm), len(columns) + 3
-    blue, red = colormaps["Blues"], colormaps["Reds"]
+    slow = _stragglers(results, arm)
+    shades = len(columns) + 3
+    blue = colormaps["Blues"]
+    red = colormaps["Reds"]
     return [
         (red((n + 3) / shades) if column in slow else blue((n + 2) / shades))[:3] for n, column in enumerate(columns)
     ]

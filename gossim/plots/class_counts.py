@@ -20,7 +20,8 @@ MAX_ANNOTATED = 16
 
 def class_counts(results: RunData) -> Figure | None:
     """Draw one heatmap per data partition of the first seed. Arms with the same partition share a panel."""
-    seed, counts = results.scenario.seed, results.class_counts
+    seed = results.scenario.seed
+    counts = results.class_counts
     partitions: dict[bytes, tuple[pd.DataFrame, list[str]]] = {}
     for arm, rows in counts[counts["seed"] == seed].groupby("arm", sort=False):
         partitions.setdefault(rows[["worker", "label", "samples"]].to_numpy().tobytes(), (rows, []))[1].append(str(arm))

@@ -86,7 +86,8 @@ def until_agreement(curves: pd.DataFrame, measure: str) -> tuple[pd.DataFrame | 
         if is_zero.is_monotonic_increasing and is_zero.iloc[-1] and not is_zero.iloc[0]:
             agreed_s[str(arm)] = float(is_zero.idxmax())
     ends_s = curves["arm"].map(agreed_s).astype(float)
-    before, others = curves[curves["time_s"] < ends_s], curves[ends_s.isna()]
+    before = curves[curves["time_s"] < ends_s]
+    others = curves[ends_s.isna()]
     positive = log_scale_rows(others, measure) if len(others) else others
     if positive is None or (others.empty and before["time_s"].nunique() < 2):
         return None, {}
@@ -115,7 +116,8 @@ def _plot_disagreement(
         axes.set_xlim(0, all_curves["time_s"].max())
     if positive is not None:
         log_scale(axes)
-    if (target := results.scenario.target) and target.measure == measure:
+    target = results.scenario.target
+    if target and target.measure == measure:
         axes.axhline(target.goal, color="0.35", linestyle=":", linewidth=points(2.5), label=f"target {target.goal:g}")
     if theory:
         _draw_predictions(results, axes, agreeing)

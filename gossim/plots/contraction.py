@@ -25,7 +25,8 @@ def contraction(results: RunData) -> Figure | None:
     arms = {name: arm for name, arm in results.scenario.arms.items() if shows_contraction(arm)}
     measured: dict[str, dict[int, pd.DataFrame]] = {}
     for (name, seed), probes in results.probes[results.probes["arm"].isin(list(arms))].groupby(["arm", "seed"]):
-        if len(factors := measured_factors(arms[name], probes)):
+        factors = measured_factors(arms[name], probes)
+        if len(factors):
             measured.setdefault(name, {})[seed] = factors
     if not measured:
         return None
@@ -33,7 +34,8 @@ def contraction(results: RunData) -> Figure | None:
 
     figure, axes = single_panel()
     for name in filter(measured.__contains__, arms):
-        rows, look = pd.concat(measured[name], names=["seed"]).reset_index("seed"), arm_look(results, name)
+        rows = pd.concat(measured[name], names=["seed"]).reset_index("seed")
+        look = arm_look(results, name)
         marks = {"marker": look["marker"], "markersize": points(7), "markevery": max(1, len(rows) // 20)}
         faint = {"alpha": 0.5 if len(measured[name]) > 1 else 1.0, "color": look["color"], "markeredgewidth": 0}
         sns.lineplot(
@@ -45,7 +47,8 @@ def contraction(results: RunData) -> Figure | None:
         )
         entries = [entry for entry in results.manifest["runs"] if entry["arm"] == name]
         if predicted := [entry["spectral_factor"] for entry in entries if entry.get("spectral_factor") is not None]:
-            factor, darker = float(np.mean(predicted)), [0.55 * part for part in look["color"]]
+            factor = float(np.mean(predicted))
+            darker = [0.55 * part for part in look["color"]]
             label = as_label(f"{name}: spectral prediction, {factor:.4f}")
             axes.axhline(factor, color=darker, linestyle="--", linewidth=points(2), label=label)
     learns = any(arms[name].optimizer for name in measured)

@@ -23,7 +23,8 @@ from .drawing.panels import panels
 from .names import as_text
 from .style import SLIDE_INCHES, fixed_width, inches, of_first_seed, points, title
 
-MAX_ROWS, MAX_COLUMNS = 256, 512
+MAX_ROWS = 256
+MAX_COLUMNS = 512
 """The resolution of the map over time. With more workers, a row is the largest distance in a block of workers."""
 
 MAX_DECADES = 6
@@ -44,7 +45,8 @@ def worker_distances(results: RunData) -> Figure | None:
     figure, grid = panels(len(maps), 12, 4.5 if len(maps) == 1 else 3.4, sharex=False)
     for axes, (name, cells) in zip(grid, maps.items(), strict=True):
         positive = cells.to_numpy()[cells > 0]
-        top, is_linear = positive.max(), np.quantile(positive, 0.1) * LINEAR_RANGE > positive.max()
+        top = positive.max()
+        is_linear = np.quantile(positive, 0.1) * LINEAR_RANGE > positive.max()
         bottom = 0.0 if is_linear else max(positive.min(), top / 10**MAX_DECADES)
         colour_bar = {
             "label": r"$\|x_m - \bar{x}\|$",
@@ -65,10 +67,8 @@ def _by_worker_and_time(results: RunData, name: str) -> pd.DataFrame | None:
     if not (probes["consensus_max"] > 0).any():
         return None
     times = probes["time_s"].to_numpy()
-    times, block = (
-        times[:: math.ceil(len(times) / MAX_COLUMNS)],
-        math.ceil(results.scenario.arms[name].workers / MAX_ROWS),
-    )
+    times = times[:: math.ceil(len(times) / MAX_COLUMNS)]
+    block = math.ceil(results.scenario.arms[name].workers / MAX_ROWS)
     parts = []
     for piece in results.pieces_of_run("workers", name, results.scenario.seed, ["time_s", "worker", "distance"]):
         rows = piece[piece["time_s"].isin(times)]
@@ -105,7 +105,8 @@ def pairwise_distances(results: RunData) -> Figure | None:
 
 def _snapshots(results: RunData, name: str, count: int) -> dict[float, pd.DataFrame]:
     """Return the matrix of distances at up to `count` evenly spaced probes, by time."""
-    arm, probes = results.scenario.arms[name], of_first_seed(results, "probes", name, ["time_s", "consensus_variance"])
+    arm = results.scenario.arms[name]
+    probes = of_first_seed(results, "probes", name, ["time_s", "consensus_variance"])
     spread = np.sqrt(probes["consensus_variance"].to_numpy())
     apart = probes["time_s"].to_numpy()[spread > rounding_floor(arm, spread)]
     if not apart.size:
@@ -115,7 +116,8 @@ def _snapshots(results: RunData, name: str, count: int) -> dict[float, pd.DataFr
     maps = {}
     for time_s, rows in pd.concat(piece[piece["time_s"].isin(times)] for piece in pieces).groupby("time_s"):
         cells = np.full((arm.workers, arm.workers), np.nan)
-        first, second = rows["worker"], rows["other"]
+        first = rows["worker"]
+        second = rows["other"]
         cells[first, second] = cells[second, first] = rows["distance"]
         cells[first, first] = cells[second, second] = 0
         maps[time_s] = pd.DataFrame(cells)

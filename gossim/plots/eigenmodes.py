@@ -22,7 +22,8 @@ MAX_MODES = 6
 NEGLIGIBLE = 1e-6
 """A curve ends when it falls below this fraction of the smallest total."""
 
-ALL, OTHERS = "all modes", "other modes"
+ALL = "all modes"
+OTHERS = "other modes"
 
 
 def eigenmodes(results: RunData) -> Figure | None:

@@ -41,7 +41,8 @@ def weight_sums(results: RunData, weights: Mapping[str, GradientWeights]) -> Fig
         width = 2.5
         if (used["a_sum"].iloc[:-1].sub(1).abs() < TOLERANCE).mean() > 0.5:
             # If several lines coincide at 1, earlier ones are drawn wider so that they stay visible.
-            width, lines_at_one = max(2.5, 9 - 3 * lines_at_one), lines_at_one + 1
+            width = max(2.5, 9 - 3 * lines_at_one)
+            lines_at_one = lines_at_one + 1
         look = {**arm_look(results, arm), "linewidth": points(width), "markevery": 0.1}
         axes.plot(used["step"], used["a_sum"], label=as_label(arm), **look)
     label = r"$\Sigma_m\,a_m^\tau$ in the final model"

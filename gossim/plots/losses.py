@@ -82,7 +82,9 @@ def loss_by_steps(results: RunData) -> Figure | None:
 
 def loss_by_cost(results: RunData) -> Figure | None:
     """Plot the loss against cost if the scenario has prices, and against energy if it has power figures."""
-    measure, probes, currency = shown_loss(results), results.probes, as_text(results.scenario.currency)
+    measure = shown_loss(results)
+    probes = results.probes
+    currency = as_text(results.scenario.currency)
     labels = {"cost": f"cost [{currency}]" if currency else "cost", "energy_kwh": "energy [kWh]"}
     curves = {
         name: by_steps(results, probes.dropna(subset=name), measure, name)

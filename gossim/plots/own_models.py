@@ -34,7 +34,8 @@ def own_models(results: RunData) -> Figure | None:
     for axes, (name, aligned) in zip(grid, curves.items(), strict=True):
         means = aligned.groupby(["arm", "time_s"], as_index=False)[[name]].mean()
         lines(results, means.assign(seed=0), axes, "time_s", name)
-        if (worst := name.replace("own_", "worst_")) != name:
+        worst = name.replace("own_", "worst_")
+        if worst != name:
             worst_means = by_time(results, probes, worst).groupby(["arm", "time_s"], as_index=False)[[worst]].mean()
             for arm, arm_rows in means.merge(worst_means).groupby("arm"):
                 colour = arm_look(results, str(arm))["color"]

@@ -102,10 +102,12 @@ def style(width_inches: float | None = None, look: Look | None = None) -> Iterat
     Returns:
         A context manager for use in a `with` statement.
     """
-    width_token, look_token = _width_inches.set(width_inches), _look.set(look or _look.get())
+    width_token = _width_inches.set(width_inches)
+    look_token = _look.set(look or _look.get())
     try:
         sizes = {key: points(value) for key, value in SIZES.items()}
-        installed, latex = set(fontManager.get_font_names()), _look.get().latex
+        installed = set(fontManager.get_font_names())
+        latex = _look.get().latex
         families = [font for font in LATEX_FONTS if font in installed] if latex else ["sans-serif"]
         with (
             _STYLE_LOCK,

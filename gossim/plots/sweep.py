@@ -80,14 +80,16 @@ def _draw_panel(results: SweepData, rows: pd.DataFrame, axes: Axes, measure: str
     A triangle marks the end of the runs that missed the target, and a cross marks seeds that diverged or failed. The
     median at which the key is null is a dotted horizontal line.
     """
-    colours, is_complete = arm_colours(results), rows["status"] == "complete"
+    colours = arm_colours(results)
+    is_complete = rows["status"] == "complete"
     medians = _medians(rows, measure, key)
     for arm in results.scenario.arms:
         look = arm_look(results, arm)
         line_with_bars(axes, medians[medians["arm"] == arm].set_index(key), "median", rows[key].dropna(), **look)
         axes.plot([], [], **look, label=as_label(arm))
     _at_null(rows_at(medians, key, None).set_index("arm")["median"].dropna(), axes, colours)
-    incomplete, missed = rows[~is_complete], rows[is_complete & rows[measure].isna() & (measure in TIMES)]
+    incomplete = rows[~is_complete]
+    missed = rows[is_complete & rows[measure].isna() & (measure in TIMES)]
     cause = " or ".join(sorted({*incomplete["status"]}))
     cause = cause if results.scenario.repeats == 1 else f"a seed {cause}"
     for omitted, reason in ((missed, "not all seeds reached the target"), (incomplete, cause)):

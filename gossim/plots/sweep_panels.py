@@ -68,7 +68,8 @@ def panel_rows(count: int) -> tuple[Figure, list[Axes]]:
     """Create a grid of panels with shared axes and at most MAX_COLUMNS panels per row."""
     columns = min(count, MAX_COLUMNS, max(1, int((fixed_width() or 100) / MIN_PANEL_INCHES)))
     rows = math.ceil(count / columns)
-    width, height = 12 if columns == 1 else 5.6 * columns + 1, 6.75 if rows == 1 else 5 * rows + 1
+    width = 12 if columns == 1 else 5.6 * columns + 1
+    height = 6.75 if rows == 1 else 5 * rows + 1
     figure = Figure(figsize=inches(width, height))
     return figure, first_panels(count, figure.subplots(rows, columns, squeeze=False, sharex=True, sharey=True))
 
@@ -108,7 +109,8 @@ def line_with_bars(axes: Axes, values: pd.DataFrame, column: str, positions: Ite
     shown = values[values.index.notna()].reindex(sorted({*positions}))
     sizes: dict[str, Any] = {"linewidth": points(3), "markersize": points(9)}
     axes.plot(shown.index.to_numpy(), shown[column].to_numpy(), markeredgecolor="white", **sizes | look)
-    if len(bars := shown.dropna(subset=["lowest", "highest"])):
+    bars = shown.dropna(subset=["lowest", "highest"])
+    if len(bars):
         axes.vlines(bars.index, bars["lowest"], bars["highest"], colors=[look["color"]])
 
 
@@ -119,7 +121,8 @@ def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str) -> Non
     """
     if not missing:
         return
-    counts, drawn = Counter(x for x, _ in missing), Counter[float]()
+    counts = Counter(x for x, _ in missing)
+    drawn = Counter[float]()
     distance = min(0.05, 0.4 / max(counts.values()))
     look: dict[str, Any] = {"marker": "x", "s": points(10) ** 2, "linewidths": points(3), "clip_on": False, "zorder": 3}
     for x, colour in missing:

@@ -53,7 +53,8 @@ def speedups(results: SweepData) -> pd.DataFrame:
         One row per sweep point, arm other than the first, and seed. There is one column per swept key, followed by
             `arm`, `seed` and `speedup`. The table is empty if the scenario has no target.
     """
-    keys, (first, *others) = list(results.sweep.keys), results.scenario.arms
+    keys = list(results.sweep.keys)
+    first, *others = results.scenario.arms
     columns = [*keys, "arm", "seed", "speedup"]
     if TIME_TO_TARGET not in results.table:
         return pd.DataFrame(columns=columns)
@@ -74,7 +75,8 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
     Error bars show the range over seeds, hollow markers are unresolved, and triangles are bounds. Crosses mark points
     without a speedup or a bound. Returns None if that is true of all points.
     """
-    ratios, (first, *others) = median_speedups(results), results.scenario.arms
+    ratios = median_speedups(results)
+    first, *others = results.scenario.arms
     if ratios.empty:
         return None
     arms = [arm for index, arm in enumerate(others) if index in spread(len(others))]
@@ -99,13 +101,15 @@ def _draw_panel(
     table: pd.DataFrame, ratios: pd.DataFrame, axes: Axes, key: str, other: str | None, lines: Mapping[Any, str]
 ) -> None:
     """Draw one line per entry of `lines`. The speedup at which `key` is null is a dashed horizontal line."""
-    missing, short_key = [], key.rpartition(".")[2]
+    missing = []
+    short_key = key.rpartition(".")[2]
     for (cell, name), colour, marker in zip(
         lines.items(), sns.color_palette("viridis_r", len(lines)), itertools.cycle("osDPXph"), strict=False
     ):
         line_ratios, line_rows = (rows_at(rows, other, cell) if other else rows for rows in (ratios, table))
         look = {"color": colour if other else sns.color_palette()[0], "marker": marker, "markersize": points(10)}
-        by_position, positions = line_ratios.set_index(key), line_rows[key].dropna().unique()
+        by_position = line_ratios.set_index(key)
+        positions = line_rows[key].dropna().unique()
         line_with_bars(axes, by_position, "speedup", positions, **look)
         _mark_verdicts(axes, by_position[by_position.index.notna()], look["color"], marker)
         if other:
@@ -127,10 +131,12 @@ def _draw_panel(
 def _mark_verdicts(axes: Axes, ratios: pd.DataFrame, colour: Any, marker: str) -> None:
     """Draw the bounds of one line, and hollow markers over its unresolved speedups. `ratios` is indexed by position."""
     look: dict[str, Any] = {"edgecolors": [colour], "linewidths": points(2), "zorder": 3}
-    if len(unresolved := ratios.loc[~ratios["resolved"], "speedup"].dropna()):
+    unresolved = ratios.loc[~ratios["resolved"], "speedup"].dropna()
+    if len(unresolved):
         axes.scatter(unresolved.index, unresolved, marker=marker, s=points(9) ** 2, facecolors="white", **look)
     for column, (triangle, _) in BOUNDS.items():
-        if len(bounds := ratios.dropna(subset=column)):
+        bounds = ratios.dropna(subset=column)
+        if len(bounds):
             faces = [colour if is_resolved else "white" for is_resolved in bounds["resolved"]]
             axes.scatter(bounds.index, bounds[column], marker=triangle, s=points(13) ** 2, facecolors=faces, **look)
 

@@ -39,7 +39,9 @@ class NoiseProblem(FormulaProblem):
     """∇L = z, a new standard normal vector for each (worker, step)."""
 
     def __init__(self, spec: Noise, workers: int, seed: int, dtype: torch.dtype, device: torch.device):
-        self.dim, self.dtype, self.device = spec.dim, dtype, device
+        self.dim = spec.dim
+        self.dtype = dtype
+        self.device = device
         self.keys = StepKeys(seed, Purpose.GRADIENT_NOISE, workers, device)
 
     def gradients(self, x: torch.Tensor, workers: Numbers, steps: Numbers) -> torch.Tensor:
@@ -54,9 +56,12 @@ class AverageProblem(FormulaProblem):
     """∇L = 0; see `Average`. `values` holds the start of each worker, `(workers, dim)`, rounded to the dtype."""
 
     def __init__(self, values: np.ndarray, seed: int, dtype: torch.dtype, device: torch.device):
-        self.dim, self.dtype, self.device = values.shape[1], dtype, device
+        self.dim = values.shape[1]
+        self.dtype = dtype
+        self.device = device
         self.values = torch.from_numpy(values).to(device, dtype)
-        self.start, self.true_mean = self.values[0], self.values.double().mean(dim=0)
+        self.start = self.values[0]
+        self.true_mean = self.values.double().mean(dim=0)
         self.keys = StepKeys(seed, Purpose.GRADIENT_NOISE, 1, device)
 
     def among(self, workers: Sequence[int]) -> Self:
@@ -90,8 +95,11 @@ class QuadraticProblem(FormulaProblem):
         dtype: torch.dtype,
         device: torch.device,
     ):
-        self.dim, self.dtype, self.device = spec.dim, dtype, device
-        points, self.gradient_norm = spec.points(), spec.gradient_norm
+        self.dim = spec.dim
+        self.dtype = dtype
+        self.device = device
+        points = spec.points()
+        self.gradient_norm = spec.gradient_norm
         if spec.hessian is not None:
             curvatures = torch.from_numpy(array_of(spec.hessian)).reshape(-1, spec.dim, spec.dim)
         elif spectrum := points["spectrum"]:
@@ -99,7 +107,8 @@ class QuadraticProblem(FormulaProblem):
         else:
             curvatures = torch.logspace(0, 1, spec.dim, spec.condition_number, dtype=dtype, device=device)[None]
         optima = torch.from_numpy((points["optimum"] or Points(1.0, spec.dim)).rows(workers, seed))
-        self.own_curvatures, self.own_optima = curvatures.to(device, dtype), optima.to(device, dtype)
+        self.own_curvatures = curvatures.to(device, dtype)
+        self.own_optima = optima.to(device, dtype)
         self.curvatures = self.own_curvatures.mean(dim=0)
         self.optimum = _minimizer(curvatures, optima).to(device, dtype)
         self.deviation = [spec.gradient_noise / size**0.5 for size in batch_sizes]
@@ -125,7 +134,8 @@ class QuadraticProblem(FormulaProblem):
         return problem
 
     def gradients(self, x: torch.Tensor, workers: Numbers, steps: Numbers) -> torch.Tensor:
-        curvatures, optima = self.own_curvatures, self.own_optima
+        curvatures = self.own_curvatures
+        optima = self.own_optima
         offsets = x - (optima[np.asarray(workers)] if len(optima) > 1 else optima)
         if curvatures.dim() == 2:
             gradient = (curvatures[np.asarray(workers)] if len(curvatures) > 1 else curvatures) * offsets

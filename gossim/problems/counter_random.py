@@ -58,7 +58,8 @@ def normals(keys: torch.Tensor, count: int, dtype: torch.dtype = torch.float64) 
     if len(keys) * count <= AT_ONCE or is_gpu(keys.device):
         return _normals(keys, count, 1).to(dtype)
     out = torch.empty(len(keys), count, dtype=dtype)
-    height, width = max(1, AT_ONCE // count), min(count, AT_ONCE)
+    height = max(1, AT_ONCE // count)
+    width = min(count, AT_ONCE)
     for rows, row_keys in zip(out.split(height), keys.split(height), strict=True):
         for part, first in zip(rows.split(width, dim=1), range(1, count + 1, width), strict=True):
             part.copy_(_normals(row_keys, part.shape[1], first))

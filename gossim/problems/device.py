@@ -96,10 +96,8 @@ def repeatable(device: torch.device, dtype: str) -> Iterator[None]:
 @contextmanager
 def deterministic_algorithms(warn_only: bool) -> Iterator[None]:
     """Enable `torch.use_deterministic_algorithms` within a `with` block."""
-    enabled, warned = (
-        torch.are_deterministic_algorithms_enabled(),
-        torch.is_deterministic_algorithms_warn_only_enabled(),
-    )
+    enabled = torch.are_deterministic_algorithms_enabled()
+    warned = torch.is_deterministic_algorithms_warn_only_enabled()
     torch.use_deterministic_algorithms(True, warn_only=warn_only)
     try:
         yield

@@ -33,7 +33,10 @@ class ObjectiveProblem(FormulaProblem):
     """
 
     def __init__(self, spec: Objective, workers: int, seed: int, dtype: torch.dtype, device: torch.device):
-        self.spec, self.dim, self.dtype, self.device = spec, spec.dim, dtype, device
+        self.spec = spec
+        self.dim = spec.dim
+        self.dtype = dtype
+        self.device = device
         self.keys = StepKeys(seed, Purpose.OBJECTIVE, workers, torch.device("cpu"))
         self.identities = [(worker, workers, seed) for worker in range(workers)]
         self.measured: Sequence[int] = range(workers)
@@ -48,7 +51,8 @@ class ObjectiveProblem(FormulaProblem):
 
     def check(self) -> None:
         """Raise InputError unless the function has a loss and a gradient that are the same whenever it is called."""
-        x, where = self.initial(), f"problem.model.loss = {self.spec.loss!r}"
+        x = self.initial()
+        where = f"problem.model.loss = {self.spec.loss!r}"
         try:
             results = [(self.gradient(x, 0, 0), x.new_tensor(self.losses(x).train_loss)) for _ in range(2)]
         except (Exception, SystemExit) as error:  # user code may raise anything
@@ -74,7 +78,8 @@ class ObjectiveProblem(FormulaProblem):
 
     def losses(self, x: torch.Tensor) -> Losses:
         workers = self.measured if "worker" in self.wanted else [0]
-        rows, steps = x.expand(len(workers), -1), [AT_PROBES] * len(workers)
+        rows = x.expand(len(workers), -1)
+        steps = [AT_PROBES] * len(workers)
         values, gradients = zip(*self._evaluate(rows, workers, steps, False, self.spec.gradient_norm), strict=True)
         loss = float(torch.stack(values).double().mean())
         if not self.spec.gradient_norm:

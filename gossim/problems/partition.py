@@ -28,7 +28,10 @@ class RedrawnShare:
     """
 
     def __init__(self, samples: int, worker: int, workers: int, seed: int | None):
-        self.samples, self.worker, self.workers, self.seed = samples, worker, workers, seed
+        self.samples = samples
+        self.worker = worker
+        self.workers = workers
+        self.seed = seed
 
     def __len__(self) -> int:
         return -(-self.samples // self.workers)
@@ -207,7 +210,8 @@ class EvenDirichlet(Partition):
     def assign(self, labels: np.ndarray, workers: int, seed: int) -> list[np.ndarray]:
         if len(labels) < workers:
             raise InputError(f"problem.data.partition: {len(labels)} samples are too few for {workers} workers")
-        random, firsts = stream(seed, Purpose.PARTITION), range(0, workers, self.group_size)
+        random = stream(seed, Purpose.PARTITION)
+        firsts = range(0, workers, self.group_size)
         pools = np.split(random.permutation(len(labels)), [first * len(labels) // workers for first in firsts[1:]])
         ordered = [
             pool[share[np.argsort(labels[pool[share]], kind="stable")]]
@@ -217,7 +221,8 @@ class EvenDirichlet(Partition):
         return [np.sort(share) for share in np.array_split(np.concatenate(ordered), workers)]
 
     def _divide(self, labels: np.ndarray, workers: int, random: np.random.Generator) -> list[np.ndarray]:
-        balanced, least = Dirichlet(alpha=self.alpha, balance=True), len(labels) // (2 * workers)
+        balanced = Dirichlet(alpha=self.alpha, balance=True)
+        least = len(labels) // (2 * workers)
         for _ in range(self.ATTEMPTS):
             if min(map(len, shares := balanced.draw(labels, workers, random))) >= least:
                 return shares

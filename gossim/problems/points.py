@@ -65,7 +65,8 @@ class Drawn(Frozen):
         import scipy.stats
 
         known = {name: kind for name, kind in vars(scipy.stats).items() if isinstance(kind, scipy.stats.rv_continuous)}
-        name, given = self.distribution, self.__pydantic_extra__
+        name = self.distribution
+        given = self.__pydantic_extra__
         if name not in known:
             raise broken_at(("distribution",), name, f"is no continuous distribution of scipy{nearest(name, known)}")
         shapes = (known[name].shapes or "").replace(",", " ").split()

@@ -99,10 +99,8 @@ class ProblemSettings(Frozen):
         data = self.data
         if not isinstance(data, ReadSpec) or "task" not in type(data).model_fields or "task" in data.model_fields_set:
             return self
-        inferred, keys = (
-            inferred_tasks(),
-            str(sorted(data.model_dump(exclude_unset=True, exclude={"partition"}).items())),
-        )
+        inferred = inferred_tasks()
+        keys = str(sorted(data.model_dump(exclude_unset=True, exclude={"partition"}).items()))
         with suppress(InputError):  # the run reports the error
             inferred[keys] = data.tasks()
         possible, usual = inferred.get(keys, ANY_TASK)
@@ -186,7 +184,8 @@ class ProblemSettings(Frozen):
         """The metrics listed in the scenario, or the defaults of the task type."""
         if self.data is None:
             return ()
-        task, loss = task_of(self.data), self.loss or ""
+        task = task_of(self.data)
+        loss = self.loss or ""
         metrics = tuple(Metric(name=name) for name in DEFAULT_METRICS[task]) if self.metrics is None else self.metrics
         if task != "tokens" or ":" not in loss:
             return metrics
@@ -246,7 +245,8 @@ class ProblemSettings(Frozen):
             raise broken_at(
                 ("evaluate",), self.evaluate.model_dump(), f"the model '{name}' has no samples; remove this key"
             )
-        if (count := self.evaluate.validation_samples) and self.data and self.data.validation is None:
+        count = self.evaluate.validation_samples
+        if count and self.data and self.data.validation is None:
             raise broken_at(("evaluate", "validation_samples"), count, "needs problem.data.validation")
         for key, advice in (("autocast", "remove this key"), ("start_from", "use problem.start")):
             if self.data is None and getattr(self, key):
@@ -312,7 +312,8 @@ class ProblemSettings(Frozen):
         from .work import count_flops
 
         assert self.data is not None
-        if (key := ("flops", self.model, self.data, self.loss)) not in call_cache():
+        key = ("flops", self.model, self.data, self.loss)
+        if key not in call_cache():
             self.require_samples()
             data = Samples(labelled_data(self), torch.float32, torch.device("cpu"))
             counted = [count_flops(self.built(), self.loss_function(), data, count) for count in (2, 3)]
@@ -327,7 +328,8 @@ class ProblemSettings(Frozen):
 
     def tensor_shapes(self) -> tuple[tuple[int, ...], ...]:
         """Build the model and return the shape of each trainable tensor, in the order of `parameters()`."""
-        if (key := ("shapes", self.model, self.data)) not in call_cache():  # building may load a large model
+        key = ("shapes", self.model, self.data)
+        if key not in call_cache():  # building may load a large model
             call_cache()[key] = tuple(tuple(p.shape) for p in self.built().parameters() if p.requires_grad)
         shapes: tuple[tuple[int, ...], ...] = call_cache()[key]
         return shapes

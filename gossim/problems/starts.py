@@ -82,11 +82,9 @@ def start_functions(problem: ProblemSettings | None, workers: int, seed: int) ->
 
 def check_points(problem: ProblemSettings, workers: int) -> None:
     """Raise a validation error of the scenario unless its starts, and the model's other points, fit the workers."""
-    model, path, shown = (
-        problem.model,
-        ("problem", "start"),
-        problem.model_dump(mode="json", include={"start"})["start"],
-    )
+    model = problem.model
+    path = ("problem", "start")
+    shown = problem.model_dump(mode="json", include={"start"})["start"]
     if isinstance(model, Formula) and (conflict := model.unfit_workers(workers)):
         key, rule = conflict
         raise broken_at(("problem", "model", key), model.model_dump(mode="json")[key], rule)
@@ -108,5 +106,6 @@ def check_points(problem: ProblemSettings, workers: int) -> None:
 
 def require_start_size(problem: ProblemSettings, workers: int, dim: int) -> None:
     """Raise InputError unless the starts fit a model that turned out to have `dim` parameters when it was built."""
-    if (points := given_start(problem, dim)) and (reason := points.unfit(workers)):
+    points = given_start(problem, dim)
+    if points and (reason := points.unfit(workers)):
         raise InputError(f"problem.start: {reason}")

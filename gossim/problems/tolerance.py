@@ -10,7 +10,8 @@ from typing import Any
 import torch
 from torch.overrides import TorchFunctionMode
 
-RTOL, ATOL = 1e-3, 1e-4
+RTOL = 1e-3
+ATOL = 1e-4
 """The relative and absolute tolerance for gradients and outputs. `ATOL` is a fraction of the largest magnitude."""
 
 ROUNDING_FACTOR = 100.0

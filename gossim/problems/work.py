@@ -62,7 +62,8 @@ def time_gradient(
     network: nn.Module, loss: Loss, samples: Samples, count: int, repeats: int, autocast: torch.dtype | None = None
 ) -> float:
     """Return the median time of one gradient on `count` samples, in seconds, after two warm-up iterations."""
-    compute, times = _gradient_function(network, loss, samples, count, autocast), []
+    compute = _gradient_function(network, loss, samples, count, autocast)
+    times = []
     with seeded(0):
         for _ in range(2 + repeats):
             begun_s = time.perf_counter()

@@ -28,7 +28,9 @@ class _Collector:
     """Counts the runs that have paused the garbage collector, which all threads share."""
 
     def __init__(self) -> None:
-        self.lock, self.runs, self.was_enabled = threading.Lock(), 0, False
+        self.lock = threading.Lock()
+        self.runs = 0
+        self.was_enabled = False
 
     def pause(self) -> None:
         with self.lock:

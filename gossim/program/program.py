@@ -7,7 +7,8 @@ from typing import Any
 
 from .operations import Apply, Combine, Grad, LocalSteps, Op, Probe
 
-PROBED_ROWS, MIN_PROBES = 2**17, 16
+PROBED_ROWS = 2**17
+MIN_PROBES = 16
 """A window is full once its probes have measured `PROBED_ROWS` rows in more than `MIN_PROBES` probes."""
 
 
@@ -144,7 +145,8 @@ class Program:
 
     def copy(self, row: int) -> int:
         """Return a new row with a copy of `row`."""
-        out, written = self.rows.allocate(), self.rows.written
+        out = self.rows.allocate()
+        written = self.rows.written
         if self.behind or not written[row]:
             self._read(row)
         written[out] = True
@@ -178,7 +180,10 @@ class Program:
 
     def take(self) -> list[Op]:
         """Return all operations since the last call, in an order in which every read comes after its write."""
-        taken, self.ops, self.gradients, self.probed = self.ops, [], 0, 0
+        taken = self.ops
+        self.ops = []
+        self.gradients = 0
+        self.probed = 0
         self.rows.begin_window()
         return taken
 

@@ -99,7 +99,8 @@ class Row(NamedTuple):
 
     def cells(self) -> tuple[str, ...]:
         """Return the text under each of `HEADINGS`."""
-        measured, value = _mean_and_error(self.samples), self.value
+        measured = _mean_and_error(self.samples)
+        value = self.value
         if value is None:
             return self.arm, self.measure.label, "–", "–", measured, "–", "other settings"
         source = f"{value.printed} ± {value.within:g}" if value.within else value.printed
@@ -125,7 +126,8 @@ def compare(name: str, published: Published, results: Results) -> list[Row]:
 
 
 def _rows(name: str, published: Published, results: Results, shipped: dict[str, object]) -> Iterator[Row]:
-    arm, probes = results.scenario.arms[name], results.probes
+    arm = results.scenario.arms[name]
+    probes = results.probes
     by_seed = [probes[(probes["arm"] == name) & (probes["seed"] == seed)] for seed in results.scenario.seeds]
     experiment = _experiment(arm)
     values = [value for value in published.values if shipped.get(value.arm) == experiment]

@@ -34,9 +34,11 @@ class PairsInCycles(Algorithm):
         cycle_s = w.context.settings.compute.time_s
         assert isinstance(cycle_s, float)
         while True:
-            gradient, computed = w.gradient(), w.compute()
+            gradient = w.gradient()
+            computed = w.compute()
             yield w.wait(cycle_s * w.rng.random())
-            if (peer := w.random_peer()) is not None:
+            peer = w.random_peer()
+            if peer is not None:
                 sent = w.draft(w.row)
                 answer = yield w.ask(peer, "average", [sent])
                 w.combine(w.row, (1.0, w.row), (0.5, answer.row), (-0.5, sent))

@@ -29,7 +29,9 @@ def column(name: str) -> Curve:
     return lambda probes, arm: probes.reindex(columns=[name])[name].to_numpy(dtype=float, na_value=math.nan)
 
 
-seconds, loss, variance = column("time_s"), column("train_loss"), column("consensus_variance")
+seconds = column("time_s")
+loss = column("train_loss")
+variance = column("consensus_variance")
 
 
 def steps(probes: pd.DataFrame, arm: Arm) -> np.ndarray:
@@ -39,7 +41,8 @@ def steps(probes: pd.DataFrame, arm: Arm) -> np.ndarray:
 
 def resolved_variance(probes: pd.DataFrame, arm: Arm) -> np.ndarray:
     """Return the consensus variance, or NaN where it nears the rounding errors of its first value."""
-    values, precision = variance(probes, arm), np.finfo(f"float{arm.number_bits}").eps
+    values = variance(probes, arm)
+    precision = np.finfo(f"float{arm.number_bits}").eps
     return np.where(values > values[:1] * (100 * precision) ** 2, values, math.nan)
 
 

@@ -46,7 +46,9 @@ def random_quadratic(
     if heterogeneity and workers == 1:
         raise InputError(f"heterogeneity = {heterogeneity!r}: must be 0 for one worker")
     task = _draw_quadratics(workers, len(x), seed, heterogeneity, distance, *singular_values)
-    curvature, slope, optimum = task[0][worker].to(x), task[1][worker].to(x), task[2].to(x)
+    curvature = task[0][worker].to(x)
+    slope = task[1][worker].to(x)
+    optimum = task[2].to(x)
     offset = x - optimum
     loss = offset @ (curvature @ offset + 2 * slope)
     return loss + noise / math.sqrt(len(x)) * (torch.randn_like(x) @ x) if training and noise else loss

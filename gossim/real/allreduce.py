@@ -28,15 +28,20 @@ class AllReducer:
     """
 
     def __init__(self, node: int, vectors: Vectors, group: Any, post: Callable[[int, str, torch.Tensor, int], None]):
-        self.node, self.vectors, self.group, self.post = node, vectors, group, post
+        self.node = node
+        self.vectors = vectors
+        self.group = group
+        self.post = post
         self.spans: dict[int, tuple[float, float]] = {}
         self._padded = torch.empty(0)  # for a vector that is smaller than `message_bytes`
-        self._requests, self._done = SimpleQueue[Any](), SimpleQueue[Any]()
+        self._requests = SimpleQueue[Any]()
+        self._done = SimpleQueue[Any]()
         start_thread(self._process_queue)
 
     def add(self, how: str, out: int, terms: Sequence[Any], members: Sequence[int], size_bytes: int) -> None:
         """Contribute Σ share · vector over `terms`, which are (share, key) pairs, and store the total as `out`."""
-        shares, input_keys = [share for share, _ in terms], [key for _, key in terms]
+        shares = [share for share, _ in terms]
+        input_keys = [key for _, key in terms]
         local = SimpleQueue[torch.Tensor]()
         if how == "ahead":
             self._requests.put((out, self._done.get))
@@ -68,7 +73,8 @@ class AllReducer:
             )
             self._padded[: len(local)] = local
         buffer = self._padded if padding > 0 else local
-        options, start_s = torch.distributed.AllreduceOptions(), time.monotonic()
+        options = torch.distributed.AllreduceOptions()
+        start_s = time.monotonic()
         options.timeout = FOREVER
         try:
             self.group.allreduce([buffer], options).wait()
@@ -80,7 +86,8 @@ class AllReducer:
         return buffer[: len(local)].clone() if padding > 0 else buffer, (start_s, time.monotonic())
 
     def _direct(self, out: int, local: torch.Tensor, members: Sequence[int], size_bytes: int) -> None:
-        count, position = len(members), members.index(self.node)
+        count = len(members)
+        position = members.index(self.node)
         parts, totals = ([f"{out} {stage} {index}" for index in range(count)] for stage in ("part", "total"))
 
         def add_up(*vectors: torch.Tensor) -> None:

@@ -28,14 +28,20 @@ class Contacts:
     """
 
     def __init__(self, rendezvous: RendezvousInfo, store: dist.Store, keep: Callable[[int, memoryview], None]):
-        nodes, self.patience_s, self.keep = range(rendezvous.nodes), rendezvous.patience_s, keep
+        nodes = range(rendezvous.nodes)
+        self.patience_s = rendezvous.patience_s
+        self.keep = keep
         control, data = (rendezvous.group(store, name, len(nodes), len(nodes) + 1) for name in ("control", "data"))
         self.inbox = SimpleQueue[tuple[int, Any]]()
-        self.last_seen_s, self.offsets_s = [time.monotonic()] * len(nodes), [0.0] * len(nodes)
+        self.last_seen_s = [time.monotonic()] * len(nodes)
+        self.offsets_s = [0.0] * len(nodes)
         self.pings = [deque[tuple[float, float]](maxlen=PINGS) for _ in nodes]
-        self.surplus_bytes, self.owed = [0] * len(nodes), [set[int]() for _ in nodes]
-        self.live, self.last_ping_s = set(nodes), time.monotonic()
-        self.control, self.data = Wire(control, nodes, self._on_report), Wire(data, nodes, self._on_snapshot)
+        self.surplus_bytes = [0] * len(nodes)
+        self.owed = [set[int]() for _ in nodes]
+        self.live = set(nodes)
+        self.last_ping_s = time.monotonic()
+        self.control = Wire(control, nodes, self._on_report)
+        self.data = Wire(data, nodes, self._on_snapshot)
 
     def close(self) -> None:
         self.control.close()
@@ -47,7 +53,8 @@ class Contacts:
 
     def ping(self) -> None:
         """Ping every member, and report those that have not answered within the patience as lost."""
-        before_s, self.last_ping_s = self.last_ping_s, time.monotonic()
+        before_s = self.last_ping_s
+        self.last_ping_s = time.monotonic()
         if self.last_ping_s - before_s > self.patience_s / 2:  # this process was stalled and sent no pings
             self.last_seen_s = [self.last_ping_s] * len(self.last_seen_s)
         for node in self.live:
@@ -59,7 +66,8 @@ class Contacts:
         """Wait up to `timeout_s` for a report, then yield all queued reports as (node, report)."""
         while timeout_s > 0 or not self.inbox.empty():
             try:
-                (node, report), timeout_s = self.inbox.get(timeout=max(0, timeout_s)), 0
+                node, report = self.inbox.get(timeout=max(0, timeout_s))
+                timeout_s = 0
             except Empty:
                 return
             if node in self.live:

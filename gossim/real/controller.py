@@ -29,7 +29,8 @@ from .placement import Placement
 from .plain import encoded
 from .stepper import SpeculativeStep
 
-PING_S, FIRST_PINGS = 0.25, 5
+PING_S = 0.25
+FIRST_PINGS = 5
 
 OVERDUE_FACTOR = 10
 """An operation is considered hung if it is late by this many times the longest of its kind, and twice `--patience`."""
@@ -79,13 +80,18 @@ class Controller:
     world: World
 
     def __init__(self, arm: Arm, contacts: Contacts, journal: Journal, verifies: bool, gradient_s: float):
-        self.arm, self.contacts, self.journal, self.verifies = arm, contacts, journal, verifies
+        self.arm = arm
+        self.contacts = contacts
+        self.journal = journal
+        self.verifies = verifies
         self.clock: Clock = _RealClock(self)
         self.placement = Placement(len(contacts.live))
         self.awaited: dict[int, Awaited] = {}
         self.lost: dict[int, str] = {}
         self.longest_s = defaultdict(float, gradient=gradient_s)
-        self.tickets, self.slots, self.origin_s = count(), 0, 0.0
+        self.tickets = count()
+        self.slots = 0
+        self.origin_s = 0.0
         self.last_tick: dict[int, int] = defaultdict(int)
         self.crowded = Counter[bool]()  # probes, by whether earlier snapshots were still pending
         self.control_s = 0.0  # total delay that the controller added to the start of gradients
@@ -98,14 +104,16 @@ class Controller:
 
     def run(self, world: World, advance: Callable[[float, int], None]) -> None:
         """Run a world to its end, and wait for its snapshots. Raises ProcessLost or RunError."""
-        self.world, watch_s = world, 0.0
+        self.world = world
+        watch_s = 0.0
         while any(len(self.contacts.pings[node]) < FIRST_PINGS for node in self.contacts.live):
             self.contacts.ping()
             for node, (_, why) in self.contacts.reports(0.01):
                 raise ProcessLost(f"the process of {self._name(node)} {why}")
         self.origin_s = time.monotonic()
         while not world.finished:
-            if (wait_s := Clock.peek(self.clock) / PER_SECOND - self.now_s) > 0:
+            wait_s = Clock.peek(self.clock) / PER_SECOND - self.now_s
+            if wait_s > 0:
                 self._flush()
             self._listen(min(wait_s, PING_S))
             due = ticks(self.now_s)
@@ -125,7 +133,8 @@ class Controller:
     # The interface that the world calls.
 
     def compute(self, event: Completion, drawn_s: float) -> None:
-        worker, began = self.world.workers[event.node], self.clock.now
+        worker = self.world.workers[event.node]
+        began = self.clock.now
         self.current[event.node] = event
 
         def account(seconds: float, _: Any) -> None:
@@ -153,7 +162,9 @@ class Controller:
 
     def _averages_ahead(self) -> bool:
         """Return whether every gradient is certain to be averaged, unchanged, with those of all other workers."""
-        arm, algorithm, context = self.arm, self.arm.algorithm, self.world.context
+        arm = self.arm
+        algorithm = self.arm.algorithm
+        context = self.world.context
         return (
             Capability.AVERAGES_EVERY_GRADIENT in context.capabilities
             and isinstance(algorithm, WithCollective)
@@ -166,7 +177,8 @@ class Controller:
         )
 
     def carry(self, transfer: Transfer, arrive: Callable[[], Any]) -> None:
-        link, size_bytes = (transfer.sender, transfer.receiver), math.ceil(transfer.size_bytes)
+        link = (transfer.sender, transfer.receiver)
+        size_bytes = math.ceil(transfer.size_bytes)
         if transfer.receiver in self.lost:
             return self.clock.after(self.longest_s["message"], arrive)
         ticket = self._await("message", link, size_bytes, lambda tick, _: self.clock.at(tick, arrive))
@@ -193,7 +205,8 @@ class Controller:
     ) -> int:
         """Assign the pending operations to members, and return the ticket with which the end will be reported."""
         self._place()
-        ticket, left = next(self.tickets), set(nodes[1:] if activity == "message" else nodes)
+        ticket = next(self.tickets)
+        left = set(nodes[1:] if activity == "message" else nodes)
         self.awaited[ticket] = Awaited(activity, nodes, size_bytes, left, then, self.clock.now_s + min_s)
         return ticket
 
@@ -241,7 +254,8 @@ class Controller:
 
     def _ended(self, node: int, ticket: int, start_s: float, end_s: float) -> None:
         """Process a report whose times are on the members' clocks. An all-reduce starts when its last member does."""
-        pending, offsets_s = self.awaited[ticket], self.contacts.offsets_s
+        pending = self.awaited[ticket]
+        offsets_s = self.contacts.offsets_s
         starter = pending.nodes[0] if pending.activity == "message" else node
         pending.start_s = max(pending.start_s, start_s + offsets_s[starter] - self.origin_s)
         pending.end_s = max(pending.end_s, end_s + offsets_s[node] - self.origin_s)
@@ -273,9 +287,8 @@ class Controller:
         if error := self.journal.error:
             raise ProcessLost(f"at {self.clock.now_s:.3g} s, the snapshots cannot be written: {error.strerror}")
         for pending in self.awaited.values():
-            if (late_s := self.now_s - pending.due_s) > max(
-                2 * self.contacts.patience_s, OVERDUE_FACTOR * self.longest_s[pending.activity]
-            ):
+            late_s = self.now_s - pending.due_s
+            if late_s > max(2 * self.contacts.patience_s, OVERDUE_FACTOR * self.longest_s[pending.activity]):
                 if pending.activity == "gradient":
                     return self._lose(pending.nodes[0], f"hangs in a gradient, which is {late_s:.0f} s late")
                 raise ProcessLost(
@@ -298,7 +311,8 @@ class Controller:
 
     def _lose(self, node: int, why: str) -> None:
         """Continue without a worker, as after a simulated crash. Raises ProcessLost if the algorithm cannot."""
-        arm, description = self.arm, f"at {self.now_s:.3g} s, the process of {self._name(node)} {why}"
+        arm = self.arm
+        description = f"at {self.now_s:.3g} s, the process of {self._name(node)} {why}"
         if (
             node >= arm.workers
             or len(self.lost) + 1 == arm.workers

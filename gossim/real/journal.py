@@ -39,7 +39,8 @@ class Journal:
 
     def __init__(self, folder: Path | None, like: torch.Tensor):
         self.notes, self.snapshots = (tempfile.TemporaryFile(dir=folder, buffering=0) for _ in range(2))  # noqa: SIM115
-        self.like, self.lock = like, threading.Lock()
+        self.like = like
+        self.lock = threading.Lock()
         self.error: OSError | None = None
 
     def close(self) -> None:
@@ -75,7 +76,8 @@ class Journal:
         """Return the snapshot in a slot, or None if it is missing or incomplete."""
         with open(self.snapshots.fileno(), "rb", closefd=False) as file:
             file.seek(slot * (self.like.nbytes + 1))
-            data, mark = bytearray(file.read(self.like.nbytes)), file.read(1)
+            data = bytearray(file.read(self.like.nbytes))
+            mark = file.read(1)
         return torch.frombuffer(data, dtype=self.like.dtype).to(self.like.device, copy=True) if mark == b"!" else None
 
     def probes(self, lost: set[int]) -> Iterator[tuple[list[torch.Tensor], ProbeStats]]:
@@ -86,7 +88,8 @@ class Journal:
         for _, probe, first in self.read("probe"):
             rows, stats = decoded(probe)
             snapshots = [self.snapshot(first + node) for node in range(len(rows))]
-            if not (missing := {node for node, row in enumerate(snapshots) if row is None}) <= lost:
+            missing = {node for node, row in enumerate(snapshots) if row is None}
+            if not missing <= lost:
                 return
             for worker in missing:
                 stats.by_worker.takes_part[worker] = False
@@ -104,7 +107,8 @@ class Journal:
         Raises:
             RunError: If a snapshot or an all-reduce differs from the replay.
         """
-        replay, checked = Reference(recorder.problem, recorder.measure), {"snapshots": 0, "sums": 0, "sum_error": 0.0}
+        replay = Reference(recorder.problem, recorder.measure)
+        checked = {"snapshots": 0, "sums": 0, "sum_error": 0.0}
         for kind, content, *slot in self.read("op", "probe", "sum"):
             if kind == "op":
                 replay.run([decoded(content)])

@@ -27,7 +27,8 @@ from .wire import RendezvousInfo, start_thread
 Start = Callable[[Any, RendezvousInfo, int], BaseProcess]
 """Starts a node's process, given the task's description as JSON-compatible data."""
 
-POLL_S, STARTUP_PATIENCES = 0.05, 30
+POLL_S = 0.05
+STARTUP_PATIENCES = 30
 """The polling interval for the store, and the time limit for a member's start-up as a multiple of the patience."""
 
 
@@ -67,14 +68,16 @@ def report_ready(store: dist.Store, node: int, gradient_s: float | str) -> None:
 def _wait_until_ready(rendezvous: RendezvousInfo, store: dist.Store, is_alive: Callable[[int], bool]) -> float:
     is_local = os.path.isabs(rendezvous.store)
     hint = "a script needs `if __name__ == '__main__':`" if is_local else "start all ranks again"
-    longest_s, end_s = 0.0, time.monotonic() + STARTUP_PATIENCES * rendezvous.patience_s
+    longest_s = 0.0
+    end_s = time.monotonic() + STARTUP_PATIENCES * rendezvous.patience_s
     for node in range(rendezvous.nodes):
         process = f"the process of node {node}" + ("" if is_local else f" (rank {node + 1})")
         while not store.check([f"ready/{node}"]):
             if not is_alive(node) or time.monotonic() > end_s:
                 raise ProcessLost(f"{process} did not start: its machine may be down or out of memory; {hint}")
             time.sleep(POLL_S)
-        if isinstance(report := json.loads(store.get(f"ready/{node}")), str):
+        report = json.loads(store.get(f"ready/{node}"))
+        if isinstance(report, str):
             raise InputError(f"{process}: {report}")
         longest_s = max(longest_s, report)
     store.set("go", "")
@@ -85,7 +88,9 @@ class Launched(AbstractContextManager["Launched"]):
     """One of the `size` ranks of a launcher. Rank 0 is the controller, and rank r starts the process of node r − 1."""
 
     def __init__(self, rank: int, size: int, patience_s: float):
-        self.rank, self.size, self.tasks = rank, size, count()
+        self.rank = rank
+        self.size = size
+        self.tasks = count()
         self.prefix = f"gossim/real/{os.environ.get('TORCHELASTIC_RESTART_COUNT')}"
         self.store, self.address = Rendezvous(rank, size, patience_s).join(self.prefix)
 
@@ -100,10 +105,8 @@ class Launched(AbstractContextManager["Launched"]):
     @contextmanager
     def members(self, order: Any, nodes: int, patience_s: float) -> Iterator[tuple[RendezvousInfo, float]]:
         """Like `local_members`, but the other ranks start the members."""
-        rendezvous, start_s = (
-            RendezvousInfo(self.address, f"{self.prefix}/{next(self.tasks)}", nodes, patience_s),
-            time.monotonic(),
-        )
+        rendezvous = RendezvousInfo(self.address, f"{self.prefix}/{next(self.tasks)}", nodes, patience_s)
+        start_s = time.monotonic()
         self.store.set(f"order/{rendezvous.prefix}", json.dumps(order))
         self.store.set("task", json.dumps(rendezvous))
 
@@ -123,7 +126,8 @@ class Launched(AbstractContextManager["Launched"]):
         """
         self._task: Any = None
         self._process: BaseProcess | None = None
-        self._last_seen_s, task = time.monotonic(), None
+        self._last_seen_s = time.monotonic()
+        task = None
         poller = start_thread(self._poll_store)
         with ExitStack() as stack:
             while self._task != "end":
@@ -138,7 +142,8 @@ class Launched(AbstractContextManager["Launched"]):
                 time.sleep(POLL_S)
 
     def _poll_store(self) -> None:
-        previous, alive_key = None, ""
+        previous = None
+        alive_key = ""
         with suppress(RuntimeError):
             while (current := json.loads(self.store.get("task")) if self.store.check(["task"]) else None) != "end":
                 if previous != (previous := current):

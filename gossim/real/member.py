@@ -33,9 +33,12 @@ class Member:
     """
 
     def __init__(self, node: int, workers: int, problem: Problem | None, rendezvous: RendezvousInfo, store: dist.Store):
-        self.node, self.controller, self.patience_s = node, rendezvous.nodes, rendezvous.patience_s
+        self.node = node
+        self.controller = rendezvous.nodes
+        self.patience_s = rendezvous.patience_s
         self.vectors = Vectors(problem.initial() if problem else torch.zeros(1))
-        self.surplus_bytes, self.last_seen_s = 0, time.monotonic()
+        self.surplus_bytes = 0
+        self.last_seen_s = time.monotonic()
         self.reports = SimpleQueue[tuple[Any, ...]]()
         control, data = (rendezvous.group(store, name, node, rendezvous.nodes + 1) for name in ("control", "data"))
         group = self._worker_group(workers, rendezvous, store) if node < workers else None

@@ -34,7 +34,9 @@ class Value:
     depth = 0
 
     def __init__(self, number: int, holders: Iterable[int], unused: list[list[int]]):
-        self.number, self.holders, self.unused = number, set(holders), unused
+        self.number = number
+        self.holders = set(holders)
+        self.unused = unused
 
     def __del__(self) -> None:
         for holder in () if self.pending_op else self.holders:
@@ -61,7 +63,8 @@ class Placement:
 
     def take(self, node: int) -> list[Any]:
         """Remove and return a process's queued commands, followed by one that frees its unused vectors."""
-        commands, self.commands[node] = self.commands[node], []
+        commands = self.commands[node]
+        self.commands[node] = []
         if commands and self.unused[node]:
             commands.append(["free", self.unused[node]])
             self.unused[node] = []
@@ -71,7 +74,8 @@ class Placement:
         """Assign an operation to a process, or defer it."""
         match op:
             case Grad(_, at, worker, step):
-                value, read = self.new([worker]), self.need(self.rows[at], {worker})
+                value = self.new([worker])
+                read = self.need(self.rows[at], {worker})
                 self.commands[worker].append(["gradient", value.number, read, step])
             case Combine(_, [(1.0, row)]):
                 value = self.rows[row]
@@ -86,7 +90,8 @@ class Placement:
         value = self.new(
             set.intersection(*[operand.holders for operand in inputs]) if inputs else range(len(self.commands))
         )
-        value.pending_op, value.inputs = pending_op, inputs
+        value.pending_op = pending_op
+        value.inputs = inputs
         value.depth = 1 + max([0, *[operand.depth for operand in inputs]])
         if len(value.holders) == 1 or value.depth > MAX_DEPTH:
             self.need(value, value.holders or {0})
@@ -123,7 +128,8 @@ class Placement:
 
     def reduce(self, row: int, members: Sequence[int], how: str, size_bytes: int, ticket: int) -> None:
         """Compute a mean by all-reduce among `members`. `how` is one of the methods of `AllReducer`."""
-        mean, total = self.rows[row], self.new(members)
+        mean = self.rows[row]
+        total = self.new(members)
         is_sum = mean.pending_op and mean.pending_op[0] == "combine"
         terms: dict[int, list[tuple[float, int]]] = {member: [] for member in members}
         for share, value in (

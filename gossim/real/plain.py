@@ -65,7 +65,8 @@ def unpack(layout: list[int], data: memoryview, like: torch.Tensor) -> torch.Ten
     if 0 < count == length:
         dense = torch.frombuffer(data, dtype=like.dtype)
         return dense.to(like.device, copy=dense.data_ptr() % 64 > 0)  # rounding may depend on the alignment
-    vector, size = torch.zeros(length, dtype=like.dtype), count * like.itemsize
+    vector = torch.zeros(length, dtype=like.dtype)
+    size = count * like.itemsize
     if count:
         values = torch.frombuffer(data[:size], dtype=like.dtype)
         if first < 0:

@@ -33,11 +33,17 @@ class Rendezvous:
     """
 
     def __init__(self, rank: int, size: int, patience_s: float):
-        host, port = os.environ.get("MASTER_ADDR"), os.environ.get("MASTER_PORT", "")
+        host = os.environ.get("MASTER_ADDR")
+        port = os.environ.get("MASTER_PORT", "")
         if not (host and port.isdecimal() and 0 < int(port) < 2**16):
             raise InputError("--real: set MASTER_ADDR to the machine of rank 0, and MASTER_PORT to a free port there")
-        self.host, self.port, self.rank, self.size = host, int(port), rank, size
-        self.timeout_s, self.start_s, self.has_notified = JOIN_PATIENCES * patience_s, time.monotonic(), False
+        self.host = host
+        self.port = int(port)
+        self.rank = rank
+        self.size = size
+        self.timeout_s = JOIN_PATIENCES * patience_s
+        self.start_s = time.monotonic()
+        self.has_notified = False
 
     def join(self, prefix: str) -> tuple[dist.Store, str]:
         """Wait for all ranks.

@@ -50,9 +50,14 @@ class Stepper:
     def __init__(
         self, worker: int, problem: Problem | None, vectors: Vectors, reducer: AllReducer, report: Callable[..., None]
     ):
-        self.worker, self.problem, self.vectors, self.reducer, self.report = worker, problem, vectors, reducer, report
+        self.worker = worker
+        self.problem = problem
+        self.vectors = vectors
+        self.reducer = reducer
+        self.report = report
         self.has_message = False
-        self._queue, self._cancelled = SimpleQueue[Callable[[], None]](), threading.Event()
+        self._queue = SimpleQueue[Callable[[], None]]()
+        self._cancelled = threading.Event()
         self._last = _Gradient(-1, vectors.like, vectors.like, 0.0, 0.0)
         self._speculative: _Gradient | None = None
         self._spent_s = 0.0  # time spent on gradients since the last `work`
@@ -92,8 +97,11 @@ class Stepper:
 
     def _work(self, ticket: int, seconds: float, speculative_step: SpeculativeStep, cancelled: threading.Event) -> None:
         start_s = self._speculative.start_s if self._speculative else time.monotonic() - self._spent_s
-        seconds, self._spent_s, self._speculative = max(seconds, self._spent_s), 0.0, None
-        if (left_s := start_s + seconds - time.monotonic()) > 0:
+        seconds = max(seconds, self._spent_s)
+        self._spent_s = 0.0
+        self._speculative = None
+        left_s = start_s + seconds - time.monotonic()
+        if left_s > 0:
             cancelled.wait(left_s)
             seconds = max(seconds, time.monotonic() - start_s)
         with self.vectors.lock:  # the controller must see this report and message arrivals in the same order
@@ -103,6 +111,7 @@ class Stepper:
         if speculative_step.average:
             vector = self.reducer.add_speculatively(speculative_step.average[0] * vector, speculative_step.average[1])
         if speculative_step.step and not (speculative_step.listens and has_message) and not cancelled.is_set():
-            start_s, (keep, rate) = time.monotonic(), speculative_step.step
+            start_s = time.monotonic()
+            keep, rate = speculative_step.step
             guess = self._compute(self.vectors.combined([keep, -rate], at, vector), number + 1)
             self._speculative = guess._replace(start_s=start_s, seconds=time.monotonic() - start_s)

@@ -24,14 +24,16 @@ class Vectors:
     """A thread-safe store of write-once vectors. The vector with key 0 is `initial`."""
 
     def __init__(self, initial: torch.Tensor):
-        self.like, self.lock = initial, threading.RLock()
+        self.like = initial
+        self.lock = threading.RLock()
         self.cells: dict[Hashable, Cell] = defaultdict(Cell)
         self._ready_callbacks: deque[Callable[[], None]] = deque()
         self.put(0, initial)
 
     def put(self, key: Hashable, vector: torch.Tensor) -> None:
         with self.lock:
-            cell, is_nested = self.cells[key], bool(self._ready_callbacks)
+            cell = self.cells[key]
+            is_nested = bool(self._ready_callbacks)
             cell.vector = vector
             self._ready_callbacks += cell.waiting
             cell.waiting = []

@@ -23,7 +23,8 @@ import torch.distributed as dist
 from ..errors import InputError
 from .plain import to_json
 
-BUFFER_BYTES, BUFFERS = 2**20, 4
+BUFFER_BYTES = 2**20
+BUFFERS = 4
 """The size and number of the receive buffers that are posted for each peer.
 
 gloo sends only after the receiver has posted a buffer, so a message that fits one leaves immediately. For a larger
@@ -84,7 +85,8 @@ class RendezvousInfo(NamedTuple):
             with socket.create_connection(self.store.rpartition(":")[::2], self.patience_s) as route:
                 device = gloo.create_device(hostname=route.getsockname()[0])
         options = gloo._Options()
-        options._devices, options._threads = [device], 1
+        options._devices = [device]
+        options._threads = 1
         options._timeout = timedelta(seconds=max(30, self.patience_s))
         return gloo(dist.PrefixStore(name, store), rank, size, options)
 
@@ -103,7 +105,9 @@ class Wire:
     """
 
     def __init__(self, group: Any, peers: Iterable[int], on_message: MessageHandler):
-        self.group, self.on_message, self.lock = group, on_message, threading.Lock()
+        self.group = group
+        self.on_message = on_message
+        self.lock = threading.Lock()
         self.in_flight = {peer: SimpleQueue[Any]() for peer in peers}
         self.threads = [
             start_thread(callback, peer) for peer in self.in_flight for callback in (self._receive, self._release)
@@ -153,7 +157,8 @@ class Wire:
     def _parts(self, peer: int, first: memoryview) -> list[memoryview]:
         (count,) = struct.unpack_from("<Q", first)
         sizes = struct.unpack_from(f"<{count}Q", first, 8)
-        if (ends := list(accumulate(sizes, initial=8 + 8 * count)))[-1] <= BUFFER_BYTES:
+        ends = list(accumulate(sizes, initial=8 + 8 * count))
+        if ends[-1] <= BUFFER_BYTES:
             return [memoryview(bytearray(first[start:end])) for start, end in pairwise(ends)]
         buffers = [torch.empty(size, dtype=torch.uint8) for size in sizes]
         for work in [self.group.recv([buffer], peer, LONG) for buffer in buffers if len(buffer)]:

@@ -113,7 +113,9 @@ def _worker_states(results: RunData, arm: str, end_s: float) -> tuple[pd.DataFra
 
     The table is read in chunks because it may not fit in memory.
     """
-    shown, last, last_s = [], [], of_first_seed(results, "probes", arm, ["time_s"])["time_s"].max()
+    shown = []
+    last = []
+    last_s = of_first_seed(results, "probes", arm, ["time_s"])["time_s"].max()
     for piece in results.pieces_of_run("workers", arm, results.scenario.seed):
         shown.append(piece[(piece["worker"] < MAX_WORKERS) & (piece["time_s"] <= end_s)].copy())
         last.append(piece[piece["time_s"] == last_s].copy())

@@ -175,7 +175,8 @@ def _draw_figure(results: RunData, curves: pd.DataFrame, x: str, y: str) -> tupl
     An arm is omitted if it diverged or, for the consensus distance, if its workers always agree.
     """
     agreed_s: dict[str, float] = {}
-    shown, log = curves, y.endswith("_loss") and bool((curves[y] > 0).all())
+    shown = curves
+    log = y.endswith("_loss") and bool((curves[y] > 0).all())
     if y in ("consensus_distance", *AGREEMENT):
         differing = curves[curves.groupby("arm")[y].transform("max") > 0]
         positive, agreed_s = until_agreement(differing, y) if len(differing) else (None, {})
@@ -213,7 +214,8 @@ def _value_axis(results: RunData, figure: go.Figure, y: str, ends: tuple[float, 
         text = {"text": f"target {goal:g}", "textposition": "start", "yanchor": anchor}
         figure.add_hline(y=goal, line={"dash": "dot", "width": 2, "color": "#888888"}, label=text)
     if log:
-        low, high = min(ends[0], goal or ends[0]), max(ends[1], goal or ends[1])
+        low = min(ends[0], goal or ends[0])
+        high = max(ends[1], goal or ends[1])
         figure.update_yaxes(tickvals=tick_marks(low, high), tickformat="~g", automargin=True)
 
 
@@ -229,7 +231,8 @@ def tick_marks(low: float, high: float) -> list[float] | None:
 
 def _add_arm_line(results: RunData, figure: go.Figure, arm: str, index: int, rows: pd.DataFrame, x: str) -> None:
     """Add an arm's mean to the figure, with a band for the range if the seeds differ."""
-    rows, look = _downsample(rows, len(results.scenario.arms)), _line_style(results, arm, index)
+    rows = _downsample(rows, len(results.scenario.arms))
+    look = _line_style(results, arm, index)
     mode = "lines" if len(rows) > 1 else "markers"  # a line through one point would be invisible
     shared = {"meta": index, "mode": mode, "x": rows[x].to_numpy()}
     if (rows["min"] < rows["max"]).any():
@@ -238,7 +241,8 @@ def _add_arm_line(results: RunData, figure: go.Figure, arm: str, index: int, row
         figure.add_scatter(**edge, y=rows["min"].to_numpy())
         figure.add_scatter(**edge, y=rows["max"].to_numpy(), fill="tonexty", fillcolor=shade)
     # Plotly interprets some HTML tags and entities in labels, so names are escaped.
-    name, hover_format = html.escape(arm, quote=False), "%{y:.4g}"
+    name = html.escape(arm, quote=False)
+    hover_format = "%{y:.4g}"
     figure.add_scatter(
         **shared, y=rows["mean"].to_numpy(), name=name, line=look | {"width": 2.5}, hovertemplate=hover_format
     )

@@ -51,10 +51,8 @@ def page(results: RunData, lead: str = "", lead_charts: Sequence[Chart] = ()) ->
     if results.is_empty:
         raise InputError("the run was stopped before it recorded anything: there is nothing to report")
     animation_data = animation(results)
-    static_charts, side_charts = (
-        charts(results),
-        animation_charts(results, animation_data["end_s"]) if animation_data else [],
-    )
+    static_charts = charts(results)
+    side_charts = animation_charts(results, animation_data["end_s"]) if animation_data else []
     shown = [chart.data() for chart in [*lead_charts, *side_charts, *static_charts]]
     name = results.scenario.title or ", ".join(results.scenario.arms)
     parts = {
@@ -88,7 +86,8 @@ def animation_page(results: RunData) -> str:
     Returns:
         The HTML source, or an empty string if no activity was recorded.
     """
-    if (animation_data := animation(results)) is None:
+    animation_data = animation(results)
+    if animation_data is None:
         return ""
     return Template(asset("animation_page.html")).substitute(
         title=html.escape(results.scenario.title or "gossim"),
@@ -112,7 +111,8 @@ def asset(name: str) -> str:
 
 def _run_info_line(results: RunData) -> str:
     """Return a line with the gossim version, seeds and device, and the status if the run is incomplete."""
-    manifest, seeds = results.manifest, results.scenario.seeds
+    manifest = results.manifest
+    seeds = results.scenario.seeds
     seed_range = f"seed {seeds[0]}" if len(seeds) == 1 else f"seeds {seeds[0]} to {seeds[-1]}"
     version = manifest.get("versions", {}).get("gossim", "")
     status = manifest.get("status", "")

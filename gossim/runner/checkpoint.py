@@ -85,11 +85,17 @@ class Checkpoints:
         agreed: Callable[[Any], Any] = lambda value: value,
         resumed: Callable[[float], None] = lambda seconds: None,
     ):
-        self.world, self.plane, self.record, self.every_s = world, plane, record, every_s
-        self.agreed, self.resumed = agreed, resumed
-        self.begun_s, self.due_s = time.monotonic(), time.monotonic() + every_s
+        self.world = world
+        self.plane = plane
+        self.record = record
+        self.every_s = every_s
+        self.agreed = agreed
+        self.resumed = resumed
+        self.begun_s = time.monotonic()
+        self.due_s = time.monotonic() + every_s
         self.windows = self.digest = 0
-        self.is_quick, self.chunk_s = False, max(every_s / CHECKS_PER_INTERVAL, QUICK_S)
+        self.is_quick = False
+        self.chunk_s = max(every_s / CHECKS_PER_INTERVAL, QUICK_S)
         self.values = np.zeros((0, 0))
         self.has_warned = False
         self.ahead: Position | None = agreed(self._load())
@@ -109,7 +115,8 @@ class Checkpoints:
             NotRepeated: If the replay differs from the run that saved the checkpoint.
         """
         self.count(window)
-        position, begun_s = self.ahead, time.monotonic()
+        position = self.ahead
+        begun_s = time.monotonic()
         if position and self.windows < position.windows:
             return False
         if position and position.waves is None:
@@ -126,14 +133,17 @@ class Checkpoints:
         """Execute a window in chunks of waves that take about `chunk_s`. A small first chunk measures the speed."""
         from ..execute.window_waves import WindowWaves  # imports torch
 
-        waves, afterwards = WindowWaves(window, len(self.world.program.rows)), rows_in_use(self.world)
-        done, count = (position and position.waves) or 0, 2
+        waves = WindowWaves(window, len(self.world.program.rows))
+        afterwards = rows_in_use(self.world)
+        done = (position and position.waves) or 0
+        count = 2
         if position:
             self._restore(position, waves.rows_needed(done, afterwards))
         while done < waves.count:
             begun_s = time.monotonic()
             self.plane.run(waves.between(done, done + count), afterwards if done + count >= waves.count else None)
-            done, wave_s = done + count, max(time.monotonic() - begun_s, 1e-6) / max(count - 1, 1)
+            done = done + count
+            wave_s = max(time.monotonic() - begun_s, 1e-6) / max(count - 1, 1)
             count = self.agreed(math.ceil(min(self.chunk_s / wave_s, waves.count)))
             if done < waves.count and self.is_due():
                 self.save(waves.rows_needed(done, afterwards), done)
@@ -170,16 +180,20 @@ class Checkpoints:
 
     def _load(self) -> Position | None:
         """Read the values and the tables of the last checkpoint, if there is a usable one."""
-        record, parts = self.record, self.record.parts
+        record = self.record
+        parts = self.record.parts
         if parts is None:
             return None
         path = parts.checkpoint(record.place, record.seed)
-        if (archive := parts.read(path, without=VALUES)) is None:
+        archive = parts.read(path, without=VALUES)
+        if archive is None:
             return None
         with suppress(InputError, KeyError, TypeError, ValueError, OSError, zipfile.BadZipFile):
             about = json.loads(archive[ABOUT])
-            rows, waves = list(about["rows"]), int(about.get("waves") or 0) or None
-            copies, seconds = dict(about.get("copies", ())), float(about["seconds"])
+            rows = list(about["rows"])
+            waves = int(about.get("waves") or 0) or None
+            copies = dict(about.get("copies", ()))
+            seconds = float(about["seconds"])
             position = Position(int(about["windows"]), int(about["digest"]), rows, seconds, waves, [*copies.items()])
             with zipfile.ZipFile(path) as whole, whole.open(VALUES) as file:  # read in chunks, without a second copy
                 self.values = np.lib.format.read_array(file, allow_pickle=False)

@@ -68,7 +68,8 @@ def stored_state(
     directory: RunDirectory, scenario: Scenario, identity: Identity
 ) -> Literal["none", "unfinished", "finished"]:
     """Return the state of this run in a directory. Raises InputError if a different run there would be lost."""
-    if (manifest := directory.begun) is None:
+    manifest = directory.begun
+    if manifest is None:
         return "none"
     finished = is_finished(manifest, scenario)
     requested = identity._replace(device=None) if finished else identity
@@ -112,7 +113,8 @@ def stale_weights(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -
 
 def reject_overwrite(directory: RunDirectory, why: str = "") -> None:
     """Raise InputError if the directory holds a run with a finished or resumable task."""
-    if (manifest := directory.begun) is None:
+    manifest = directory.begun
+    if manifest is None:
         return
     if any(entry["status"] in ("complete", "interrupted") for entry in manifest["runs"]) or directory.parts("").any():
         what = "a complete run" if manifest["status"] == "complete" else "an unfinished run"

@@ -109,7 +109,8 @@ class RunPlan:
         """Return the results. Raises RunError if a task failed, and InputError if a stored run lacks verification."""
         if errors := task_errors(results.manifest):
             raise RunError(errors, results)
-        arms, entries = results.scenario.arms, results.manifest["runs"]
+        arms = results.scenario.arms
+        entries = results.manifest["runs"]
         if self.verify and any("verified" not in entry and arms[entry["arm"]].problem for entry in entries):
             path = self.directory and self.directory.path
             raise InputError(f"{path}: ran without --verify, so its program was not kept; --force runs it again")
@@ -117,7 +118,8 @@ class RunPlan:
 
     def prepare(self, progress: Progress) -> tuple[TaskStore, int]:
         """Build and check each arm's problem. Returns the task store and the number of processes."""
-        scenario, identity = self.scenario, self.identity
+        scenario = self.scenario
+        identity = self.identity
         expected_device = likely_device(scenario, identity.with_gradients)
         if self._jobs_on(expected_device)[1] > 1:  # early, so that their imports overlap with the checks
             reject_redefined_classes(scenario)
@@ -135,7 +137,8 @@ class RunPlan:
 
     def _jobs_on(self, device: str) -> tuple[int, int]:
         """Return the number of local processes wanted for this device type, and how many of them fit into memory."""
-        scenario, gradients = self.scenario, self.identity.with_gradients
+        scenario = self.scenario
+        gradients = self.identity.with_gradients
         wanted = 1 if self.cluster else self.jobs or default_jobs(scenario, gradients, device)
         wanted = min(wanted, len(scenario.arms) * scenario.repeats)
         return wanted, affordable_jobs(scenario, gradients, wanted) if self.limits and wanted > 1 else wanted

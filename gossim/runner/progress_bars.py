@@ -62,14 +62,18 @@ class LiveProgress(_Bars):
         estimated_s: Mapping[str, float] | None = None,
     ):
         self.unit = "s" if real is True else "s simulated"
-        self.console, self.repeats, runs = console, scenario.repeats, len(scenario.arms) * scenario.repeats
+        self.console = console
+        self.repeats = scenario.repeats
+        runs = len(scenario.arms) * scenario.repeats
         columns = TextColumn("{task.description}", markup=False), BarColumn(), TextColumn("{task.fields[text]}")
         self.bars = Progress(*columns, console=console, disable=not console.is_terminal, transient=True)
         self.tasks = {name: self.bars.add_task(name, total=self.repeats, text="") for name in scenario.arms}
         self.all = self.bars.add_task("all", total=runs, text="preparing")
         self.finished, self.before = Counter[str](), 0.0  # `before` counts tasks done by earlier commands
         self.running: dict[tuple[str, int], _RunningTask] = {}
-        self.has_begun, self.begun_s, self.due_s = False, time.perf_counter(), 0.0
+        self.has_begun = False
+        self.begun_s = time.perf_counter()
+        self.due_s = 0.0
         if runs >= MANY_TASKS:
             console.print(f"preparing {runs:,} runs: every arm with every seed", highlight=False)
 
@@ -86,11 +90,13 @@ class LiveProgress(_Bars):
             self.console.print(f"{name}, seed {seed}: done before", highlight=False, markup=False)
 
     def resumed(self, time_s: float, gradient_steps: int, seconds: float) -> None:
-        self.now.time_s, self.now.steps = time_s, gradient_steps
+        self.now.time_s = time_s
+        self.now.steps = gradient_steps
         self.before += self.now.share
 
     def advance(self, time_s: float, gradient_steps: int) -> None:
-        self.now.time_s, self.now.steps = time_s, gradient_steps
+        self.now.time_s = time_s
+        self.now.steps = gradient_steps
         if self.console.is_terminal and time.perf_counter() >= self.due_s:
             self._show()
 
@@ -109,12 +115,14 @@ class LiveProgress(_Bars):
 
     def _show(self) -> str:
         """Update the current arm's bar and the overall bar. Returns the remaining time at the average speed so far."""
-        now, self.due_s = self.now, time.perf_counter() + SHOWN_EVERY_S
+        now = self.now
+        self.due_s = time.perf_counter() + SHOWN_EVERY_S
         share = sum(task.share for task in self.running.values() if task.name == now.name)
         text = f"{now.time_s:8.1f} {self.unit} {now.steps:9,d} steps"
         self.bars.update(self.tasks[now.name], completed=self.finished[now.name] + share, text=text)
         done = self.finished.total() + sum(task.share for task in self.running.values())
-        rest, ran = len(self.tasks) * self.repeats - done, done - self.before
+        rest = len(self.tasks) * self.repeats - done
+        ran = done - self.before
         left_s = min((time.perf_counter() - self.begun_s) * rest / ran, 1e9) if ran > 0 else 0
         left = f"about {timedelta(seconds=round(left_s))} left in total" if left_s else ""
         self.bars.update(self.all, completed=done, text=left)
@@ -126,11 +134,9 @@ class StageProgress(LiveProgress):
 
     def __init__(self, scenario: Scenario, console: Console):
         super().__init__(scenario, console)
-        self.console, self.lines, self.printed_s = (
-            Console(quiet=True, force_terminal=True),
-            console,
-            time.perf_counter(),
-        )
+        self.console = Console(quiet=True, force_terminal=True)
+        self.lines = console
+        self.printed_s = time.perf_counter()
         for task in self.tasks.values():
             self.bars.update(task, visible=False)
 
@@ -146,8 +152,12 @@ class _RunningTask:
     """The progress of a running task."""
 
     def __init__(self, name: str, seed: int, arm: Arm, limit: int | None):
-        self.name, self.seed, self.arm, self.limit = name, seed, arm, limit
-        self.time_s, self.steps = 0.0, 0
+        self.name = name
+        self.seed = seed
+        self.arm = arm
+        self.limit = limit
+        self.time_s = 0.0
+        self.steps = 0
 
     @property
     def share(self) -> float:
@@ -169,10 +179,12 @@ class SweepBar(_Bars):
             console=console,
             disable=not console.is_terminal,
         )
-        self.done, self.points = 0, 0
+        self.done = 0
+        self.points = 0
 
     def begin(self, points: int, done: int) -> None:
-        self.points, self.done = points, done
+        self.points = points
+        self.done = done
         self.task = self.bars.add_task("points", total=points, completed=done)
         if done:
             self.console.print(f"{done} of {points} points were done before", highlight=False)

@@ -96,13 +96,16 @@ class _Loop:
     """The scheduler's state: the stores that have `begun` but not finished, and the `running` tasks."""
 
     def __init__(self, backend: Backend, progress: Progress, ended: Callable[[TaskStore], None]):
-        self.backend, self.progress, self.ended = backend, progress, ended
+        self.backend = backend
+        self.progress = progress
+        self.ended = ended
         self.begun: list[TaskStore] = []
         self.running: dict[Future[Any], list[Stored]] = {}
 
     def run(self, stores: Iterable[TaskStore]) -> None:
         # Not `concurrent.futures.wait`: a signal could leave one of the locks that it takes locked forever.
-        done, todo = SimpleQueue[Future[Any]](), self._grouped(self._todo(stores))
+        done = SimpleQueue[Future[Any]]()
+        todo = self._grouped(self._todo(stores))
         while True:
             for clocks in itertools.islice(todo, self.backend.slots - len(self.running)):
                 self._start(clocks).add_done_callback(done.put)
@@ -117,7 +120,8 @@ class _Loop:
 
     def _start(self, clocks: list[list[Stored]]) -> Future[Any]:
         group = [stored for lanes in clocks for stored in lanes]
-        jobs, backend = [(task, store.resources) for store, task in group], self.backend
+        jobs = [(task, store.resources) for store, task in group]
+        backend = self.backend
         future: Future[Any] = (
             backend.start(*jobs[0], self.progress)
             if len(jobs) == 1
@@ -201,7 +205,8 @@ class _Loop:
 
 
 def _batching_key(store: TaskStore, task: Task) -> BatchingKey | None:
-    parts, identity = store.resources.parts, task.identity
+    parts = store.resources.parts
+    identity = task.identity
     if (
         not task.with_gradients
         or identity.executor != "batched"

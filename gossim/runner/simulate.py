@@ -76,7 +76,8 @@ def simulate(
         elif isinstance(error, RunError) and not isinstance(error, ProcessLost):
             entry["error"] = f"{task}: {error}"
         else:
-            entry["status"], raised = "interrupted" if isinstance(error, KeyboardInterrupt) else "failed", error
+            entry["status"] = "interrupted" if isinstance(error, KeyboardInterrupt) else "failed"
+            raised = error
     if isinstance(raised, OutOfMemory):
         release_memory()
     with (resources.stopwatch or NullStopwatch()).share("writing"):
@@ -84,7 +85,8 @@ def simulate(
 
 
 def _run_planes(task: Task, resources: Resources, progress: Progress, record: Recording, entry: dict[str, Any]) -> None:
-    arm, watch = task.arm, resources.stopwatch or NullStopwatch()
+    arm = task.arm
+    watch = resources.stopwatch or NullStopwatch()
     with watch.share("preparing"):
         planes: TrainingFactory | TimingOnlyFactory = TimingOnlyFactory()
         if task.with_gradients:
@@ -106,7 +108,9 @@ def _run_windows(
     task: Task, resources: Resources, progress: Progress, world: World, plane: Plane, record: Recording
 ) -> None:
     """Run the timing plane window by window, and after each window the numeric plane, which fills `record`."""
-    watch, exchange, saved = resources.stopwatch or NullStopwatch(), resources.exchange, None
+    watch = resources.stopwatch or NullStopwatch()
+    exchange = resources.exchange
+    saved = None
 
     def agreed(value: Any) -> Any:
         return exchange.all(value)[0] if exchange else value
@@ -167,7 +171,8 @@ class _Member:
     saved: Checkpoints | None = None
 
     def __init__(self, job: Job):
-        self.job, self.task = job, job.task
+        self.job = job
+        self.task = job.task
         self.record = Recording(job.task.name, job.task.seed, job.resources.parts, job.task.place)
 
     def recorder(self, problem: Problem) -> OnProbe:
@@ -216,7 +221,8 @@ def _run_together(clocks: list[list[_Member]]) -> None:
     from ..execute.shared_buffer import SharedBuffer  # imports torch
 
     task, resources, _ = clocks[0][0].job
-    watch, row_bytes = resources.stopwatch or NullStopwatch(), parameter_bytes(task.arm)
+    watch = resources.stopwatch or NullStopwatch()
+    row_bytes = parameter_bytes(task.arm)
     with watch.share("preparing"):
         specifications = [
             (members[0].task.arm, members[0].task.seed, [member.recorder for member in members]) for members in clocks
@@ -245,7 +251,8 @@ def _run_together(clocks: list[list[_Member]]) -> None:
 
 def with_rates(arms: list[Arm]) -> Arm:
     """Return a copy of the first arm that has one learning rate per lane."""
-    first, rates = arms[0], tuple([arm.optimizer.learning_rate for arm in arms if arm.optimizer])
+    first = arms[0]
+    rates = tuple([arm.optimizer.learning_rate for arm in arms if arm.optimizer])
     if first.optimizer is None or len(set(rates)) == 1:
         return first
     return first.model_copy(update={"optimizer": first.optimizer.model_copy(update={"learning_rate": ByLane(rates)})})
@@ -287,7 +294,8 @@ def task_threads(task: Task, threads: int | None) -> AbstractContextManager[None
 
 def add_totals(summary: Summary, entry: dict[str, Any]) -> None:
     """Add the final statistics of the timing plane to the manifest's `entry`."""
-    entry["staleness_steps"], entry["staleness_s"] = summary.staleness_steps, summary.staleness_s
+    entry["staleness_steps"] = summary.staleness_steps
+    entry["staleness_s"] = summary.staleness_s
     entry["messages_lost"] = summary.messages_lost
     steps = summary.gradient_steps
     entry["messages_per_step"] = summary.messages_sent / steps if steps else None

@@ -32,7 +32,8 @@ def form_of_search(source: Source, out: str | Path | None, build: Callable[[Sour
     """Like `form_of_run`, for the first trials of `tune`."""
 
     def is_stored(form: Source, path: Path) -> bool:
-        stored, search = _stored_scenario(path / TRIALS / "1"), build(form)
+        stored = _stored_scenario(path / TRIALS / "1")
+        search = build(form)
         return stored == search.trial(search.first)
 
     return _stored_form(source, out, is_stored)

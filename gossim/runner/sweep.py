@@ -134,7 +134,9 @@ class _Table:
     """The growing table of a sweep. It is rewritten as points finish, using at most a tenth of the wall time."""
 
     def __init__(self, sweep: Sweep, directory: SweepDirectory, progress: SweepProgress):
-        self.sweep, self.directory, self.progress = sweep, directory, progress
+        self.sweep = sweep
+        self.directory = directory
+        self.progress = progress
         self.running: dict[TaskStore, Point] = {}
         self.due_s = 0.0
 
@@ -156,7 +158,8 @@ class _Table:
     def stores(self, points: Sequence[Point], force: bool, limits: bool, remote: bool) -> Iterator[TaskStore]:
         """Yield the store of each point that can start. Its folder is cleared unless the run in it can resume."""
         for point in points:
-            folder, scenario = self.directory.run_directory(point), point.scenario.trusted()
+            folder = self.directory.run_directory(point)
+            scenario = point.scenario.trusted()
             resumes = False
             try:
                 identity = Identity.of(scenario)
@@ -184,6 +187,7 @@ class _Table:
         )
         self.directory.add(point, store.results() if store else None, error)
         self.progress.point(point, error)
-        if (begun_s := time.monotonic()) >= self.due_s:
+        begun_s = time.monotonic()
+        if begun_s >= self.due_s:
             self.directory.write(self.sweep)
             self.due_s = time.monotonic() + WRITE_PAUSE_FACTOR * (time.monotonic() - begun_s)

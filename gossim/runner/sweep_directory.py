@@ -100,7 +100,8 @@ class SweepDirectory:
         path = self.path / "sweep.yaml"
         if path.is_symlink() or not path.is_file():
             raise InputError(f"{self.path}: holds no sweep: it has no sweep.yaml")
-        if (tasks := self.path / "tasks.json").is_file():
+        tasks = self.path / "tasks.json"
+        if tasks.is_file():
             try:
                 inferred_tasks().update(TypeAdapter(dict[str, Tasks]).validate_json(tasks.read_bytes()))
             except (OSError, ValueError):
@@ -115,7 +116,8 @@ class SweepDirectory:
         A name depends on every key of the resolved scenario, and a later version has more keys. The scenario in such a
         folder is therefore resolved again to identify its point.
         """
-        points, names = self.path / "points", {point.name for point in sweep.points}
+        points = self.path / "points"
+        names = {point.name for point in sweep.points}
         with path_errors(points):
             existing = (
                 {path.name for path in points.iterdir()} if points.is_dir() and not points.is_symlink() else set()
@@ -136,7 +138,8 @@ class SweepDirectory:
 
     def ended(self, point: Point) -> dict[str, Any] | None:
         """Return the manifest of a point, or None if it has not finished."""
-        directory, tasks = self.run_directory(point), len(point.scenario.arms) * point.scenario.repeats
+        directory = self.run_directory(point)
+        tasks = len(point.scenario.arms) * point.scenario.repeats
         with suppress(InputError):
             manifest = directory.manifest()
             if manifest["status"] in ENDED and len(manifest["runs"]) == tasks and not directory.path.is_symlink():
@@ -221,7 +224,8 @@ def points_together(directory: Path) -> tuple[RunData, list[str]]:
     with trusting(Trust(imports=False, files=False)):
         sweep = store.sweep()
     labels = short_keys(list(sweep.keys))
-    runs, missing = {}, []
+    runs = {}
+    missing = []
     for point in sweep.points:
         label = format_values({labels[key]: value for key, value in point.values.items()})
         try:

@@ -183,7 +183,8 @@ class OutOfMemory(RunError):
     @classmethod
     def caused_by(cls, error: BaseException, where: object = None) -> OutOfMemory:
         """Return the error for the user. It does not reference `error`, whose traceback keeps tensors alive."""
-        prefix, cause = f"{where}: " if where else "", error_line(error).removesuffix(": ")
+        prefix = f"{where}: " if where else ""
+        cause = error_line(error).removesuffix(": ")
         return cls(
             f"{prefix}out of memory ({cause}). "
             "Free some memory or lower --jobs, then repeat the command: a run directory resumes from its last "
@@ -235,7 +236,8 @@ def environment_changes(stored: Mapping[str, Any], current: Mapping[str, str], d
 
 def warn_of_another_gossim(path: Path, manifest: Mapping[str, Any]) -> None:
     """Log a warning if another version of gossim started the run in `path`, at most once per call."""
-    was, current = (manifest.get("versions") or {}).get("gossim"), versions().get("gossim")
+    was = (manifest.get("versions") or {}).get("gossim")
+    current = versions().get("gossim")
     if was != current and ("gossim", was) not in call_cache():
         call_cache()["gossim", was] = current
         rule = "the changelog lists the results that have changed, and --force recomputes them"

@@ -86,7 +86,8 @@ class TaskStore:
 
     def begin(self) -> None:
         """Prepare the directory, and load the tasks that have already finished there. Raises InputError."""
-        if (directory := self.directory) is None:
+        directory = self.directory
+        if directory is None:
             return
         before = directory.begun if self.resumes else None
         parts = directory.parts(stored_digest(directory, before) if before else self.identity.digest())
@@ -134,7 +135,8 @@ class TaskStore:
             self._keep(task, part, is_saved)
 
     def _keep(self, task: Task, part: Part, is_saved: bool) -> None:
-        entry, recorded = part.entry, part.recorded._replace(models=None)
+        entry = part.entry
+        recorded = part.recorded._replace(models=None)
         if entry["status"] == "complete":
             entry = entry | final_average_entry(self.scenario, task.name, task.seed, recorded.of)
         self._rows += sum(map(len, recorded.frames.values()))
@@ -240,7 +242,8 @@ def check_arms(scenario: Scenario, identity: Identity, limits: bool, stored: boo
     on_gpus = {name: arm for name, arm in training.items() if remote and arm.device == "cuda"}
     for name, arm in on_gpus.items():
         training[name] = arm.model_copy(update={"device": "auto", "dtype": f"float{arm.number_bits}"})
-    planes, dims = TrainingFactory(training, identity.executor) if training else TimingOnlyFactory(), {}
+    planes = TrainingFactory(training, identity.executor) if training else TimingOnlyFactory()
+    dims = {}
     for name, arm in scenario.arms.items():
         try:
             if name in training:

@@ -120,7 +120,9 @@ def tune(
     check_backend(cluster, jobs)
     if prune and cluster is not None:
         raise InputError("--prune: runs on the processes of one machine, so it accepts neither --cluster nor torchrun")
-    over, notes, rates = dict(over or {}), list[str](), dict[str, list[float]]()
+    over = dict(over or {})
+    notes: list[str] = []
+    rates: dict[str, list[float]] = {}
     if limits:
         require_feasible(base, stored=out is not None)
     if controls:

@@ -36,7 +36,9 @@ def code_digests(module: str) -> dict[str, str | None]:
         return {module: f"{NO_SOURCE_FILE}{uuid4()}"}
     module = getattr(getattr(sys.modules.get(module), "__spec__", None), "name", module)  # for `python -m package`
     digests: dict[str, str | None] = {}
-    root, visited, todo = None, set(), [module.partition(".")[0]]
+    root = None
+    visited = set()
+    todo = [module.partition(".")[0]]
     while todo:
         visited.add(name := todo.pop())
         location = _locate(name)
@@ -81,7 +83,8 @@ def _installed_package_directories() -> Iterable[Path]:
 
 def _as_imported(path: Path, root: Path) -> str | None:
     """Return the digest of a module's file. For an imported module, it is the digest from when it was first hashed."""
-    script, file = sys.modules["__main__"], str(path)
+    script = sys.modules["__main__"]
+    file = str(path)
     name = ".".join(path.relative_to(root).with_suffix("").parts).removesuffix(".__init__")
     module = script if getattr(script, "__file__", None) == file else sys.modules.get(name)
     if module is None:

@@ -15,7 +15,8 @@ A window closes earlier if it would free more than WINDOW_BYTES of rows.
 WINDOW_BYTES = 2**28
 
 
-MAX_WINDOW_GRADIENTS, MIN_WORKER_GRADIENTS = 2**20, 4
+MAX_WINDOW_GRADIENTS = 2**20
+MIN_WORKER_GRADIENTS = 4
 """The cap on the total number of gradients in a window, and the minimum per worker, which takes precedence.
 
 Larger windows use more memory without making a run faster.

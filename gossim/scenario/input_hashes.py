@@ -92,7 +92,8 @@ def initial_weights(scenario: Scenario, seeds: Sequence[int]) -> dict[str, str]:
     """
     fingerprints: dict[str, str] = {}
     for arm in scenario.arms.values():
-        if (problem := arm.problem) and (data := problem.data) and ":" in problem.model.name:
+        problem = arm.problem
+        if problem and (data := problem.data) and ":" in problem.model.name:
             from ..problems.models._fingerprint import fingerprint  # imports torch
 
             for seed in seeds:

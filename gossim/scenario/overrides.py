@@ -27,7 +27,8 @@ def merged_arm(shared: Mapping[str, Any], overrides: Mapping[str, Any]) -> dict[
     workers = arm.get("workers")
     if "workers" not in overrides or type(workers) not in (int, float):  # a float such as 1e3 is accepted as an integer
         return arm
-    compute, arm_compute = arm.get("compute"), overrides.get("compute")
+    compute = arm.get("compute")
+    arm_compute = overrides.get("compute")
     inherits = not (isinstance(arm_compute, Mapping) and "stragglers" in arm_compute)
     if inherits and isinstance(compute, Mapping) and "stragglers" in compute:
         arm["compute"] = {**compute, "stragglers": _without_absent_workers(compute["stragglers"], workers)}
@@ -100,7 +101,8 @@ def split_path(path: str, arms: Any) -> list[str]:
     parts = path.split(".")
     if parts[0] == "arms" and isinstance(arms, Mapping):
         for end in range(len(parts), 2, -1):
-            if (name := ".".join(parts[1:end])) in arms:
+            name = ".".join(parts[1:end])
+            if name in arms:
                 return ["arms", name, *parts[end:]]
     return parts
 

@@ -122,7 +122,8 @@ class Scenario(Compared):
         Raises:
             ScenarioError: If the result is invalid, or if a change has no effect because every arm overrides that key.
         """
-        data, named = self.written(), with_names(changes)
+        data = self.written()
+        named = with_names(changes)
         for path, value in named.items():
             set_path(data, path, value, source)
         reject_misspelled_arms(data, changes, source)
@@ -138,7 +139,8 @@ class Scenario(Compared):
 
     def _ineffective_paths(self, before: Scenario, paths: Iterable[str]) -> list[str]:
         """Return the `paths` whose value changed in the shared sections but not in any arm."""
-        dumped, old = self.model_dump(mode="json"), before.model_dump(mode="json")
+        dumped = self.model_dump(mode="json")
+        old = before.model_dump(mode="json")
         arms = [(arm, old["arms"].get(name)) for name, arm in dumped["arms"].items()]
         return [
             path
@@ -250,7 +252,8 @@ def _require_scenario_data(data: Any, source: str) -> None:
     """Raise ScenarioError unless `data` is a mapping with the supported schema version and no sweep."""
     if not isinstance(data, Mapping):
         raise ScenarioError(source, ["must be a mapping of keys to values, such as `title: ...`"])
-    if (version := unsupported_version(data)) is not None:  # keys may have other meanings in that version
+    version = unsupported_version(data)
+    if version is not None:  # keys may have other meanings in that version
         raise ScenarioError(source, [Violation(("schema_version",), version, RULE)])
     if "sweep" in data:
         raise ScenarioError(source, ["sweep: describes many runs; use `gossim sweep`, or gossim.sweep in Python"])
@@ -273,7 +276,8 @@ def _shared_and_arms(data: Mapping[str, Any], source: str) -> tuple[dict[str, An
     sections = {key: value for key, value in shared.items() if key in Settings.model_fields}
     merged = {}
     for name, overrides in arms.items():
-        if (malformed := _malformed_arm(name, overrides)) is not None:
+        malformed = _malformed_arm(name, overrides)
+        if malformed is not None:
             errors.append(malformed)
             continue
         merged[str(name)] = merged_arm(sections, overrides)

@@ -86,7 +86,8 @@ def unused_settings(scenarios: Iterable[Compared]) -> list[Violation]:
             for path, section, nodes in _worker_sections(arm):
                 workers = arm.nodes if nodes else arm.workers
                 if isinstance(section, Chosen) and section.selects_no_worker(workers):
-                    section, workers = _as_written(shared.get(path), section), 0
+                    section = _as_written(shared.get(path), section)
+                    workers = 0
                 where = path if shared.get(path) == section else ("arms", name, *path)
                 _record_use(uses, (path, _without_workers(section)), Use(where, section, workers))
     problems = {str(problem): problem for use in uses.values() if (problem := _violation(use)) is not None}

@@ -10,7 +10,8 @@ from typing import Any
 from ..cluster.topology.from_python import with_plain_topologies
 from ..errors import InputError
 
-SECTIONS, NAMES = ("model", "data", "algorithm", "schedule", "then"), ("name", "loss", "metrics")
+SECTIONS = ("model", "data", "algorithm", "schedule", "then")
+NAMES = ("name", "loss", "metrics")
 """The keys that take a mapping with a `name`, and those that take the name itself."""
 
 MAX_DEPTH = 9

@@ -143,7 +143,8 @@ def _cautions(arm: Arm) -> Iterator[Violation]:
 def _without_effect(arm: Arm) -> Iterator[Violation]:
     """Yield the settings that have no effect in this arm, each with the reason."""
     yield from _too_late(arm)
-    network, algorithm = arm.network, arm.algorithm
+    network = arm.network
+    algorithm = arm.algorithm
     if network is not None and network.efficiency != 1 and not network.is_bandwidth_limited:
         rule = "has no effect, because no bandwidth is limited"
         yield Violation(("network", "efficiency"), network.efficiency, rule)
@@ -182,17 +183,16 @@ def _bucket_warnings(arm: Arm) -> Iterator[Violation]:
 
 def _counted_flops(arm: Arm) -> Iterator[Violation]:
     """Warn that FLOPs counted by torch cover only some operations."""
-    if isinstance(time_s := arm.compute.time_s, ByOperations) and not time_s.flops_per_sample:
+    time_s = arm.compute.time_s
+    if isinstance(time_s, ByOperations) and not time_s.flops_per_sample:
         rule = "torch counts matrix products, convolutions and attention; efficiency must account for everything else"
         yield Violation(("compute", "time_s", "flops_per_s"), time_s.flops_per_s, rule)
 
 
 def _surplus_prices(scenario: Compared) -> Iterator[Violation]:
     """Warn about per-worker prices and power values for workers that no arm has."""
-    max_workers, hourly = (
-        max(arm.workers for arm in scenario.arms.values()),
-        scenario.prices and scenario.prices.worker_per_hour,
-    )
+    max_workers = max(arm.workers for arm in scenario.arms.values())
+    hourly = scenario.prices and scenario.prices.worker_per_hour
     for path, values in ((("prices", "worker_per_hour"), hourly), (("watts",), scenario.watts)):
         if isinstance(values, tuple) and len(values) > max_workers:
             yield Violation(
@@ -226,7 +226,8 @@ def _topology_warnings(scenario: Compared) -> Iterator[Violation]:
 def _replay_warnings(scenario: Compared) -> Iterator[Violation]:
     """Warn about recorded step times that are shorter than the run and are therefore repeated."""
     for arm in scenario.arms.values():
-        replay, until = arm.compute.time_s, arm.until
+        replay = arm.compute.time_s
+        until = arm.until
         if not isinstance(replay, Replay) or replay.at_end != "wrap" or until.time_s is None:
             continue
         total_s = {rank: float(times.sum()) for rank, times in replay.recorded().items() if rank < arm.workers}

@@ -39,8 +39,13 @@ class ChosenBy:
             alone: Whether a bare name is accepted in place of a mapping.
             unnamed: The default name, for a mapping without `key`.
         """
-        self.key, self.classes, self.otherwise, self.when = key, classes, otherwise, when
-        self.listed, self.alone, self.unnamed = listed, alone, unnamed
+        self.key = key
+        self.classes = classes
+        self.otherwise = otherwise
+        self.when = when
+        self.listed = listed
+        self.alone = alone
+        self.unnamed = unnamed
 
     def __get_pydantic_core_schema__(self, kind: Any, handler: GetCoreSchemaHandler) -> core_schema.CoreSchema:
         return core_schema.no_info_before_validator_function(self.read, core_schema.any_schema())

@@ -26,9 +26,11 @@ def parameters(cls: type[BaseModel]) -> list[str]:
 
 
 def _describe_field(name: str, field: FieldInfo) -> str:
-    rule, choices = _format_rule(field.annotation, field.metadata), _choices(field)
+    rule = _format_rule(field.annotation, field.metadata)
+    choices = _choices(field)
     if FOR_EACH in choices:
-        rule, choices = f"{_rule_of_one(field.annotation)}, or a list, one for each worker", []
+        rule = f"{_rule_of_one(field.annotation)}, or a list, one for each worker"
+        choices = []
     if field.is_required():
         named = ": " + ", ".join(choices) if 1 < len(choices) <= MAX_CHOICES else ""
         or_null = " or null" if rule and _may_be_null(field.annotation) else ""

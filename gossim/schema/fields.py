@@ -179,7 +179,8 @@ Counts = Annotated[tuple[Count, ...], AS_TUPLE]
 Indices = Annotated[tuple[Index, ...], AS_TUPLE]
 
 
-FOR_ALL, FOR_EACH = "one for all", "one for each"
+FOR_ALL = "one for all"
+FOR_EACH = "one for each"
 """Tags of the cases of `scalar_or_per_worker`. They appear in pydantic's error paths, so they must not be keys."""
 
 

@@ -52,7 +52,8 @@ def in_unit(value: Any, wanted: str | None) -> Any:
     match = re.match(WITH_UNIT, value) if isinstance(value, str) and len(value) < 100 else None
     if match is None:
         return value
-    number, written = match[1], match[2].strip()
+    number = match[1]
+    written = match[2].strip()
     if "," in number:
         raise InputError(
             f"may be {number.replace(',', '.')} {written} or {number.replace(',', '')} {written}; write one of these"

@@ -15,9 +15,12 @@ class Unit(NamedTuple):
     words: str
 
 
-TIME, RATE, SIZE = "time", "rate", "size"
+TIME = "time"
+RATE = "rate"
+SIZE = "size"
 
-_BYTE, _BIT = 1.0, 1 / 8
+_BYTE = 1.0
+_BIT = 1 / 8
 _PREFIXES = {"": 1, "k": 10**3, "M": 10**6, "G": 10**9, "T": 10**12}
 _BINARY = {"Ki": 2**10, "Mi": 2**20, "Gi": 2**30, "Ti": 2**40}
 
@@ -88,7 +91,9 @@ def _rate_unit_key(text: str) -> str | None:
     match = _RATE.fullmatch(text)
     if match is None:
         return None
-    prefix, base, per = match["prefix"] or "", match["base"], match["per"]
+    prefix = match["prefix"] or ""
+    base = match["base"]
+    per = match["per"]
     one_letter = len(base) == 1
     if one_letter and prefix in ("m", "g", "t", "k", "mi", "gi", "ti", "ki") and base == "b" and per != "ps":
         return None

@@ -142,7 +142,9 @@ def shown_name(name: object) -> str:
     return text if len(text) <= MAX_CHARS_SHOWN else text[: MAX_CHARS_SHOWN - 3] + "..."
 
 
-MAX_CHARS_SHOWN, MAX_ITEMS_SHOWN, MAX_DEPTH_SHOWN = 80, 40, 6
+MAX_CHARS_SHOWN = 80
+MAX_ITEMS_SHOWN = 40
+MAX_DEPTH_SHOWN = 6
 MAX_DECIMAL_BITS = 8192
 """Integers with more bits are shown in hexadecimal, because Python limits the length of decimal conversions."""
 

@@ -127,7 +127,8 @@ class Settings(Frozen):
     def _check_network(self, nodes: int) -> None:
         if self.network is None:
             return
-        if (places := self.network.places) and places.workers < self.workers:
+        places = self.network.places
+        if places and places.workers < self.workers:
             raise broken_at(("network", "places"), dict(places), f"has {places.workers} of {self.workers} workers")
         conflict = self.network.unfit(nodes)
         if conflict:
@@ -183,7 +184,8 @@ class Settings(Frozen):
             raise broken_at(("compute", "time_s"), time_s, "uses only measured times, so compute.stragglers must be []")
 
     def _check_work_time(self) -> None:
-        time_s, path = self.compute.time_s, ("compute", "time_s")
+        time_s = self.compute.time_s
+        path = ("compute", "time_s")
         if isinstance(time_s, WorkTime) and self.samples_per_gradient(0) is None:
             raise broken_at((*path, "samples_per_gradient"), None, "is required if there is no batch_size", MISSING)
         if isinstance(time_s, ByOperations) and not (time_s.flops_per_sample or (self.problem and self.problem.data)):
@@ -216,7 +218,8 @@ class Settings(Frozen):
         Args:
             traffic_cost: The cost of the traffic so far. No further traffic is assumed.
         """
-        ends, until = [math.inf], self.until
+        ends = [math.inf]
+        until = self.until
         if until.cost and self.prices:
             ends.append(3600 * (until.cost - traffic_cost) / of_all(self.prices.worker_per_hour, self.workers))
         if until.energy_kwh and self.watts:
@@ -294,7 +297,8 @@ class Settings(Frozen):
 
     def work_s(self, worker: int) -> float | None:
         """Return a worker's time per gradient if it is derived from the number of samples. Raises InputError."""
-        time_s, samples = self.compute.time_s, self.samples_per_gradient(worker) or 0
+        time_s = self.compute.time_s
+        samples = self.samples_per_gradient(worker) or 0
         if time_s == "measured":
             return 1000 * MIN_DURATION_S
         if isinstance(time_s, PerSample):

@@ -70,8 +70,11 @@ class World:
             finish=self._finish,
             machines=machines,
         )
-        self.clock, self.program = self.context.clock, self.context.program
-        self.network, self.steps, self.timeline = self.context.network, self.context.steps, self.context.timeline
+        self.clock = self.context.clock
+        self.program = self.context.program
+        self.network = self.context.network
+        self.steps = self.context.steps
+        self.timeline = self.context.timeline
         self.finished = False
         self.workers: list[Worker] = []
         self.servers: list[Server] = []
@@ -89,7 +92,9 @@ class World:
         self._schedule_probe()
 
     def _build(self, one: Any) -> None:
-        context, settings, algorithm = self.context, self.context.settings, self.context.algorithm
+        context = self.context
+        settings = self.context.settings
+        algorithm = self.context.algorithm
         peers = Peers(self.workers, self.servers)
         alpha = one / settings.workers if algorithm.weighted else None
         worker_type = worker_class(algorithm)
@@ -107,7 +112,8 @@ class World:
         `gradients` and `freed_rows` are the limits of `Program.is_full`. Rows freed in a window are not reused before
         it has been yielded. If the simulation raises RunError, the operations before the error are yielded first.
         """
-        program, step = self.program, self.clock.step
+        program = self.program
+        step = self.clock.step
         while not self.finished:
             try:
                 step()
@@ -136,7 +142,8 @@ class World:
 
     def summary(self) -> Summary:
         """Return a plain record of the traffic, the activities and the timeline up to the current time."""
-        network, workers = self.network, len(self.workers)
+        network = self.network
+        workers = len(self.workers)
         kinds: tuple[ActivityKind, ...] = ("computing", "waiting", "sending", "down")
         staleness_steps, staleness_s = self.staleness()
         uplinks, downlinks = node_links(network, workers + len(self.servers))

@@ -113,7 +113,8 @@ def require_supported_version(path: Path) -> None:
         data = read_mapping(path)
     except InputError:
         return
-    if (version := unsupported_version(data)) is not None:
+    version = unsupported_version(data)
+    if version is not None:
         raise InputError(f"{path}: schema_version = {version}: {RULE}")
 
 

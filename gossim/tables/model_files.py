@@ -70,7 +70,8 @@ class ModelFiles:
         """Return the content of a file. Raises InputError."""
         if relative in self.in_memory:
             return self.in_memory[relative]
-        if not (path := self.path(relative)).is_file():
+        path = self.path(relative)
+        if not path.is_file():
             raise InputError(f"{path}: is missing; run again with --force to restore it")
         with path_errors(path):
             return path.read_bytes()

@@ -103,9 +103,11 @@ def check(data: RunData) -> None:
             counts[name] = (
                 piece_counts[0] if len(piece_counts) == 1 else pd.concat(piece_counts).groupby(level=RUN).sum()
             )
-    probe_counts, row_counts = counts["probes"], counts["workers"]
+    probe_counts = counts["probes"]
+    row_counts = counts["workers"]
     for arm, seed in probe_counts.index.union(row_counts.index):
-        probes, workers = int(probe_counts.get((arm, seed), 0)), data.scenario.arms[arm].workers
+        probes = int(probe_counts.get((arm, seed), 0))
+        workers = data.scenario.arms[arm].workers
         if row_counts.get((arm, seed), 0) != probes * workers:
             details = f"arm {arm!r} with seed {seed}, and probes.parquet has {probes} probes of {workers} workers"
             raise InputError(f"workers.parquet does not have one row per worker and probe for {details}")

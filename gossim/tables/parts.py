@@ -91,7 +91,9 @@ class Parts:
     """
 
     def __init__(self, folder: Path, identity: str, lasting: bool = True):
-        self.folder, self.identity, self.lasting = folder, identity, lasting
+        self.folder = folder
+        self.identity = identity
+        self.lasting = lasting
 
     def path(self, place: int, seed: int) -> Path:
         """Return the path of the file for a finished task."""

@@ -25,7 +25,8 @@ def cut(frames: Iterable[pd.DataFrame], rows: int | None = None) -> Iterator[pd.
     """
     max_rows = rows or PIECE_ROWS
     pending: list[pd.DataFrame] = []
-    count, pieces = 0, 0
+    count = 0
+    pieces = 0
     empty: list[pd.DataFrame] = []
     for frame in frames:
         empty = empty or [frame.iloc[:0]]
@@ -36,7 +37,9 @@ def cut(frames: Iterable[pd.DataFrame], rows: int | None = None) -> Iterator[pd.
             frame = frame.iloc[len(taken) :]
             if count == max_rows:
                 yield concat_tables("", pending)
-                pending, count, pieces = [], 0, pieces + 1
+                pending = []
+                count = 0
+                pieces = pieces + 1
     if pending or not pieces:
         yield concat_tables("", pending or empty)
 
@@ -98,7 +101,8 @@ def _without_rows(dtypes: tuple[tuple[Any, Any], ...], attributes: str) -> bytes
     """Return the bytes of a Parquet file with these columns and no rows."""
     import pyarrow.parquet as pq
 
-    content, schema = BytesIO(), _arrow_schema(dtypes, attributes)
+    content = BytesIO()
+    schema = _arrow_schema(dtypes, attributes)
     with pq.ParquetWriter(content, schema, compression="snappy") as writer:
         writer.write_table(schema.empty_table())
     return content.getvalue()

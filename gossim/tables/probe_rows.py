@@ -107,7 +107,8 @@ class Observations:
 
     def forget(self) -> None:
         """Discard all rows, after they have been stored elsewhere."""
-        self.seen, self.rows_seen = [], 0
+        self.seen = []
+        self.rows_seen = 0
 
     def rows(self, table: str) -> Iterator[Row]:
         """Return the rows of `probes`, `gaps`, `layers` or `own_models`."""
@@ -136,7 +137,9 @@ def exchanges(summary: Summary) -> Iterator[Row]:
 
 def activities(summary: Summary) -> Iterator[Row]:
     """Yield the rows of the table `activities` for one task, one per worker."""
-    up, down, duration_s = summary.uplinks, summary.downlinks, summary.duration_s
+    up = summary.uplinks
+    down = summary.downlinks
+    duration_s = summary.duration_s
     for worker in range(summary.workers):
         yield {
             "worker": worker,
@@ -166,7 +169,8 @@ def _probe_row(stats: ProbeStats, measured: Measurements | None) -> Row:
 
 
 def _worker_columns(stats: ProbeStats, measured: Measurements | None) -> Columns:
-    workers, count = stats.by_worker, len(stats.by_worker.steps)
+    workers = stats.by_worker
+    count = len(stats.by_worker.steps)
     distance = np.full(count, np.nan)
     if measured:
         present = stats.participants

@@ -37,7 +37,10 @@ class Recording:
 
     def __init__(self, arm: str, seed: int, parts: Parts | None = None, place: int = 0):
         self.observed = Observations(arm, seed)
-        self.parts, self.place, self.arm, self.seed = parts, place, arm, seed
+        self.parts = parts
+        self.place = place
+        self.arm = arm
+        self.seed = seed
         self.ended: Frames = {}
         self._probed = ProbedRows((), {}, self.observed.seen)
         self._spill_rows = PIECE_ROWS

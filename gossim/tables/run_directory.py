@@ -43,7 +43,8 @@ TRIALS = "trials"
 TRIALS_TABLE = "trials.parquet"
 """The summary of these trials, which is also written before the final run."""
 
-LOOKS, RETRY_PAUSE_S = 20, 0.05
+LOOKS = 20
+RETRY_PAUSE_S = 0.05
 """The number of attempts to read a run whose files are being replaced, and the pause between attempts."""
 
 
@@ -347,7 +348,8 @@ class RunDirectory:
                 }
             except InputError as error:
                 raise InputError(f"{self.path}: {error}") from None
-            if (consistent := consistent_tables(manifest, tables)) is None:
+            consistent = consistent_tables(manifest, tables)
+            if consistent is None:
                 continue
             changed = modified_files(self.path, manifest, tables)
             if changed and attempt < LOOKS - 1 and self._may_change(manifest):
@@ -413,7 +415,8 @@ def modified_files(folder: Path, manifest: Mapping[str, Any], tables: MarkedTabl
     Tables of an unfinished run that are newer than the manifest are skipped, because a killed process may leave them.
     Manifests of earlier versions have no hashes, so nothing is compared.
     """
-    recorded, written = manifest.get("recorded", parquet.UNKNOWN), manifest.get("files") or {}
+    recorded = manifest.get("recorded", parquet.UNKNOWN)
+    written = manifest.get("files") or {}
     newer = {f"{name}.parquet" for name, (_, mark) in tables.items() if mark > recorded}
     names = [SCENARIO, *(f"{name}.parquet" for name in TABLES)]
     compared = [name for name in names if name in written and (name not in newer or manifest["status"] == "complete")]

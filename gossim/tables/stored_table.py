@@ -44,7 +44,9 @@ class StoredTable:
     def __init__(self, name: str, path: Path, runs: Collection[tuple[str, int]] | None = None):
         import pyarrow as pa
 
-        self.name, self.path, self.runs = name, path, runs
+        self.name = name
+        self.path = path
+        self.runs = runs
         # OSFile reads by position, so forked processes can share it.
         self._file = pa.BufferReader(path.read_bytes()) if sys.platform == "win32" else pa.OSFile(str(path))
 

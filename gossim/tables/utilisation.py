@@ -28,7 +28,8 @@ def overload_warnings(summary: Summary) -> list[str]:
     overloaded = []
     for name, sent_bytes, rate in _link_loads(summary):
         if sent_bytes is not None and sent_bytes > rate * seconds * (1 + 1e-9):
-            sent, capacity = readable_bytes(sent_bytes), readable_bytes(rate * seconds)
+            sent = readable_bytes(sent_bytes)
+            capacity = readable_bytes(rate * seconds)
             overloaded.append(
                 (sent_bytes / rate, f"{name} was given {sent} in {seconds:g} s, but can carry only {capacity}")
             )

@@ -69,7 +69,8 @@ def contact_consensus_after(contact: np.ndarray, step_variance: float, steps: np
     Source: Boyd, Ghosh, Prabhakar, Shah 2006, "Randomized gossip algorithms", for E[W ⊗ W].
     """
     workers = len(contact)
-    change, noise = np.zeros((workers**2, workers**2)), np.zeros(workers**2)
+    change = np.zeros((workers**2, workers**2))
+    noise = np.zeros(workers**2)
     centred = np.eye(workers) - 1 / workers
     for i, j in np.argwhere(contact):
         mixing = np.eye(workers)
@@ -79,6 +80,7 @@ def contact_consensus_after(contact: np.ndarray, step_variance: float, steps: np
         noise += contact[i, j] / workers * both @ np.kron(centred[i], centred[i])
     lost, modes = np.linalg.eigh(np.eye(workers**2) - change)
     decaying = lost > 1e-12  # the other modes involve the mean, which the noise B does not affect
-    lost, modes = lost[decaying], modes[:, decaying]
+    lost = lost[decaying]
+    modes = modes[:, decaying]
     grown = -np.expm1(-np.multiply.outer(np.asarray(steps, dtype=float), lost)) / lost
     return step_variance * grown @ ((modes.T @ noise) * (modes.T @ np.eye(workers).ravel())) / workers

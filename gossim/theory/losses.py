@@ -29,7 +29,8 @@ def slow_share_deviation(mean_between_s: float, mean_length_s: float, time_s: fl
 
     Source: Cox 1962, Renewal Theory.
     """
-    between, length = mean_between_s, mean_length_s
+    between = mean_between_s
+    length = mean_length_s
     return math.sqrt(2 * between**2 * length**2 / ((between + length) ** 3 * time_s))
 
 
@@ -68,6 +69,7 @@ def gilbert_elliott_loss_spread(good_to_bad: float, bad_to_good: float, loss_goo
     Source: Kemeny, Snell 1960, Finite Markov Chains, for the variance.
     """
     share = gilbert_elliott_loss(good_to_bad, bad_to_good, loss_good, loss_bad)
-    bad, eigenvalue = good_to_bad / (good_to_bad + bad_to_good), 1 - good_to_bad - bad_to_good
+    bad = good_to_bad / (good_to_bad + bad_to_good)
+    eigenvalue = 1 - good_to_bad - bad_to_good
     covariance = bad * (1 - bad) * (loss_bad - loss_good) ** 2 * eigenvalue / (1 - eigenvalue)
     return share * (1 - share) + 2 * covariance

@@ -55,7 +55,9 @@ class _Paths:
     """
 
     def __init__(self, workers: int, probability: float, paths: int, dim: int, generator: np.random.Generator):
-        self.workers, self.probability, self.generator = workers, probability, generator
+        self.workers = workers
+        self.probability = probability
+        self.generator = generator
         self.held = np.zeros((paths, workers, 1 + dim))
         self.held[..., 0] = 1 / workers
         self.in_flight = np.zeros_like(self.held)

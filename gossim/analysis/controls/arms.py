@@ -111,7 +111,8 @@ def with_controls(scenario: Scenario) -> tuple[Scenario, list[str]]:
     """Return the scenario with its controls as further arms, and the notes on them. Raises InputError."""
     if taken := [name for name in scenario.arms if name in CONTROLS]:
         raise InputError(f"arms.{taken[0]}: is the name of a control; rename the arm, or run without --controls")
-    (arms, notes), data = control_arms(scenario), scenario.written()
+    arms, notes = control_arms(scenario)
+    data = scenario.written()
     with trusting(scenario.trust):
         return Scenario.parse(data | {"arms": data["arms"] | arms}, "the scenario with its controls"), notes
 
@@ -142,7 +143,8 @@ def rate_grids(scenario: Scenario, names: Iterable[str], over: Mapping[str, Any]
     )
     grids = {}
     for name in names:
-        key, optimizer = f"arms.{name}.{LEARNING_RATE}", scenario.arms[name].optimizer
+        key = f"arms.{name}.{LEARNING_RATE}"
+        optimizer = scenario.arms[name].optimizer
         rate = float(np.mean(optimizer.learning_rate)) * (1 + (name in SYNCHRONOUS)) if optimizer else 0
         if not (rate or is_usable):
             raise InputError(f"{key}: must be above 0, because the rates to try are multiples of it")

@@ -30,7 +30,8 @@ def relative_step_times(cluster: Settings) -> np.ndarray:
 
     Only what is the same in every seed counts: a log, the workload or trace, and persistent stragglers by number.
     """
-    source, workers = cluster.compute.time_s, range(cluster.workers)
+    source = cluster.compute.time_s
+    workers = range(cluster.workers)
     if isinstance(source, Replay):
         times = np.array([source.of_worker(worker).seconds.mean() for worker in workers])
     else:
@@ -61,10 +62,12 @@ def regions_of(cluster: Settings, size_bytes: int) -> list[list[int]]:
 
 def _matrix_regions(cluster: Settings, size_bytes: int) -> list[int]:
     assert cluster.network is not None
-    latency, bandwidth = cluster.network.latency_s, cluster.network.bandwidth_bytes_per_s
+    latency = cluster.network.latency_s
+    bandwidth = cluster.network.bandwidth_bytes_per_s
     if not isinstance(latency, LatencyMatrix) and not isinstance(bandwidth, BandwidthMatrix):
         return []
-    workers, links = range(cluster.workers), ~np.eye(cluster.workers, dtype=bool)
+    workers = range(cluster.workers)
+    links = ~np.eye(cluster.workers, dtype=bool)
     seconds = np.zeros(links.shape)
     for section, to_seconds in ((latency, lambda s: s), (bandwidth, lambda rate: size_bytes / rate)):
         if isinstance(section, LatencyMatrix | BandwidthMatrix):
@@ -95,7 +98,8 @@ def subcluster(cluster: Settings, members: Sequence[int], folder: Path | None) -
     if data["topology"]["name"] != "complete":
         sections["topology"] = "complete"
     for section, key in (("problem", "batch_size"), ("optimizer", "learning_rate"), ("prices", "worker_per_hour")):
-        if isinstance(values := (data[section] or {}).get(key), list):
+        values = (data[section] or {}).get(key)
+        if isinstance(values, list):
             sections[section] = {key: _select(values, members)}
     if isinstance(data["watts"], list):
         sections["watts"] = _select(data["watts"], members)
@@ -104,7 +108,8 @@ def subcluster(cluster: Settings, members: Sequence[int], folder: Path | None) -
     if name := _fixed_numbering(cluster):
         raise InputError(f"the workers of {name} cannot be renumbered")
     sections["compute"] = {"stragglers": renumbered_rules(data["compute"]["stragglers"], members)}
-    if isinstance(log := cluster.compute.time_s, Replay):
+    log = cluster.compute.time_s
+    if isinstance(log, Replay):
         rows = (f"{n},{time!r}\n" for n, old in enumerate(members) for time in log.of_worker(old).seconds.tolist())
         file = _store(folder, "steps", "rank,seconds\n" + "".join(rows))
         applied = {key: None for key, value in log if value is not None and key != "at_end"}  # such as warm_up
@@ -151,12 +156,14 @@ def _fixed_numbering(cluster: Settings) -> str | None:
 
 def _network(cluster: Settings, data: dict[str, Any], members: Sequence[int], folder: Path | None) -> dict[str, Any]:
     """Return the keys of `network` that change if only `members` remain."""
-    network, changed = cluster.network, dict[str, Any]()
+    network = cluster.network
+    changed: dict[str, Any] = {}
     assert network is not None
     if network.places:
         changed["places"] = _places(network.places, members)
     for key, unit in (("latency_s", "s"), ("bandwidth_bytes_per_s", "B/s")):
-        section, written = getattr(network, key), data[key]
+        section = getattr(network, key)
+        written = data[key]
         if not isinstance(written, dict):
             continue
         sides = [side for side in ("up", "down") if isinstance(written.get(side), list)]

@@ -154,7 +154,10 @@ def _bucket_events(timeline: pd.DataFrame, process: int) -> Iterator[Event]:
 def _message_arrows(timeline: pd.DataFrame, track_ends: dict[int, int], process: int) -> Iterator[Event]:
     messages = timeline[(timeline["activity"] == "message") & timeline["receiver"].notna()]
     for number, row in enumerate(messages.itertuples()):
-        start, end, sender, receiver = _to_ns(row.start_s), _to_ns(row.end_s), row.worker + 1, int(row.receiver) + 1
+        start = _to_ns(row.start_s)
+        end = _to_ns(row.end_s)
+        sender = row.worker + 1
+        receiver = int(row.receiver) + 1
         if start < track_ends.get(sender, 0) and end < track_ends.get(receiver, 0):
             arrow = {"name": "message", "cat": "message", "id": _flow_id(process, number)}
             args = {"receiver": int(row.receiver), "size_bytes": int(row.size_bytes)}

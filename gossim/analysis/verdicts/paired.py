@@ -30,18 +30,22 @@ class PairedTasks:
     """
 
     def __init__(self, scenario: Scenario, runs: pd.DataFrame, time: str):
-        self.scenario, self.runs, self.time = scenario, runs, time
+        self.scenario = scenario
+        self.runs = runs
+        self.time = time
         self._by_arm = {arm: runs[runs["arm"] == arm].set_index("seed") for arm in scenario.arms}
 
     def paired(self, first: str, second: str) -> tuple[pd.DataFrame, pd.DataFrame]:
         """Return the rows of two arms for the seeds that have finished in both."""
-        one, other = self._by_arm[first], self._by_arm[second]
+        one = self._by_arm[first]
+        other = self._by_arm[second]
         seeds = one.index.intersection(other.index)
         return one.loc[seeds], other.loc[seeds]
 
     def measure(self, first: str, second: str) -> str | None:
         """Return the column by which two arms are compared, or None if they have no such column or no common seed."""
-        scenario, pair = self.scenario, (first, second)
+        scenario = self.scenario
+        pair = (first, second)
         if self.paired(*pair)[0].empty:
             return None
         if scenario.target and not scenario.unlike(scenario.target.measure, pair):
@@ -121,7 +125,8 @@ class PairedTasks:
     def standings(self, reference: str | None = None) -> pd.DataFrame:
         """Return the table of `Results.standings`. Raises InputError if there is no arm `reference`."""
         arms = self.scenario.arms
-        if (reference := next(iter(arms)) if reference is None else reference) not in arms:
+        reference = next(iter(arms)) if reference is None else reference
+        if reference not in arms:
             raise InputError(f"reference = {reference!r}: there is no such arm{nearest(reference, arms)}")
         comparable_arms = self.comparable_arms(reference)
         own = self.measure(reference, reference)
@@ -129,7 +134,9 @@ class PairedTasks:
         for arm, measure in sorted(
             (comparable_arms | ({reference: own} if own else {})).items(), key=lambda p: self.place(*p)
         ):
-            sign, (_, middle, missed), seeds = self.sign(measure), self.place(arm, measure), len(self._by_arm[arm])
+            sign = self.sign(measure)
+            _, middle, missed = self.place(arm, measure)
+            seeds = len(self._by_arm[arm])
             row: dict[str, Any] = {"arm": arm, "measure": measure, "median": sign * middle}
             row |= {"seeds": seeds, "reached": seeds - missed, "outcome": "reference"}
             if arm != reference:

@@ -93,7 +93,9 @@ class _Pair:
     """Builds the sentence about two arms. Its verdict is that of the second arm, with the first as the reference."""
 
     def __init__(self, comparison: RunComparison, first: str, second: str, measure: str, comparisons: int):
-        self.comparison, self.names, self.measure = comparison, (first, second), measure
+        self.comparison = comparison
+        self.names = (first, second)
+        self.measure = measure
         self.runs = dict(zip(self.names, comparison.paired(first, second), strict=True))
         self.seeds = len(self.runs[first])
         self.medians = {name: median(comparison.signed(runs, measure)) for name, runs in self.runs.items()}
@@ -108,14 +110,17 @@ class _Pair:
     def _unmeasured(self, measure: str) -> str | None:
         """Return a sentence if an arm completed but its problem does not define `measure`."""
         complete = {name: runs.loc[runs["status"] == "complete", measure] for name, runs in self.runs.items()}
-        if not (lacking := [name for name, values in complete.items() if len(values) and not values.count()]):
+        lacking = [name for name, values in complete.items() if len(values) and not values.count()]
+        if not lacking:
             return None
         words = measure.replace("_", " ")
         reason = f"{lacking[0]} has no {words}" if len(lacking) == 1 else f"neither has a {words}"
         return f"{' and '.join(self.names)} cannot be compared: {reason}."
 
     def _finals(self, words: str) -> str:
-        (first, second), found, sign = self.names, self.verdict, self.comparison.sign(self.measure)
+        first, second = self.names
+        found = self.verdict
+        sign = self.comparison.sign(self.measure)
         failures = [
             f"{name}: {text} of {counted(self.seeds, 'seed')}" for name in self.names if (text := self._failures(name))
         ]
@@ -136,7 +141,8 @@ class _Pair:
         return f"The final {words} of {first} is {side} than that of {second} ({details})."
 
     def _times(self, goal: str) -> str:
-        (first, second), found = self.names, self.verdict
+        first, second = self.names
+        found = self.verdict
         if any((runs[TIME_TO_TARGET] == 0).any() for runs in self.runs.values()):
             return f"{goal} is met before the first step: the times of {first} and {second} cannot be compared."
         if not any(runs[TIME_TO_TARGET].count() or self._failures(name) for name, runs in self.runs.items()):
@@ -145,7 +151,8 @@ class _Pair:
             return f"Neither {first} nor {second} reached {goal} by {ends} {seeds}."
         sooner, later = sorted(self.names, key=self.medians.__getitem__)
         longer = _longer_runs(later) if self.comparison.ended_early(first, second, self.measure) else ""
-        if not (factor := self._factor(sooner, later)):
+        factor = self._factor(sooner, later)
+        if not factor:
             reached = "; ".join(self._reached(name, goal) for name in self.names)
             return f"{reached}: their times cannot be compared{f', and {longer}' if longer else ''}."
         low, high = (end if sooner == first else 1 / end if end else math.inf for end in (found.low, found.high))
@@ -193,7 +200,8 @@ class _Pair:
         return f"95% CI {low}{'–' if min(one, other) >= 0 else ' to '}{high}, {self.seeds} paired seeds"
 
     def _reached(self, name: str, goal: str) -> str:
-        runs, failures = self.runs[name], self._failures(name)
+        runs = self.runs[name]
+        failures = self._failures(name)
         by = f" by {self._end(name)}" if runs["time_s"].count() else ""
         count = f"{runs[TIME_TO_TARGET].count()} of {counted(self.seeds, 'seed')}"
         return f"{name} reached {goal} in {count}{by}{f', and {failures}' if failures else ''}"

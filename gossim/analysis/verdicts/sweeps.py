@@ -50,7 +50,8 @@ def _points(results: SweepData) -> Iterator[tuple[dict[str, Any], PairedTasks]]:
     """Yield the swept values and the ended tasks of each point that has a target and rows in the table."""
     if TIME_TO_TARGET not in results.table:
         return
-    sweep, time = results.sweep, time_column(results.table)
+    sweep = results.sweep
+    time = time_column(results.table)
     cells = zip(*map(sweep.cells, sweep.keys), strict=True)
     scenarios: dict[Any, Scenario] = dict(zip(cells, (point.scenario for point in sweep.points), strict=True))
     table = results.table[results.table["status"].isin(ENDED)].copy()

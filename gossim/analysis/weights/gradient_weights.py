@@ -98,7 +98,8 @@ def unroll(arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum) -> Unrolled:
         if world.program.ops:
             tape.record(world.program.take(), world.clock.now_s)
     assert tape.probe is not None
-    rows, stats = tape.probe.rows, tape.probe.stats
+    rows = tape.probe.rows
+    stats = tape.probe.stats
     participants = stats.participants
     final = (
         [(1.0, rows[-1])]

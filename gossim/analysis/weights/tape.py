@@ -34,10 +34,13 @@ class Tape:
         self.limit = limit
         self.outs = array("i")
         self.ends = array("q")  # the end offset of each operation's terms
-        self.rows, self.factors = array("i"), array("d")
+        self.rows = array("i")
+        self.factors = array("d")
         self.gradients = array("q")  # the positions of the gradients among the operations
-        self.workers, self.steps = array("i"), array("q")
-        self.time_s, self.used_s = array("d"), array("d")
+        self.workers = array("i")
+        self.steps = array("q")
+        self.time_s = array("d")
+        self.used_s = array("d")
         self.length = 0  # the number of operations before the last probe
         self.probe: Probe | None = None
         self.fragments = 1
@@ -132,7 +135,10 @@ class Tape:
             adjoint[row] += coefficient
         result = array("d", bytes(8 * len(self.gradients)))
         gradient = len(self.gradients) - 1
-        outs, ends, rows, factors = self.outs, self.ends, self.rows, self.factors
+        outs = self.outs
+        ends = self.ends
+        rows = self.rows
+        factors = self.factors
         for number in range(len(outs) - 1, -1, -1):
             is_gradient = gradient >= 0 and self.gradients[gradient] == number
             gradient -= is_gradient

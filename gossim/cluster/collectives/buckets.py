@@ -14,7 +14,8 @@ from ...limits import BUCKETS
 from ...schema.fields import must
 from ...schema.violations import short
 
-DDP_FIRST_BYTES, DDP_BYTES = 2**20, 25 * 2**20
+DDP_FIRST_BYTES = 2**20
+DDP_BYTES = 25 * 2**20
 
 NumberOrBytes = Annotated[
     int | float,

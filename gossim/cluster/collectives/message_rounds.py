@@ -91,7 +91,8 @@ def exchange(power: int, distance: int, size_bytes: float, adds: bool) -> Round:
 def side_by_side(groups: Iterable[list[Round]]) -> list[Round]:
     """Merge the schedules of independent groups, so that their k-th rounds run concurrently."""
     merged: dict[tuple[int, ...], Round] = {}  # rings repeat their rounds
-    rounds, lists = [], list(groups)
+    rounds = []
+    lists = list(groups)
     for concurrent in zip_longest(*lists, fillvalue=()):
         parts = tuple(map(id, concurrent))
         if parts not in merged:
@@ -122,7 +123,8 @@ class Load(NamedTuple):
 
 def loads(rounds: Sequence[Round], count: int) -> list[Load]:
     """Return the bytes that each of the first `count` members sends and receives in these rounds."""
-    up, down = defaultdict[int, float](float), defaultdict[int, float](float)
+    up = defaultdict[int, float](float)
+    down = defaultdict[int, float](float)
     for (sender, receiver), size_bytes in bytes_by_pair(rounds).items():
         up[sender] += size_bytes
         down[receiver] += size_bytes
@@ -179,7 +181,8 @@ def all_to_all_s(nodes: Sequence[int], size_bytes: float, links: Links, group_of
         group_of: Maps a node to its group. The latency, the rate and the region uplinks of a pair may depend only on
             the groups of its nodes.
     """
-    rates, peers = links.rates, len(nodes) - 1
+    rates = links.rates
+    peers = len(nodes) - 1
     groups = grouped(nodes, group_of)
     crossing = uplink_pairs(groups, rates)
     latency_s, pair_rate = np.zeros((2, len(groups), len(groups)))
@@ -255,5 +258,6 @@ def _round_timing(messages: Round, nodes: Sequence[int], links: Links) -> _Timed
 
 
 def _link_ends(sending: Sending, nodes: Sequence[int], rates: LinkRates) -> list[tuple[str, object]]:
-    sender, receiver = nodes[sending.sender], nodes[sending.receiver]
+    sender = nodes[sending.sender]
+    receiver = nodes[sending.receiver]
     return [("up", sender), ("down", receiver), ("pair", (sender, receiver)), *rates.uplinks(sender, receiver)]

@@ -115,7 +115,8 @@ class Nccl(Collective):
         between_s = (protocol.alone_s if nodes == p else protocol.between_s) + protocol.latencies * a
         inside_s = max(protocol.inside_s, protocol.overheads * OVERHEAD_S[self.cpu] if nodes > 1 else 0.0)
         latency_s = protocol.base_s + 2 * (p - nodes) * inside_s + 2 * (nodes - 1) * between_s
-        gpu, s_per_byte = GENERATIONS[self.gpu], b / protocol.payload
+        gpu = GENERATIONS[self.gpu]
+        s_per_byte = b / protocol.payload
         if protocol is LL:
             s_per_byte = max(s_per_byte, 1 / (LL_BYTES_PER_S[self.cpu][nodes > 2] if nodes > 1 else gpu.ll_bytes_per_s))
         elif protocol is LL128:

@@ -39,7 +39,8 @@ class Gloo(Collective):
     def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
         a, b, g = link
         per_worker = max(2, -(-n // (p * GLOO_MAX_MESSAGE_BYTES)))
-        count, size_bytes = (p - 1) * per_worker, n / (p * per_worker)
+        count = (p - 1) * per_worker
+        size_bytes = n / (p * per_worker)
         in_turn_s = ceil(count / 2) * (2 * a + size_bytes * b) + (size_bytes * b if count % 2 == 0 else 0.0)
         phase_s = max(2 * a + count * size_bytes * b, in_turn_s)
         messages = 2 * p * count
@@ -95,5 +96,6 @@ class Measured(Collective, FromFile):
         place = bisect_left(sizes, n)
         if place == 0:
             return times[sizes[0]]
-        low, high = sizes[place - 1], sizes[place]
+        low = sizes[place - 1]
+        high = sizes[place]
         return times[low] + (times[high] - times[low]) * (n - low) / (high - low)

@@ -236,7 +236,8 @@ class HierarchicalCollective(MessageCollective):
     group_size: Count
 
     def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
-        size, groups = min(self.group_size, p), math.ceil(p / self.group_size)
+        size = min(self.group_size, p)
+        groups = math.ceil(p / self.group_size)
         members = [size] * (p // size) + ([p % size] if p % size else [])
         inside = [RingCollective().cost(count, n, link) for count in members]
         if groups == 1:

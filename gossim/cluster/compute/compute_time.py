@@ -17,7 +17,8 @@ from .replay import Recorded, Replay
 from .stragglers import AnyStraggler, Slowdown
 from .work_time import ByOperations, PerSample, WorkTime
 
-MIN_DURATION_S, MAX_DURATION_S = 1 / PER_SECOND, 2**50 / PER_SECOND
+MIN_DURATION_S = 1 / PER_SECOND
+MAX_DURATION_S = 2**50 / PER_SECOND
 """Steps whose compute time is outside these limits are not planned ahead. Shorter times are below one clock tick, and
 the sum over a block of longer times (above about twenty minutes) could overflow a 64-bit tick count.
 """
@@ -120,14 +121,17 @@ class Pace(Blocks):
         self, seed: int, worker: int, distribution: Distribution | float, rules: list[Slowdown], time_independent: bool
     ):
         super().__init__(seed, Purpose.COMPUTE, worker)
-        self.distribution, self.rules, self.time_independent = distribution, rules or NO_RULES, time_independent
+        self.distribution = distribution
+        self.rules = rules or NO_RULES
+        self.time_independent = time_independent
         self._uneven: Uneven | None = None
         self.sums = _no_ticks()
         self.place = 0
 
     def __call__(self, now_s: float) -> float:
         self._load()
-        place, self.place = self.place, self.place + 1
+        place = self.place
+        self.place = self.place + 1
         if self._uneven is None:
             return int(self.sums.item(place) - (self.sums.item(place - 1) if place else 0)) / PER_SECOND
         work_s = float(self._uneven.work_s[place])
@@ -191,7 +195,9 @@ class AccumulatedPace(Pace):
 
     def __init__(self, seed: int, worker: int, minibatches: Pace, count: int):
         super().__init__(seed, worker, 0.0, [], time_independent=False)  # such steps are never planned ahead
-        self.minibatches, self.count, self.accumulating = minibatches, count, 0
+        self.minibatches = minibatches
+        self.count = count
+        self.accumulating = 0
 
     def __call__(self, now_s: float) -> float:
         total = 0
@@ -215,7 +221,8 @@ class ReplayedPace(Pace):
 
     def __init__(self, seed: int, worker: int, recorded: Recorded, rules: list[Slowdown], time_independent: bool):
         super().__init__(seed, worker, 0.0, rules, time_independent)
-        self.recorded, self.read = recorded, 0
+        self.recorded = recorded
+        self.read = 0
 
     def __call__(self, now_s: float) -> float:
         self._load()

@@ -154,7 +154,8 @@ def _by_worker(number: Any) -> Any:
     ]
 
 
-FactorByWorker, SecondsByWorker = _by_worker(PositiveQuantity), _by_worker(Quantity)
+FactorByWorker = _by_worker(PositiveQuantity)
+SecondsByWorker = _by_worker(Quantity)
 
 
 class PerWorker(Straggler):

@@ -182,7 +182,8 @@ def _worker_rates(pairs: BandwidthMatrix | PlaceBandwidth | RegionBandwidth, see
     def fastest(worker: int) -> tuple[float, float]:
         if not isinstance(pairs, RegionBandwidth):
             return pairs.fastest(worker)
-        inside, outside = sizes[worker] > 1, others > sizes[worker]
+        inside = sizes[worker] > 1
+        outside = others > sizes[worker]
         rate = max(pairs.within if inside else 0.0, pairs.between if outside else 0.0)
         return rate, rate
 

@@ -119,7 +119,8 @@ class NetworkPartition(Frozen):
         """Return whether the partition separates the two workers at this time."""
         if not self.from_s <= time_s < self.until_s:
             return False
-        here, there = self.group_of(sender), self.group_of(receiver)
+        here = self.group_of(sender)
+        there = self.group_of(receiver)
         return here is not None and there is not None and here != there
 
 

@@ -128,13 +128,13 @@ class _Rows(NamedTuple):
 @cache_by_file
 def _read(file: str, section: OverTime) -> Reading[dict[int | None, _Rows]]:
     """Return the rows of each worker. Rows that apply to all workers have the key None."""
-    column, worker = section.column, section.worker
+    column = section.column
+    worker = section.worker
     table = Table(file, Wanted("time_s", ("time", "t")), column, *([worker] if worker else []))
-    factor, to_s = (
-        table.factor(column, section.wanted, section.unit, per=SAMPLES),
-        table.factor("time_s", "s", section.time_unit, "time_unit: {}"),
-    )
-    times, measured = table.numbers("time_s", SECONDS), table.numbers(column, section.rule)
+    factor = table.factor(column, section.wanted, section.unit, per=SAMPLES)
+    to_s = table.factor("time_s", "s", section.time_unit, "time_unit: {}")
+    times = table.numbers("time_s", SECONDS)
+    measured = table.numbers(column, section.rule)
     ranks = table.integers(worker, RANK) if worker else [None for _ in times]
     hint = "" if worker else "; if each row is for one worker, set `worker` to the name of the column with its number"
     by_worker: dict[int | None, tuple[int, list[int], list[float]]] = {}

@@ -64,7 +64,8 @@ class BandwidthMatrix(FromFile):
 
     def read(self) -> Reading[Matrix]:
         choices = MatrixChoices(self.unit, self.mirror, self.factor is not None)
-        if (latency := self._latency) is None:
+        latency = self._latency
+        if latency is None:
             return read_matrix(self.matrix, "B/s", choices)
         return _read_aligned(self.matrix, choices, latency.read().content.machines, latency.matrix)
 

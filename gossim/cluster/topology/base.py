@@ -276,7 +276,9 @@ class Topology(ABC):
         key = self.phase(round), transposed
         if key not in self._kept:
             matrix = self.mixing(round).T.tocsr() if transposed else self.mixing(round)
-            ends, columns, values = matrix.indptr.tolist(), matrix.indices.tolist(), matrix.data.tolist()
+            ends = matrix.indptr.tolist()
+            columns = matrix.indices.tolist()
+            values = matrix.data.tolist()
             if len(self._kept) >= CACHED_ROUNDS:
                 del self._kept[next(iter(self._kept))]
             self._kept[key] = [

@@ -131,7 +131,9 @@ def hyper_hypercube(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
     The number of nodes is factorized, and node positions are written in the resulting mixed radix. There is one round
     per factor, in which the nodes that differ only in that digit average.
     """
-    factors, rest, stride = [], len(nodes), 1
+    factors = []
+    rest = len(nodes)
+    stride = 1
     for factor in range(degree + 1, 1, -1):
         while rest % factor == 0:
             factors.append(factor)
@@ -186,7 +188,9 @@ def _split_by_digits(nodes: Sequence[int], base: int) -> list[list[Sequence[int]
 
     A digit a at position p gives a set of a parts, each with base^p nodes.
     """
-    sets, begin, size = [], 0, 1
+    sets = []
+    begin = 0
+    size = 1
     while size * base <= len(nodes):
         size *= base
     while size:

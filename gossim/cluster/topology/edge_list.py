@@ -102,7 +102,8 @@ class EdgeList(MaybeDirected, FromFile):
         listed: dict[tuple[int, int], Edge] = {}
         for link in filter(lambda link: _fits(link, workers), self.read().content):
             for entry in [(link.j, link.i)] + [(link.i, link.j)] * (not self.directed):
-                if (before := listed.setdefault(entry, link)).weight != link.weight:
+                before = listed.setdefault(entry, link)
+                if before.weight != link.weight:
                     hint = "" if before.i == link.i else "; for a weight in each direction, write `directed: true`"
                     raise InputError(
                         f"{link.place}: gives the link of {link.i} and {link.j} the weight {link.weight:g}, but it "

@@ -51,7 +51,8 @@ class OfShifts(TopologySettings):
         if isinstance(self.shifts, tuple):
             return np.array(self.shifts)
         shifts = stream(seed, Purpose.TOPOLOGY).integers(1, workers, self.shifts)
-        if (count := math.gcd(workers, *shifts.tolist())) > 1:
+        count = math.gcd(workers, *shifts.tolist())
+        if count > 1:
             raise RunError(
                 f"the topology '{self.name}' drawn with seed {seed} has {count} disconnected components; "
                 "more shifts or another seed may connect them"

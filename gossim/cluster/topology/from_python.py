@@ -63,7 +63,8 @@ def with_plain_topologies(data: Any) -> Any:
     """
     findings = Findings()
     plain = _converted(data, (), findings)
-    if (size := sum(map(len, set(_packed_strings(plain))))) > 0.9 * YAML_CHARACTERS.maximum:
+    size = sum(map(len, set(_packed_strings(plain))))
+    if size > 0.9 * YAML_CHARACTERS.maximum:
         raise InputError(
             f"topology: takes {size:,} characters, too many to store in the scenario; save it with numpy.save, "
             "scipy.sparse.save_npz or networkx.write_edgelist, and give its name as `file`"

@@ -70,11 +70,13 @@ class GivenWeights:
                 f"does not average by a mixing matrix, so it would ignore the given weights{entry and f' ({entry})'}; "
                 f"for the links alone, write `{self.without}` in its topology"
             )
-        rows, columns = _wrong_sum(matrix, "row"), _wrong_sum(matrix.T, "column")
+        rows = _wrong_sum(matrix, "row")
+        columns = _wrong_sum(matrix.T, "column")
         transpose = "; if the matrix has a row for each sender, transpose it" if bool(rows) != bool(columns) else ""
         if use == "push_sum":
             yield columns and f"needs columns that sum to 1 (column stochastic), but {columns}{transpose}"
-            if (empty := np.flatnonzero(matrix.diagonal() <= ROUNDING)).size:
+            empty = np.flatnonzero(matrix.diagonal() <= ROUNDING)
+            if empty.size:
                 yield f"needs a positive diagonal, but row {empty[0]} has {matrix.diagonal()[empty[0]]:.3g} there"
         else:
             yield rows and f"needs rows that sum to 1 (row stochastic), but {rows}{transpose}"

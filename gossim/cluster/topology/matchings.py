@@ -146,7 +146,8 @@ class ActiveMatchings(Topology):
     def graph(self, round: int = 0) -> nx.Graph:
         import networkx as nx
 
-        graph, active = nx.empty_graph(self.workers), self.active(round)
+        graph = nx.empty_graph(self.workers)
+        active = self.active(round)
         graph.add_edges_from(link for link, matching in self.matching.items() if active[matching])
         return graph
 
@@ -169,7 +170,8 @@ class ActiveMatchings(Topology):
         """
         from scipy.sparse import csr_array, eye_array
 
-        q, mean = self.settings.activation_probability, self.expected_mixing()
+        q = self.settings.activation_probability
+        mean = self.expected_mixing()
         receivers, senders, weights, _ = self._weighted_links
         kept = with_diagonal(self.workers, receivers, senders, 2 * q * (1 - q) * weights**2)
         return csr_array(mean @ mean + eye_array(self.workers) - kept)
@@ -187,7 +189,8 @@ class ActiveMatchings(Topology):
         base = self.settings.base
         weights = base.weights_on(base.graph(self.workers, self.seed)).tocoo()
         between = weights.row != weights.col
-        receivers, senders = weights.row[between], weights.col[between]
+        receivers = weights.row[between]
+        senders = weights.col[between]
         matchings = [
             self.matching[min(link), max(link)] for link in zip(receivers.tolist(), senders.tolist(), strict=True)
         ]

@@ -136,7 +136,8 @@ def with_diagonal(workers: int, receivers: np.ndarray, senders: np.ndarray, weig
 
     everyone = np.arange(workers)
     diagonal = 1 - np.bincount(receivers, weights, minlength=workers)
-    rows, columns = np.concatenate([receivers, everyone]), np.concatenate([senders, everyone])
+    rows = np.concatenate([receivers, everyone])
+    columns = np.concatenate([senders, everyone])
     return csr_array((np.concatenate([weights, diagonal]), (rows, columns)), shape=(workers, workers))
 
 

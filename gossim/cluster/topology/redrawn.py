@@ -68,7 +68,8 @@ class Redrawn(Topology):
 
     def spectral_gap(self) -> float:
         """Return 1 − √ρ. A round multiplies Σ ‖x_i − x̄‖² by ρ = (1 − s/(M − 1))/(s + 1) in expectation."""
-        degree, others = self.settings.degree, self.workers - 1
+        degree = self.settings.degree
+        others = self.workers - 1
         return 1 - math.sqrt((1 - degree / others) / (degree + 1)) if others else 1.0
 
 

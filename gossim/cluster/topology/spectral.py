@@ -42,7 +42,8 @@ def second_modulus(matrix: csr_array) -> float:
     """
     from scipy.sparse.linalg import ArpackNoConvergence, eigs, eigsh
 
-    workers, is_symmetric = matrix.shape[0], symmetric(matrix)
+    workers = matrix.shape[0]
+    is_symmetric = symmetric(matrix)
     if workers == 1:
         return 0.0
     if workers <= DENSE:
@@ -101,7 +102,8 @@ def acceleration(topology: HasNeighbours, exchanges: float) -> tuple[float, floa
     resistances = [
         inverse[i, i] + inverse[j, j] - 2 * inverse[i, j] for i, others in enumerate(adjacency) for j in others
     ]
-    chi_1, chi_2 = 1 / float(np.linalg.eigvalsh(laplacian)[1]), max(resistances) / 2
+    chi_1 = 1 / float(np.linalg.eigvalsh(laplacian)[1])
+    chi_2 = max(resistances) / 2
     return 1 / (2 * math.sqrt(chi_1 * chi_2)), math.sqrt(chi_1 / chi_2) / 2
 
 

@@ -27,7 +27,8 @@ from .timing import Timing
 from .training import PILOT_ROUNDS, Training, training_work_s
 from .workspace import HALF, RUN, TIMING, WHAT_IF, Workspace
 
-SEEDS, STAND_IN_TIMING_SEEDS = 10, 3
+SEEDS = 10
+STAND_IN_TIMING_SEEDS = 3
 """The default number of seeds, and that of the timing-only runs beside a stand-in model."""
 
 
@@ -105,7 +106,8 @@ class Advisor:
         self, selector: CandidateSelector, what_if: Mapping[str, Any], assumed: list[str]
     ) -> dict[str, Sections]:
         """Return the sections of the cluster and of the changed cluster, by folder, and note the assumptions."""
-        sections, arms = self.question.sections, arms_of(selector.algorithms)
+        sections = self.question.sections
+        arms = arms_of(selector.algorithms)
         plain = {name: arm for name, arm in arms.items() if "buckets" not in arm["algorithm"]}
         cluster = Scenario.parse(timing_scenario(sections, plain, PILOT_ROUNDS), "advise")
         versions = {RUN: sections}
@@ -121,10 +123,12 @@ class Advisor:
 
     def _training(self, workspace: Workspace, selector: CandidateSelector, versions: int) -> Training | None:
         """Run the pilot if there is a model, and return its training unless that would exceed the time budget."""
-        arm, sections = selector.cluster, self.question.sections
+        arm = selector.cluster
+        sections = self.question.sections
         if arm.problem is None or not arm.measures("train_loss"):
             return None
-        sizes, model = (parameter_bytes(arm), message_bytes(arm)), short(arm.problem.model.model_dump(mode="json"))
+        sizes = (parameter_bytes(arm), message_bytes(arm))
+        model = short(arm.problem.model.model_dump(mode="json"))
 
         def is_affordable(steps: float | None = None) -> bool:
             seeds = self.seeds * (versions + (sizes[0] == sizes[1]))  # the user's own model is also run with 16 bits

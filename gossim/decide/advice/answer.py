@@ -63,7 +63,8 @@ class Answer:
     @property
     def winner(self) -> str | None:
         """The arm that trains the user's own model clearly sooner than the baseline, or None."""
-        now, choice = self.outcome, self.choice
+        now = self.outcome
+        choice = self.choice
         return choice if now.is_trained and choice and now.is_faster(choice, now.baseline) else None
 
     @property
@@ -95,7 +96,8 @@ class Answer:
         `time_s`, `cost` and `energy_kwh` are for one step of the whole cluster or, if the user's own model was trained,
         to a model at the target. `break_even` is the time of the best synchronous candidate over that of the arm.
         """
-        now, rows = self.outcome, {}
+        now = self.outcome
+        rows = {}
         others = {"time_16_bit_s": self.with_16_bits, "time_what_if_s": self.what_if, "time_stand_in_s": self.stand_in}
         for arm in [*now.synchronous, *(arm for arm in now.order if arm not in now.synchronous)]:
             row = {"label": now.label(arm), "synchronous": now.candidates[arm].change == Change.NONE}

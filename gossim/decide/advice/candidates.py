@@ -14,7 +14,9 @@ from ...scenario.arm import Arm
 from ...scenario.overrides import Sections
 from ...scenario.scenario import Scenario
 
-ALLREDUCE, BASELINE, ALONE = "allreduce", "ddp", "alone"
+ALLREDUCE = "allreduce"
+BASELINE = "ddp"
+ALONE = "alone"
 """The arms of all-reduce without overlap, of all-reduce as PyTorch's DDP runs it, and of a single worker."""
 
 

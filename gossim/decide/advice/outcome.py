@@ -181,7 +181,8 @@ class Outcome:
 
         After training, the baseline is kept unless the seeds resolve an advantage.
         """
-        challenger, reference = self.challenger, self.reference
+        challenger = self.challenger
+        reference = self.reference
         if not self.is_trained:
             return challenger or reference
         if challenger and self.tells_apart and self.is_faster(challenger, reference):

@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 
 def write_page(answer: Answer, path: Path) -> None:
     """Write the advice, with a plot of the measure that decided, above the report of the folder `run`."""
-    now, results = answer.outcome, answer.results
+    now = answer.outcome
+    results = answer.results
     curves = [chart._replace(key="advice_curve") for chart in [target_chart(results)] if chart]
     legend = "".join(
         f'<span><i style="border-color:{line["color"]}"></i>{escape(line["name"])}</span>'
@@ -52,7 +53,8 @@ def _bars(now: Outcome) -> str:
     mark = 100 * min(1, now.time_s(now.reference) / longest_s)
     bars = []
     for arm in arms:
-        seconds, kind = now.time_s(arm), "same" if now.candidates[arm].change == Change.NONE else "other"
+        seconds = now.time_s(arm)
+        kind = "same" if now.candidates[arm].change == Change.NONE else "other"
         value, width = (f"{format_3_digits(seconds)} s", seconds) if seconds < math.inf else ("missed", 0)
         bars.append(
             f'<div class="bar"><span>{escape(now.label(arm))}</span><b>{value}</b>'

@@ -66,7 +66,8 @@ class StepLog:
 
         The choices are `at_least`, whole passes through the log, and long prefixes of a log that exceeds MAX_STEPS.
         """
-        limit, first = max(at_least, MAX_STEPS // len(self.times)), math.ceil(at_least / self.length) * self.length
+        limit = max(at_least, MAX_STEPS // len(self.times))
+        first = math.ceil(at_least / self.length) * self.length
         prefixes = [limit << doublings for doublings in range((self.length // limit).bit_length())]
         errors = {}
         for rounds in (at_least, *prefixes, *range(first, max(first, limit) + 1, first)):
@@ -107,7 +108,8 @@ def rounds_for_log(cluster: Settings, at_least: int, seeds: int) -> tuple[int, l
         variance = times.var() / times.mean() ** 2 / (cluster.workers * seeds)
         needed = math.ceil(variance / STANDARD_ERROR**2)
         rounds = max(at_least, min(needed, MAX_STEPS // cluster.workers))
-        error, is_accurate = math.sqrt(variance / rounds), rounds >= needed
+        error = math.sqrt(variance / rounds)
+        is_accurate = rounds >= needed
     else:
         return at_least, []
     notes = []

@@ -16,7 +16,8 @@ MARGIN = f"{MIN_GAIN - 1:.0%}"
 
 def by_step_times(now: Outcome, half: Outcome | None, stand_in: Outcome | None) -> list[str]:
     """Return what step times show: the baseline, the best synchronous candidate, and the experiment that remains."""
-    reference, challenger = now.reference, now.challenger
+    reference = now.reference
+    challenger = now.challenger
     sentences = [f"A step takes {_step(now, ALLREDUCE)}"]
     sentences[0] += f", and {_step(now, now.baseline)}, the baseline." if now.baseline != ALLREDUCE else "."
     if reference != now.baseline:
@@ -79,7 +80,8 @@ def _cost_of_machines(now: Outcome, arm: str) -> str | None:
 def _against_controls(trained: Outcome) -> str:
     """Say that no candidate clearly beats the controls, and whether the task or the number of seeds is the cause."""
     controls = f"the control{'s' * (len(trained.controls) > 1)} ({' and '.join(map(trained.label, trained.controls))})"
-    seeds, fewest = trained.results.scenario.repeats, fewest_seeds(len(trained.times) - 1)
+    seeds = trained.results.scenario.repeats
+    fewest = fewest_seeds(len(trained.times) - 1)
     if trained.order[0] in trained.controls:
         return f"no candidate is faster than {controls}, so this task cannot tell the algorithms apart"
     if seeds < fewest:
@@ -109,7 +111,8 @@ def _staleness(now: Outcome) -> str | None:
     arm = next((arm for arm in gossip if now.is_faster(arm, now.reference)), None)
     if arm is None:
         return None
-    start, age_s = f"{_capital(now.label(arm))} takes {duration(now.time_s(arm))} per step", now.staleness_s(arm)
+    start = f"{_capital(now.label(arm))} takes {duration(now.time_s(arm))} per step"
+    age_s = now.staleness_s(arm)
     if math.isnan(age_s):
         return f"{start}, but none of its messages arrived during the run."
     in_flight = now.weight_in_flight(arm)
@@ -141,7 +144,9 @@ def after_training(now: Outcome, half: Outcome | None) -> list[str]:
 
 
 def _recommendation(outcome: Outcome) -> str:
-    choice, baseline, reference = outcome.choice, outcome.baseline, outcome.reference
+    choice = outcome.choice
+    baseline = outcome.baseline
+    reference = outcome.reference
     if choice is None:
         return "no synchronous candidate reaches the target in most seeds, and no other is clearly faster"
     result = f"reaches the target in {duration(outcome.time_s(choice))}"
@@ -169,7 +174,8 @@ def _lead(outcome: Outcome, arm: str, other: str) -> str:
 
 def change(now: Outcome, what_if: Outcome) -> str:
     """Describe the effect of `--what-if` on the baseline and on the choice."""
-    baseline, effect = now.baseline, ""
+    baseline = now.baseline
+    effect = ""
     if math.isfinite(now.time_s(baseline) + what_if.time_s(baseline)):
         factor = what_if.time_s(baseline) / now.time_s(baseline)
         effect = f" The time of the baseline changes by {percent(factor)}"
@@ -196,9 +202,11 @@ def too_few_failures(outcome: Outcome) -> str | None:
 
 def left_out(now: Outcome, has_16_bits: bool) -> list[str]:
     """Return the costs that the numbers do not include."""
-    scenario, costs = now.results.scenario, []
+    scenario = now.results.scenario
+    costs = []
     cluster = scenario.arms[ALLREDUCE]
-    prices, has_regions = cluster.prices, bool(cluster.network and len({*cluster.network.regions().values()}) > 1)
+    prices = cluster.prices
+    has_regions = bool(cluster.network and len({*cluster.network.regions().values()}) > 1)
     if not (prices and (prices.sent_per_gb or prices.between_regions_per_gb)):
         arms = dict.fromkeys(arm for arm in (now.baseline, now.choice) if arm and arm != ALONE)
         sent = " and ".join(f"{now.label(arm)} sends {readable_bytes(now.bytes_per_step(arm))}" for arm in arms)
@@ -229,7 +237,8 @@ def _step(outcome: Outcome, arm: str) -> str:
 
 
 def _pays_off(outcome: Outcome, arm: str) -> str:
-    factor, reference = format_3_digits(outcome.break_even(arm)), outcome.label(outcome.reference)
+    factor = format_3_digits(outcome.break_even(arm))
+    reference = outcome.label(outcome.reference)
     return f"pays off if it needs fewer than {factor} times as many samples as {reference}"
 
 

@@ -25,13 +25,16 @@ from .run_length import STANDARD_ERROR, StepLog
 MAX_SMALL_CLUSTER = 32
 """Runs with at most this many workers are never shortened."""
 
-EXCHANGES, MIN_EXCHANGES, PREFERRED_EXCHANGES = 16_000, 32, 100
+EXCHANGES = 16_000
+MIN_EXCHANGES = 32
+PREFERRED_EXCHANGES = 100
 """The budget of exchanges per arm, over all workers and seeds, and the minimum per worker and seed.
 
 Below PREFERRED_EXCHANGES per worker and seed, fewer seeds are used, unless the user has set their number.
 """
 
-MIN_SEEDS, VERY_LARGE_CLUSTER = 3, 256
+MIN_SEEDS = 3
+VERY_LARGE_CLUSTER = 256
 """The fewest seeds. The mean over more workers than VERY_LARGE_CLUSTER hardly varies, so two suffice there, or
 one if step times and links are not random.
 """
@@ -45,7 +48,8 @@ MIN_LONG_PERIODS = 8
 SAMPLED_STEPS = 2**19
 """The number of step times that are drawn to estimate the statistical error of a run."""
 
-LOG_TOLERANCE, RING_TOLERANCE = 0.01, 0.05
+LOG_TOLERANCE = 0.01
+RING_TOLERANCE = 0.05
 """The relative error at which a run represents its log, and the same for the effect of a barrier on gossip on a ring.
 
 A ring waits less than a barrier, so that error is only an upper estimate.
@@ -64,7 +68,8 @@ class RunLength(NamedTuple):
 
 def is_steady(cluster: Settings) -> bool:
     """Return whether nothing in the cluster depends on how much simulated time has passed."""
-    network, source = cluster.network, cluster.compute.time_s
+    network = cluster.network
+    source = cluster.compute.time_s
     if network is None or cluster.faults or cluster.restart or cluster.times_of:
         return False
     return (
@@ -87,7 +92,8 @@ def is_repeatable(cluster: Settings) -> bool:
 
 def is_periodic(cluster: Settings, arm: Sections) -> bool:
     """Return whether every update of an arm takes the same time on a steady cluster."""
-    source, algorithm = cluster.compute.time_s, arm["algorithm"]
+    source = cluster.compute.time_s
+    algorithm = arm["algorithm"]
     if algorithm["name"] not in ("allreduce", "sgd") or algorithm.get("backup") or not is_repeatable(cluster):
         return False
     return not isinstance(source, Replay) or not any(map(np.ptp, StepLog(source, cluster.workers).times))
@@ -102,7 +108,8 @@ class ShortRuns:
     """The run lengths for a cluster for which `can_shorten` is true. `full_rounds` is the length without shortening."""
 
     def __init__(self, cluster: Settings, full_rounds: int):
-        self.workers, self.full_rounds = cluster.workers, full_rounds
+        self.workers = cluster.workers
+        self.full_rounds = full_rounds
         self.min_seeds = MIN_SEEDS if cluster.workers <= VERY_LARGE_CLUSTER else 1 if is_repeatable(cluster) else 2
         source = cluster.compute.time_s
         self.log = StepLog(source, cluster.workers) if isinstance(source, Replay) else None
@@ -117,7 +124,8 @@ class ShortRuns:
 
     def length(self, arm: Sections, seeds: int, fraction: float = 1.0) -> RunLength:
         """Return the length of an arm's runs, or of runs with a `fraction` of its exchanges."""
-        algorithm, period = arm["algorithm"], period_of(arm)
+        algorithm = arm["algorithm"]
+        period = period_of(arm)
         has_formula = isinstance(algorithm.get("collective"), str)
         exchanges = max(MIN_EXCHANGES, self.exchanges / seeds, has_formula * self.barriers / seeds)
         if period > 1 and "local_steps" not in algorithm:  # accumulation, local SGD, DiLoCo and push gossip
@@ -144,7 +152,8 @@ def period_of(arm: Sections) -> int:
 
 def steps_of(arm: Sections, rounds: int, workers: int) -> int:
     """Return the gradient steps that an arm takes in `rounds`. The dropped gradients of backup workers are none."""
-    if (accumulated := accumulation_of(arm)) > 1:
+    accumulated = accumulation_of(arm)
+    if accumulated > 1:
         rounds = max(1, math.ceil((rounds - 1) / accumulated))
     return int(rounds * (arm.get("workers", workers) - arm["algorithm"].get("backup", 0)))
 
@@ -156,7 +165,8 @@ def _rounds(periods: int, period: int) -> int:
 
 def _barrier_variation(cluster: Settings) -> float:
     """Return the coefficient of variation of the slowest step time in a round."""
-    rounds, slowest = max(MIN_EXCHANGES, SAMPLED_STEPS // cluster.workers), np.zeros(1)
+    rounds = max(MIN_EXCHANGES, SAMPLED_STEPS // cluster.workers)
+    slowest = np.zeros(1)
     for worker in range(cluster.workers):
         pace = cluster.gradient_s(0, worker)
         slowest = np.maximum(slowest, [pace(0.0) for _ in range(rounds)])
@@ -165,7 +175,8 @@ def _barrier_variation(cluster: Settings) -> float:
 
 def _representative(log: StepLog, arm: Sections, periods: int) -> RunLength:
     """Return a short run of at least `periods` periods that represents the log, or else the most accurate one."""
-    algorithm, period = arm["algorithm"], period_of(arm)
+    algorithm = arm["algorithm"]
+    period = period_of(arm)
     whole = math.ceil(log.length / period)
     choices = {whole * passes for passes in (1, 2) if whole * passes >= periods}
     limit = max(2 * periods, 2 * whole)

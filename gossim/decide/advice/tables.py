@@ -113,9 +113,11 @@ def _changes(now: Outcome, what_if: Outcome | None) -> Columns:
 
     def column(key: str) -> Callable[[str], str]:
         def cell(arm: str) -> str:
-            if (after := what_if.spent.get(key, {}).get(arm)) is None:
+            after = what_if.spent.get(key, {}).get(arm)
+            if after is None:
                 return EMPTY
-            new, old = median(after), median(now.spent[key][arm])
+            new = median(after)
+            old = median(now.spent[key][arm])
             return percent(new / old) if new < math.inf and 0 < old < math.inf else _cell(after)
 
         return cell
@@ -125,8 +127,10 @@ def _changes(now: Outcome, what_if: Outcome | None) -> Columns:
 
 def _cell(values: Sequence[float]) -> str:
     """Format the median of some seeds with their range, or with the number that have a value."""
-    reached, middle = int(np.isfinite(values).sum()), median(values)
+    reached = int(np.isfinite(values).sum())
+    middle = median(values)
     if reached < len(values):
         return f"{format_3_digits(middle) if middle < math.inf else 'missed'}\n({reached} of {len(values)} reach)"
-    low, high = format_3_digits(min(values)), format_3_digits(max(values))
+    low = format_3_digits(min(values))
+    high = format_3_digits(max(values))
     return format_3_digits(middle) + (f"\n({low}–{high})" if low != high else "")

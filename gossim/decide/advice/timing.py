@@ -33,7 +33,8 @@ from .short_runs import (
 )
 from .workspace import HALF, Workspace
 
-EXCHANGES, STEPWISE_ROUNDS = 20, 321
+EXCHANGES = 20
+STEPWISE_ROUNDS = 321
 """The exchanges that a run has at least, and the steps per worker that suffice if a worker exchanges in every step."""
 
 PERIODIC_ROUNDS = 10
@@ -95,12 +96,14 @@ class Timing:
 
     def outcomes(self) -> dict[str, Outcome]:
         """Run each version. The one with 16-bit messages has the lengths of the first, and must come after it."""
-        outcomes, first = {}, next(iter(self.cases))
+        outcomes = {}
+        first = next(iter(self.cases))
         scenarios: dict[str, Sections] = {}
         for name, (sections, _) in self.cases.items():
             self.workspace.announce(name, "running a timing-only simulation")
             notes: list[str] = []
-            plan, control_rates = self.plans.get(first if name == HALF else name), pd.Series()
+            plan = self.plans.get(first if name == HALF else name)
+            control_rates = pd.Series()
             if name == HALF:
                 seeds = 1 if plan or self.is_repeatable else min(MIN_SEEDS, self.seeds)
                 data = scenarios[first] | {"network": sections["network"], "repeats": seeds}
@@ -133,7 +136,8 @@ class Timing:
         at_least = max(min_rounds(arms.values()), stated)
         rounds, covering = cover_log(sections, arms, at_least, self.seeds, notes)
         if rounds == at_least:
-            cluster, lengths = settings_of(sections), dict.fromkeys(arms, RunLength(rounds))
+            cluster = settings_of(sections)
+            lengths = dict.fromkeys(arms, RunLength(rounds))
             for arm in arms if not stated and is_steady(cluster) else ():
                 if is_periodic(cluster, arms[arm]):
                     lengths[arm] = RunLength(min(rounds, 1 + PERIODIC_ROUNDS * period_of(arms[arm])))
@@ -147,7 +151,9 @@ class Timing:
     def _short_scenario(self, name: str, plan: ShortRuns, notes: list[str]) -> tuple[Sections, pd.Series]:
         """Return the short runs of `plan`, and the steps per second of some arms in runs half as long."""
         sections, candidates = self.cases[name]
-        arms, workers, seeds = arms_of(candidates), plan.workers, self.seeds
+        arms = arms_of(candidates)
+        workers = plan.workers
+        seeds = self.seeds
         lengths = {arm: plan.length(arms[arm], seeds) for arm in arms}
         # Shorter runs come first, to choose the probe intervals. For pairwise gossip and gossip on a ring, which have
         # a start-up phase, they also show how much the result depends on the length.
@@ -225,7 +231,8 @@ def _settle_ring(outcome: Outcome, is_short: bool, notes: list[str]) -> bool:
 
     In a short run, that is done only if this worker lags consistently. Returns whether it was done.
     """
-    results, measured_s = outcome.results, list(outcome.times[RING])
+    results = outcome.results
+    measured_s = list(outcome.times[RING])
     settings = results.scenario.arms[RING]
     if settings.faults:  # a worker that was down has fewer steps, but the others do not wait for it
         return False

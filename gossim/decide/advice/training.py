@@ -40,7 +40,9 @@ from .short_runs import RunLength, accumulation_of, period_of, with_lengths
 from .timing import STEPWISE_ROUNDS, cover_log, min_rounds
 from .workspace import HALF, PILOT, Workspace
 
-PILOT_ROUNDS, PILOT_FACTORS, PILOT_PROBES = 400, (0.003, 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30), 80
+PILOT_ROUNDS = 400
+PILOT_FACTORS = (0.003, 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30)
+PILOT_PROBES = 80
 """Steps per worker in the pilot run, its learning rates as multiples of the scenario's, and its probes per run.
 
 The pilot is an all-reduce run that determines the target and the range of learning rates for tuning.
@@ -49,13 +51,19 @@ The pilot is an all-reduce run that determines the target and the range of learn
 TARGET_PROGRESS = 0.95
 """The default target lies this fraction of the way from the initial loss to the pilot's best loss."""
 
-FACTORS, PROBES, TRIAL_SEEDS = (1 / 8, 1 / 4, 1 / 2, 1, 2), 100, 2
+FACTORS = (1 / 8, 1 / 4, 1 / 2, 1, 2)
+PROBES = 100
+TRIAL_SEEDS = 2
 """The first learning rates, as multiples of the pilot's best one, the probes per run, and the seeds per rate."""
 
-MAX_TIME_FACTOR, MIN_STEPS_FACTOR, MAX_STEPS_FACTOR = 3, 2, 12
+MAX_TIME_FACTOR = 3
+MIN_STEPS_FACTOR = 2
+MAX_STEPS_FACTOR = 12
 """A run lasts this multiple of the baseline's time, within these multiples of the samples that the baseline needs."""
 
-CANDIDATES, RUN_LENGTH, EARLY_TARGET = 12, 4, 0.05
+CANDIDATES = 12
+RUN_LENGTH = 4
+EARLY_TARGET = 0.05
 """For estimates: the usual number of candidates, the usual length of a run as a multiple of the steps to the target,
 and the fraction of the pilot after which an easy target is reached.
 """
@@ -139,7 +147,8 @@ class Training:
         """Tune and evaluate the candidates in the folder `name`, or evaluate them with the rates of `tuned`."""
         stage = "training with the same learning rates" if tuned else f"tuning {len(candidates)} candidates"
         self.workspace.announce(name, stage)
-        arms, steps = arms_of(candidates), self.pilot.steps
+        arms = arms_of(candidates)
+        steps = self.pilot.steps
         log_totals = self._totals_over_log(name, sections, arms)
         speeds = self._speeds(sections, arms) if log_totals is None else log_totals["steps_per_s"]
         baseline_s = steps / speeds.get(BASELINE, speeds[ALLREDUCE])
@@ -158,7 +167,8 @@ class Training:
         results = results or self._run_despite_divergence(name, data)
         self.workspace.write(name, data)
         runs = per_seed(results).set_index(["arm", "seed"])
-        spent, averages = dict[str, BySeed](), {}
+        spent: dict[str, BySeed] = {}
+        averages = {}
         for key in cost_columns(results):
             with_average, without = FINAL_AVERAGE[key]
             charge = (
@@ -216,10 +226,12 @@ class Training:
 
     def _totals_over_log(self, name: str, sections: Sections, arms: dict[str, Sections]) -> pd.DataFrame | None:
         """Return each arm's totals over the whole log, or None if the training runs represent the log."""
-        cluster, at_least = settings_of(sections), min_rounds(arms.values())
+        cluster = settings_of(sections)
+        at_least = min_rounds(arms.values())
         if not isinstance(cluster.compute.time_s, Replay):
             return None
-        log, trained = StepLog(cluster.compute.time_s, cluster.workers), math.ceil(self.pilot.steps / cluster.workers)
+        log = StepLog(cluster.compute.time_s, cluster.workers)
+        trained = math.ceil(self.pilot.steps / cluster.workers)
         if max(map(log.error, (trained, MAX_TIME_FACTOR * trained, at_least))) <= MAX_LOG_ERROR:
             return None
         notes = [
@@ -248,7 +260,8 @@ class Training:
         steps = {
             arm: float(np.mean(by_seed)) for arm, by_seed in spent_to_target(with_target, "gradient_steps").items()
         }
-        if not (reached := {arm: count for arm, count in steps.items() if count > 0}):
+        reached = {arm: count for arm, count in steps.items() if count > 0}
+        if not reached:
             raise InputError(
                 f"target = {short(target)}: all-reduce either meets it before training, or misses it at every "
                 f"learning rate until {short(data['until'])}; choose another with --set target…, or a longer run with "
@@ -278,7 +291,8 @@ def _to_target(results: Results, column: str, log_totals: pd.DataFrame | None) -
     """
     if log_totals is None:
         return spent_to_target(results, column)
-    per_step, steps = log_totals[column] / log_totals["gradient_steps"], spent_to_target(results, "gradient_steps")
+    per_step = log_totals[column] / log_totals["gradient_steps"]
+    steps = spent_to_target(results, "gradient_steps")
     return {arm: [count * per_step[arm] for count in by_seed] for arm, by_seed in steps.items()}
 
 

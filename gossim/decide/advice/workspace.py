@@ -18,7 +18,11 @@ from ...scenario.scenario import Scenario
 from ...tables.run_directory import RunDirectory
 from .inputs.request import ADVICE_FILE, REPORT_FILE
 
-RUN, WHAT_IF, HALF, PILOT, TIMING = "run", "what_if", "16_bit", "pilot", "timing"
+RUN = "run"
+WHAT_IF = "what_if"
+HALF = "16_bit"
+PILOT = "pilot"
+TIMING = "timing"
 """The folders of the cluster as described, after `--what-if`, with 16-bit messages, and of the pilot run.
 
 With a stand-in model, the timing-only runs of the first two are in `timing` and `timing_what_if`.

@@ -176,7 +176,9 @@ def _default_bandwidths(scenario: Scenario) -> list[float]:
 
 def _entrants(scenario: Scenario, cell: Cell, seeds: int) -> Entrants:
     """Return the entrants of a cell. Their intervals between exchanges follow from the time of one average."""
-    data, workers, source = scenario.written(), scenario.workers, f"the cell {cell.name}"
+    data = scenario.written()
+    workers = scenario.workers
+    source = f"the cell {cell.name}"
     slow = max(1, round(SLOW_SHARE * workers))
     rule = {"name": "random_slowdown", "probability": slow / workers}
     if cell.stragglers == "persistent":
@@ -186,10 +188,12 @@ def _entrants(scenario: Scenario, cell: Cell, seeds: int) -> Entrants:
     data["network"]["sharing"] = data["network"].get("sharing") or "fair"
     data |= {"repeats": seeds, "save_models": "none"}
     cluster = _alone(data, source)
-    controls, arm = control_arms(cluster), cluster.arms["alone"]
+    controls = control_arms(cluster)
+    arm = cluster.arms["alone"]
     if SYNC_BEST not in controls.arms:
         raise InputError(f"{source}: {'; '.join(controls.notes)}")
-    step_s, average_s = mean_gradient_s(arm, math.inf), average_over_links(arm).time_s
+    step_s = mean_gradient_s(arm, math.inf)
+    average_s = average_over_links(arm).time_s
     interval = min(max(1, math.ceil(average_s / step_s)), 10**6)
     may_time_out = bool(arm.faults or (arm.network and arm.network.can_lose_messages))
 
@@ -212,7 +216,8 @@ def _entrants(scenario: Scenario, cell: Cell, seeds: int) -> Entrants:
             for n in periods
         },
     }
-    arms, families = dict(controls.arms), {SYNC: [name for name in controls.arms if name in SYNCHRONOUS]}
+    arms = dict(controls.arms)
+    families = {SYNC: [name for name in controls.arms if name in SYNCHRONOUS]}
     for family, by_name in algorithms.items():
         for name, algorithm in by_name.items():
             try:

@@ -52,7 +52,8 @@ def draw_map(table: pd.DataFrame, scenario: Scenario, seeds: int) -> Figure:
 def _draw_panel(axes: Axes, rows: pd.DataFrame, factors: list[float], bandwidths: list[float]) -> None:
     row: Any
     for row in rows.itertuples():
-        x, y = bandwidths.index(row.bandwidth_bytes_per_s), factors.index(row.factor)
+        x = bandwidths.index(row.bandwidth_bytes_per_s)
+        y = factors.index(row.factor)
         look = {"facecolor": COLOURS[row.soonest]} if row.resolved else UNRESOLVED
         axes.add_patch(Rectangle((x - 0.48, y - 0.47), 0.96, 0.94, **look))
         axes.text(x, y, "\n".join(cell_text(row)), ha="center", va="center", fontsize=points(14))

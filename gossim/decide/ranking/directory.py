@@ -104,7 +104,8 @@ class Ranking:
                 request = self.asked[benchmark, name] = {"arm": plain_copy(arm), "inputs": inputs(scenario)}
                 is_forced = force and (name in entrants or name in arguments or not arguments)
                 stored = {} if is_forced else _read(self._file((benchmark, name)))
-                if (differs := stored.get("asked", request) != request) and get_path(stored, "score.spent"):
+                differs = stored.get("asked", request) != request
+                if differs and get_path(stored, "score.spent"):
                     raise InputError(
                         f"{name} is in {out} with different settings or code; rename it, or replace it with --force"
                     )

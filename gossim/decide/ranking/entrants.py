@@ -27,7 +27,8 @@ def read_entrants(arguments: Sequence[str]) -> dict[str, Sections]:
     """Return the arm of each entrant by name. Raises InputError."""
     entrants: dict[str, Sections] = {}
     for argument in arguments:
-        if not (arms := list(_entrants(argument))):
+        arms = list(_entrants(argument))
+        if not arms:
             raise InputError(f"{argument}: has no subclass of gossim.Algorithm and no YAML file")
         for name, arm in arms:
             if not re.fullmatch(r"\w[\w.-]*", name):
@@ -47,7 +48,8 @@ def built_in() -> dict[str, Sections]:
 def _entrants(argument: str) -> Iterator[tuple[str, Sections]]:
     """Yield the name and arm of each entrant that one command-line argument specifies."""
     path = Path(argument)
-    if (arm := built_in().get(argument)) is not None:
+    arm = built_in().get(argument)
+    if arm is not None:
         yield argument, arm
     elif path.is_dir():
         files = sorted(file for file in path.iterdir() if file.suffix in SUFFIXES and file.name[0] not in "._")

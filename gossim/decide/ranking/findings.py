@@ -19,7 +19,8 @@ def format_time(score: Score) -> str:
     """Format an entrant's median time, or the reason why it has none."""
     if not score.spent:
         return "cannot run"
-    middle, missed = median(score.times_s), int(np.isnan(score.times_s).sum())
+    middle = median(score.times_s)
+    missed = int(np.isnan(score.times_s).sum())
     misses = f"missed in {missed} of {len(score.times_s)}"
     if middle == math.inf:
         return misses

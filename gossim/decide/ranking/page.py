@@ -20,7 +20,8 @@ from .findings import format_time, further, places, summary
 from .rules import Rules
 from .score import Score, Scores, order
 
-DRAWN_SEEDS, DRAWN_POINTS = 5, 60
+DRAWN_SEEDS = 5
+DRAWN_POINTS = 60
 """The details of an entry show the curves of this many seeds, with about this many points at most."""
 
 
@@ -98,7 +99,8 @@ def _cells(standing: Standing, score: Score, retuned: Score | None) -> Iterator[
 def _details(benchmark: str, name: str, score: Score, retuned: Score | None) -> str:
     lines = []
     if score.spent:
-        steps, size_bytes = median(score.spent["gradient_steps"]), median(score.sizes_bytes)
+        steps = median(score.spent["gradient_steps"])
+        size_bytes = median(score.sizes_bytes)
         spent = f", with {format_3_digits(steps)} steps and {format_3_digits(size_bytes / 1e6)} MB"
         by_seed = ", ".join(format_3_digits(time_s) if time_s < math.inf else "missed" for time_s in score.times_s)
         lines += [f"Median: {format_time(score)}{spent * (steps < math.inf)}.", f"Seconds by seed: {by_seed}."]
@@ -119,16 +121,19 @@ def _chosen(score: Score) -> str:
 
 def _curves(score: Score) -> str:
     """Return an SVG plot of the target's metric over time, with one line per seed. Large values are clipped."""
-    if not (curves := [list(zip(*curve, strict=True)) for curve in score.curves[:DRAWN_SEEDS] if curve]):
+    curves = [list(zip(*curve, strict=True)) for curve in score.curves[:DRAWN_SEEDS] if curve]
+    if not curves:
         return ""
     target = Target(**score.scenario["target"])
-    end_s, top = max(curve[-1][0] for curve in curves) or 1.0, 1.25 * max(target.goal, curves[0][0][1])
+    end_s = max(curve[-1][0] for curve in curves) or 1.0
+    top = 1.25 * max(target.goal, curves[0][0][1])
     thinned = ([*curve[: -1 : math.ceil(len(curve) / DRAWN_POINTS)], curve[-1]] for curve in curves)
     lines = "".join(
         "M" + " ".join(f"{400 * t / end_s:.0f} {200 - 200 * min(2, y / top):.0f}" for t, y in curve)
         for curve in thinned
     )
-    level, label = round(200 - 200 * target.goal / top), html.escape(target.measure.replace("_", " "))
+    level = round(200 - 200 * target.goal / top)
+    label = html.escape(target.measure.replace("_", " "))
     return (
         f'<svg viewBox="-45 -25 455 255" role="img" aria-label="{label} over time"><path d="M0 0V200H400"/>'
         f'<svg width="400" height="200"><path class="seeds" d="{lines}"/></svg><path d="M0 {level}H400" class="goal"/>'

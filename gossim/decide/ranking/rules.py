@@ -25,7 +25,8 @@ from .entrants import TUNE, built_in
 from .score import Score
 from .search import TRIALS, Grid, rejection, tuned_score, with_values
 
-PROBES, COSTLY_PROBES = 160, 40
+PROBES = 160
+COSTLY_PROBES = 40
 """The number of probes of a run that misses the target, and that on a benchmark with a problem of its own."""
 
 MOMENTA = [0.0, 0.6, 0.9]
@@ -80,7 +81,8 @@ class Rules:
             _limit_by_time(data, changes, COSTLY_PROBES if benchmark in own else PROBES)
             require_feasible(Scenario.parse(data | {"arms": ALONE}), has_override=False)
         controls = {name: control_arms(Scenario.parse(data | {"arms": ALONE})).arms for name, data in tasks.items()}
-        request, finalists = {"size": size, "changes": plain_copy(changes)}, dict.fromkeys(own, config["finalists"])
+        request = {"size": size, "changes": plain_copy(changes)}
+        finalists = dict.fromkeys(own, config["finalists"])
         trial_seeds = config["sizes"][size]["trial_seeds"]
         return cls(tasks, trial_seeds, request, controls, config["grids"], config["rates"], finalists, left_out)
 
@@ -102,7 +104,8 @@ class Rules:
 
     def scenario(self, benchmark: str, name: str, arm: Sections) -> Sections:
         """Return the scenario that runs one entrant on one benchmark, before its values are chosen."""
-        data, arm = plain_copy(self.benchmarks[benchmark]), plain_copy(arm)
+        data = plain_copy(self.benchmarks[benchmark])
+        arm = plain_copy(arm)
         arm.pop(TUNE, None)
         if self._is_for_sgd(benchmark, arm):
             del arm["optimizer"]
@@ -126,7 +129,8 @@ class Rules:
         settings = Scenario.parse(data := self.scenario(benchmark, name, arm)).arms[name]
         assert settings.optimizer is not None
         assert not isinstance(settings.optimizer.learning_rate, tuple)
-        algorithm, is_control = arm["algorithm"]["name"], name in self.controls[benchmark]
+        algorithm = arm["algorithm"]["name"]
+        is_control = name in self.controls[benchmark]
         listed = [{key: values} for key, values in ({} if is_control else self.grids.get(algorithm, {})).items()]
         key = MOMENTUM_KEYS.get(settings.optimizer.name)
         stated = {} if self._is_for_sgd(benchmark, arm) else {"optimizer": arm.get("optimizer")}

@@ -28,7 +28,9 @@ from .score import AT_TARGET, Score
 FACTORS = [2.0**power for power in range(-4, 5)]
 """The tuning grid, as multiples of the entrant's learning rate."""
 
-PROBES, TIMEOUT_S, MAX_S_PER_STEP = 64, 1.0, 1.0
+PROBES = 64
+TIMEOUT_S = 1.0
+MAX_S_PER_STEP = 1.0
 """Probes per run, the timeout for failed workers, and the mean time per step above which a run is cut off as stuck."""
 
 FLAWS = "there are no controls, the final average is free, and the entrants do not have equal optimizers"
@@ -50,7 +52,8 @@ class Rules02(Rules):
         return dict(built_in() if entrants is None else entrants)
 
     def scenario(self, benchmark: str, name: str, arm: Sections) -> Sections:
-        data, arm = plain_copy(self.benchmarks[benchmark]), plain_copy(arm)
+        data = plain_copy(self.benchmarks[benchmark])
+        arm = plain_copy(arm)
         data["optimizer"] |= arm.pop("optimizer", {})
         if data.get("faults"):
             arm["algorithm"] = with_timeout(arm["algorithm"], TIMEOUT_S)
@@ -74,9 +77,11 @@ class Rules02(Rules):
             )
         except NoValueWorks as error:
             return Score(data, {}, [], [str(error)])
-        results, data["optimizer"]["learning_rate"] = tuned.results, tuned.chosen[name][LEARNING_RATE]
+        results = tuned.results
+        data["optimizer"]["learning_rate"] = tuned.chosen[name][LEARNING_RATE]
         assert results.scenario.target is not None
-        columns, runs = ["time_s", results.scenario.target.measure], results.manifest["runs"]
+        columns = ["time_s", results.scenario.target.measure]
+        runs = results.manifest["runs"]
         return Score(
             data,
             {column: spent_to_target(results, column)[name] for column in AT_TARGET},

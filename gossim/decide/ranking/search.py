@@ -27,7 +27,8 @@ from .score import AT_TARGET, BYTES_TO_MODEL, Score
 TRIALS = 30
 """Every entrant's trials before any widening. One with fewer parameters has more learning rates at each point."""
 
-RATE_STEP, RATE_STEPS = 1.5, 2.5
+RATE_STEP = 1.5
+RATE_STEPS = 2.5
 """The learning rates at a point extend this many factors of `RATE_STEP` to either side of their centre."""
 
 CLUSTER_SECTIONS = ("compute", "network", "faults")
@@ -77,7 +78,8 @@ def tuned_score(data: Sections, grid: Grid, trial_seeds: range, known: Score | N
         known: An earlier score of this scenario. Its runs are reused if the same values are chosen.
     """
     ((name, arm),), tuning = data["arms"].items(), _Tuning(data, grid, trial_seeds)
-    if (chosen := tuning.run()) is None:
+    chosen = tuning.run()
+    if chosen is None:
         return Score(data, {}, [], [tuning.error or "It diverged with every value that was tried."], tuning.trials)
     data = data | {"arms": {name: with_values(arm, chosen)}}
     if known and known.scenario == data:
@@ -92,7 +94,8 @@ def evaluate(data: Sections) -> Score:
     ((name, arm),) = scenario.arms.items()
     assert scenario.target is not None
     raced = run_batch_locally(scenario, TrialBatch([name], "train_loss", stops_losers=False))
-    courses, rows = [raced.courses[name, seed] for seed in scenario.seeds], []
+    courses = [raced.courses[name, seed] for seed in scenario.seeds]
+    rows = []
     for seed, course in zip(scenario.seeds, courses, strict=True):
         row = dict.fromkeys([*AT_TARGET, TIME_TO_MODEL, BYTES_TO_MODEL], math.nan)
         if probe := course.at_target:
@@ -128,14 +131,19 @@ class _Tuning:
     """
 
     def __init__(self, data: Sections, grid: Grid, seeds: range):
-        self.data, self.grid, self.trials, self.notes, self.error = data, grid, list[Sections](), list[str](), ""
+        self.data = data
+        self.grid = grid
+        self.trials: list[Sections] = []
+        self.notes: list[str] = []
+        self.error = ""
         self.loss, target = trial_criteria(Scenario.parse(data))
         self.shared = data | {"seed": seeds[0], "repeats": len(seeds), "target": target}
         self.best: _Best | None = None
 
     def run(self) -> Sections | None:
         """Return the best values, or None if every trial has diverged or failed."""
-        mains, momenta = self._points(self.grid.main), self._points(self.grid.momentum)
+        mains = self._points(self.grid.main)
+        momenta = self._points(self.grid.momentum)
         middle = momenta.pop(len(momenta) // 2)
         count = TRIALS // (len(mains) + len(momenta))
         self._search([main | middle for main in mains], _factors(1, count), next(iter(self.grid.main), None))
@@ -189,6 +197,7 @@ class _Tuning:
         raced = run_batch_locally(Scenario.parse(self.shared | {"arms": arms}, "the trials"), batch)
         for name, place in todo.items():
             self.trials.append(self._values(*place))
-            if (key := raced.keys[name]) and (self.best is None or key < self.best.key):
+            key = raced.keys[name]
+            if key and (self.best is None or key < self.best.key):
                 self.best = _Best(key, *place)
         self.error = self.error or next((each.error for each in raced.courses.values() if each.has_failed), "")

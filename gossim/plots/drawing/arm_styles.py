@@ -38,7 +38,8 @@ def arm_colours(results: RunData | SweepData) -> dict[str, tuple[float, ...]]:
 
     In a comparison of two runs, arms with the same name share a hue, which is darker in the second run.
     """
-    hues, origins = [to_rgb(colour) for colour in COLOURS], results.origins
+    hues = [to_rgb(colour) for colour in COLOURS]
+    origins = results.origins
     return {
         arm: tuple(part * DARKER ** origins[arm].place for part in hues[index])
         for arm, (_, index) in _palette_positions(results).items()

@@ -24,7 +24,8 @@ def thin_probes(results: RunData) -> RunData:
     counts = counted.groupby(level=runs).sum()
     if not (counts > MAX_DRAWN_PROBES).any():
         return results
-    seen, kept = dict.fromkeys(counts.index, 0), []
+    seen = dict.fromkeys(counts.index, 0)
+    kept = []
     for piece in results.pieces("probes"):
         for key, probes in piece.groupby(runs, sort=False):
             indices = np.arange(seen[key], seen[key] + len(probes))

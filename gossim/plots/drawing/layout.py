@@ -54,7 +54,8 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
         The same figure.
     """
     _prepare_layout(figure, entries)
-    legend_height, last = 0.0, figure.axes[-1]
+    legend_height = 0.0
+    last = figure.axes[-1]
     if entries:
         only_lines = all(isinstance(handle, Line2D) for handle in entries.values())
         legend = legend_below(figure, last if only_lines else figure, entries, heading)
@@ -105,11 +106,14 @@ def _with_children(figure: Figure) -> Iterator[Axes]:
 
 def _wrap_long_labels(figure: Figure) -> float:
     """Wrap titles and axis labels that are too long. Returns the total height of the added lines, in points."""
-    added_height, to_points, margin = 0.0, 72 / figure.dpi, points(MARGIN)
+    added_height = 0.0
+    to_points = 72 / figure.dpi
+    margin = points(MARGIN)
     width, height = (72 * inches for inches in figure.get_size_inches())
     for axes in _with_children(figure):
         owner = axes if axes in figure.axes else next(parent for parent in figure.axes if axes in parent.child_axes)
-        box, spec = owner.get_window_extent(), owner.get_subplotspec()
+        box = owner.get_window_extent()
+        spec = owner.get_subplotspec()
         rows, columns = spec.get_gridspec().get_geometry() if spec else (1, 1)
         middle = to_points * (box.x0 + box.x1) / 2
         across = min(2 * min(middle, width - middle), width / columns) - 2 * margin
@@ -168,7 +172,8 @@ def label_ends(figure: Figure, axes: Axes, entries: Mapping[str, Any]) -> bool:
     ends = {
         label: (line.get_transform() - axes.transAxes).transform(line.get_xydata()[-1]) for label, line in drawn.items()
     }
-    size, (width, height) = mpl.rcParams["legend.fontsize"], 72 * figure.get_size_inches()
+    size = mpl.rcParams["legend.fontsize"]
+    width, height = 72 * figure.get_size_inches()
     gap = 1.3 * size / (PANEL_HEIGHT_FRACTION * height)
     fits = len(ends) * gap < 1 and all("\n" not in label and text_width(label, size) < width / 4 for label in ends)
     if not fits or not all(x > 0.9 and 0 <= y <= 1 for x, y in ends.values()):
@@ -199,7 +204,8 @@ def legend_below(figure: Figure, owner: Axes | Figure, entries: Mapping[str, Any
     labels = [shorten_text(from_label(label)) for label in entries]
     if len(set(labels)) < len(labels):
         labels = [f"{number}: {label}" for number, label in enumerate(labels, 1)]
-    size, room = mpl.rcParams["legend.fontsize"], 72 * figure.get_figwidth() - 2 * points(MARGIN)
+    size = mpl.rcParams["legend.fontsize"]
+    room = 72 * figure.get_figwidth() - 2 * points(MARGIN)
     handle = 4 * size  # the width of a legend handle and its padding
     labels = [wrap_text(label, room - handle, size) for label in labels]
     widest = max(text_width(line, size) for label in labels for line in label.split("\n"))

@@ -62,8 +62,10 @@ def lines(results: RunData, curves: pd.DataFrame, axes: Axes, x: str, y: str) ->
     """Plot `y` against `x` from curves aligned by `by_time` or `by_steps`, and add legend entries for diverged arms."""
     by_arm = dict(list(curves.groupby("arm")))
     for index, arm in enumerate(arm for arm in results.scenario.arms if arm in by_arm):
-        seeds, look = by_arm[arm].pivot(index=x, columns="seed", values=y).dropna(), arm_look(results, arm)
-        grid, values = seeds.index.to_numpy(float), seeds.to_numpy(float).T
+        seeds = by_arm[arm].pivot(index=x, columns="seed", values=y).dropna()
+        look = arm_look(results, arm)
+        grid = seeds.index.to_numpy(float)
+        values = seeds.to_numpy(float).T
         marks: dict[str, Any] = {"markevery": ((index % 8 + 1) / 60, 0.14)} if len(grid) > 1 else {"clip_on": False}
         axes.plot(grid, values.mean(axis=0), **look, **marks, linewidth=points(2.5), label=as_label(arm))
         if len(values) > 1:
@@ -83,7 +85,8 @@ def _draw_error_band(axes: Axes, grid: np.ndarray, values: np.ndarray, colour: t
     low, high = band_function()(values)
     outline = np.column_stack([np.r_[grid, grid[::-1]], np.r_[low, high[::-1]]])
     axes.add_collection(PolyCollection([outline.copy()], facecolor=colour, linewidth=0), autolim=False)
-    minimum, maximum = values.min(), values.max()
+    minimum = values.min()
+    maximum = values.max()
     outline[:, 1] = outline[:, 1].clip(minimum - abs(minimum) / 3, maximum + abs(maximum) / 2)
     axes.update_datalim(outline)
 

@@ -54,7 +54,8 @@ def panels(
 
 def first_panels(count: int, grid: np.ndarray) -> list[Axes]:
     """Return the first `count` panels of a grid with a shared x-axis, and remove the others."""
-    panels, columns = grid.ravel(), grid.shape[1]
+    panels = grid.ravel()
+    columns = grid.shape[1]
     for axes in panels[count:]:
         axes.remove()
     for axes in panels[max(count - columns, 0) : count]:

@@ -62,7 +62,8 @@ def predictions(results: RunData) -> tuple[dict[str, Prediction], dict[str, str]
     Raises:
         InputError: If a custom algorithm was not imported.
     """
-    predicted, reasons = {}, {}
+    predicted = {}
+    reasons = {}
     for name, arm in results.scenario.arms.items():
         if isinstance(arm.algorithm, Unimported):
             raise InputError(f"arm '{name}': {arm.algorithm.refused()}")
@@ -78,7 +79,9 @@ def predictions(results: RunData) -> tuple[dict[str, Prediction], dict[str, str]
 
 def why_inapplicable(arm: Arm) -> str | None:
     """Return the reason why no formula applies to the arm, or None if one applies."""
-    optimizer, network, compute_time = arm.optimizer, arm.network, arm.compute.time_s
+    optimizer = arm.optimizer
+    network = arm.network
+    compute_time = arm.compute.time_s
     formula = FORMULAS.get(type(arm.algorithm))
     checks = [
         (arm.problem is not None and isinstance(arm.problem.model, Noise), "the problem is not 'noise'"),

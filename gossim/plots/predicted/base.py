@@ -65,7 +65,8 @@ def expected_steps(arm: Arm, time_s: np.ndarray) -> np.ndarray:
 
 def violated_async_assumptions(arm: Arm) -> list[str]:
     """Return which of two assumptions the arm violates: exponential step times, and instantaneous messages."""
-    compute_time, network = arm.compute.time_s, arm.network
+    compute_time = arm.compute.time_s
+    network = arm.network
     exponential = (
         isinstance(compute_time, ScipyDistribution)
         and compute_time.distribution == "expon"

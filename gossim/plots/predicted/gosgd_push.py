@@ -16,7 +16,8 @@ from ...cluster.topology import Complete
 from ...scenario.arm import Arm
 from .base import Formula, expected_steps, violated_async_assumptions
 
-TOTAL_PATH_WORKERS, MIN_PATHS = 4096, 16
+TOTAL_PATH_WORKERS = 4096
+MIN_PATHS = 16
 """The total number of workers over all sample paths, and the minimum number of paths.
 
 Fewer workers therefore get more paths. The mean square is accurate to about two percent.
@@ -28,7 +29,8 @@ MAX_WORKERS = 512
 The number of messages needed to reach the stationary state grows with the number of workers.
 """
 
-AVERAGE_FROM, AVERAGE_UNTIL = 12.0, 16.0
+AVERAGE_FROM = 12.0
+AVERAGE_UNTIL = 16.0
 """The interval over which the stationary value is averaged, in relaxation times of the second moments.
 
 x is mixed only by convex combinations, so the effect of noise of that age has decayed to e^{-8} or less.
@@ -52,7 +54,8 @@ class GoSGDPushFormula(Formula):
     def squared(self, arm: Arm, time_s: np.ndarray, seeds: Sequence[int]) -> np.ndarray:
         """Average over sample paths until the process is stationary, and use the stationary value after that."""
         assert isinstance(arm.algorithm, GoSGDPush)
-        steps, probability = expected_steps(arm, time_s), arm.algorithm.push_probability
+        steps = expected_steps(arm, time_s)
+        probability = arm.algorithm.push_probability
         relaxation = relaxation_steps(arm.workers, probability)
         stationary = steps > AVERAGE_UNTIL * relaxation
         settled = relaxation * np.linspace(AVERAGE_FROM, AVERAGE_UNTIL, 9) if stationary.any() else np.array([])

@@ -41,7 +41,8 @@ class LocalSGDFormula(Formula):
 
     def squared(self, arm: Arm, time_s: np.ndarray, seeds: Sequence[int]) -> np.ndarray:
         assert isinstance(arm.algorithm, LocalSGD)
-        compute_time, period = arm.compute.time_s, arm.algorithm.period
+        compute_time = arm.compute.time_s
+        period = arm.algorithm.period
         longest_s = period * mean_compute_s(arm)
         if isinstance(compute_time, ScipyDistribution):
             longest_s, _ = theory.maximum_moments(sum_of(compute_time, period), arm.workers)

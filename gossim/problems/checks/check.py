@@ -146,7 +146,8 @@ def _check_repeatable(problem: SupervisedProblem, loop: TorchLoop) -> None:
 
 
 def _test_cases(problem: SupervisedProblem) -> list[Case]:
-    x, last = problem.initial(), problem.workers - 1
+    x = problem.initial()
+    last = problem.workers - 1
     drawn = normals(torch.tensor([1], device=x.device), problem.dim, x.dtype)[0]
     nearby = x + drawn * (0.1 * float(x.std(correction=0)) + 0.01)
     return [Case(x, 0, 0), Case(nearby, last, 1), Case(nearby, 0, 0), Case(FAR * nearby, 0, 2, far=True)]
@@ -154,7 +155,8 @@ def _test_cases(problem: SupervisedProblem) -> list[Case]:
 
 def _check_factory(problem: SupervisedProblem, loop: TorchLoop) -> None:
     """Reject a factory that returns the same layers twice, or different initial parameters for the same seed."""
-    first, second = _named_tensors(problem.network), _named_tensors(loop.network)
+    first = _named_tensors(problem.network)
+    second = _named_tensors(loop.network)
     shared = {id(tensor) for tensor in first.values()} & {id(tensor) for tensor in second.values()}
     if shared or set(problem.network.modules()) & set(loop.network.modules()):
         raise InputError("problem.model: its factory returns the same layers at every call; it must create new ones")

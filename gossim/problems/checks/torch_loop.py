@@ -57,7 +57,8 @@ class TorchLoop:
     def _update_norms(self, x: torch.Tensor) -> None:
         norms: list[Any] = [module for module in self.network.modules() if is_recomputed(module)]
         for norm in norms:
-            norm.track_running_stats, norm.momentum = True, None
+            norm.track_running_stats = True
+            norm.momentum = None
             norm.running_mean, norm.running_var = x.new_zeros(norm.num_features), x.new_ones(norm.num_features)
             norm.num_batches_tracked = torch.zeros((), dtype=torch.long, device=x.device)
         for batch in self.problem.statistics_batches():

@@ -33,7 +33,9 @@ def check_functions(problem: SupervisedProblem) -> None:
     custom_metrics = [meter for meter in (make() for make in problem.meters.values()) if isinstance(meter, CustomMeter)]
     if not custom_metrics and not isinstance(problem.loss, CustomLoss):
         return
-    x, samples, test = problem.initial(), problem.samples, problem.samples.measured["test"]
+    x = problem.initial()
+    samples = problem.samples
+    test = problem.samples.measured["test"]
     statistics = problem.statistics(x)
 
     def joined(chunks: Chunks) -> tuple[torch.Tensor, torch.Tensor]:

@@ -82,9 +82,12 @@ def from_arrays(
     notes: tuple[str, ...] = ()
     if test is None:
         train_y = np.asarray(train_y, np.int64) if is_mapped(train_y) else train_y
-        (kept, held_out), notes = _test_split(place, train_x), _leak_notes(place, train_x, task)
-        test_x, test_y = subset(train_x, held_out), subset(train_y, held_out)
-        train_x, train_y = subset(train_x, kept), subset(train_y, kept)
+        kept, held_out = _test_split(place, train_x)
+        notes = _leak_notes(place, train_x, task)
+        test_x = subset(train_x, held_out)
+        test_y = subset(train_y, held_out)
+        train_x = subset(train_x, kept)
+        train_y = subset(train_y, kept)
         columns = {name: values[kept] for name, values in columns.items()}
     else:
         test_x, test_y = _validate_split(place, "test", *test, task)

@@ -78,7 +78,8 @@ class DataSpec(Frozen):
         """Return the data with the validation split held out, if one is requested. Raises InputError."""
         if data.validation or not self.holds_out:
             return data
-        x, y = data.train_x, data.train_y
+        x = data.train_x
+        y = data.train_y
         kept, held = held_out(self.validation, data.train_labels if data.task == "classification" else y, data.task)
         if is_mapped(x) and not is_mapped(y):
             x = np.asarray(x, torch_type(x.dtype))
@@ -165,7 +166,8 @@ class ReadSpec(DataSpec):
 def split(images: np.ndarray, labels: np.ndarray) -> Dataset:
     """Hold out `TEST_SHARE` of the samples, stratified by class. The split does not depend on the seed."""
     train, test = stratified_split(labels, TEST_SHARE, seed=0)
-    images, labels = images.astype(np.float32), labels.astype(np.int64)
+    images = images.astype(np.float32)
+    labels = labels.astype(np.int64)
     return Dataset(images[train], labels[train], images[test], labels[test])
 
 
@@ -210,7 +212,8 @@ def _read(spec: DataSpec) -> Dataset:
 
 def worker_indices(spec: DataSpec, workers: int, seed: int) -> Sequence[Share]:
     """Return the indices of each worker's training samples. Raises InputError if the partition is impossible."""
-    data, groups = load_data(spec), spec.partition.groups
+    data = load_data(spec)
+    groups = spec.partition.groups
     labels = data.train_labels if spec.partition.by_label else data.train_y
     return spec.partition.assign(labels if groups is None else data.columns[groups], workers, seed)
 

@@ -20,11 +20,13 @@ def standardize_columns(place: str, data: Dataset, columns: list[str]) -> Datase
     Raises:
         InputError: If a column is constant, or so small that its variance underflows.
     """
-    lowest, highest = data.train_x.min(axis=0), data.train_x.max(axis=0)
+    lowest = data.train_x.min(axis=0)
+    highest = data.train_x.max(axis=0)
     # The standard deviation of a constant column is often a rounding error rather than 0, and dividing by it would give
     # huge inputs.
     rounding = 8 * np.spacing(np.maximum(abs(lowest), abs(highest)))
-    mean, deviation = data.train_x.mean(axis=0), data.train_x.std(axis=0)
+    mean = data.train_x.mean(axis=0)
+    deviation = data.train_x.std(axis=0)
     for column, same, scale in zip(columns, highest - lowest <= rounding, deviation, strict=True):
         if same:
             raise InputError(

@@ -106,7 +106,8 @@ class DataFactory(ReadSpec):
     def tasks(self) -> Tasks:
         if ("tasks", self._call_string) not in call_cache():
             train, _, test, _ = call_cache()["parts", self._call_string] = self._seeded_parts()
-            inputs, targets = main_field(seen(train[0])), [seen(part[1]) for part in (train, test) if part]
+            inputs = main_field(seen(train[0]))
+            targets = [seen(part[1]) for part in (train, test) if part]
             are_tokens = inputs.dtype.kind in "iu" and inputs.shape[1:] == targets[0].shape[1:]
             tasks = tasks_of(targets, are_tokens)
             if train[0].dtype.names and targets[0].dtype.kind in "iu" and "classification" in tasks.possible:
@@ -128,7 +129,8 @@ class DataFactory(ReadSpec):
         return f"{self.KEY} = {self.name!r}"
 
     def _parts(self) -> Parts:
-        factory, place = self.imported(), self._error_prefix
+        factory = self.imported()
+        place = self._error_prefix
         try:
             returned = factory(**copy.deepcopy(self._arguments))  # the factory may mutate its arguments
         except (Exception, SystemExit) as error:  # user code may raise anything
@@ -156,14 +158,18 @@ def _read_split(place: str, name: str, split: Any, notes: list[str]) -> Pair:
     _require_map_style(place, split)
     try:
         if isinstance(split, Mapping) and 0 not in split:
-            arrays, unused = from_columns(*inputs_and_target(split)), unused_keys(split)
+            arrays = from_columns(*inputs_and_target(split))
+            unused = unused_keys(split)
         elif _is_pair(split) and not any(map(_is_lazy, split)):
-            arrays, unused = from_columns(*split), unused_keys(split)
+            arrays = from_columns(*split)
+            unused = unused_keys(split)
         elif isinstance(split, list | tuple) and not _is_pair(split):
-            arrays, unused = from_samples([inputs_and_target(sample) for sample in split]), unused_keys(split[0])
+            arrays = from_samples([inputs_and_target(sample) for sample in split])
+            unused = unused_keys(split[0])
         else:
             reader = Reader(place, name, _Zipped(*split) if _is_pair(split) else split)
-            arrays, unused = arrays_of(reader), reader.unused
+            arrays = arrays_of(reader)
+            unused = reader.unused
             notes += [f"{place}: {FIXED_DRAW}"] if reader.draws and name != "train" else []
     except InputError:
         raise
@@ -176,7 +182,8 @@ def _read_split(place: str, name: str, split: Any, notes: list[str]) -> Pair:
 
 def _require_map_style(place: str, split: Any) -> None:
     """Raise InputError unless the samples of a split can be read by index."""
-    kind, torch_data = type(split).__name__, sys.modules.get("torch.utils.data")
+    kind = type(split).__name__
+    torch_data = sys.modules.get("torch.utils.data")
     if torch_data and isinstance(split, torch_data.DataLoader):
         raise InputError(f"{place}: is a DataLoader; return its `dataset`, and set problem.batch_size instead")
     is_stream = isinstance(split, Iterable) and not (hasattr(split, "__len__") and hasattr(split, "__getitem__"))

@@ -16,7 +16,8 @@ import numpy as np
 
 from ...process.global_rng import GLOBAL_RNG_LOCK
 
-MAX_VISITED, MAX_CONTAINER_SIZE = 20_000, 1000
+MAX_VISITED = 20_000
+MAX_CONTAINER_SIZE = 1000
 """Limits of the search: the objects visited, and the size above which a container is skipped."""
 
 SEED_STEP = 0x9E3779B9
@@ -94,7 +95,8 @@ def _restore(generator: Any, state: Any) -> None:
 def reachable(dataset: object, kinds: tuple[type, ...]) -> list[Any]:
     """Return the objects of these types that a Dataset reaches by attributes, closures or global variables."""
     found: list[Any] = []
-    queue, seen = deque([dataset]), {id(dataset): dataset}
+    queue = deque([dataset])
+    seen = {id(dataset): dataset}
     for _ in range(MAX_VISITED):
         if not queue:
             break

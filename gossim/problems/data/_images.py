@@ -75,7 +75,8 @@ class ImageSpec(DataSpec):
         return set() if self.augment and self.augment.evaluation else {"augment", "crop"}
 
     def load(self) -> Dataset:
-        data, black = self.read_images(), np.zeros(self.image_shape[0], np.float32)
+        data = self.read_images()
+        black = np.zeros(self.image_shape[0], np.float32)
         if self.standardize:
             mean, deviation = self._statistics(data.train_x)
             train_x, test_x, black = ((x - mean) / deviation for x in (data.train_x, data.test_x, np.float32(0)))

@@ -13,7 +13,8 @@ import numpy as np
 from ..indices import SampleIndices
 from ._reader import Arrays, Reader
 
-BLOCK_BYTES, BLOCK_SAMPLES = 2**20, 256
+BLOCK_BYTES = 2**20
+BLOCK_SAMPLES = 256
 """Limits on what is read at a time during a pass over a `Dataset`."""
 
 

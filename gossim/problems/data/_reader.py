@@ -34,7 +34,9 @@ class Reader:
     """
 
     def __init__(self, place: str, split: str, dataset: Any):
-        self.place, self.dataset, self.draws = place, dataset, False
+        self.place = place
+        self.dataset = dataset
+        self.draws = False
         self._key = zlib.crc32(split.encode())
         self._generators = Generators(dataset)
         with self._generators.borrowed():
@@ -72,7 +74,8 @@ class Reader:
         with generators.borrowed():
             if not self.draws:
                 generators.seed(0)
-                before, samples = generators.states(), [self._sample(index) for index in indices]
+                before = generators.states()
+                samples = [self._sample(index) for index in indices]
                 if generators.states() == before:
                     return samples
                 self.draws = True
@@ -105,7 +108,8 @@ def _named(arrays: Arrays) -> dict[str, np.ndarray]:
 
 
 def _require_same_form(first: Arrays, arrays: Arrays) -> None:
-    expected, actual = _named(first), _named(arrays)
+    expected = _named(first)
+    actual = _named(arrays)
     if list(expected) != list(actual):
         raise ValueError(f"one sample has the keys {list(expected)}, but another has {list(actual)}")
     for name, values in actual.items():

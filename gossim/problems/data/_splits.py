@@ -48,7 +48,8 @@ def held_out(requested: float, targets: np.ndarray, task: Task) -> tuple[slice |
     Classification data is stratified by class. For tokens, the last sequences are held out, because adjacent parts of a
     text are correlated.
     """
-    samples, count = len(targets), held_out_count(requested, len(targets))
+    samples = len(targets)
+    count = held_out_count(requested, len(targets))
     if task == "tokens":
         return slice(samples - count), slice(samples - count, samples)
     labels = targets if task == "classification" else np.zeros(samples)
@@ -76,7 +77,8 @@ def stratified_split(labels: np.ndarray, test_share: float, seed: int) -> tuple[
     members = np.split(np.argsort(classes, kind="stable"), np.cumsum(counts)[:-1])
     train_counts = _apportion(counts, len(labels) - test_size, random)
     test_counts = _apportion(counts - train_counts, test_size, random)
-    train, test = [], []
+    train = []
+    test = []
     for indices, train_count, test_count in zip(members, train_counts, test_counts, strict=True):
         shuffled = indices[random.permutation(len(indices))]
         train.append(shuffled[:train_count])

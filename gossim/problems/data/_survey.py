@@ -31,7 +31,8 @@ class Limits(NamedTuple):
     read: int
 
 
-LIMITS, TOKEN_LIMITS = Limits(256 * MIB, 1024 * MIB), Limits(16 * MIB, 256 * MIB)
+LIMITS = Limits(256 * MIB, 1024 * MIB)
+TOKEN_LIMITS = Limits(16 * MIB, 256 * MIB)
 """Token sequences have lower limits, because they are cheap to read, and windows often overlap."""
 
 MAX_READ = 2**20
@@ -46,7 +47,8 @@ INSPECTED = 4096
 TARGET_BYTES = 16 * MIB
 """The maximum size of the targets, other than tokens, that are kept of a split that is read on demand."""
 
-EXTRA_PASSES, EXTRA_S = 32, 0.25
+EXTRA_PASSES = 32
+EXTRA_S = 0.25
 """Limits on the number and the CPU time of the additional passes that look for samples that rarely change."""
 
 
@@ -58,7 +60,8 @@ def arrays_of(reader: Reader, all_labels: bool = False) -> tuple[Any, Any]:
     Raises:
         InputError: If a sample is invalid, or changes between two reads with the same seeds.
     """
-    count, (x, y) = len(reader.dataset), reader.read(np.zeros(1, np.int64))
+    count = len(reader.dataset)
+    x, y = reader.read(np.zeros(1, np.int64))
     sample_bytes = max(1, x.nbytes + y.nbytes)
     are_tokens = y.size > 1 and {main_field(x).dtype.kind, y.dtype.kind} <= {"i", "u"}
     limits = TOKEN_LIMITS if are_tokens else LIMITS
@@ -69,7 +72,10 @@ def arrays_of(reader: Reader, all_labels: bool = False) -> tuple[Any, Any]:
     blocks = np.split(indices, range(size, len(indices), size))
     keeps_targets = all_labels or small or (not are_tokens and len(indices) * y.nbytes <= TARGET_BYTES)
 
-    sha256, checksums, inputs, targets = hashlib.sha256(), [], [], []
+    sha256 = hashlib.sha256()
+    checksums = []
+    inputs = []
+    targets = []
     for block in blocks:
         x, y = reader.read(block)
         checksums.append(_checksums((x, y)))
@@ -83,7 +89,8 @@ def arrays_of(reader: Reader, all_labels: bool = False) -> tuple[Any, Any]:
     step = 1 if small else -(-len(indices) // INSPECTED)
     _require_repeatable(reader, blocks[::step], checksums[::step])
 
-    x, y = np.concatenate(inputs), np.concatenate(targets)
+    x = np.concatenate(inputs)
+    y = np.concatenate(targets)
     if small and not reader.draws:
         return x, y
     if not complete and (listed := _listed_labels(reader.dataset, indices, y)) is not None:
@@ -122,13 +129,15 @@ def _checksums(arrays: Arrays) -> np.ndarray:
 
 def _require_repeatable(reader: Reader, blocks: Sequence[np.ndarray], checksums: Sequence[np.ndarray]) -> None:
     """Read blocks of samples again. Raises InputError unless they have the same checksums."""
-    deadline, one_pass = np.inf, list(zip(blocks, checksums, strict=True))
+    deadline = np.inf
+    one_pass = list(zip(blocks, checksums, strict=True))
     for number, (block, expected) in enumerate(one_pass * (1 + EXTRA_PASSES)):
         if number == len(blocks):
             deadline = time.process_time() + EXTRA_S
         if time.process_time() > deadline:
             break
-        if len(changed := block[_checksums(reader.read(block)) != expected]):
+        changed = block[_checksums(reader.read(block)) != expected]
+        if len(changed):
             raise InputError(
                 f"{reader.place}: sample {changed[0]} changes between reads with the same seeds; a random transform "
                 "must draw from the global generator of PyTorch, NumPy or Python, or from a generator that the Dataset "

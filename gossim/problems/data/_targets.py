@@ -49,7 +49,8 @@ def tasks_of(parts: list[np.ndarray], integer_inputs: bool) -> Tasks:
     if len({(part.shape[1:], part.dtype.kind in "fiu") for part in parts}) > 1 or not all(part.ndim for part in parts):
         return ANY_TASK  # loading the data reports the error
     targets = np.concatenate([part[:HEAD] if part.ndim > 1 and part.size > MAPPED_TOKENS else part for part in parts])
-    kind, several = targets.dtype.kind, targets.ndim > 1 and targets.shape[1:] != (1,)
+    kind = targets.dtype.kind
+    several = targets.ndim > 1 and targets.shape[1:] != (1,)
     if kind not in "fiu" or not targets.size:
         return Tasks(("classification",))
     if _is_one_hot(targets) and not integer_inputs:
@@ -103,7 +104,8 @@ def class_values(place: str, train: np.ndarray, test: np.ndarray) -> np.ndarray:
     """
     if train.dtype.kind != test.dtype.kind:
         raise InputError(f"{place}: training labels are {train.dtype}, but test labels are {test.dtype}")
-    values, seen = np.unique(np.concatenate([train, test])), dict[str, str]()
+    values = np.unique(np.concatenate([train, test]))
+    seen: dict[str, str] = {}
     for name in map(str, values):
         if len(name) > 1 and (other := seen.setdefault(fold_name(name), name)) != name:
             raise InputError(
@@ -115,7 +117,8 @@ def class_values(place: str, train: np.ndarray, test: np.ndarray) -> np.ndarray:
 def encode_labels(place: str, values: np.ndarray, y: np.ndarray) -> np.ndarray:
     """Return the position of each label in the sorted `values`. Raises InputError if one is not among them."""
     numbers = np.searchsorted(values, y).clip(max=len(values) - 1)
-    if (unknown := y[values[numbers] != y]).size:
+    unknown = y[values[numbers] != y]
+    if unknown.size:
         raise InputError(
             f"{place}: has the label {unknown[0].item()!r}, which no inspected sample had; number the classes from 0"
         )

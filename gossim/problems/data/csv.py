@@ -157,7 +157,8 @@ def _numbers(table: Table, column: str | int) -> np.ndarray:
 
 
 def _not_a_number_error(table: Table, column: str | int, row: int) -> InputError:
-    place, text = _cell_location(table, column, row), table.strings(column)[row]
+    place = _cell_location(table, column, row)
+    text = table.strings(column)[row]
     if np.isinf(number_or_nan(text)):
         return InputError(f"{place}: {text!r} is not finite")
     if text.lower() in MISSING or text.startswith("#"):

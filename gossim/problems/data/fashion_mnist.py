@@ -68,7 +68,8 @@ class FashionMNIST(ImageSpec):
     def _download(self, name: str) -> Path:
         import pooch
 
-        url, folder = f"{self.URL}/{name}.gz", pooch.os_cache("gossim") / "fashion-mnist"
+        url = f"{self.URL}/{name}.gz"
+        folder = pooch.os_cache("gossim") / "fashion-mnist"
         try:
             return Path(pooch.retrieve(url, f"md5:{self.FILES[name]}", fname=f"{name}.gz", path=folder))
         except (OSError, ValueError) as error:

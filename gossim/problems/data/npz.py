@@ -115,7 +115,8 @@ class NPZ(ReadSpec):
 
     def _required_names(self, files: list[str]) -> list[str]:
         """Return the names of the two or four arrays to read. Raises InputError if one is missing."""
-        wanted, groups = list(_stored_names(files).values()), self.partition.groups
+        wanted = list(_stored_names(files).values())
+        groups = self.partition.groups
         wanted = wanted if {*files} & {*wanted[2:]} else wanted[:2]
         for name in [*wanted, *self._validation_names(files), *([groups] if groups else [])]:
             if name not in files:
@@ -123,7 +124,8 @@ class NPZ(ReadSpec):
         return wanted
 
     def _dataset_from(self, arrays: np.lib.npyio.NpzFile) -> Dataset:
-        wanted, groups = self._required_names(arrays.files), self.partition.groups
+        wanted = self._required_names(arrays.files)
+        groups = self.partition.groups
         has_test = len(wanted) == 4
         train, *test = (
             (self._read(arrays, x, has_test), self._read(arrays, y, has_test and self._are_large(y)))

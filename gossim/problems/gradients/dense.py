@@ -70,7 +70,8 @@ class Dense:
 
     def logits(self, x: torch.Tensor, inputs: torch.Tensor) -> torch.Tensor:
         """Return the outputs for one row `x`, `(dim,)`, using the same operations as `nn.Linear` and `nn.ReLU`."""
-        parts, z = x.split_with_sizes(self.sizes), inputs.flatten(1)
+        parts = x.split_with_sizes(self.sizes)
+        z = inputs.flatten(1)
         for layer, shape in enumerate(self.shapes):
             z = nn.functional.linear(z.relu_() if layer else z, parts[2 * layer].view(shape), parts[2 * layer + 1])
         return z

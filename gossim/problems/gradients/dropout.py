@@ -28,7 +28,8 @@ class Masks:
 
     def begin(self, key: torch.Tensor) -> None:
         """Start a forward pass. Each mask is determined by `key` and by its position in the pass."""
-        self.key, self.drawn = key, 0
+        self.key = key
+        self.drawn = 0
 
     def next_key(self) -> torch.Tensor:
         assert self.key is not None
@@ -64,7 +65,9 @@ class KeyedDropout(nn.Module):
 
     def __init__(self, probability: float, masks: Masks, inplace: bool = False):
         super().__init__()
-        self.p, self.masks, self.inplace = probability, masks, inplace
+        self.p = probability
+        self.masks = masks
+        self.inplace = inplace
 
     def forward(self, x: torch.Tensor) -> torch.Tensor:
         if not self.training:

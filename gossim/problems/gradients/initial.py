@@ -92,7 +92,8 @@ class Blueprint:
         cache = call_cache()
         if self.spec.known or cache.get(("has template", self.spec)) is False:
             return None
-        if (place := (cache.setdefault("this call", object()), self)) not in _latest:
+        place = (cache.setdefault("this call", object()), self)
+        if place not in _latest:
             if _latest:
                 _release([_latest.popitem()[1]])
             with filled_memory(), one_thread():  # as `fingerprint` requires
@@ -107,7 +108,8 @@ class Blueprint:
 
     def _check_factory(self) -> list[nn.Module]:
         """Check a custom factory when it is first used. Returns a list with a module, if this has built one."""
-        cache, made = call_cache(), []
+        cache = call_cache()
+        made = []
         if not self.spec.known and ("made", self.spec) not in cache:
             made.append(self._call_twice())
         if rejection := cache.get(("made", self.spec)):  # cached, because only the first calls reveal it

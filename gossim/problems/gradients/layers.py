@@ -133,13 +133,16 @@ def _stateful_hook_reason(hook: object) -> str | None:
     """If the hook is one of PyTorch's stateful reparametrizations, describe its state and an alternative."""
     match hook:
         case WeightNorm():
-            kept, utility = f"keeps its '{hook.name}'", "weight_norm"
+            kept = f"keeps its '{hook.name}'"
+            utility = "weight_norm"
             instead = "use torch.nn.utils.parametrizations.weight_norm"
         case SpectralNorm():
-            kept, utility = f"writes into its buffer '{hook.name}_u'", "spectral_norm"
+            kept = f"writes into its buffer '{hook.name}_u'"
+            utility = "spectral_norm"
             instead = "divide by torch.linalg.matrix_norm(weight, 2) in a parametrization (torch.nn.utils.parametrize)"
         case BasePruningMethod():
-            kept, utility = f"keeps its '{hook._tensor_name}'", "prune"
+            kept = f"keeps its '{hook._tensor_name}'"
+            utility = "prune"
             instead = "multiply by the mask in a parametrization (torch.nn.utils.parametrize)"
         case _:
             return None

@@ -33,7 +33,8 @@ from .unbatched import Batch, Copies, Copy
 EVALUATION_CHUNK = 1000
 """The default number of samples that are evaluated at a time."""
 
-PENDING_CHUNKS, PENDING_OUTPUTS = 16, 2**24
+PENDING_CHUNKS = 16
+PENDING_OUTPUTS = 2**24
 """The maximum number of chunks, and of output elements, that threads evaluate before the results are consumed."""
 
 Chunks = Iterable[tuple[Inputs, torch.Tensor]]
@@ -65,9 +66,13 @@ class NetworkProblem(Problem):
         start_from: str | None = None,
     ):
         self.samples = samples
-        self.dtype, self.device = samples.dtype, samples.device
-        self.spec, self.loss, self.seed = spec, loss, seed
-        integer_inputs, start = samples.integer_inputs, StartFile(start_from, self.dtype) if start_from else None
+        self.dtype = samples.dtype
+        self.device = samples.device
+        self.spec = spec
+        self.loss = loss
+        self.seed = seed
+        integer_inputs = samples.integer_inputs
+        start = StartFile(start_from, self.dtype) if start_from else None
         self.blueprint = Blueprint(spec, samples.shape, samples.classes, seed, lambda: integer_inputs, start)
         self.from_torch = False
         self.meters = {metric.column: meter_of(metric) for metric in metrics}
@@ -117,7 +122,8 @@ class NetworkProblem(Problem):
         return self._losses(x, {part: self.samples.measured[part]})
 
     def _losses(self, x: torch.Tensor, parts: Mapping[str, Part]) -> Losses:
-        statistics, values = self.statistics(x), {}
+        statistics = self.statistics(x)
+        values = {}
         self.samples.require_unchanged()
         for name, part in parts.items():
             meters = {on_part(name, column): make() for column, make in self.meters.items() if name != "train"}
@@ -127,7 +133,8 @@ class NetworkProblem(Problem):
                 raise InputError(f"problem.data: all labels of the {name} samples that are evaluated are {IGNORED}")
             values[f"{name}_loss"] = math.nan if loss is None else loss
             values |= {column: meter.value() for column, meter in meters.items()}
-        train_loss, test_loss = values.pop("train_loss", None), values.pop("test_loss", None)
+        train_loss = values.pop("train_loss", None)
+        test_loss = values.pop("test_loss", None)
         return Losses(train_loss, test_loss, values.pop("test_accuracy", None), values)
 
     @torch.no_grad()
@@ -136,7 +143,8 @@ class NetworkProblem(Problem):
         loss = count = torch.zeros((), dtype=torch.float64, device=self.device)
         for prediction in predictions:
             total, weight = self.objective.total(prediction)
-            loss, count = loss + total, count + weight
+            loss = loss + total
+            count = count + weight
             for meter in meters:
                 meter.add(prediction.outputs, prediction.targets)
         return float(loss) / float(count) if count else None
@@ -145,7 +153,8 @@ class NetworkProblem(Problem):
     def predictions(self, x: torch.Tensor, statistics: Statistics, chunks: Chunks) -> Iterator[Prediction]:
         """Yield the prediction in eval mode for each chunk."""
         if self.unbatched:
-            parts, remaining = self._parts(x), iter(chunks)
+            parts = self._parts(x)
+            remaining = iter(chunks)
             count = max(1, min(PENDING_CHUNKS, PENDING_OUTPUTS // (self.chunk * self.objective.convention.outputs)))
             while group := [(parts, *chunk, statistics) for chunk in islice(remaining, count)]:
                 yield from self.unbatched.each(Copy.predict, group)
@@ -174,7 +183,8 @@ class NetworkProblem(Problem):
 
     def statistics_batches(self) -> Iterator[Batch]:
         """Yield the batches that determine the BatchNorm statistics."""
-        first, train = key(self.seed, Purpose.STATISTICS), self.samples.train
+        first = key(self.seed, Purpose.STATISTICS)
+        train = self.samples.train
         for number, indices in enumerate(statistics_batches(train.size)):
             yield Batch(*self.samples.read(train, indices), mix(torch.tensor(first ^ number, device=self.device)))
 

@@ -22,7 +22,8 @@ from torch.nn.functional import batch_norm
 from ...errors import InputError
 from ...rng import Purpose, stream
 
-SAMPLES, BATCH = 1000, 100
+SAMPLES = 1000
+BATCH = 100
 
 KINDS = (nn.BatchNorm1d, nn.BatchNorm2d, nn.BatchNorm3d)
 
@@ -38,7 +39,9 @@ class StatelessNorm(nn.Module):
 
     def __init__(self, layer: nn.BatchNorm1d | nn.BatchNorm2d | nn.BatchNorm3d):
         super().__init__()
-        self.kind, self.eps, self.channels = type(layer), layer.eps, layer.num_features
+        self.kind = type(layer)
+        self.eps = layer.eps
+        self.channels = layer.num_features
         self.register_parameter("weight", layer.weight)
         self.register_parameter("bias", layer.bias)
         self.seen: list[tuple[torch.Tensor, torch.Tensor]] | None = None

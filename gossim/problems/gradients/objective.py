@@ -74,7 +74,9 @@ class Objective:
     """
 
     def __init__(self, loss: Loss, convention: Convention, autocast: torch.dtype | None = None):
-        self.loss, self.convention, self.autocast = loss, convention, autocast
+        self.loss = loss
+        self.convention = convention
+        self.autocast = autocast
         self.uses_own_loss = convention.has_loss and not isinstance(loss, CustomLoss)
 
     def mean(self, model: Model, inputs: Inputs, targets: torch.Tensor, for_vmap: bool = False) -> torch.Tensor:
@@ -104,7 +106,8 @@ class Objective:
     @contextmanager
     def full_precision(self) -> Iterator[None]:
         """Disable autocast within a `with` block."""
-        autocast, self.autocast = self.autocast, None
+        autocast = self.autocast
+        self.autocast = None
         try:
             yield
         finally:

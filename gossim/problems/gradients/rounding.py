@@ -49,7 +49,8 @@ def confirmed(subject: Subject, compare: Callable[[Subject, bool], str | None]) 
     Raises:
         InputError: If there is a mismatch and the model cannot be computed in float64.
     """
-    if (mismatch := compare(subject, True)) is None:
+    mismatch = compare(subject, True)
+    if mismatch is None:
         return None
     try:
         precise = subject.in_float64()

@@ -25,10 +25,12 @@ class SampledProblem(NetworkProblem):
 
     def _assign(self, assigned: Sequence[Share], sizes: Sequence[int], sampling: Sampling) -> None:
         """Set the local data and the batch size of each worker."""
-        views, seed = self.samples.views, self.seed
+        views = self.samples.views
+        seed = self.seed
         self.batch_sizes = np.array(sizes)
         self.minibatches = sampler_of(sampling, assigned, views, sizes, seed, self.samples.in_files)
-        self.workers, self.assigned = len(assigned), assigned
+        self.workers = len(assigned)
+        self.assigned = assigned
         self.keys = StepKeys(seed, Purpose.DROPOUT, len(assigned), self.device)
 
     def concatenate(self, problems: Sequence[Any]) -> Self:

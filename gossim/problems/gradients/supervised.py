@@ -113,7 +113,8 @@ class SupervisedProblem(SampledProblem):
         self._parts_by_row = WeakIdKeyDictionary()
         self.at_once = 2**62  # the maximum number of rows in one `vmap` call
         if self.dense:
-            self.piece_bytes, self.needs_autograd = DENSE_PIECE_BYTES, False
+            self.piece_bytes = DENSE_PIECE_BYTES
+            self.needs_autograd = False
             self._fit_waves(max(sizes) * sum(self.dense.widths) * self.dtype.itemsize)
         else:
             self._choose_gradient_method(max(sizes), method)
@@ -161,7 +162,8 @@ class SupervisedProblem(SampledProblem):
 
     def _footprint(self) -> Footprint:
         """Return the sizes of the model's tensors. The loss makes about three more tensors like the logits."""
-        outputs, evaluated = self.objective.convention.outputs, self.samples.measured["test"].size
+        outputs = self.objective.convention.outputs
+        evaluated = self.samples.measured["test"].size
         return Footprint(
             frozen=sum(parameter.numel() for _, parameter in frozen_parameters(self.network)),
             activations=(self.method.trial.sample_bytes // self.dtype.itemsize if self.method else 0) + 3 * outputs,
@@ -172,7 +174,8 @@ class SupervisedProblem(SampledProblem):
         if self.dtype == torch.float64:
             return self
         precise = copy(self)
-        precise.samples, precise.dtype = Float64Samples(self.samples), torch.float64
+        precise.samples = Float64Samples(self.samples)
+        precise.dtype = torch.float64
         precise.at_once = max(1, self.at_once // 2)
         precise._make()
         if self.unbatched:
@@ -180,7 +183,8 @@ class SupervisedProblem(SampledProblem):
         return precise
 
     def predictions(self, x: torch.Tensor, statistics: Statistics, chunks: Chunks) -> Iterator[Prediction]:
-        if (dense := self.dense) is None:
+        dense = self.dense
+        if dense is None:
             return super().predictions(x, statistics, chunks)
         return (Prediction(dense.logits(x, main_input(inputs)), targets) for inputs, targets in chunks)
 
@@ -229,7 +233,8 @@ class SupervisedProblem(SampledProblem):
 
     def _kept_parts(self, row: torch.Tensor) -> Tensors:
         """Return `_parts` of a row, which are kept as long as the row exists, because executors reuse their rows."""
-        if (parts := self._parts_by_row.get(row)) is None:
+        parts = self._parts_by_row.get(row)
+        if parts is None:
             parts = self._parts_by_row[row] = self._parts(row.detach())  # a view of `row` would keep it alive
         return parts
 

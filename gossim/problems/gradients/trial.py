@@ -66,7 +66,8 @@ class _AutogradDetector(TorchFunctionMode):
 
 def run_trial(problem: NetworkProblem, batch_size: int) -> ModelTraits:
     """Compute a gradient on TRIAL_SAMPLES samples. Raises InputError if the model caches random numbers."""
-    (network, draws), samples = problem.fresh(), problem.samples
+    network, draws = problem.fresh()
+    samples = problem.samples
 
     def attempt(count: int) -> ModelTraits:
         batch = samples.batch(np.arange(count) % samples.train.size, np.zeros(count, np.int64))
@@ -108,7 +109,8 @@ def _try_gradient(
             value.backward()
     except Exception:  # errors of the model itself are reported when its gradients are checked
         return ModelTraits(False, False, 0, failed=True)
-    redrawn, generator_used = isinstance(draws, Masks) and draws.drawn != drawn, before != generator_states()["torch"]
+    redrawn = isinstance(draws, Masks) and draws.drawn != drawn
+    generator_used = before != generator_states()["torch"]
     sizes = (tensor.untyped_storage().nbytes() for place, tensor in kept.items() if place not in parameters)
     return ModelTraits(redrawn or generator_used, detector.used, sum(sizes))
 

@@ -97,7 +97,8 @@ class Copy:
         layout: torch.memory_format,
         borrows: bool,
     ):
-        self.objective, self.layout = objective, layout
+        self.objective = objective
+        self.layout = layout
         self.network, self.draws, self.norms = copy_sharing_frozen((network, draws, norms), network)
         share_frozen(self.network, partial(laid_out, layout=layout))
         for leaf in self.network.parameters():
@@ -159,7 +160,11 @@ class Copies:
         sample: tuple[Inputs, torch.Tensor],
         borrows: bool,
     ):
-        self.network, self.draws, self.norms, self.objective, self.borrows = network, draws, norms, objective, borrows
+        self.network = network
+        self.draws = draws
+        self.norms = norms
+        self.objective = objective
+        self.borrows = borrows
         self.layout = self._fastest_layout(sample)
         self.copies: list[Copy] = []
         self.reached = Reached()
@@ -188,7 +193,8 @@ class Copies:
                     idle.put(model)
 
             if self._pool is None or self._pool_size != limit:
-                self._pool, self._pool_size = ThreadPoolExecutor(limit), limit
+                self._pool = ThreadPoolExecutor(limit)
+                self._pool_size = limit
             futures = [self._pool.submit(run_job, job) for job in jobs]
             try:
                 return [future.result() for future in futures]

@@ -33,7 +33,9 @@ BLOCK = 2**16
 
 def fingerprint(build: Callable[[], nn.Module]) -> str:
     """Build a model and return the fingerprint of its tensors."""
-    digest, projections, random = hashlib.sha256(), np.zeros(PROJECTIONS), np.random.default_rng(0)
+    digest = hashlib.sha256()
+    projections = np.zeros(PROJECTIONS)
+    random = np.random.default_rng(0)
     directions = torch.from_numpy(random.standard_normal((PROJECTIONS, BLOCK), np.float32))
     with (
         GLOBAL_RNG_LOCK,
@@ -43,7 +45,8 @@ def fingerprint(build: Callable[[], nn.Module]) -> str:
     ):  # `orthogonal_`, for example, depends on the number of threads
         for tensor in _tensors(build()):
             digest.update(f"{tuple(tensor.shape)} {tensor.dtype} {tensor.requires_grad}".encode())
-            projected, squares = np.zeros(PROJECTIONS), 0.0
+            projected = np.zeros(PROJECTIONS)
+            squares = 0.0
             for block in _blocks(tensor):
                 digest.update(block.data)
                 values = torch.from_numpy(block.astype(np.float32)).nan_to_num_()
@@ -82,7 +85,8 @@ def same_weights(first: str, second: str) -> bool:
 def filled_memory() -> Iterator[None]:
     """Make `torch.empty` return constant values, so that a scratch tensor does not change the fingerprint."""
     options: Any = torch.utils.deterministic
-    mode, fills = torch.get_deterministic_debug_mode(), options.fill_uninitialized_memory
+    mode = torch.get_deterministic_debug_mode()
+    fills = options.fill_uninitialized_memory
     torch.set_deterministic_debug_mode("warn")
     options.fill_uninitialized_memory = True
     try:

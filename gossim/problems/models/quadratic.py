@@ -75,7 +75,8 @@ class Quadratic(Formula):
         tolerance = ROUNDING * np.abs(values).max()
         if np.abs(values - values.swapaxes(-1, -2)).max() > tolerance:
             return "must be symmetric; for a loss ‖Bx − b‖², it is 2BᵀB"
-        if (least := np.linalg.eigvalsh(values).min()) < -tolerance:
+        least = np.linalg.eigvalsh(values).min()
+        if least < -tolerance:
             return f"has the eigenvalue {least:.3g}, so the loss has no minimum"
         return None
 

@@ -63,7 +63,8 @@ class ResNet(ModelSpec):
         return f"needs images (channels, height, width), but problem.data gives samples of shape {shape}"
 
     def parameters(self, shape: tuple[int, ...], classes: int) -> int:
-        blocks, w = (self.depth - 2) // 6, self.width
+        blocks = (self.depth - 2) // 6
+        w = self.width
         # Each convolution has 9 · in · out weights, and its normalization layer has 2 · out.
         stages = [(2 * blocks - (stage > 0), w * 2**stage) for stage in range(3)]
         filters = sum(9 * count * out * out for count, out in stages) + 9 * (w * 2 * w + 2 * w * 4 * w)

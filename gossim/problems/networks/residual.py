@@ -22,10 +22,12 @@ class ResidualBlock(nn.Module):
 
     def __init__(self, channels: int, out: int, stride: int, norm: Norm, projection: bool = False):
         super().__init__()
-        self.added, self.stride = out - channels, stride
+        self.added = out - channels
+        self.stride = stride
         self.conv_1 = nn.Conv2d(channels, out, 3, stride, padding=1, bias=False)
         self.conv_2 = nn.Conv2d(out, out, 3, padding=1, bias=False)
-        self.norm_1, self.norm_2 = norm(out), norm(out)
+        self.norm_1 = norm(out)
+        self.norm_2 = norm(out)
         self.projects = projection and self.added > 0
         if self.projects:
             self.shortcut = nn.Sequential(nn.Conv2d(channels, out, 1, stride, bias=False), norm(out))
@@ -44,7 +46,8 @@ class ResidualNetwork(nn.Module):
 
     def __init__(self, channels: int, outputs: int, blocks: int, width: int, norm: Norm, projection: bool = False):
         super().__init__()
-        self.conv, self.norm = nn.Conv2d(channels, width, 3, padding=1, bias=False), norm(width)
+        self.conv = nn.Conv2d(channels, width, 3, padding=1, bias=False)
+        self.norm = norm(width)
         layers: list[nn.Module] = []
         before = width
         for stage in range(3):
@@ -52,7 +55,8 @@ class ResidualNetwork(nn.Module):
                 after = width * 2**stage
                 layers.append(ResidualBlock(before, after, 2 if stage and not number else 1, norm, projection))
                 before = after
-        self.blocks, self.head = nn.Sequential(*layers), nn.Linear(before, outputs)
+        self.blocks = nn.Sequential(*layers)
+        self.head = nn.Linear(before, outputs)
 
     def forward(self, x: torch.Tensor) -> torch.Tensor:
         x = self.blocks(torch.relu(self.norm(self.conv(x))))

@@ -21,8 +21,10 @@ class Attention(nn.Module):
 
     def __init__(self, width: int, heads: int, context: int, dropout: float):
         super().__init__()
-        self.heads, self.scale = heads, (width // heads) ** -0.5
-        self.qkv, self.out = nn.Linear(width, 3 * width), nn.Linear(width, width)
+        self.heads = heads
+        self.scale = (width // heads) ** -0.5
+        self.qkv = nn.Linear(width, 3 * width)
+        self.out = nn.Linear(width, width)
         self.dropout = nn.Dropout(dropout) if dropout else nn.Identity()
         self.register_buffer("mask", torch.full((context, context), -math.inf).triu(1), persistent=False)
 
@@ -41,7 +43,8 @@ class TransformerBlock(nn.Module):
 
     def __init__(self, width: int, heads: int, context: int, dropout: float):
         super().__init__()
-        self.norm_1, self.norm_2 = nn.LayerNorm(width), nn.LayerNorm(width)
+        self.norm_1 = nn.LayerNorm(width)
+        self.norm_2 = nn.LayerNorm(width)
         self.attention = Attention(width, heads, context, dropout)
         self.mlp = nn.Sequential(nn.Linear(width, 4 * width), nn.GELU(), nn.Linear(4 * width, width))
         self.dropout = nn.Dropout(dropout) if dropout else nn.Identity()
@@ -57,10 +60,12 @@ class Transformer(nn.Module):
 
     def __init__(self, tokens: int, context: int, layers: int, width: int, heads: int, dropout: float, tied: bool):
         super().__init__()
-        self.token, self.position = nn.Embedding(tokens, width), nn.Embedding(context, width)
+        self.token = nn.Embedding(tokens, width)
+        self.position = nn.Embedding(context, width)
         self.dropout = nn.Dropout(dropout) if dropout else nn.Identity()
         self.blocks = nn.Sequential(*[TransformerBlock(width, heads, context, dropout) for _ in range(layers)])
-        self.norm, self.head = nn.LayerNorm(width), nn.Linear(width, tokens, bias=False)
+        self.norm = nn.LayerNorm(width)
+        self.head = nn.Linear(width, tokens, bias=False)
         self._init_weights(layers)
         if tied:
             self.head.weight = self.token.weight

@@ -48,7 +48,9 @@ class Mapped:
     """An array `(samples, ...)` whose samples are converted to tensors on access. Floats are cast to `dtype`."""
 
     def __init__(self, array: Any, dtype: torch.dtype, device: torch.device):
-        self.array, self.dtype, self.device = array, dtype, device
+        self.array = array
+        self.dtype = dtype
+        self.device = device
         self.places: SampleIndices = in_order(len(array))
 
     def __len__(self) -> int:

@@ -45,8 +45,11 @@ class Minibatches(ABC):
     uniform = True
 
     def __init__(self, assigned: Sequence[Share], views: int | None, batch_size: int, seed: int):
-        self.assigned, self.batch_size, self.seed = assigned, batch_size, seed
-        self.views, self.keyed = views or 1, views is None
+        self.assigned = assigned
+        self.batch_size = batch_size
+        self.seed = seed
+        self.views = views or 1
+        self.keyed = views is None
         self.streams = [(seed, worker) for worker in range(len(assigned))]
 
     def concatenate(self, samplers: Sequence[Minibatches]) -> Minibatches:
@@ -95,12 +98,15 @@ class WithReplacement(Minibatches):
     def _draw(self, workers: Numbers, steps: Numbers) -> np.ndarray:
         if len(workers) == 1 and self._blocks[only := int(workers[0])] == steps[0] // BLOCK:  # fewer calls of NumPy
             return self._drawn[only, steps[0] % BLOCK, None].copy()
-        worker, (block, place) = np.asarray(workers), np.divmod(np.asarray(steps), BLOCK)
+        worker = np.asarray(workers)
+        block, place = np.divmod(np.asarray(steps), BLOCK)
         drawn = self._drawn[worker, place]
         for at in (self._blocks[worker] != block).nonzero()[0].tolist():
-            stale_worker, number = int(worker[at]), int(block[at])
+            stale_worker = int(worker[at])
+            number = int(block[at])
             if self._blocks[stale_worker] != number:
-                self._drawn[stale_worker], self._blocks[stale_worker] = self._draw_block(stale_worker, number), number
+                self._drawn[stale_worker] = self._draw_block(stale_worker, number)
+                self._blocks[stale_worker] = number
             drawn[at] = self._drawn[stale_worker, place[at]]
         return drawn
 
@@ -134,7 +140,8 @@ class Shuffled(Minibatches):
         in_files: bool = True,
     ):
         super().__init__(assigned, views, batch_size, seed)
-        self.every, self.in_files = every, in_files
+        self.every = every
+        self.in_files = in_files
         self._counts = np.array([len(share) for share in assigned])
         self.uniform = every is None or bool(every * batch_size <= self._counts.min())
         self._epoch = lru_cache(maxsize=2 * len(assigned))(self._drawn)
@@ -158,14 +165,16 @@ class Shuffled(Minibatches):
             epochs, places = np.divmod(step * self.batch_size + np.arange(size), epoch_size)
             for epoch in range(int(epochs[0]), int(epochs[-1]) + 1):
                 here = epochs == epoch
-                (order, views), at = self._epoch(worker, epoch), places[here]
+                order, views = self._epoch(worker, epoch)
+                at = places[here]
                 samples = local.at(epoch, at) if isinstance(local, RedrawnShare) else local[order[at]]
                 row[here] = samples * self.views + (0 if views is None else views[at])
         return drawn
 
     def _drawn(self, worker: int, epoch: int) -> tuple[SampleIndices, np.ndarray | None]:
         """Draw the order of a worker's samples in an epoch, and the view of each."""
-        random, count = self._stream(Purpose.SHUFFLE, worker, epoch), len(self.assigned[worker])
+        random = self._stream(Purpose.SHUFFLE, worker, epoch)
+        count = len(self.assigned[worker])
         order = shuffled(count, random, LISTED_ORDER if self.in_files else count)
         return order, random.integers(self.views, size=count, dtype=np.int32) if self.views > 1 else None
 
@@ -181,7 +190,8 @@ class MinibatchesBySize:
     uniform = False
 
     def __init__(self, drawn: Mapping[int, Minibatches], batch_sizes: np.ndarray):
-        self.drawn, self.batch_sizes = drawn, batch_sizes
+        self.drawn = drawn
+        self.batch_sizes = batch_sizes
 
     def sizes(self, workers: Numbers, steps: Numbers) -> np.ndarray:
         return np.asarray(self.batch_sizes[np.asarray(workers)])

@@ -120,22 +120,31 @@ class Samples:
     """
 
     def __init__(self, data: Dataset, dtype: torch.dtype, device: torch.device):
-        self.augmentation, self.dtype, self.device = data.views, dtype, device
+        self.augmentation = data.views
+        self.dtype = dtype
+        self.device = device
         self.measured = {
             name: Part(*(_stored(device, array, dtype) for array in xy)) for name, xy in data.splits.items()
         }
         self._trained = self.measured["train"]
         if data.views and data.views.augment.evaluation:
             self.measured = {name: self._with_fixed_views(name, part) for name, part in self.measured.items()}
-        self.train, self.test = self.measured["train"], self.measured["test"]
-        (self.train_x, self.train_y), (self.test_x, self.test_y) = self.train, self.test
+        self.train = self.measured["train"]
+        self.test = self.measured["test"]
+        self.train_x, self.train_y = self.train
+        self.test_x, self.test_y = self.test
         self.in_files = data.in_files
         self._files = {file: FileState.of(file) for file in data.mapped_files}
-        self.task, self.classes, self.output_shape = data.task, data.outputs, data.output_shape
+        self.task = data.task
+        self.classes = data.outputs
+        self.output_shape = data.output_shape
         self.least_outputs = data.label_range[1] + 1 if data.label_range else data.outputs
-        self.classes_known, self.ignores_labels = data.classes_known, data.ignores_labels
-        self.input_names, self.integer_inputs = data.train_x.dtype.names or (), data.integer_inputs
-        self.shape, self._limits_labels = data.input_shape, False
+        self.classes_known = data.classes_known
+        self.ignores_labels = data.ignores_labels
+        self.input_names = data.train_x.dtype.names or ()
+        self.integer_inputs = data.integer_inputs
+        self.shape = data.input_shape
+        self._limits_labels = False
         self.views = data.views.count_for(data.shape) if data.views else None if self.train.on_demand else 1
 
     def limit_labels(self) -> None:
@@ -212,7 +221,8 @@ class Samples:
         inputs, targets = part.load(which, keys)
         if self._limits_labels:
             tokens = [main_input(inputs)] if self.task == "tokens" and self.integer_inputs else []
-            if (highest := max(int(values.max()) for values in (targets, *tokens))) >= self.classes:
+            highest = max(int(values.max()) for values in (targets, *tokens))
+            if highest >= self.classes:
                 what, attribute = CLASS_ATTRIBUTES[self.task]
                 raise InputError(
                     f"problem.data: a sample has the label or token {highest}, but the model was built for "

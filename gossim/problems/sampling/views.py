@@ -17,7 +17,8 @@ def apply_views(settings: Views, images: torch.Tensor, views: np.ndarray) -> tor
         views: A non-negative number for each image, `(...)`. Its lowest digits, in the mixed radix of
             `Augment.choices`, select the transforms.
     """
-    augment, (height, width) = settings.augment, images.shape[-2:]
+    augment = settings.augment
+    height, width = images.shape[-2:]
     digits = []
     for count in augment.choices(images.shape[-3:]):
         views, digit = np.divmod(views, count)
@@ -32,7 +33,8 @@ def apply_views(settings: Views, images: torch.Tensor, views: np.ndarray) -> tor
         return on_rows[..., None, :, None], on_columns[..., None, None, :]
 
     row, column = outer((rows - down + augment.shift) % height, (columns - right + augment.shift) % width)
-    positions, flat = (row * width + column).flatten(-2), images.flatten(-2)
+    positions = (row * width + column).flatten(-2)
+    flat = images.flatten(-2)
     out = flat.gather(-1, positions.expand(*flat.shape[:-1], -1)).unflatten(-1, (len(steps_down), len(steps_right)))
     if not augment.padding:
         return out
@@ -46,7 +48,8 @@ def center_view(settings: Views, images: torch.Tensor) -> torch.Tensor:
     if augment.crop is None:
         return images
     flips, lefts, tops, shifts, _ = augment.choices(images.shape[-3:])
-    top, left = tops // 2 - augment.padding, lefts // 2 - augment.padding
+    top = tops // 2 - augment.padding
+    left = lefts // 2 - augment.padding
     if min(top, left) >= 0 and max(top, left) + augment.crop <= min(images.shape[-2:]):
         return images[..., top : top + augment.crop, left : left + augment.crop]
     view = flips * (lefts // 2 + lefts * (tops // 2 + tops * augment.shift * (1 + shifts)))

@@ -91,7 +91,8 @@ class CustomLoss(Loss):
     known: ClassVar[bool] = False
 
     def __init__(self, name: str, function: Callable[[torch.Tensor, torch.Tensor], Any]):
-        self.name, self.function = name, function
+        self.name = name
+        self.function = function
 
     def mean(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
         losses: torch.Tensor = self.function(outputs, targets)

@@ -19,7 +19,8 @@ from ..sampling.samples import IGNORED
 from .losses import loss_named
 from .metrics import MaskedMetric, Metric
 
-NEUTRAL, WORSE = 0.5, 0.499
+NEUTRAL = 0.5
+WORSE = 0.499
 """Outputs at which the loss is differentiated. Both are valid as logits and as probabilities."""
 
 ROUNDING = 1e-5
@@ -35,7 +36,8 @@ class LossMask:
     """
 
     def __init__(self, name: str):
-        self.name, self.loss = name, loss_named(name)
+        self.name = name
+        self.loss = loss_named(name)
         self._masks: dict[bytes, torch.Tensor] = {}  # by the digest of the targets, which recur at every probe
 
     def scored(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
@@ -67,7 +69,8 @@ class LossMask:
             selected = unused & (pull > pull.abs().max() / 100)
             if not selected.any():
                 break
-            scored, unused = scored | selected, unused & ~selected
+            scored = scored | selected
+            unused = unused & ~selected
         return scored
 
     def _gradient(self, outputs: torch.Tensor, targets: torch.Tensor) -> tuple[torch.Tensor, ...]:
@@ -107,7 +110,8 @@ class Accuracy(Meter):
     """The fraction of samples whose label has the largest logit. For sequences, every scored position counts."""
 
     def __init__(self) -> None:
-        self.correct, self.count = torch.zeros((), dtype=torch.float64), 0
+        self.correct = torch.zeros((), dtype=torch.float64)
+        self.count = 0
 
     def add(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
         self.correct = self.correct.to(outputs.device) + (outputs.argmax(dim=-1) == targets).sum()
@@ -121,7 +125,8 @@ class Perplexity(Meter):
     """The exponential of the mean cross-entropy, in nats, over samples and scored positions."""
 
     def __init__(self) -> None:
-        self.nats, self.count = torch.zeros((), dtype=torch.float64), 0
+        self.nats = torch.zeros((), dtype=torch.float64)
+        self.count = 0
 
     def add(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
         losses = cross_entropy(outputs.flatten(0, -2), targets.flatten(), reduction="none")
@@ -139,13 +144,16 @@ class Masked(Meter):
     """Restricts a token metric to the positions that a user-defined loss scores. It is NaN if there are none."""
 
     def __init__(self, meter: Meter, mask: LossMask):
-        self.meter, self.mask, self.is_empty = meter, mask, True
+        self.meter = meter
+        self.mask = mask
+        self.is_empty = True
 
     def add(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
         scored = self.mask.scored(outputs, targets)
         if not scored.any():
             return
-        outputs, targets = outputs[scored], targets[scored]
+        outputs = outputs[scored]
+        targets = targets[scored]
         if self.is_empty and isinstance(self.meter, Perplexity) and _are_probabilities(outputs):
             raise InputError(
                 "problem.metrics = perplexity: the model returns probabilities; return logits or log-probabilities, "
@@ -204,7 +212,8 @@ class CustomMeter(Meter):
     """A user-defined metric function, which is called once with all samples."""
 
     def __init__(self, name: str, function: Callable[[torch.Tensor, torch.Tensor], Any]):
-        self.name, self.function = name, function
+        self.name = name
+        self.function = function
         self.outputs: list[torch.Tensor] = []
         self.targets: list[torch.Tensor] = []
 

@@ -33,7 +33,8 @@ worker's local training data.
 
 def part_of(column: str) -> str | None:
     """Return the data split on which a column is measured, or None if the column is not a loss or metric."""
-    return match[2] if (match := COLUMN.fullmatch(column)) else None
+    match = COLUMN.fullmatch(column)
+    return match[2] if match else None
 
 
 def on_part(part: str, column: str) -> str:

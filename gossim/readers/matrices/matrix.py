@@ -210,7 +210,8 @@ def _stated_unit(file: str, heading: str, usual: str, choices: MatrixChoices) ->
     `us` and `s` are recognized only in brackets or after "in", and `min` and `h` never, because they often mean
     something else.
     """
-    unit, format_hint = choices.unit, choices.format_hint
+    unit = choices.unit
+    format_hint = choices.format_hint
     marked = re.findall(r"(?:[(\[]|\bin |unit\W+|(?:latency|delay|rtt)_)([^\W\d_]+)(?=[)\],]|\s|$)", heading)
     words = [
         word

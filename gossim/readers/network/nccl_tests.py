@@ -154,12 +154,20 @@ def _position(name: str, preferred: Sequence[str]) -> int:
 
 def _runs(text: str) -> Iterator[tuple[str, dict[str, tuple[str, str]], list[str], list[str]]]:
     """Yield the program, the group and host of each rank, the column names and the later lines of each run."""
-    program, ranks, header, lines = "", dict[str, tuple[str, str]](), list[str](), list[str]()
+    program = ""
+    ranks: dict[str, tuple[str, str]] = {}
+    header: list[str] = []
+    lines: list[str] = []
     for line in text_lines(text):
-        started, rank, names = PROGRAM.search(line), RANK.search(line), HEADER.search(line)
+        started = PROGRAM.search(line)
+        rank = RANK.search(line)
+        names = HEADER.search(line)
         if header and (started or rank or names):
             yield program, ranks, header, lines
-            program, ranks, header, lines = "", {}, [], []
+            program = ""
+            ranks = {}
+            header = []
+            lines = []
         if started:
             program = started[1]
         elif rank:

@@ -162,7 +162,7 @@ def _agrees_with_timestamps(log: StepRows, source: Source, steps: dict[Worker, S
         evaluations = log.evaluations(clock)
     except InputError:  # of a column that is not used
         return False
-    comparisons = list[tuple[Comparison, bool]]()
+    comparisons: list[tuple[Comparison, bool]] = []
     for worker, stated in steps.items():
         rows = log.groups[worker]
         rows = rows[np.isfinite(seconds[rows])]

@@ -88,8 +88,8 @@ def is_text(lines: list[str]) -> bool:
 
 def advice_for_text(lines: list[str], trial: Trial, format_hint: HintStyle) -> str | None:
     """Return the patterns that read a text log, or else why the likeliest one fails; None if there is no candidate."""
-    passed = list[Suggestion]()
-    failures = list[str]()
+    passed: list[Suggestion] = []
+    failures: list[str] = []
     for candidate, index in _candidates(lines):
         first = 0 if len(lines) <= TRIED_LINES else index
         tried = [""] * first + lines[first : first + TRIED_LINES]  # keeps the line numbers
@@ -175,8 +175,8 @@ def _sample(lines: list[str]) -> list[int]:
 def _candidates(lines: list[str]) -> list[tuple[Candidate, int]]:
     """Return the most frequent candidates that occur in several lines, each with the index of the first."""
     counts = Counter[Candidate]()
-    first = dict[Candidate, int]()
-    excluded = dict[str, set[str]]()
+    first: dict[Candidate, int] = {}
+    excluded: dict[str, set[str]] = {}
     sample = _sample(lines)
     has_several_bars = len({total_of_bar(line) for line in lines} - {None}) > 1
     only_numbers = bool(sample) and re.fullmatch(r"\s*\d[\d.eE+-]*\s*", lines[sample[0]][:SCANNED])

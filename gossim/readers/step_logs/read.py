@@ -73,10 +73,10 @@ def read_machine_times(files: Sequence[Path | str], choices: LogChoices | None =
 
 def _read_files(files: Sequence[str], choices: LogChoices) -> tuple[dict[Worker, list[Steps]], list[ReadReport]]:
     """Return each worker's step times in each file that has some, and how the files were read."""
-    parts = dict[Worker, list[Steps]]()
-    accounts = list[ReadReport]()
-    first_in = dict[Worker, str]()
-    spelled = dict[tuple[str, ...], Worker]()
+    parts: dict[Worker, list[Steps]] = {}
+    accounts: list[ReadReport] = []
+    first_in: dict[Worker, str] = {}
+    spelled: dict[tuple[str, ...], Worker] = {}
     stems_differ = len({Path(file).stem for file in files}) == len(files)
     for file in files:
         try:
@@ -143,9 +143,9 @@ def _read_table(table: Table, account: ReadReport, choices: LogChoices) -> tuple
     """Return the step times in the table of one file, and the columns that identify its workers."""
     if isinstance(table, MatchedTable) and table.time and not (choices.column or choices.clock):
         choices = choices._replace(column=table.time)
-    steps = dict[Worker, Steps]()
+    steps: dict[Worker, Steps] = {}
     used = set[str]()
-    columns = list[str]()
+    columns: list[str] = []
     is_whole = False
     for owner, part in split_by_owner(table, choices, account).items():
         if not part.rows:

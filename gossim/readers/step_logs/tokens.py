@@ -135,7 +135,7 @@ def _is_unit(word: str, per: str) -> bool:
 
 def tokens_in(line: str) -> list[Token]:
     """Return the numbers in a line that are not part of a word."""
-    tokens = list[Token]()
+    tokens: list[Token] = []
     for digit in re.finditer(r"(?<![\w.])\.?\d", line[:SCANNED]):
         if tokens and digit.start() < tokens[-1].end:
             continue

@@ -35,8 +35,8 @@ def split_by_owner(table: Table, choices: LogChoices, account: ReadReport) -> di
 
     If the step times are in one column, the result is the whole table, under the name "".
     """
-    owned = dict[str, list[int]]()
-    shared = list[int]()
+    owned: dict[str, list[int]] = {}
+    shared: list[int] = []
     chosen = choices.column or choices.clock
     if chosen and not named(table.names, chosen):  # a list of columns
         places = {part: table.place(part) for part in map(str.strip, chosen.split(","))}

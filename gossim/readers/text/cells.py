@@ -78,7 +78,8 @@ class TableText:
         reader = csv.reader(contents, delimiter=separator, skipinitialspace=True, strict=strict)
         try:
             for row in reader:
-                if any(cells := [cell.strip() for cell in row]):
+                cells = [cell.strip() for cell in row]
+                if any(cells):
                     yield Line(reader.line_num, cells)
         except csv.Error as error:
             if strict:

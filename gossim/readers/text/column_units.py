@@ -125,7 +125,8 @@ def unit_mismatch(
         key: How the scenario specifies a unit, with `{}` as the placeholder, such as `unit: {}`.
         per: The words that may follow a unit of time and "per".
     """
-    stated, words = stated_units(column, per, UNITS[wanted].quantity == SIZE), UNITS[wanted].words
+    stated = stated_units(column, per, UNITS[wanted].quantity == SIZE)
+    words = UNITS[wanted].words
     if unit is not None:
         contradicts = stated.units and unit not in stated.units and not (stated.units == ("min",) and stated.unknown)
         if not contradicts:

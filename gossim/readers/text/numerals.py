@@ -48,7 +48,8 @@ def readings(text: str) -> dict[str, float]:
     """Return the value of `text` under each decimal mark with which it is a valid number."""
     values = {}
     for mark, form in FORMS.items():
-        if (match := form.fullmatch(text.replace("−", "-"))) and (match[2] or match[3]):
+        match = form.fullmatch(text.replace("−", "-"))
+        if match and (match[2] or match[3]):
             sign, integer, fraction, exponent = match.groups("")
             values[mark] = float(f"{sign}{''.join(filter(str.isdecimal, integer))}.{fraction}{exponent}")
     return values

@@ -30,7 +30,10 @@ class PlainTable(Table):
     """
 
     def __init__(self, file: str, *columns: str):
-        self.file, self.notes, self._wanted, self.separator = file, [], {}, ","
+        self.file = file
+        self.notes = []
+        self._wanted = {}
+        self.separator = ","
         with open(file, encoding="utf-8-sig") as lines:
             header = lines.readline(LINE_CHARACTERS.maximum)
             self.header = self.names = header[:-1].split(",") if header.endswith("\n") else []
@@ -58,7 +61,8 @@ class PlainTable(Table):
         return self._strings.get(place := self.place(column)) or list(map(str, self._numbers[:, place]))
 
     def numbers(self, column: str | int, rule: Rule | None = None) -> Any:
-        if (place := self.place(column)) in self._strings:
+        place = self.place(column)
+        if place in self._strings:
             return numbers_in(self._strings[place], ",", partial(self.where, column), self.notes)
         return self._numbers[:, place]
 

@@ -49,11 +49,12 @@ class Table:
         wanted = [Wanted(column) if isinstance(column, str) else column for column in columns]
         text = TableText(source) if isinstance(source, str) else source
         file = self.file = text.file
-        self.notes = list[str]()
+        self.notes: list[str] = []
         self._wanted = {column.name: column for column in wanted}
         self.separator, header = find_header(text, wanted)
         self.names = header.cells[: max(at for at, name in enumerate(header.cells) if name) + 1]
-        self.header, self.rows = list(self.names), list[Line]()
+        self.header = list(self.names)
+        self.rows: list[Line] = []
         for line in text.lines(self.separator):
             if line.number > header.number and (not line.is_comment or self._looks_like_a_row(line)):
                 self.rows.append(self._fit_to_header(line, len(header.cells)))
@@ -69,12 +70,11 @@ class Table:
 
     def part(self, own: Sequence[int], shared: Sequence[int]) -> Table:
         """Return a table of the columns `own` and `shared`, with the rows that have a value in one of `own`."""
-        part, places = copy.copy(self), [*own, *shared]
-        part.names, part.header, part._wanted = (
-            [self.names[at] for at in places],
-            [self.header[at] for at in places],
-            {},
-        )
+        part = copy.copy(self)
+        places = [*own, *shared]
+        part.names = [self.names[at] for at in places]
+        part.header = [self.header[at] for at in places]
+        part._wanted = {}
         rows = (row for row in self.rows if any(row.cells[at] for at in own))
         part.rows = [Line(row.number, [row.cells[at] for at in places]) for row in rows]
         return part
@@ -112,7 +112,8 @@ class Table:
         """Parse a column as numbers that satisfy `rule`. Missing values are NaN if there is no rule or they are
         allowed.
         """
-        strings, where = self.strings(column), partial(self.where, column)
+        strings = self.strings(column)
+        where = partial(self.where, column)
         values = numbers_in(
             strings, self.separator, where, self.notes, (cell for row in self.rows for cell in row.cells)
         )
@@ -178,7 +179,8 @@ class Table:
 
     def _fit_to_header(self, line: Line, fields: int) -> Line:
         """Pad or trim a line to one cell per column name. `fields` counts the header's cells, including empty ones."""
-        cells, width = line.cells, len(self.names)
+        cells = line.cells
+        width = len(self.names)
         if cells[:width] == self.names and not all(map(readings, self.names)):
             raise InputError(
                 f"{self.file}, line {line.number}: is the header again; each run or table needs a separate file"

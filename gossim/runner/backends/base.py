@@ -81,7 +81,8 @@ class _TaskProgress(NoProgress):
     """Forwards the progress of one of several concurrent tasks."""
 
     def __init__(self, task: Task, progress: Progress):
-        self.task, self.progress = task, progress
+        self.task = task
+        self.progress = progress
 
     def advance(self, time_s: float, gradient_steps: int) -> None:
         announce(self.progress, self.task.name, self.task.seed, self.task.arm)
@@ -121,13 +122,15 @@ class CustomCluster(Backend):
         if self.batches is None:
             on_gpu = any(order.identity.device == "cuda" for order in self.orders)
             self.batches = self.cluster.ended(simulate_remotely, dict(enumerate(self.orders)), on_gpu)
-        if (batch := next(self.batches, None)) is None:
+        batch = next(self.batches, None)
+        if batch is None:
             raise RunError("cluster: finished without returning the results of some tasks")
         for number, outcome in batch.items():
             self.futures.pop(number).set_result(outcome)
         if not self.futures:
             list(self.batches)  # lets it clean up
-            self.orders, self.batches = [], None
+            self.orders = []
+            self.batches = None
 
     def cancel(self) -> None:
         if self.batches is not None:
@@ -162,7 +165,8 @@ class Order(NamedTuple):
         training = {name: arm for name, arm in task.scenario.arms.items() if arm.problem}
         device = TrainingFactory(training, task.identity.executor).device if task.with_gradients else None
         changes = task.identity._replace(device=device).changes(self.identity)
-        if (local := task.identity.versions["gossim"]) != (first := self.identity.versions["gossim"]):
+        local = task.identity.versions["gossim"]
+        if local != (first := self.identity.versions["gossim"]):
             changes.append(f"version of gossim was {first} and is {local}")
         if changes:
             raise InputError(f"{platform.node()} differs from the machine of the command: {list_changes(changes)}")
@@ -177,7 +181,8 @@ def simulate_remotely(order: Order) -> Outcome:
     except Exception as error:  # a user's module may raise anything
         entry = {"arm": order.name, "seed": order.seed, "status": "failed"}
         outcome = Outcome(entry, Recording(order.name, order.seed).recorded(), error)
-    raised, task = outcome.raised, f"arm '{order.name}', seed {order.seed}"
+    raised = outcome.raised
+    task = f"arm '{order.name}', seed {order.seed}"
     if isinstance(raised, KeyboardInterrupt):
         raise raised
     if isinstance(raised, OutOfMemory):

@@ -223,7 +223,8 @@ def _job(order: Order, code: bytes, resources: Resources, slot: int) -> Job:
 
 def _portable(outcome: Outcome) -> Outcome:
     """Return an outcome whose exception can be sent to another process."""
-    if (raised := outcome.raised) is None:
+    raised = outcome.raised
+    if raised is None:
         return outcome
     try:
         raised = pickle.loads(pickle.dumps(raised))
@@ -288,7 +289,8 @@ def select_gpu() -> None:
 
     This is called only for work on a GPU, and never in the fork server, whose children could not use CUDA afterwards.
     """
-    if (number := call_cache().get("process number")) is not None:
+    number = call_cache().get("process number")
+    if number is not None:
         import torch
 
         if gpus := visible_gpus():

@@ -59,7 +59,8 @@ class RayCluster(Backend):
             for number, handler in handlers.items():  # Ray replaces the SIGTERM handler
                 signal.signal(number, handler)
         resources = ray.cluster_resources()
-        self.slots, self.on_gpu = TASKS_PER_CORE * int(resources.get("CPU", 0)), on_gpu
+        self.slots = TASKS_PER_CORE * int(resources.get("CPU", 0))
+        self.on_gpu = on_gpu
         self.running: dict[Any, tuple[Future[Any], Callable[[], Any], int]] = {}
         if not self.slots or (on_gpu and not resources.get("GPU")):
             self.shutdown()
@@ -69,7 +70,8 @@ class RayCluster(Backend):
     def submit(self, work: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Future[Any]:
         # With max_retries > 0, Ray endlessly retries a task that it has killed for lack of memory.
         remote = ray.remote(work).options(num_cpus=1, num_gpus=int(self.on_gpu), max_retries=0)
-        call, future = partial(remote.remote, *arguments, **keywords), Future[Any]()
+        call = partial(remote.remote, *arguments, **keywords)
+        future = Future[Any]()
         self.running[call()] = future, call, 0
         return future
 
@@ -133,7 +135,8 @@ def _start_cluster(cleanup: ExitStack) -> None:
     exists. Its services therefore get a temporary home directory with that file, while tasks keep the user's.
     """
     cleanup.enter_context(_loopback_only())
-    home, temporary = Path.home(), Path(cleanup.enter_context(TemporaryDirectory()))
+    home = Path.home()
+    temporary = Path(cleanup.enter_context(TemporaryDirectory()))
     (temporary / "ray_bootstrap_config.yaml").write_text("{}")
     (home / ".ray").mkdir(exist_ok=True)  # services and tasks must share Ray's authentication settings
     (temporary / ".ray").symlink_to(home / ".ray", target_is_directory=True)

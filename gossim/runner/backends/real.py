@@ -55,7 +55,9 @@ class RealProcesses(ThisProcess):
         require_tcp_transport()
         if not 1 <= patience_s <= 1e5:
             raise InputError(f"--patience {patience_s:g}: must be from 1 to 100,000 seconds")
-        self.verifies, self.patience_s, self.launched = verifies, patience_s, launched
+        self.verifies = verifies
+        self.patience_s = patience_s
+        self.launched = launched
 
     def check(self, scenario: Scenario, with_gradients: bool) -> None:
         """Raise InputError if the scenario cannot run on these processes."""
@@ -81,7 +83,9 @@ class RealProcesses(ThisProcess):
     def _run(
         self, task: Task, resources: Resources, progress: Progress, record: Recording, entry: dict[str, Any]
     ) -> None:
-        problem, folder, controller = _problem(task), resources.parts.folder.parent if resources.parts else None, None
+        problem = _problem(task)
+        folder = resources.parts.folder.parent if resources.parts else None
+        controller = None
         recorder = Recorder.of(problem, record.observed, task.arm, task.seed) if problem else None
         _warm_up(task)
         with closing(Journal(folder, problem.initial() if problem else torch.zeros(1))) as journal:
@@ -143,7 +147,8 @@ def _computing(task: Task, device: torch.device) -> Iterator[None]:
 
 def _add_timing(controller: Controller, record: Recording, entry: dict[str, Any]) -> None:
     """Record the tables and warnings that do not depend on parameter values."""
-    world, warnings = controller.world, [*controller.lost.values(), *controller.unended()[:1]]
+    world = controller.world
+    warnings = [*controller.lost.values(), *controller.unended()[:1]]
     summary = world.summary()
     add_totals(summary, entry)
     record.end(summary)
@@ -153,12 +158,14 @@ def _add_timing(controller: Controller, record: Recording, entry: dict[str, Any]
     )
     pieces = iter(lambda: list(islice(rows, PIECE_ROWS)), [])
     record.ended["times"] = concat_tables("times", [table("times", []), *(table("times", piece) for piece in pieces)])
-    if (surplus := sum(controller.contacts.surplus_bytes)) > 0.05 * world.network.bytes_sent:
+    surplus = sum(controller.contacts.surplus_bytes)
+    if surplus > 0.05 * world.network.bytes_sent:
         warnings.append(
             f"about {readable_bytes(surplus)} were sent beyond the {readable_bytes(world.network.bytes_sent)} that the "
             "tables count: real messages omit zeros, but send every other value at full precision"
         )
-    if (share := controller.control_s / (len(world.workers) * world.clock.now_s or 1)) > 0.05:
+    share = controller.control_s / (len(world.workers) * world.clock.now_s or 1)
+    if share > 0.05:
         warnings.append(
             f"workers waited {share:.0%} of the time for the controller: "
             "gradient steps are too short, or there are too few cores"
@@ -186,7 +193,8 @@ def start_member(order: Any, rendezvous: RendezvousInfo, node: int, code: bytes 
 
 def _run_member(plain: Any, rendezvous: RendezvousInfo, node: int, code: bytes | None) -> None:
     begin_process(list(sys.path), None)
-    order, store = Order(Identity(*plain[0]), *plain[1:]), rendezvous.open_store()
+    order = Order(Identity(*plain[0]), *plain[1:])
+    store = rendezvous.open_store()
     torch.set_num_threads(1)
     try:
         if order.identity.device == "cuda":

@@ -35,7 +35,9 @@ class Ranks(Backend):
     """
 
     def __init__(self, store: dist.Store, rank: int, slots: int):
-        self.store, self.rank, self.slots = store, rank, slots
+        self.store = store
+        self.rank = rank
+        self.slots = slots
         self.futures: dict[int, Future[Any]] = {}
         self.child: Pool | None = None
 
@@ -146,7 +148,8 @@ class ProcessGroup:
     """
 
     def __init__(self, store: dist.Store, rank: int, ranks: int):
-        self.rank, self.ranks = rank, ranks
+        self.rank = rank
+        self.ranks = ranks
         self._pending: list[tuple[dist.Work, torch.Tensor]] = []
         dist.init_process_group("gloo", store=dist.PrefixStore("gossim/rows", store), rank=rank, world_size=ranks)
 

@@ -140,8 +140,11 @@ class _OnePart:
     """Stands in for a problem at probes. It evaluates one part of the data, and keeps the last model evaluated."""
 
     def __init__(self, problem: Problem, part: str):
-        self.problem, self.part, self.local_losses = problem, part, problem.local_losses
-        self.dtype, self.device = problem.dtype, problem.device
+        self.problem = problem
+        self.part = part
+        self.local_losses = problem.local_losses
+        self.dtype = problem.dtype
+        self.device = problem.device
 
     def losses(self, x: torch.Tensor) -> Losses:
         self.last = x.clone()
@@ -173,7 +176,9 @@ class _Trial:
         """Start from the beginning, and return the function to call at each probe."""
         from ...execute.recorder import Recorder  # imports torch
 
-        arm, seed, of_mean = self.task.arm, self.task.seed, of_mean_model(self.column)
+        arm = self.task.arm
+        seed = self.task.seed
+        of_mean = of_mean_model(self.column)
         probe = arm.probe.model_copy(update={"gradient_gap": False, "layers": False, "pairwise": False})
         if not self.column.startswith("averaged_"):
             probe = probe.model_copy(update={"running_average": None})
@@ -188,7 +193,8 @@ class _Trial:
         if self.state != "running":
             return
         if not self.streak.length:
-            self.course.time_s, self.course.steps = stats.time_s, stats.gradient_steps
+            self.course.time_s = stats.time_s
+            self.course.steps = stats.gradient_steps
         try:
             measured = self.recorder.measured_alone(rows, stats)
             scored = self.evaluated.last  # the final loss is not that of the running average
@@ -228,14 +234,19 @@ class _Trial:
 
     def stop(self, state: str) -> None:
         if self.state == "running":
-            self.state, self.evaluated, self.recorder = state, None, None
+            self.state = state
+            self.evaluated = None
+            self.recorder = None
 
 
 class _Race:
     """The trials of a batch, and the `keys` of the variants that are decided."""
 
     def __init__(self, batch: TrialBatch, job: Job):
-        self.job, self.bound, self.stops_losers, scenario = job, batch.bound, batch.stops_losers, job.task.scenario
+        self.job = job
+        self.bound = batch.bound
+        self.stops_losers = batch.stops_losers
+        scenario = job.task.scenario
         assert scenario.target is not None
         rules = scenario.target, is_higher_better(scenario, scenario.target.measure), batch.loss
         self.trials = {
@@ -245,7 +256,8 @@ class _Race:
         self.keys: dict[str, SortKey | None] = {}
 
     def run(self) -> BatchResult:
-        trials, device = [*itertools.chain(*self.trials.values())], self.job.task.identity.device or "cpu"
+        trials = [*itertools.chain(*self.trials.values())]
+        device = self.job.task.identity.device or "cpu"
         keyed = [(trial, batching_key(trial.task.arm, trial.task.seed, False, device)) for trial in trials]
         groups = groups_of([(trial, key) for trial, key in keyed if key], processes=1)
         has_failed = False
@@ -265,13 +277,15 @@ class _Race:
 
     def _take_turns(self, simulations: Iterable[Iterator[World]], at_once: int) -> None:
         """Advance up to `at_once` simulations in turn, by one window each, until all have stopped."""
-        waiting, active = iter(simulations), deque[Iterator[World]]()
+        waiting = iter(simulations)
+        active = deque[Iterator[World]]()
         while True:
             active.extend(itertools.islice(waiting, at_once - len(active)))
             if not active:
                 return
             with collector_resting():
-                world = next(simulation := active.popleft(), None)
+                simulation = active.popleft()
+                world = next(simulation, None)
             if world:
                 active.append(simulation)
                 self.job.progress.advance(world.clock.now_s, world.gradient_steps)

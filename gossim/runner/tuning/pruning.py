@@ -62,7 +62,10 @@ class Screening:
         plan: RunPlan,
         folder: RunDirectory | None,
     ):
-        self.loss, self.bounds, self.plan, self.folder = search.loss, dict(bounds), plan, folder
+        self.loss = search.loss
+        self.bounds = dict(bounds)
+        self.plan = plan
+        self.folder = folder
         self.arms: dict[str, list[str]] = {}
         for variant in variants:
             self.arms.setdefault(variant.arm, []).append(variant.name)
@@ -83,7 +86,8 @@ class Screening:
 
     def run(self, progress: Progress | None) -> None:
         """Race the variants that are not decided yet. Raises InputError and RunError, like a run."""
-        progress, scenario = progress or NoProgress(), self.plan.scenario
+        progress = progress or NoProgress()
+        scenario = self.plan.scenario
         store, jobs = self.plan.prepare(progress)
         if self.header.get("device") != store.identity.device:
             self.keys = {}
@@ -132,7 +136,9 @@ class Screening:
         self, batches: list[tuple[str, list[str]]], task: Callable[[str], Task], backend: Backend, progress: Progress
     ) -> Iterator[BatchResult]:
         """Yield the results of the batches. None is queued: each starts with the best bound known at that time."""
-        done, todo, running = SimpleQueue[Future[BatchResult]](), iter(batches), 0
+        done = SimpleQueue[Future[BatchResult]]()
+        todo = iter(batches)
+        running = 0
         for _ in batches:
             for arm, names in itertools.islice(todo, backend.processes - running):
                 work = partial(run_batch, TrialBatch(names, self.loss, self._best(arm)))
@@ -143,13 +149,15 @@ class Screening:
                 backend.poll()
                 with suppress(Empty):
                     future = done.get(timeout=POLL_S)
-            result, running = future.result(), running - 1
+            result = future.result()
+            running = running - 1
             if result.raised:
                 raise result.raised
             yield result
 
     def _load(self, folder: RunDirectory) -> None:
-        if not (file := folder.checked_path(STATE)).exists():
+        file = folder.checked_path(STATE)
+        if not file.exists():
             return
         stored = read_mapping(file)
         try:
@@ -159,7 +167,8 @@ class Screening:
             raise damaged(file, "it has no valid keys and bounds") from None
         if not keys:
             return
-        identity, scenario = self.plan.identity, self.plan.scenario
+        identity = self.plan.identity
+        scenario = self.plan.scenario
         if changes := identity.changes(Identity.stored(folder, stored)) or stale_weights(folder.path, stored, scenario):
             raise InputError(
                 f"{folder.path}: holds the trials of another search; replace it with --force or choose another with "
@@ -167,7 +176,8 @@ class Screening:
             )
         if bounds == self.bounds:
             warn_of_another_gossim(folder.path, stored)
-            self.header, self.keys = stored, {name: keys[name] for name in scenario.arms if name in keys}
+            self.header = stored
+            self.keys = {name: keys[name] for name in scenario.arms if name in keys}
 
     def _save(self, with_scenario: bool = False) -> None:
         if self.is_finished:

@@ -28,7 +28,8 @@ SortKey = tuple[float, float, float]
 
 def sort_key(measured: pd.Series, final_losses: pd.Series, sign: float = 1.0) -> SortKey:
     """Return the key of a variant from its metric and final loss by seed. The lowest key wins."""
-    mean, loss = sign * float(measured.mean()) if measured.notna().any() else 0.0, float(final_losses.mean())
+    mean = sign * float(measured.mean()) if measured.notna().any() else 0.0
+    loss = float(final_losses.mean())
     return float(measured.isna().sum()), mean, math.inf if math.isnan(loss) else loss
 
 
@@ -38,7 +39,8 @@ def trial_criteria(scenario: Scenario) -> tuple[str, dict[str, Any]]:
     Both refer to validation data instead of test data, if there is any.
     """
     has_validation = all(item.measures("validation_loss") for item in (scenario, *scenario.arms.values()))
-    loss, target = "validation_loss" if has_validation else "train_loss", scenario.target
+    loss = "validation_loss" if has_validation else "train_loss"
+    target = scenario.target
     if all(arm.measures("mean_error") for arm in scenario.arms.values()):  # plain averaging has no loss
         loss = "mean_error"
     if target is None:
@@ -65,7 +67,9 @@ class Search:
             raise InputError(f"seeds = {seeds!r}: must be an integer >= 1")
         if not over:
             raise InputError("over: must name at least one key, such as {'optimizer.learning_rate': [0.1, 0.3]}")
-        self.scenario, self.seeds, self.keys = scenario, seeds, list(over)
+        self.scenario = scenario
+        self.seeds = seeds
+        self.keys = list(over)
         self.loss, self.target = trial_criteria(scenario)
         self.metric, self.sign = _metric(scenario, metric or (TIME_TO_TARGET if self.target else self.loss))
         self.first = [item for item in variants(scenario, over) if item.values]
@@ -85,7 +89,8 @@ class Search:
 
         This is the case if the trials use different loss functions or datasets.
         """
-        timed, trial = self._is_timed, self._first_trials
+        timed = self._is_timed
+        trial = self._first_trials
         for arm in self.values:
             names = [variant.name for variant in self.first if variant.arm == arm]
             if mismatch := trial.unlike(self.loss if timed else self.metric, names):
@@ -115,7 +120,8 @@ class Search:
         for variant, seed in itertools.product(pruned, self._first_trials.seeds):
             trials.append({"arm": variant.name, "seed": seed})
             statuses[variant.name, seed] = PRUNED
-        rows, places = [], {name: place for place, name in enumerate(self.known)}
+        rows = []
+        places = {name: place for place, name in enumerate(self.known)}
         for row in sorted(trials, key=lambda row: places[row["arm"]]):
             variant = self.known[row["arm"]]
             values = {key: variant.values.get(key) for key in self.keys}
@@ -224,7 +230,8 @@ class Search:
     def criterion(self) -> str:
         """A description of the selection criterion."""
         words = self.measure.replace("_", " ")
-        if (target := self._first_trials.target) and self._is_timed:
+        target = self._first_trials.target
+        if target and self._is_timed:
             return f"time to {target.words}{', with the final average' * (self.metric == TIME_TO_MODEL)}"
         return f"final {words}"
 

@@ -103,7 +103,9 @@ class Stages:
         time of a variant exactly, so a leader that completes its trials beats all variants that are not leaders. Ties
         are decided by the full trials. If no leader of an arm completes, its other variants are screened again.
         """
-        search, todo, runs = self.search, variants, list[Results]()
+        search = self.search
+        todo = variants
+        runs: list[Results] = []
         while leaders := self._leaders(todo, bounds):
             runs.append(self.run(search.trial(leaders), f"{LEADERS}{self.screenings}"))
             failed = {variant.arm for variant in leaders} - search.best_keys(search.rows(runs[-1:])).keys()
@@ -115,7 +117,8 @@ class Stages:
         if not variants:
             return []
         self.screenings += 1
-        scenario, folder = self.search.trial(variants), self._folder(f"{SCREENING}{self.screenings}")
+        scenario = self.search.trial(variants)
+        folder = self._folder(f"{SCREENING}{self.screenings}")
         plan = plan_run(scenario, None, force=self.force, limits=self.limits, jobs=self.jobs)
         screening = Screening(self.search, variants, bounds, plan, folder)
         if not screening.is_finished:
@@ -127,7 +130,8 @@ class Stages:
 
     def _has_full_trials(self) -> bool:
         """Return whether the directory holds a search without pruning, which is then resumed as it was started."""
-        full, screened = self._folder("1"), self._folder(f"{SCREENING}1")
+        full = self._folder("1")
+        screened = self._folder(f"{SCREENING}1")
         return bool(full and screened and not self.force and full.begun and not screened.path.exists())
 
     def _reject_overwrite(self) -> None:

@@ -26,7 +26,8 @@ def beyond(values: Sequence[Any], best: Any) -> float | None:
     The result is None if `best` is not at an edge, or if the step gives no new finite value. The caller must check that
     the hyperparameter allows the value.
     """
-    if (side := edge(values, best)) is None:
+    side = edge(values, best)
+    if side is None:
         return None
     before, last = sorted(values, reverse=side == "lowest")[-2:]
     extrapolated = last * (last / before) if min(values) > 0 else last + (last - before)

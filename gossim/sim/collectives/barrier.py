@@ -47,7 +47,8 @@ class AllReduceRound:
         self.late: dict[Member, None] = {}
         self.joining: dict[Member, simpy.Event] = {}
         self.weighted = False
-        self.closed, self.done = clock.event(), clock.event()
+        self.closed = clock.event()
+        self.done = clock.event()
         self.timer_started = self.closing = False
         self._last: list[Member] = []  # the members that arrived at the tick `_latest`
         self._latest = -1
@@ -56,7 +57,8 @@ class AllReduceRound:
         """Record that `worker` has arrived with `row`."""
         self.arrived[worker] = row
         if self._latest != self.clock.now:
-            self._latest, self._last = self.clock.now, []
+            self._latest = self.clock.now
+            self._last = []
         self._last.append(worker)
         self.weighted = weighted
 
@@ -67,7 +69,8 @@ class AllReduceRound:
 
     def forget(self) -> None:
         """Drop the references to the rows, because a pending timeout may keep the round alive for a long time."""
-        self.arrived, self._last = {}, []
+        self.arrived = {}
+        self._last = []
 
 
 class Membership(Averaging):
@@ -286,7 +289,8 @@ class AllReduceMean(Membership):
                 worker.activity.enter("sending")
         mean = mean_row(self.context, round_.arrived, round_.weighted, self.decode)
         round_.closed.succeed()
-        round_.joining, self.joining = self.joining, {}
+        round_.joining = self.joining
+        self.joining = {}
         for worker in round_.joining:
             worker.take_over(arrived[0])
         members = sorted(worker.index for worker in (*round_.entered, *round_.joining))
@@ -298,7 +302,8 @@ class AllReduceMean(Membership):
         self.collective.begin(members, lambda: self._finish(mean), self.round.size_bytes, then_s=then_s, mean=mean)
 
     def _finish(self, mean: int) -> None:
-        round_, self.round = self.round, AllReduceRound(self.context.clock, self.round.number + 1)
+        round_ = self.round
+        self.round = AllReduceRound(self.context.clock, self.round.number + 1)
         for worker in round_.meanwhile:
             self._record_overlap(round_, worker)
         round_.meanwhile = {}

@@ -112,7 +112,9 @@ class BarrierFreeMean(Averaging):
     def _take_part(
         self, round_: BarrierFreeRound, worker: Member, span: tuple[int, int]
     ) -> Generator[simpy.Event, Any, None]:
-        clock, (begin, end), rank = self.context.clock, span, self.members.index(worker)
+        clock = self.context.clock
+        begin, end = span
+        rank = self.members.index(worker)
         parts = self.parts if round_.size_bytes is None else [Bucket(round_.size_bytes, 1.0)]
         for number, part in enumerate(parts):
             ready = begin + round((end - begin) * part.ready_at)

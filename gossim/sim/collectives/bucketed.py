@@ -36,7 +36,8 @@ class OverlappedMean(AllReduceMean):
         """Record that `worker` has started the last gradient before it arrives."""
         self._spans[worker] = worker.compute_span
         if len(self._spans) == len(self.awaited):
-            spans, self._spans = self._spans, {}
+            spans = self._spans
+            self._spans = {}
             self.context.clock.process(self._run_buckets(self.round, list(spans.values())))
 
     def bring(self, round_: AllReduceRound, worker: Member, contribution: Contribution) -> simpy.Event:
@@ -48,7 +49,8 @@ class OverlappedMean(AllReduceMean):
         return done
 
     def _run_buckets(self, round_: AllReduceRound, spans: list[tuple[int, int]]) -> Generator[simpy.Event, Any, None]:
-        clock, last = self.context.clock, len(self.parts) - 1
+        clock = self.context.clock
+        last = len(self.parts) - 1
         members = sorted(worker.index for worker in self.awaited)
         for number, part in enumerate(self.parts):
             ready = max(begin + round((end - begin) * part.ready_at) for begin, end in spans)
@@ -76,12 +78,14 @@ class OverlappedMean(AllReduceMean):
                 elif len(self._running) == 1:
                     worker.activity.enter("waiting")
         del self._running[number]
-        done, self._done = self._done, self.context.clock.event()
+        done = self._done
+        self._done = self.context.clock.event()
         done.succeed()
 
     def _record_bucket_overlap(self, worker: Member, number: int) -> None:
         """Record the interval in which the bucket was averaged while `worker` computed."""
-        since, size_bytes = self._running[number], self.parts[number].size_bytes
+        since = self._running[number]
+        size_bytes = self.parts[number].size_bytes
         self.context.timeline.add(worker.index, "message", since, self.context.clock.now, size_bytes=size_bytes)
 
     def _run(self, members: list[int], then_s: Callable[[], float], mean: int) -> None:

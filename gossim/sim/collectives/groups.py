@@ -57,7 +57,8 @@ class Groups:
             group.crashed(worker)
 
     def _form_groups(self, size: int, lead: int | None, collective: Collective, timeout_s: float | None) -> None:
-        asking, self._asking = self._asking, {}
+        asking = self._asking
+        self._asking = {}
         if not asking:
             return  # the worker that asked has failed at this same tick
         min_round = max(self.workers[number].round for number in asking) - lead if lead is not None else 0

@@ -103,7 +103,8 @@ class PartialMean:
         rows.release(mean)
         for worker in contributors:
             worker.count_step()
-        waiting, self._waiting = self._waiting, {}
+        waiting = self._waiting
+        self._waiting = {}
         self._missed |= {worker for worker in self.members if worker not in waiting}
         for ended in waiting.values():
             ended.succeed()

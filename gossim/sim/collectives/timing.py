@@ -73,10 +73,12 @@ class CollectiveRun:
             then_s: Returns an additional delay in seconds between the collective and `finish`. See `transfer_state`.
             mean: The row of the result.
         """
-        clock, size = self.context.clock, self.context.message_bytes if size_bytes is None else size_bytes
+        clock = self.context.clock
+        size = self.context.message_bytes if size_bytes is None else size_bytes
         cost = self.cost(members, size, at_once)
         self._count(members, size, cost)
-        extra_bytes, self._state_bytes = self._state_bytes, 0
+        extra_bytes = self._state_bytes
+        self._state_bytes = 0
 
         def ended() -> None:
             self.context.network.bytes_carried += extra_bytes
@@ -108,7 +110,8 @@ class CollectiveRun:
         self, members: Sequence[int], size_bytes: int, at_once: int, left: float, finish: Callable[[], Any]
     ) -> None:
         """Work on the fraction `left` of a collective until the network changes, then continue with the rest."""
-        clock, total_s = self.context.clock, self.cost(members, size_bytes, at_once).seconds
+        clock = self.context.clock
+        total_s = self.cost(members, size_bytes, at_once).seconds
         change = self.context.network.next_change(self._nodes(members))
         if change is None or clock.now + ticks(left * total_s) <= change:
             clock.after(left * total_s, finish)
@@ -126,7 +129,9 @@ class CollectiveRun:
         members = tuple(members)
         conditions = members, self.context.clock.now if self.context.network.changes else 0
         if conditions != self._conditions:
-            self._conditions, self._costs, self._crossing_bytes = conditions, {}, {}
+            self._conditions = conditions
+            self._costs = {}
+            self._crossing_bytes = {}
         if (size_bytes, at_once) not in self._costs:
             self._costs[size_bytes, at_once] = self._compute_cost(members, size_bytes, at_once)
         return self._costs[size_bytes, at_once]
@@ -174,14 +179,17 @@ class CollectiveRun:
 
     def _pair_traffic(self, members: Sequence[int], size_bytes: int) -> Iterator[tuple[int, int, float]]:
         """Yield (sender, receiver, bytes) for each pair. If the message pattern is unknown, a ring is assumed."""
-        if (count := len(members)) > 1:
-            nodes, rounds = self._nodes(members), self.collective.rounds(count, size_bytes)
+        count = len(members)
+        if count > 1:
+            nodes = self._nodes(members)
+            rounds = self.collective.rounds(count, size_bytes)
             for (sender, receiver), sent in bytes_by_pair(rounds or ring(range(count), size_bytes)).items():
                 yield nodes[sender], nodes[receiver], sent
 
     def _after_idle_s(self, count: int) -> float:
         """Return the slow-start delay of the collective's connections if they have been idle, otherwise 0."""
-        settings, now = self.context.network.settings, self.context.clock.now
+        settings = self.context.network.settings
+        now = self.context.clock.now
         idle = self._idle_since is None or now - self._idle_since > ticks(settings.resend_timeout_s)
         return settings.after_idle_s * self.collective.connections(count) if idle and count > 1 else 0.0
 
@@ -212,7 +220,8 @@ class CollectiveRun:
         def latency_s(sender: int, receiver: int) -> float:
             return network.latency_s(sender, receiver) + network.settings.message_overhead_s
 
-        links, count = Links(latency_s, network.links, self.reduction_s_per_byte), len(members)
+        links = Links(latency_s, network.links, self.reduction_s_per_byte)
+        count = len(members)
         if type(self.collective) is Direct:  # avoids listing p² messages
             group = latency_groups(network.settings.latency_s)
             return all_to_all_s(members, size_bytes / count, links, lambda node: (group(node), links.rates.group(node)))
@@ -233,7 +242,8 @@ class CollectiveRun:
     def _run_message_exchange(
         self, members: Sequence[int], then_s: Callable[[], float], finish: Callable[[], None], size_bytes: int
     ) -> Generator[simpy.Event, Any, None]:
-        clock, exchange = self.context.clock, self._exchange(members, size_bytes)
+        clock = self.context.clock
+        exchange = self._exchange(members, size_bytes)
         yield clock.all_of([clock.process(exchange.part(rank)) for rank in range(len(members))])
         yield clock.wait(then_s())
         finish()
@@ -241,7 +251,8 @@ class CollectiveRun:
     def _ring_of_messages(
         self, members: list[int], then_s: Callable[[], float], finish: Callable[[], None], size_bytes: int
     ) -> Generator[simpy.Event, Any, None]:
-        clock, count = self.context.clock, len(members)
+        clock = self.context.clock
+        count = len(members)
         arrivals = [[clock.event() for _ in range(2 * (count - 1))] for _ in members]
         yield clock.all_of(
             [clock.process(self._ring_member(members, rank, arrivals, size_bytes / count)) for rank in range(count)]
@@ -254,7 +265,9 @@ class CollectiveRun:
         self, members: list[int], rank: int, arrivals: list[list[simpy.Event]], chunk_bytes: float
     ) -> Generator[simpy.Event, Any, None]:
         """Run one member of a ring: in each round, send a chunk, then wait until it has left and one has arrived."""
-        clock, network, count = self.context.clock, self.context.network, len(members)
+        clock = self.context.clock
+        network = self.context.network
+        count = len(members)
         following = (rank + 1) % count
         for number, event in enumerate(arrivals[rank]):
             arrives = arrivals[following][number]

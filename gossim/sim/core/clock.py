@@ -52,11 +52,13 @@ class Clock(simpy.Environment):
 
     def ended(self, node: float) -> None:
         """Mark the work that finishes at the current tick as completed, for all nodes up to and including `node`."""
-        self.ended_tick, self.ended_node = self.now, node
+        self.ended_tick = self.now
+        self.ended_node = node
 
     def end(self, completion: Completion) -> None:
         """Mark a node's work as completed. This is the first callback of its `Completion`."""
-        self.ended_tick, self.ended_node = self.now, completion.node
+        self.ended_tick = self.now
+        self.ended_node = completion.node
         completion.on_complete()
 
     def wait(self, seconds: float) -> simpy.Timeout:
@@ -99,7 +101,8 @@ class Clock(simpy.Environment):
     def after_messages(self, callback: Callable[[], Any]) -> None:
         """Call `callback` at the current tick, after all messages and before any work completes."""
         event = simpy.Event(self)
-        event._ok, event._value = True, None
+        event._ok = True
+        event._value = None
         event.callbacks = [lambda _: callback()]
         self.schedule(event, AFTER_MESSAGES)  # type: ignore[arg-type]
 
@@ -111,7 +114,8 @@ class Clock(simpy.Environment):
 class _Call(partial[Any]):
     """A minimal event that calls a function. No process can wait for it, and it costs a third of a timeout."""
 
-    _ok, callbacks = True, (operator.call,)
+    _ok = True
+    callbacks = (operator.call,)
 
 
 class Completion(simpy.Event):
@@ -126,7 +130,8 @@ class Completion(simpy.Event):
 
     def __init__(self, clock: Clock, tick: int, node: int):
         # Like simpy.Timeout, but skips SimPy's constructor for speed: every worker creates one every few steps.
-        self.env, self.node = clock, node
+        self.env = clock
+        self.node = node
         self.callbacks = clock.completion_callbacks.copy()
         clock.schedule(self, self.PRIORITY + node, tick - clock.now)  # type: ignore[arg-type]
 
@@ -137,11 +142,13 @@ class Completion(simpy.Event):
 class _Last(simpy.Event):
     """An event that follows all completions at its tick. `DEADLINE` events precede `AFTER_ALL` events."""
 
-    DEADLINE, AFTER_ALL = 2**61, 2**62
+    DEADLINE = 2**61
+    AFTER_ALL = 2**62
 
     def __init__(self, clock: Clock, delay: int, priority: int, callback: Callable[[], Any] | None = None):
         super().__init__(clock)
-        self._ok, self._value = True, None
+        self._ok = True
+        self._value = None
         self.callbacks = [lambda _: clock.ended(math.inf)]
         if callback is not None:
             self.callbacks.append(lambda _: callback())

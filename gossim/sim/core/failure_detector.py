@@ -19,7 +19,9 @@ class TimeoutWatch:
     """
 
     def __init__(self, clock: Clock, timeout_s: float):
-        self.clock, self.begun, self.every = clock, clock.now, max(1, ticks(timeout_s))
+        self.clock = clock
+        self.begun = clock.now
+        self.every = max(1, ticks(timeout_s))
         self.due = -1
         self._schedule_check(1)
 

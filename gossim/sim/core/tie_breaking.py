@@ -22,7 +22,8 @@ class Ties:
     """Breaks ties at random, using a dedicated random stream. Nothing is drawn unless there is a tie."""
 
     def __init__(self, seed: int, purpose: Purpose = Purpose.TIES):
-        self.seed, self.purpose = seed, purpose
+        self.seed = seed
+        self.purpose = purpose
 
     @cached_property
     def _random(self) -> np.random.Generator:
@@ -53,7 +54,8 @@ class Lottery:
         return self._drawn
 
     def _draw(self) -> None:
-        entered, drawn = self._entered, self._drawn
+        entered = self._entered
+        drawn = self._drawn
         self._entered, self._drawn = [], self.clock.event()
         drawn.succeed(self.ties.shuffled(entered)[0])
 
@@ -76,7 +78,8 @@ class Departures:
         self._waiting.setdefault(link, []).append(begin)
 
     def _start_all(self) -> None:
-        waiting, self._waiting = self._waiting, {}
+        waiting = self._waiting
+        self._waiting = {}
         for transfers in self.ties.shuffled(list(waiting.values())):
             for begin in transfers:
                 begin()

@@ -42,8 +42,10 @@ class Timeline:
     """
 
     def __init__(self, clock: Clock, limit: int):
-        self.clock, self.limit = clock, limit
-        self.full, self.open_until = not limit, math.inf if limit else -1
+        self.clock = clock
+        self.limit = limit
+        self.full = not limit
+        self.open_until = math.inf if limit else -1
         self._rows: list[tuple[Any, ...]] = []  # sort key (tick, order within the tick), then an Interval in ticks
 
     def columns(self) -> dict[str, Any]:
@@ -72,7 +74,8 @@ class Timeline:
             turn = clock.ended_node if clock.ended_tick == clock.now else -1
             self._rows.append((clock.now, turn, worker, activity, start, end, receiver, size_bytes, alpha))
             if len(self._rows) >= self.limit:
-                self.full, self.open_until = True, clock.now
+                self.full = True
+                self.open_until = clock.now
 
     def add_steps(self, worker: int, ticks: list[int]) -> None:
         """Add planned steps, given the `ticks` of their boundaries.
@@ -117,7 +120,8 @@ class Activity:
         if self.kind == "computing" and ticks > 0:
             began = min(self.since + ticks, self.timeline.clock.now)
             self.timeline.add(self.worker, "waiting", self.since, began)
-            self.waiting, self.since = self.waiting + began - self.since, began
+            self.waiting = self.waiting + began - self.since
+            self.since = began
         return min(ticks, 0)
 
     def stepped(self, ends: list[int]) -> None:

@@ -171,7 +171,8 @@ class Fair(Unshared):
         self._recompute_rates((*flow.shares, *self._begin_first(link)))
 
     def _finish(self, flow: Flow) -> None:
-        transfer, clock = flow.transfer, self.clock
+        transfer = flow.transfer
+        clock = self.clock
         transfer.leaves = clock.now
         if transfer.left is not None:
             transfer.left()
@@ -195,7 +196,8 @@ class Fair(Unshared):
             self.clock.at(flow.due, self._check, flow, flow.due)
 
     def _share_crowded(self) -> None:
-        shares, self._crowded = self._crowded, {}
+        shares = self._crowded
+        self._crowded = {}
         for share in () if self.links.measured else shares:  # a star needs constant capacities
             is_large = len(share.flows) > STAR_FACTOR * CROWD
             if is_large and share not in self._stars and (star := Star.form(share, self.clock.now)):
@@ -207,7 +209,8 @@ class Fair(Unshared):
         self._schedule_together(sooner)
 
     def _schedule_together(self, flows: Checked) -> None:
-        if (due := min([flow.ends_at for flow in flows], default=NEVER)) < NEVER:
+        due = min([flow.ends_at for flow in flows], default=NEVER)
+        if due < NEVER:
             self.clock.at(due, self._check_together, flows, due)
         for flow in flows:
             flow.due = due
@@ -220,10 +223,13 @@ class Fair(Unshared):
 
     def _set_rates(self, shares: Iterable[Share[Flow]]) -> list[Flow]:
         """Update the rates of the flows of these settled ends. Return the flows that need an earlier check."""
-        now, sooner = self.clock.now, []
+        now = self.clock.now
+        sooner = []
         for flow, rate in new_rates(shares):
             left = flow.left - flow.rate * ((now - flow.since) / PER_SECOND)
-            flow.left, flow.rate, flow.since = left if left > 0 else 0.0, rate, now
+            flow.left = left if left > 0 else 0.0
+            flow.rate = rate
+            flow.since = now
             duration = flow.left / rate * PER_SECOND
             flow.ends_at = ends_at = now + round(duration) if duration < FOREVER else NEVER
             if ends_at < flow.due:

@@ -57,7 +57,9 @@ class Fifo(Unshared):
         return max(self.clock.now, ahead[-1][0]) if ahead and transfer.size_bytes else self.clock.now
 
     def carry(self, transfer: Transfer, latency_s: float, arrive: Callable[[], Any]) -> None:
-        clock, latency, size = self.clock, ticks(latency_s), transfer.size_bytes
+        clock = self.clock
+        latency = ticks(latency_s)
+        size = transfer.size_bytes
         leaving = self._set_departure_tick(transfer, latency)
         if not size or transfer.gone:
             clock.at(transfer.leaves + latency, arrive)
@@ -79,8 +81,11 @@ class Fifo(Unshared):
 
         Returns the constant-rate pieces in which the bytes leave, or an empty list if this takes no time.
         """
-        begins, size, links = self.begins(transfer), transfer.size_bytes, self.links
-        sender, receiver = transfer.sender, transfer.receiver
+        begins = self.begins(transfer)
+        size = transfer.size_bytes
+        links = self.links
+        sender = transfer.sender
+        receiver = transfer.receiver
         if links.measured and size:
             pieces = transfer_pieces([links.over_time("up", sender)], begins, size)
             transfer.leaves = pieces[-1].ends
@@ -207,7 +212,8 @@ def reserve(begins: int, size_bytes: float, fastest: float, links: Sequence[tupl
         The constant-rate pieces in which the bytes leave, in order.
     """
     pieces: list[Piece] = []
-    now, left = begins, size_bytes
+    now = begins
+    left = size_bytes
     while True:
         free_rates = [(link.free(now + delay), delay) for link, delay in links]
         rate = min(fastest, *(free for (free, _), _ in free_rates))

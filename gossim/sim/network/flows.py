@@ -19,7 +19,9 @@ from ...units import PER_SECOND
 from .link_sharing import NEVER, Transfer
 from .max_min import Share
 
-STORED_NEVER, MAX_TICK, MAX_EXACT_TICKS = 2**63 - 1, 2**62, 2**53
+STORED_NEVER = 2**63 - 1
+MAX_TICK = 2**62
+MAX_EXACT_TICKS = 2**53
 """The int64 that stands for NEVER, the latest tick that a star handles, and the largest count that a float holds."""
 
 COLUMNS = {"left": np.float64, "rate": np.float64, "since": np.int64, "ends_at": np.int64, "due": np.int64}
@@ -77,7 +79,8 @@ class Star:
     """
 
     def __init__(self, hub: Share[Flow]):
-        self.hub, self.size = hub, 2 * len(hub.flows)
+        self.hub = hub
+        self.size = 2 * len(hub.flows)
         self.flows: list[Flow] = []
         self.is_active = True
         self.columns: dict[str, np.ndarray] = {name: np.zeros(self.size, dtype) for name, dtype in COLUMNS.items()}
@@ -113,7 +116,8 @@ class Star:
         """Move the state of a flow back into its attributes. No check matches its slot afterwards."""
         state = flow.left, flow.rate, flow.since, flow.ends_at, flow.due
         flow.due = -1
-        flow.star, flow.__class__ = None, Flow
+        flow.star = None
+        flow.__class__ = Flow
         flow.left, flow.rate, flow.since, flow.ends_at, flow.due = state
         del self._sorted_limits[bisect_left(self._sorted_limits, self._limits.item(flow.slot))]
 
@@ -122,23 +126,28 @@ class Star:
         for flow in self.flows:
             if flow.star is self:
                 self.remove(flow)
-        self.hub.limits, self.is_active = None, False
+        self.hub.limits = None
+        self.is_active = False
 
     def set_rates(self, now: int) -> list[Batch]:
         """Apply the level of the hub. Return the flows that need an earlier check, as at most one batch."""
-        columns, used = self.columns, slice(len(self.flows))
+        columns = self.columns
+        used = slice(len(self.flows))
         rates = np.minimum(self._limits[used], self.hub.level)
         has_changed = rates != columns["rate"][used]
         changed: Any = used if has_changed.all() else has_changed.nonzero()[0]
-        rates, elapsed = rates[changed], now - columns["since"][changed]
+        rates = rates[changed]
+        elapsed = now - columns["since"][changed]
         if now > MAX_EXACT_TICKS and elapsed.max(initial=0) > MAX_EXACT_TICKS:
             elapsed_s = np.array([count / PER_SECOND for count in elapsed.tolist()])
         else:
             elapsed_s = elapsed / PER_SECOND
         left = np.maximum(columns["left"][changed] - columns["rate"][changed] * elapsed_s, 0.0)
         ends_at = np.rint(left / rates * float(PER_SECOND)).astype(np.int64) + now
-        columns["left"][changed], columns["rate"][changed] = left, rates
-        columns["since"][changed], columns["ends_at"][changed] = now, ends_at
+        columns["left"][changed] = left
+        columns["rate"][changed] = rates
+        columns["since"][changed] = now
+        columns["ends_at"][changed] = ends_at
         sooner = (ends_at < columns["due"][changed]).nonzero()[0]
         return [Batch(self, sooner if changed is used else changed[sooner])] if len(sooner) else []
 
@@ -159,7 +168,8 @@ class Batch:
     __slots__ = ("slots", "star")
 
     def __init__(self, star: Star, slots: np.ndarray):
-        self.star, self.slots = star, slots
+        self.star = star
+        self.slots = slots
 
     @property
     def ends_at(self) -> int:

@@ -47,7 +47,8 @@ def other_links(network: Network, workers: int) -> Iterator[LinkLoad]:
 
     If direct all-reduces have used all p² pairs, but no link can be overloaded, nothing is yielded.
     """
-    links, region_bytes = network.links, defaultdict[End, float](float)
+    links = network.links
+    region_bytes = defaultdict[End, float](float)
     if not links.paired or _direct_traffic_fits(network, workers):
         return
     for (sender, receiver), size_bytes in _bytes_by_pair(network, workers).items():
@@ -61,11 +62,14 @@ def other_links(network: Network, workers: int) -> Iterator[LinkLoad]:
 
 def _direct_traffic_fits(network: Network, workers: int) -> bool:
     """Return whether there are direct all-reduces, and upper bounds show that no pair or region link is overloaded."""
-    links, region_bytes = network.links, defaultdict[End, float](float)
-    pair_bytes, slowest = 0.0, math.inf
+    links = network.links
+    region_bytes = defaultdict[End, float](float)
+    pair_bytes = 0.0
+    slowest = math.inf
     for (collective, members, size), count in network.by_formula.items():
         if type(collective) is Direct:
-            groups, size_bytes = grouped(members, links.group), count * 2 * size / len(members)
+            groups = grouped(members, links.group)
+            size_bytes = count * 2 * size / len(members)
             pair_bytes += size_bytes
             slowest = min(slowest, *(links.pair(sender, receiver) for _, _, sender, receiver, _ in group_pairs(groups)))
             for end, pairs in uplink_pairs(groups, links).items():
@@ -88,7 +92,8 @@ def _bytes_by_node(network: Network, nodes: int, carried: bool) -> tuple[list[An
     With `carried`, only bytes that arrived are counted. Without it, all bytes sent are counted, except those of
     collectives that the bandwidth does not limit. The downlinks have None if receivers are not distinguished.
     """
-    up, down = defaultdict[int, float](float), defaultdict[int, float](float)
+    up = defaultdict[int, float](float)
+    down = defaultdict[int, float](float)
     for (sender, receiver), exchange in network.exchanges.items():
         size_bytes = exchange.carried if carried else exchange.size_bytes
         up[sender] += size_bytes

@@ -39,10 +39,12 @@ class Share(Generic[Flow]):
 
         If every flow is limited elsewhere, return the rate that the fastest flow could reach here.
         """
-        left, unlimited = self.capacity, len(self.flows)
+        left = self.capacity
+        unlimited = len(self.flows)
         if not unlimited or left == math.inf:
             return left
-        if (limits := self.limits) is None:
+        limits = self.limits
+        if limits is None:
             limits = [other.level for other in self.flows.values()]
             limits.sort()
         for limit in limits:
@@ -95,7 +97,8 @@ def settle(shares: Iterable[Share[Flow]]) -> Iterable[Share[Flow]]:
     while pending:
         share = next(iter(pending))
         del pending[share]
-        before, level = share.level, share.fair_level()
+        before = share.level
+        level = share.fair_level()
         if level == before or abs(level - before) <= LEVEL_TOLERANCE * before:
             continue
         share.level = level

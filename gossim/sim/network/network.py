@@ -107,7 +107,8 @@ class Network:
 
     def next_change(self, workers: Iterable[int]) -> int | None:
         """Return the next tick at which the latency or the bandwidth of any of these workers changes, or None."""
-        section, measured = self.settings.latency_s, self.links.measured
+        section = self.settings.latency_s
+        measured = self.links.measured
         functions: list[StepFunction] = []
         for worker in workers:
             functions += measured(worker) if measured else ()
@@ -222,7 +223,8 @@ class Network:
     def _begin(self, transfer: Transfer) -> None:
         if transfer.over:
             return  # its sender has crashed at this instant
-        link, latency_s = (transfer.sender, transfer.receiver), self._same_latency_s
+        link = (transfer.sender, transfer.receiver)
+        latency_s = self._same_latency_s
         if self._may_lose:
             transfer.gone = self._is_lost(*link) or self.is_partitioned(*link, self.sharing.begins(transfer))
         if latency_s is None:

@@ -27,7 +27,8 @@ class IdleConnections:
     def startup_delay_s(self, transfer: Transfer) -> float:
         """Record that a transfer starts, and return its additional delay in seconds."""
         link = transfer.sender, transfer.receiver
-        in_flight, last = self._in_flight.setdefault(link, set()), self._last.get(link)
+        in_flight = self._in_flight.setdefault(link, set())
+        last = self._last.get(link)
         idle = not in_flight and (last is None or self.clock.now - last > self._timeout)
         in_flight.add(transfer)
         return self.after_idle_s if idle else 0.0

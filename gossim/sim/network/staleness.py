@@ -55,7 +55,8 @@ class StalenessTracker:
 
     def stepped_at(self, ends: np.ndarray, origin: int) -> None:
         """Record planned steps that finished at the ticks `origin + ends`."""
-        begin, end = self._count, self._count + len(ends)
+        begin = self._count
+        end = self._count + len(ends)
         if end > len(self._planned):
             self._planned = np.concatenate([self._planned, np.empty(end, dtype=np.int64)])
         np.add(ends, origin, out=self._planned[begin:end])

@@ -53,7 +53,9 @@ class MeasuredMachines:
     """A transport that replays, in a cycle, the durations of a real run for each kind of operation."""
 
     def __init__(self, times: TimesOf, seed: int):
-        self.clock, self.times, self.seed = Clock(), times, seed
+        self.clock = Clock()
+        self.times = times
+        self.seed = seed
         self._seconds: dict[Kind, Iterator[float]] = {}
         self._arrived: dict[tuple[int, int], int] = defaultdict(int)
 

@@ -31,8 +31,10 @@ class Corruption:
     """
 
     def __init__(self, context: Context, worker: int, rules: Sequence[Byzantine], start: int):
-        self.program, self.rules = context.program, rules
-        self.key, self.draws = key(context.seed, Purpose.BYZANTINE_NOISE, worker), 0
+        self.program = context.program
+        self.rules = rules
+        self.key = key(context.seed, Purpose.BYZANTINE_NOISE, worker)
+        self.draws = 0
         self.repeated: dict[int, int] = {}  # for each place in a message, the row that a stuck worker sends there
         if getattr(context.algorithm, "sends_parameters", False) and any(isinstance(rule, Stuck) for rule in rules):
             self.repeated[0] = self.program.copy(start)

@@ -49,7 +49,8 @@ class GradientCountingWorker(Worker):
 
     def count_step(self) -> None:
         """Count a step. If it used extra gradients, reduce the number of steps that `until.epochs` allows."""
-        context, extra = self.context, self.gradients - (self.taken + 1) - self._extra_gradients
+        context = self.context
+        extra = self.gradients - (self.taken + 1) - self._extra_gradients
         if context.steps_in_epochs is not None and extra > 0:
             self._extra_gradients += extra
             context.steps_in_epochs -= extra
@@ -60,7 +61,8 @@ class GradientCountingWorker(Worker):
 class CheckedWorker(GradientCountingWorker):
     """A worker whose methods raise RunError if their event is dropped, or if simulated time does not advance."""
 
-    _instant, _calls = -1, 0
+    _instant = -1
+    _calls = 0
 
     def _is_stuck(self) -> bool:
         """Count a call, and return whether there were too many at this instant."""

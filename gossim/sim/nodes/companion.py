@@ -31,8 +31,11 @@ class WithCompanion(Computing):
 
         s is the elapsed time in units of `mean_gradient_s`. The coefficients depend only on time, so no tensor is read.
         """
-        clock, unit_s, rate = self.context.clock, self.mean_gradient_s, self._flow_rate
-        elapsed_s, self.flowed = (clock.now - self.flowed) / PER_SECOND, clock.now
+        clock = self.context.clock
+        unit_s = self.mean_gradient_s
+        rate = self._flow_rate
+        elapsed_s = (clock.now - self.flowed) / PER_SECOND
+        self.flowed = clock.now
         if not (rate and elapsed_s and unit_s):
             return
         share = -math.expm1(-2 * rate * elapsed_s / unit_s) / 2

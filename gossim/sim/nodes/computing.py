@@ -42,7 +42,8 @@ class Computing(Recovering):
             own = given.of_worker(index)
             self.optimizer = optimizer_for(own, context.program, self.row, context.clock, context.recipe.shapes)
             if given.clip_norm is not None and not context.algorithm.clips_mean:
-                self._clip, self.optimizer.clips = ClipNorm(given.clip_norm), False
+                self._clip = ClipNorm(given.clip_norm)
+                self.optimizer.clips = False
             if given.accumulate > 1:
                 self._accumulate = given.accumulate
         self.taken = 0  # steps counted so far; `steps` also includes finished planned steps
@@ -106,9 +107,11 @@ class Computing(Recovering):
             The row of the gradient.
         """
         self._require_idle()
-        spare, self._spare_row = self._spare_row, None
+        spare = self._spare_row
+        self._spare_row = None
         row = self.context.program.rows.allocate() if spare is None else spare
-        program, at = self.context.program, self.row if at is None else at
+        program = self.context.program
+        at = self.row if at is None else at
         program.grad(row, at, self.index, self.minibatches)
         if self._accumulate > 1:
             self._average_with_further_minibatches(row, at)
@@ -122,7 +125,8 @@ class Computing(Recovering):
         return row
 
     def _average_with_further_minibatches(self, row: int, at: int) -> None:
-        program, count = self.context.program, self._accumulate
+        program = self.context.program
+        count = self._accumulate
         further = program.rows.allocate()
         for number in range(1, count):
             program.grad(further, at, self.index, self.minibatches + number)
@@ -176,7 +180,8 @@ class Computing(Recovering):
         except RecordingExhausted:
             self.context.steps.end()
             return NEVER
-        if not (lasts := ticks(seconds)):
+        lasts = ticks(seconds)
+        if not lasts:
             raise RunError(f"a gradient of {seconds} s is shorter than a picosecond, the resolution of the clock")
         self.computed_s += seconds
         return clock.now + lasts

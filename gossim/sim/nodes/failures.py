@@ -33,8 +33,10 @@ def _outages(worker: Worker) -> Iterator[Outage]:
 
 def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[simpy.Event, Any, None]:
     """Stop and restart all workers at each outage. An outage during loading restarts the loading."""
-    clock, outages = restarts.clock, heapq.merge(*map(_outages, workers))
-    running, outage = [clock.process(_run_worker(worker)) for worker in workers], next(outages, None)
+    clock = restarts.clock
+    outages = heapq.merge(*map(_outages, workers))
+    running = [clock.process(_run_worker(worker)) for worker in workers]
+    outage = next(outages, None)
     while outage:
         yield clock.until(max(clock.now, ticks(outage.down_s)))
         for worker, process in zip(workers, running, strict=True):
@@ -48,15 +50,18 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
             yield clock.until(max(clock.now, ticks(outage.down_s)))
             if outage.up_s == math.inf:
                 raise RunError(f"at {clock.now_s:g} s a worker has failed permanently, but a restart needs all workers")
-            ready, outage = max(ready, ticks(outage.up_s + restarts.settings.load_s)), next(outages, None)
+            ready = max(ready, ticks(outage.up_s + restarts.settings.load_s))
+            outage = next(outages, None)
         yield clock.until(ready)
         for worker in workers:
             worker.up = worker.takes_part = True
-        running, restarts.since = [clock.process(_run_worker(worker)) for worker in workers], clock.now
+        running = [clock.process(_run_worker(worker)) for worker in workers]
+        restarts.since = clock.now
 
 
 def _start_worker(worker: Worker) -> None:
-    context, outages = worker.context, _outages(worker)
+    context = worker.context
+    outages = _outages(worker)
     first = next(outages, None)
     if first is None:
         worker.running = context.clock.process(context.recipe.algorithm_of(worker.index).worker(worker))
@@ -95,7 +100,8 @@ def _run_with_outages(
             return
         if worker.context.stalls:
             worker.context.stalls.mark(worker.index, is_down=False)
-        worker.up, worker.returns = True, outage.parameters
+        worker.up = True
+        worker.returns = outage.parameters
         worker.activity.enter("waiting")
         worker.running = clock.process(_run_worker(worker))
         outage = next(later_outages, None)

@@ -89,7 +89,8 @@ class Messaging(Node):
         """Return the share of α that W gives to each peer. A random graph is known only once the run has started."""
         column = self.context.topology.shares(self.index, self._round if round is None else round)
         shares = [column.get(peer, 0.0) for peer in peers]
-        if (total := sum(shares)) > 1 - ROUNDING:
+        total = sum(shares)
+        if total > 1 - ROUNDING:
             raise RunError(f"push-sum needs a positive diagonal, but row {self.index} has {1 - total:.3g} there")
         return shares
 
@@ -108,7 +109,8 @@ class Messaging(Node):
 
     def receive(self) -> list[Message]:
         """Return the messages that have arrived since the last call, in order of arrival."""
-        arrived, self.mailbox = self.mailbox, ()
+        arrived = self.mailbox
+        self.mailbox = ()
         for message in arrived:
             self.in_hand[message] = None
         return list(arrived)
@@ -184,7 +186,8 @@ class Messaging(Node):
         note = None
         for fresh in [*self.receive(), *([answer] if answer else [])]:
             self.combine(self.row, (1.0, fresh.row))
-            self.version, note = fresh.version or 0, fresh.note
+            self.version = fresh.version or 0
+            note = fresh.note
             self.use_up(fresh)
         return note
 

@@ -34,7 +34,8 @@ class Node:
         self.index = index
         self.row = context.program.copy(INITIAL_ROW)
         self._go_to_own_start()
-        rules, workers = context.settings.byzantine, context.settings.workers
+        rules = context.settings.byzantine
+        workers = context.settings.workers
         if rules and index < workers and (own := rules_of(rules, index, workers, context.seed)):
             self.corrupt = Corruption(context, index, own, self.row)
 

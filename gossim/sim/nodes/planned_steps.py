@@ -45,7 +45,8 @@ class OneStep(Completion):
     __slots__ = ("gradient", "is_last")
 
     def __init__(self, worker: StepTaker, tick: int, gradient: int, is_last: bool):
-        self.gradient, self.is_last = gradient, is_last
+        self.gradient = gradient
+        self.is_last = is_last
         super().__init__(worker.context.clock, tick, worker.index)
 
 
@@ -62,8 +63,12 @@ class PlannedSteps(Completion):
     __slots__ = ("done", "first", "origin", "planned", "worker")
 
     def __init__(self, worker: StepTaker, count: int):
-        context, pace = worker.context, worker.pace
-        self.worker, self.planned, self.done, self.first = worker, count, 0, worker.gradients
+        context = worker.context
+        pace = worker.pace
+        self.worker = worker
+        self.planned = count
+        self.done = 0
+        self.first = worker.gradients
         self.origin = context.clock.now - (int(pace.sums[pace.place - 1]) if pace.place else 0)
         super().__init__(context.clock, self._end_tick(count - 1), worker.index)
         worker.gradients += 1  # the first gradient starts now
@@ -73,8 +78,10 @@ class PlannedSteps(Completion):
 
     def settle(self) -> None:
         """Add the steps that have finished by now to the program and to the step count."""
-        clock, pace = self.worker.context.clock, self.worker.pace
-        begin, end = pace.place + self.done, pace.place + self.planned
+        clock = self.worker.context.clock
+        pace = self.worker.pace
+        begin = pace.place + self.done
+        end = pace.place + self.planned
         over = bisect_right(pace.sums, clock.now - self.origin, begin, end) - pace.place
         if over > self.done and not clock.over(self._end_tick(over - 1), self.worker.index):
             over -= 1
@@ -112,7 +119,10 @@ class PlannedSteps(Completion):
 
     def _commit(self, over: int) -> None:
         """Add the first `over` steps to the program and to the step count, unless they were added before."""
-        worker, pace, begin, count = self.worker, self.worker.pace, self.done, over - self.done
+        worker = self.worker
+        pace = self.worker.pace
+        begin = self.done
+        count = over - self.done
         self.done = over  # first, because counting the steps may call `cut`
         if worker.optimizer and worker.optimizer.plain:
             program = worker.context.program
@@ -146,6 +156,7 @@ class Cut(Completion):
             return
         step_plan.on_complete()
         # Take over the callbacks, so that the originally scheduled event resumes no process.
-        waiting, step_plan.callbacks = step_plan.callbacks, []
+        waiting = step_plan.callbacks
+        step_plan.callbacks = []
         for callback in (waiting or ())[1:]:
             callback(step_plan)

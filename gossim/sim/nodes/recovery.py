@@ -37,7 +37,9 @@ class Recovering(Asking):
         """
         context = self.context
         self.stop_stepping()
-        self.up, self.gone, self.takes_part = False, permanently, False
+        self.up = False
+        self.gone = permanently
+        self.takes_part = False
         context.watches.changed(self.index)
         self.activity.enter("down")
         for row in sorted(self.drafts):
@@ -60,7 +62,8 @@ class Recovering(Asking):
         if answer is not None:
             self._lose_weight()
             self.combine(self.row, (1.0, answer.row))
-            self.alpha, self.version = answer.alpha, answer.version or 0
+            self.alpha = answer.alpha
+            self.version = answer.version or 0
             self.use_up(answer)
             if self.optimizer:
                 self.optimizer.restart()

@@ -41,7 +41,8 @@ class RoundLedger:
 
     def begin(self, number: int, senders: Iterable[int], missing: int = 0) -> None:
         """Start waiting for this round's messages from `senders`, except for the `missing` slowest."""
-        self.number, self.missing = number, missing
+        self.number = number
+        self.missing = missing
         here = self.heard.pop(number, ())
         self.awaited = {sender: None for sender in senders if sender not in here}
 

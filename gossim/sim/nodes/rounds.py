@@ -136,7 +136,8 @@ class Rounds(Messaging):
             timeout_s: At every multiple of this time, the worker stops waiting for senders that are down. With None, it
                 waits indefinitely.
         """
-        rounds, latest = self.rounds, self.rounds.latest
+        rounds = self.rounds
+        latest = self.rounds.latest
         assert latest is not None
         behind = tuple(sender for sender in senders if latest.get(sender, -1) < self.round - gap)
         if not behind or self.round < gap:
@@ -156,7 +157,8 @@ class Rounds(Messaging):
                 self.context.watches.end(watch, awaited)
 
     def _wait_for_awaited(self, timeout_s: float | None) -> Generator[simpy.Event, Any, None]:
-        rounds, watches = self.rounds, self.context.watches
+        rounds = self.rounds
+        watches = self.context.watches
         awaited = tuple(rounds.awaited)
         watch = None if timeout_s is None or len(awaited) <= rounds.missing else watches.begin(awaited, timeout_s)
         try:
@@ -180,7 +182,8 @@ class Rounds(Messaging):
     def _take_in_round(self) -> list[Message]:
         """End the round and take what is in the mailbox. Messages of later rounds stay there."""
         self.rounds.end()
-        ahead, arrived = [], []
+        ahead = []
+        arrived = []
         for message in self.mailbox:
             if message.round is not None and message.round > self._round:
                 ahead.append(message)

@@ -158,8 +158,11 @@ class _Request:
     __slots__ = ("answer", "answered", "asker", "by_lot", "node", "reliable", "sent")
 
     def __init__(self, asker: Asking, node: Answering, answer: Answer, reliable: bool, by_lot: bool):
-        self.asker, self.node, self.answer = asker, node, answer
-        self.reliable, self.by_lot = reliable, by_lot
+        self.asker = asker
+        self.node = node
+        self.answer = answer
+        self.reliable = reliable
+        self.by_lot = by_lot
         self.sent = asker.context.clock.now
         self.answered = asker.context.clock.event()
 

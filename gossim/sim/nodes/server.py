@@ -185,7 +185,8 @@ class Server(Node):
         self.combine(buffer)
         self.collected = 0
         self.version += 1
-        contributors, self._contributors = self._contributors, []
+        contributors = self._contributors
+        self._contributors = []
         for worker in contributors:
             self.peers.workers[worker].count_step()
 
@@ -232,7 +233,8 @@ class Server(Node):
         self._pending_replies.append(lambda: self.answer(worker, reply, note))
 
     def _answer_all(self) -> None:
-        waiting, self._pending_replies = self._pending_replies, []
+        waiting = self._pending_replies
+        self._pending_replies = []
         for answer in waiting:
             answer()
 

@@ -13,7 +13,9 @@ class Stalls:
     """Measures the time that workers wait while any worker is down. `waited_s` returns their total waiting time."""
 
     def __init__(self, waited_s: Callable[[], float]):
-        self.waited_s, self.down, self._before_s = waited_s, set[int](), 0.0
+        self.waited_s = waited_s
+        self.down = set[int]()
+        self._before_s = 0.0
 
     def mark(self, worker: int, is_down: bool) -> None:
         before = bool(self.down)
@@ -28,7 +30,8 @@ class Stalls:
 
 def traffic_cost(settings: Settings, network: Network) -> float:
     """Return the price of all bytes sent."""
-    if (prices := settings.prices) is None:
+    prices = settings.prices
+    if prices is None:
         return 0.0
     within = network.bytes_sent - network.bytes_between_regions
     return (within * prices.sent_per_gb + network.bytes_between_regions * (prices.between_regions_per_gb or 0)) / 1e9

@@ -108,7 +108,8 @@ def declare(capabilities: Capability) -> Callable[[AlgorithmClass], AlgorithmCla
 def capabilities_of(algorithm: object) -> Capability:
     """Return the capabilities that an algorithm, or an algorithm class, declares or inherits."""
     cls: Any = algorithm if isinstance(algorithm, type) else type(algorithm)
-    capabilities, redefined = Capability(0), Capability(0)
+    capabilities = Capability(0)
+    redefined = Capability(0)
     for base in cls.__mro__:
         if declaration := vars(base).get("__declaration__"):
             valid = Capability.ONLY_SENDS_AFTER_STEPS

@@ -31,7 +31,9 @@ class Recipe:
     """
 
     def __init__(self, settings: Settings, algorithm: Any, seed: int):
-        self.settings, self.seed, self._given = settings, seed, algorithm
+        self.settings = settings
+        self.seed = seed
+        self._given = algorithm
         self._periods = list(periods_in_epochs(algorithm)) if isinstance(algorithm, BaseModel) else []
         self.algorithm = (
             self._with_periods(self._epoch("algorithm." + self._periods[0][0])) if self._periods else algorithm
@@ -137,7 +139,8 @@ class Recipe:
         try:
             return type(self._given).model_validate(fields)
         except ValidationError as error:
-            first, key = error.errors()[0], self._periods[0][0]
+            first = error.errors()[0]
+            key = self._periods[0][0]
             place = ".".join(["algorithm", *map(str, first["loc"])])
             converted = f"{key} = {getattr(self._given, key)} is {fields[key]:,} steps"
             raise InputError(f"{place} = {short(first['input'])}: {first['msg']} ({converted})") from None

@@ -34,7 +34,9 @@ class Restarts:
     """
 
     def __init__(self, settings: Restart, clock: Clock, program: Program):
-        self.settings, self.clock, self.program = settings, clock, program
+        self.settings = settings
+        self.clock = clock
+        self.program = program
         self.lost = self.since = 0
         self._saved: dict[int, WorkerCheckpoint] = {}
         self._loading: set[int] = set()
@@ -60,7 +62,9 @@ class Restarts:
 
     def go_back(self, workers: list[Any]) -> int:
         """Restore every worker's parameters, optimizer and data position. Returns the number of lost steps."""
-        self.lost, self._saving, steps = self.lost + self.clock.now - self.since, None, 0
+        self.lost = self.lost + self.clock.now - self.since
+        self._saving = None
+        steps = 0
         for worker in workers:
             saved = self._saved[worker.index]
             self._copy(_model_rows(worker), saved.model)

@@ -17,7 +17,8 @@ UNLIMITED = 2**30
 MAX_PLANNING_TICK = 2**61
 """About a month of simulated time. Steps are not planned after it, because their ticks could overflow int64."""
 
-MAX_PENDING, MAX_PENDING_PER_WORKER = 2**16, 8
+MAX_PENDING = 2**16
+MAX_PENDING_PER_WORKER = 8
 """Staleness is updated when the buffered steps and merges exceed both limits, in total and per worker."""
 
 
@@ -36,9 +37,12 @@ class Steps:
         stepwise: bool,
         finish: Callable[[float], None],
     ):
-        self.clock, self.network, self.finish = clock, network, finish
+        self.clock = clock
+        self.network = network
+        self.finish = finish
         self.limit = math.inf if limit is None else limit
-        self.stepwise, self.ages = stepwise, network.ages
+        self.stepwise = stepwise
+        self.ages = network.ages
         self.taken = self.ahead = 0
         self.workers: Sequence[Stepping] = ()
         self._update_scheduled = self._near_end = False
@@ -96,7 +100,8 @@ class Steps:
         return self.limit - self.taken - self.ahead
 
     def _count(self, steps: int) -> None:
-        before, self.taken = self.taken, self.taken + steps
+        before = self.taken
+        self.taken = self.taken + steps
         if self.limit < math.inf and not self._near_end and self._unplanned_steps() <= 3 * len(self.workers):
             self._near_end = True
             for worker in self.workers:

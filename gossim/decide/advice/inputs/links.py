@@ -49,7 +49,9 @@ class AskedLinks:
     """
 
     def __init__(self, question: AdviceRequest, options: Options):
-        self.question, self.options, self.format_hint = question, options, options.format_hint
+        self.question = question
+        self.options = options
+        self.format_hint = options.format_hint
         self.matrices: dict[str, Matrix] = {}
         self._tests: dict[str, Links] = {}
         self._fit: MeasuredNetwork | None = None
@@ -57,7 +59,8 @@ class AskedLinks:
 
     def read(self, files: Mapping[str, set[Content]]) -> None:
         """Set the latency and the bandwidth from the options, and from `files`, which map to their contents."""
-        options, name = self.options, self.format_hint.name
+        options = self.options
+        name = self.format_hint.name
         files = {**files, **{os.fspath(file): contents_of(os.fspath(file)) for file in as_list(options.network)}}
         tests = {file: found for file, found in files.items() if found & LINK_TESTS}
         if fitted := [file for file in files if file not in tests]:
@@ -124,13 +127,12 @@ class AskedLinks:
     def read_matrices(self) -> None:
         """Read the matrices that the sections name, now that all their keys are set."""
         for key in OPTIONS:
-            section, format_hint = (
-                get_path(self.question.sections, f"network.{key}"),
-                self.format_hint.within(f"network.{key}"),
-            )
+            section = get_path(self.question.sections, f"network.{key}")
+            format_hint = self.format_hint.within(f"network.{key}")
             if key in self._tests and section != self._tests[key].slowest:  # an override replaced it
                 del self._tests[key]
-            if not (reading := matrix_of(self.question.sections, key, format_hint)):
+            reading = matrix_of(self.question.sections, key, format_hint)
+            if not reading:
                 continue
             is_mirrored = reading.content.is_triangle and key == "latency_s" and "mirror" not in section
             if is_mirrored:
@@ -166,7 +168,8 @@ class AskedLinks:
         """Make a matrix of the tests that cover all pairs of the workers. Otherwise, the slowest stands for all."""
         for key, links in list(self._tests.items()):
             option = OPTIONS[key][0]
-            if len(machines := natural_order(links.complete())) == workers:
+            machines = natural_order(links.complete())
+            if len(machines) == workers:
                 values = tuple(tuple(0.0 if a == b else links.between(a, b) for b in machines) for a in machines)
                 self.matrices[key] = Matrix(values, [], tuple(machines))
                 continue
@@ -273,7 +276,8 @@ class AskedLinks:
         fitted, times, (account, *_) = self._fit
         cases = [case for case in times if case.operation == "allreduce"] or list(times)
         case = min(cases, key=lambda case: (abs(case.workers - workers), abs(np.log(case.size_bytes / size_bytes))))
-        size, fitted_s = with_prefix(case.size_bytes, "B"), predicted_times(fitted, [case], RingCollective())[0]
+        size = with_prefix(case.size_bytes, "B")
+        fitted_s = predicted_times(fitted, [case], RingCollective())[0]
         if case.operation == "allreduce" and case.workers != workers:
             account.warn(f"was measured among {case.workers} ranks, and is extrapolated to {workers} workers as a ring")
         if size_bytes > 10 * max(other.size_bytes for other in cases) and case.size_bytes < 2**26:

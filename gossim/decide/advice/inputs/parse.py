@@ -68,7 +68,8 @@ def ask(
         question.set("workers", question.sections.get("workers") or question.workers_in_places() or links.workers())
         links.use_tests(question.sections.get("workers"))
     links.store_matrices()
-    if isinstance(optimizer := question.sections.get("optimizer"), str):
+    optimizer = question.sections.get("optimizer")
+    if isinstance(optimizer, str):
         optimizer = question.sections["optimizer"] = {"name": optimizer}
     question.optimizer = {"name": "sgd", **optimizer} if isinstance(optimizer, dict) else None
     question.complete()
@@ -110,7 +111,8 @@ def _of_scenario(given: Sequence[Source], out: Path) -> tuple[AdviceRequest, lis
 
 
 def _check_log_options(options: Options, logs: list[str]) -> None:
-    format_hint, stated = options.format_hint, options.log_choices().stated() + ["independent"] * options.independent
+    format_hint = options.format_hint
+    stated = options.log_choices().stated() + ["independent"] * options.independent
     if logs and options.step_time is not None:
         raise InputError(
             f"conflicting options: {logs[0]} is read as step times; give either it or {format_hint.name('step_time')}"
@@ -130,7 +132,8 @@ def _check(
         sections["compute"]["time_s"] = 1.0
     with tempfile.TemporaryDirectory() as folder:
         for key in LINK_UNITS:
-            if isinstance(file := get_path(sections, f"network.{key}.matrix"), str) and file in question.files:
+            file = get_path(sections, f"network.{key}.matrix")
+            if isinstance(file, str) and file in question.files:
                 (copy := Path(folder, Path(file).name)).write_text(question.files[file], encoding="utf-8")
                 sections["network"][key]["matrix"] = str(copy)
         cluster = _scenario(sections, "advise")
@@ -146,7 +149,8 @@ def _check(
                     f"{options.format_hint('independent')} draws the steps of any number from the whole log"
                 )
         arm = cluster.arms["push"]
-        if isinstance(replay := arm.compute.time_s, Replay):  # of the user's scenario
+        replay = arm.compute.time_s
+        if isinstance(replay, Replay):  # of the user's scenario
             logs = {str(worker): replay.of_worker(worker).seconds for worker in range(arm.workers)}
             question.understood.facts["step times"] = described(logs, False, options)
             question.understood.files.append(
@@ -178,7 +182,9 @@ def _record(question: AdviceRequest, arm: Arm) -> None:
     """Add the facts that the resolved settings state."""
     if arm.workers < 2 or arm.network is None:
         raise InputError("workers = 1: comparing algorithms needs at least 2 workers")
-    time_s, earlier, size = arm.compute.time_s, question.understood.facts, message_bytes(arm)
+    time_s = arm.compute.time_s
+    earlier = question.understood.facts
+    size = message_bytes(arm)
     steps = readable_time(time_s) if isinstance(time_s, float) else short(question.sections["compute"]["time_s"])
     slowed = [rule for rule in question.sections["compute"].get("stragglers", []) if rule.get("factor") != 1]
     places = ", ".join(f"{count} in {place}" for place, count in arm.network.places or () if count)
@@ -210,10 +216,12 @@ def _record(question: AdviceRequest, arm: Arm) -> None:
 def _links(arm: Arm) -> dict[str, list[str]]:
     """Return the range of the latencies and of the bandwidths."""
     assert arm.network is not None
-    latency, bandwidth = arm.network.latency_s, arm.network.bandwidth_bytes_per_s
+    latency = arm.network.latency_s
+    bandwidth = arm.network.bandwidth_bytes_per_s
     if isinstance(latency, LatencyOverTime) or arm.network.changes or bandwidth == "trace":
         return {"links": ["from the measurements that the scenario names"]}
-    rates, group = LinkRates(bandwidth, efficiency=arm.network.efficiency), latency_groups(latency)
+    rates = LinkRates(bandwidth, efficiency=arm.network.efficiency)
+    group = latency_groups(latency)
     by_group: dict[object, list[int]] = {}
     for worker in range(arm.workers):
         key = group(worker), worker if isinstance(bandwidth, UpDown) else rates.group(worker)
@@ -221,7 +229,8 @@ def _links(arm: Arm) -> dict[str, list[str]]:
     workers = [worker for members in [*by_group.values()][:MAX_GROUPS] for worker in members[:2]]
     pairs = [(sender, receiver) for sender in workers for receiver in workers if sender != receiver]
     among = f", among the first {MAX_GROUPS} workers" * (len(by_group) > MAX_GROUPS)
-    delays_s, speeds = [latency_s(latency, *pair, 0) for pair in pairs], [rates.one(*pair) for pair in pairs]
+    delays_s = [latency_s(latency, *pair, 0) for pair in pairs]
+    speeds = [rates.one(*pair) for pair in pairs]
     delay = " to ".join(dict.fromkeys(map(readable_time, (min(delays_s), max(delays_s)))))
     speed = " to ".join(
         dict.fromkeys(readable_rate(x) if x < 1e100 else "unlimited" for x in (min(speeds), max(speeds)))

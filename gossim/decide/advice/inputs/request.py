@@ -19,7 +19,9 @@ from ....scenario.scenario import Scenario
 from ....schema.unit_names import UNITS, unit_key
 from .summary import InputSummary
 
-BATCH_SIZE, VALIDATION, MAX_LISTED = 32, 0.2, 32
+BATCH_SIZE = 32
+VALIDATION = 0.2
+MAX_LISTED = 32
 """The default batch size and validation fraction, and the maximum number of machines that are listed one by one."""
 
 ADVICE_FILE = "advice.txt"
@@ -92,7 +94,8 @@ class AdviceRequest:
 
     def complete(self) -> None:
         """Fill in defaults and record them as assumptions. Raises InputError, which lists all missing inputs."""
-        sections, places = self.sections, get_path(self.sections, "network.places")
+        sections = self.sections
+        places = get_path(self.sections, "network.places")
         self.set("workers", sections.get("workers") or self.workers_in_places())
         network = sections.get("network") or {}
         if not isinstance(network, dict):
@@ -109,7 +112,8 @@ class AdviceRequest:
         }
         if missing := [need for need, has in needs.items() if not has]:
             raise InputError("\n  ".join(["advise needs", *missing, *self.understood.warnings]))
-        if isinstance(problem := sections.get("problem"), dict) and "model" not in problem:
+        problem = sections.get("problem")
+        if isinstance(problem, dict) and "model" not in problem:
             raise InputError("--batch-size and --data need --model; omit them for timing-only advice")
         network.setdefault("sharing", "fair")
         if sections.setdefault("problem", "none") not in ("none", None) or self.optimizer:
@@ -134,10 +138,12 @@ class AdviceRequest:
 
 def matrix_of(sections: dict[str, Any], key: str, format_hint: HintStyle = KEYS) -> Reading[Matrix] | None:
     """Read the matrix under a key of the network. Return None if it has none, or if validation will reject its keys."""
-    section, usual = get_path(sections, f"network.{key}"), LINK_UNITS[key]
+    section = get_path(sections, f"network.{key}")
+    usual = LINK_UNITS[key]
     if not isinstance(section, dict) or not isinstance(section.get("matrix"), str):
         return None
-    unit, mirror = unit_key(str(section.get("unit"))), section.get("mirror")
+    unit = unit_key(str(section.get("unit")))
+    mirror = section.get("mirror")
     if section.get("unit") is not None and (unit is None or UNITS[unit].quantity != UNITS[usual].quantity):
         return None
     choices = MatrixChoices(

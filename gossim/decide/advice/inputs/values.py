@@ -37,7 +37,8 @@ def set_values(question: AdviceRequest, options: Options) -> None:
     if options.message_bits not in (None, 16, 32):
         raise InputError(f"{options.format_hint.name('message_bits')} {options.message_bits}: must be 16 or 32")
     question.message_bits = options.message_bits
-    if (optimizer := parsed(options.optimizer)) is not None:
+    optimizer = parsed(options.optimizer)
+    if optimizer is not None:
         optimizer = dict(optimizer) if hasattr(optimizer, "keys") else {"name": str(optimizer).lower()}
         is_adam = str(optimizer.get("name")).startswith("adam")
         question.set("optimizer", {"learning_rate": ADAM_RATE if is_adam else 0.1} | optimizer)
@@ -46,13 +47,15 @@ def set_values(question: AdviceRequest, options: Options) -> None:
 
 def quantity(question: AdviceRequest, options: Options, key: str, given: Any) -> Any:
     """Parse a time or a rate. A bare number is in seconds or bytes per second, with a warning."""
-    value, format_hint = parsed(given), options.format_hint
+    value = parsed(given)
+    format_hint = options.format_hint
     if isinstance(given, str) and type(value) in (int, float) and 0 < value < 1e100:
         if key == "bandwidth":
             reading = f"bytes per second, that is, {readable_rate(value)}"
             others = ["bit/s"] if value >= 1e6 else ["Mbit/s", "Gbit/s"]
         else:
-            reading, others = "seconds", ["ms"]
+            reading = "seconds"
+            others = ["ms"]
         hints = " or ".join(format_hint(key, f"{given.strip()}{unit}") for unit in others)
         question.understood.general_warnings.append(
             f"{format_hint.name(key)} {given}: has no unit, and is read as {reading}; if you mean another, "
@@ -63,10 +66,13 @@ def quantity(question: AdviceRequest, options: Options, key: str, given: Any) ->
 
 
 def _model_size(question: AdviceRequest, options: Options) -> Any:
-    given, value, format_hint = options.model_size, parsed(options.model_size), options.format_hint
+    given = options.model_size
+    value = parsed(options.model_size)
+    format_hint = options.format_hint
     if not isinstance(given, str):
         return value
-    where, match = f"{format_hint.name('model_size')} {given}", re.match(WITH_UNIT, given)
+    where = f"{format_hint.name('model_size')} {given}"
+    match = re.match(WITH_UNIT, given)
 
     def of_parameters(count: float) -> str:
         half, whole = (with_prefix(count * size, "B").replace(" ", "") for size in (2, 4))
@@ -76,7 +82,8 @@ def _model_size(question: AdviceRequest, options: Options) -> Any:
             f"write {format_hint('model_size', whole)}"
         )
 
-    if (count := re.fullmatch(r"(\d{1,3}(?:\.\d*)?) ?([KMBT])(?: ?param\w*)?", given.strip(), re.I)) is not None:
+    count = re.fullmatch(r"(\d{1,3}(?:\.\d*)?) ?([KMBT])(?: ?param\w*)?", given.strip(), re.I)
+    if count is not None:
         parameters = of_parameters(float(count[1]) * PARAMETER_COUNTS[count[2].upper()])
         raise InputError(f"{where}: must be a size with a clear unit, such as 500MB; {parameters}")
     if type(value) in (int, float) and 0 < value < 1e100:
@@ -95,7 +102,8 @@ def _model_size(question: AdviceRequest, options: Options) -> Any:
 def _set_price(question: AdviceRequest, options: Options) -> None:
     if options.price is None:
         return
-    text, where = str(options.price), f"{options.format_hint.name('price')} {options.price}"
+    text = str(options.price)
+    where = f"{options.format_hint.name('price')} {options.price}"
     try:
         amount, currency = price_per_hour(text)
     except InputError as error:

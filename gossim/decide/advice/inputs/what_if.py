@@ -36,7 +36,9 @@ def changed_sections(sections: Sections, cluster: Scenario, changes: Mapping[str
     Raises:
         InputError: If a change is invalid, or would make the two cases incomparable.
     """
-    changed, resolved, factors = plain_copy(sections), cluster.to_data(), []
+    changed = plain_copy(sections)
+    resolved = cluster.to_data()
+    factors = []
     changes = {_full_key(key): value for key, value in changes.items()}
     _require_matching_step_time(resolved["compute"]["time_s"], changes)
     for key, value in changes.items():
@@ -66,7 +68,8 @@ def changed_sections(sections: Sections, cluster: Scenario, changes: Mapping[str
 
 def describe_change(question: AdviceRequest, key: str, value: Any) -> str:
     """Return a sentence that states one change, and the machine that it concerns."""
-    key, machines = _full_key(key), question.machines
+    key = _full_key(key)
+    machines = question.machines
     note = f"The change: {key}={short(value)}"
     if rule := re.match(r"compute\.stragglers\.\d+", key):
         workers = get_path(question.sections, f"{rule[0]}.workers") or []
@@ -129,7 +132,8 @@ def _require_matching_step_time(time_s: Any, changes: Mapping[str, Any]) -> None
 
 def _reject_renumbering(sections: Sections, changed: Sections) -> None:
     """Raise InputError if changing the matrices would assign one machine's step times to another."""
-    before, after = matrix_machines(sections), matrix_machines(changed)
+    before = matrix_machines(sections)
+    after = matrix_machines(changed)
     if any(old != new and new in before for old, new in zip(before, after, strict=False)):
         raise InputError(
             f"--what-if: would reorder the machines from {', '.join(before)} to {', '.join(after)}; "
