@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pandas as pd
 
+from ..formatting import counted
 from ..tables.run_data import RunData
 from .summary import per_seed
 
@@ -53,7 +54,7 @@ def how_far_off(first: RunData, second: RunData) -> list[str]:
         lines.append(
             f"{arm}: the simulation is off by {', '.join(parts)}; simulated workers wait "
             f"{simulated_mean['idle_share']:.1%} of the time, "
-            f"the real workers {real_mean['idle_share']:.1%} ({len(common)} seed{'s' * (len(common) > 1)})."
+            f"the real workers {real_mean['idle_share']:.1%} ({counted(len(common), 'seed')})."
         )
     entries = (first if first.is_real else second).manifest["runs"]
     return lines + [

@@ -37,7 +37,7 @@ def final_columns(scenario: Scenario) -> list[str]:
     """
     position = FINAL.index("test_accuracy") + 1
     is_apart = any(arm.problem and arm.problem.starts_differ for arm in scenario.arms.values())
-    agreement = ["consensus_variance", "mean_error"] * is_apart
+    agreement = ["consensus_variance", "mean_error"] if is_apart else []
     return [*FINAL[:position], *scenario.metric_columns, *FINAL[position:], *agreement]
 
 

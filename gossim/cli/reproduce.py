@@ -9,6 +9,7 @@ import typer
 
 from ..errors import InputError, nearest, printable
 from ..files.shipped import named_scenarios
+from ..formatting import counted
 from ..process.console import new_console, show_warnings
 from .options import Changes, Jobs, Varied, parse_vary_option, permit_imports
 from .overrides import default_name, load_with_changes
@@ -42,7 +43,8 @@ def reproduce_command(
     from ..published.comparison import LEGEND, compare
 
     console = new_console(highlight=False, markup=False)
-    chosen = _choose([*(names or []), *["all"] * quick])
+    names = names or []
+    chosen = _choose([*names, "all"] if quick else names)
     options = {"--set": changes, "--vary": vary, "--out": out, "--jobs": jobs, "--from": finished}
     given = [option for option, value in options.items() if value]
     if given and not chosen:
@@ -134,7 +136,7 @@ def _show_result(console: Console, name: str, published: Published, rows: list[R
         table.add_column(heading, no_wrap=True)
     for row in rows:
         table.add_row(*(Text(printable(cell)) for cell in row.cells()))
-    console.print(f"{name}: {published.title} ({seeds} seed{'s' * (seeds > 1)})", style="bold")
+    console.print(f"{name}: {published.title} ({counted(seeds, 'seed')})", style="bold")
     console.print(f"Source: {published.source}")
     show(console, table)
     for caveat in published.caveats:

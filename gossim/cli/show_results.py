@@ -30,7 +30,7 @@ def show_arms(console: Console, results: Results) -> None:
     show_verdicts(console, results)
     if checks := [entry["verified"] for entry in results.manifest["runs"] if "verified" in entry]:
         snapshots, sums, errors = ([check[key] for check in checks] for key in ("snapshots", "sums", "sum_error"))
-        within = f", and {sum(sums):,} all-reduces are within {max(errors):.1g} of it" * any(sums)
+        within = f", and {sum(sums):,} all-reduces are within {max(errors):.1g} of it" if any(sums) else ""
         console.print(f"verified: {sum(snapshots):,} snapshots match their replay bit for bit{within}", highlight=False)
 
 

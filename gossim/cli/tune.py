@@ -75,7 +75,8 @@ def tune_command(
     grid = parse_vary_option(over, "--over")
     if twice := [key for key in grid if key in parse_set_option(changes)]:
         raise InputError(f"--over {twice[0]}: is also set to a single value by --set")
-    store = out or Path("runs") / f"{default_name(scenario, [*changes, *['controls'] * controls])},tuned"
+    name = default_name(scenario, [*changes, "controls"] if controls else changes)
+    store = out or Path("runs") / f"{name},tuned"
     load = partial(load_with_changes, scenario, changes, {}, {})
     form: Any = None
     if os.path.isdir(store) and not (force or controls):

@@ -42,9 +42,10 @@ def values_chart(results: RunData) -> Chart | None:
     figure.update_layout(template="none", showlegend=False, height=90 + PANEL_PIXELS * rows, margin=margin)
     figure.update_yaxes(zeroline=False, tickformat="~g")
     notes = ["The dashed line is the true mean."]
-    notes += ["Faulty workers are left out."] * any(arm.byzantine for arm in arms.values())
-    has_vectors = any(arm.problem and arm.problem.parameters() != 1 for arm in arms.values())
-    notes += ["Only the first coordinate is shown."] * has_vectors
+    if any(arm.byzantine for arm in arms.values()):
+        notes.append("Faulty workers are left out.")
+    if any(arm.problem and arm.problem.parameters() != 1 for arm in arms.values()):
+        notes.append("Only the first coordinate is shown.")
     for name in arms:
         factor = complete[name].get("spectral_factor")
         if factor is not None:

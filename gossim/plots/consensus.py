@@ -121,7 +121,7 @@ def _plot_disagreement(
         axes.axhline(target.goal, color="0.35", linestyle=":", linewidth=points(2.5), label=f"target {target.goal:g}")
     if theory:
         _draw_predictions(results, axes, agreeing)
-    subject = "a seed " * (results.scenario.repeats > 1)
+    subject = "a seed " if results.scenario.repeats > 1 else ""
     for line in axes.get_lines():
         for arm, time_s in agreed_s.items():
             if line.get_label() == as_label(arm):

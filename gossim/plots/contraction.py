@@ -51,9 +51,11 @@ def contraction(results: RunData) -> Figure | None:
             darker = [0.55 * part for part in look["color"]]
             label = as_label(f"{name}: spectral prediction, {factor:.4f}")
             axes.axhline(factor, color=darker, linestyle="--", linewidth=points(2), label=label)
-    learns = any(arms[name].optimizer for name in measured)
-    seeds = any(len(by_seed) > 1 for by_seed in measured.values())
-    notes = ["steps per worker", *["one line per seed"] * seeds, *["the prediction ignores gradients"] * learns]
+    notes = ["steps per worker"]
+    if any(len(by_seed) > 1 for by_seed in measured.values()):
+        notes.append("one line per seed")
+    if any(arms[name].optimizer for name in measured):
+        notes.append("the prediction ignores gradients")
     axes.set(xlabel="; ".join(notes), ylabel=r"factor per step of the RMS of $\|x_m - \bar{x}\|$", title=title(results))
     axes.set_xlim(left=0)
     low, high = axes.get_ylim()

@@ -54,9 +54,12 @@ def worker_distances(results: RunData) -> Figure | None:
         }
         _heat_map(axes, cells.clip(lower=bottom), (Normalize if is_linear else LogNorm)(bottom, top), colour_bar)
         block = math.ceil(results.scenario.arms[name].workers / MAX_ROWS)
-        axes.set(title=as_text(name), xlabel="", ylabel="worker" + f", largest of {block}" * (block > 1))
+        axes.set(title=as_text(name), xlabel="", ylabel=f"worker, largest of {block}" if block > 1 else "worker")
     figure.suptitle(title(results))
-    notes = [f"{results.time_words} [s]", *["scaled per panel"] * (len(maps) > 1), f"seed {results.scenario.seed}"]
+    notes = [f"{results.time_words} [s]"]
+    if len(maps) > 1:
+        notes.append("scaled per panel")
+    notes.append(f"seed {results.scenario.seed}")
     figure.supxlabel("; ".join([*notes, *_absent_note(maps.values())]), fontsize="medium")
     return finish_figure(figure, {})
 
@@ -93,7 +96,7 @@ def pairwise_distances(results: RunData) -> Figure | None:
     for row, (name, maps) in zip(figure.subplots(len(shown), columns, squeeze=False), shown.items(), strict=True):
         for axes, (time_s, cells) in zip(row, maps.items(), strict=False):
             _heat_map(axes, cells, Normalize(0, np.nanmax(cells)), {})
-            axes.set(title=as_text(f"{name}, {time_s:g} s"), xlabel="", ylabel="worker" * (axes is row[0]))
+            axes.set(title=as_text(f"{name}, {time_s:g} s"), xlabel="", ylabel="worker" if axes is row[0] else "")
         for axes in row[len(maps) :]:
             axes.remove()
     figure.suptitle(title(results))
@@ -156,4 +159,5 @@ def _label_cells(axis: Axis, labels: np.ndarray) -> None:
 
 
 def _absent_note(maps: Iterable[pd.DataFrame]) -> list[str]:
-    return ["grey: down or not measured"] * any(cells.isna().any(axis=None) for cells in maps)
+    has_gaps = any(cells.isna().any(axis=None) for cells in maps)
+    return ["grey: down or not measured"] if has_gaps else []

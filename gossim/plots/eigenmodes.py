@@ -57,7 +57,10 @@ def _curves(results: RunData, name: str) -> pd.DataFrame | None:
     curves = {ALL: total}
     for mode in largest:
         count = about["multiplicity"][mode]
-        curves[f"λ = {about['eigenvalue'][mode]:.{digits}f}" + f" (×{count})" * int(count > 1)] = variances[mode]
+        label = f"λ = {about['eigenvalue'][mode]:.{digits}f}"
+        if count > 1:
+            label += f" (×{count})"
+        curves[label] = variances[mode]
     if len(visible.columns) > len(largest):
         curves[OTHERS] = variances.drop(columns=largest).sum(axis=1)
     lowest = np.maximum(floors, NEGLIGIBLE * total[visible.index].min())

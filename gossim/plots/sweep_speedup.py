@@ -87,7 +87,8 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
         axes.set(title=as_text(f"{first} against {arm}"), xlabel="", ylabel="")
     log_scale(grid[0])  # for all panels
     number_axis(grid[0], results.table[key])
-    seeds = f"   (bars: lowest to highest of {results.scenario.repeats} seeds)" * (results.scenario.repeats > 1)
+    repeats = results.scenario.repeats
+    seeds = f"   (bars: lowest to highest of {repeats} seeds)" if repeats > 1 else ""
     figure.supxlabel(as_text(key) + seeds, fontsize="medium")
     average = "with" if time_column(results.table) == TIME_TO_MODEL else "without"
     measure = f"speedup in median time (below 1: slower),\n{average} the final average"

@@ -109,4 +109,5 @@ class Rendezvous:
 
 
 def _ranks(numbers: list[int]) -> str:
-    return f"rank{'s' * (len(numbers) > 1)} {', '.join(map(str, numbers))}"
+    noun = "ranks" if len(numbers) > 1 else "rank"
+    return f"{noun} {', '.join(map(str, numbers))}"

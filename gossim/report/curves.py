@@ -194,7 +194,7 @@ def _draw_figure(results: RunData, curves: pd.DataFrame, x: str, y: str) -> tupl
     flat = [arm for arm in results.scenario.arms if arm in set(curves["arm"]) - set(shown["arm"])]
     named = {"Exactly 0 throughout": flat, "Diverged": diverged_arms(results)}
     notes = [f"{what}: {', '.join(arms)}." for what, arms in named.items() if arms]
-    seed = "A seed of " * (results.scenario.repeats > 1)
+    seed = "A seed of " if results.scenario.repeats > 1 else ""
     notes += [f"{seed}{arm} reaches 0 at {time_s:g} s." for arm, time_s in agreed_s.items()]
     if y == "alpha_sum" and results.probes["alpha_lost"].max() > 0:
         notes.append("The remaining weight was lost with undelivered messages or failed workers.")

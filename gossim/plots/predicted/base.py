@@ -73,7 +73,8 @@ def violated_async_assumptions(arm: Arm) -> list[str]:
         and not compute_time.__pydantic_extra__.get("loc")
     )
     instantaneous = network is not None and network.latency_s == 0 and network.bandwidth_bytes_per_s is None
-    return ["exponential times"] * (not exponential) + ["no latency"] * (not instantaneous)
+    holds = {"exponential times": exponential, "no latency": instantaneous}
+    return [assumption for assumption, is_true in holds.items() if not is_true]
 
 
 def nonuniform_links(arm: Arm) -> str | None:

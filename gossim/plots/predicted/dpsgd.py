@@ -58,4 +58,4 @@ class DPSGDFormula(Formula):
         return over_seeds(arm, seeds, mixing, value) + not_averaged
 
     def assumed(self, arm: Arm) -> list[str]:
-        return ["constant times"] * isinstance(arm.compute.time_s, ScipyDistribution)
+        return ["constant times"] if isinstance(arm.compute.time_s, ScipyDistribution) else []

@@ -245,8 +245,9 @@ class AllReduceMean(Membership):
             waiting, missing = (
                 format_workers(worker.index for worker in workers) for workers in (round_.arrived, self.gone)
             )
+            verb = "waits" if len(round_.arrived) == 1 else "wait"
             raise RunError(
-                f"at {self.context.clock.now_s:g} s {waiting} wait{'s' * (len(round_.arrived) == 1)} for {missing}, "
+                f"at {self.context.clock.now_s:g} s {waiting} {verb} for {missing}, "
                 "permanently down: set the algorithm's timeout_s, so that a round can continue without failed workers"
             )
 
