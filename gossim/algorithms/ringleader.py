@@ -108,7 +108,8 @@ class GradientTable:
         if worker in self.due:
             self.unused.append(worker)
         elif not self.due and len(self.counts) == workers:
-            self.due, self.unused = set(self.counts), list(self.counts.elements())
+            self.due = set(self.counts)
+            self.unused = list(self.counts.elements())
             self.stepping, self.filling = self.filling, self.stepping
             self.server.combine(self.filling)
 

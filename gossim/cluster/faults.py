@@ -117,7 +117,8 @@ class Failures(Fault):
         time_s = 0.0
         while True:
             down_s = time_s + random.exponential(self.mean_time_to_failure_s / self.machines_per_worker)
-            yield Outage(down_s, time_s := down_s + self.repair_s, self.parameters)
+            time_s = down_s + self.repair_s
+            yield Outage(down_s, time_s, self.parameters)
 
 
 class Restart(Frozen):

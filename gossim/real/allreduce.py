@@ -56,7 +56,8 @@ class AllReducer:
 
     def add_speculatively(self, local: torch.Tensor, size_bytes: int) -> torch.Tensor:
         """Run a backend all-reduce before its command arrives, and return the total."""
-        self._done.put(done := self._by_backend(local, size_bytes))
+        done = self._by_backend(local, size_bytes)
+        self._done.put(done)
         return done[0]
 
     def _process_queue(self) -> None:

@@ -58,7 +58,8 @@ class Contacts:
         if self.last_ping_s - before_s > self.patience_s / 2:  # this process was stalled and sent no pings
             self.last_seen_s = [self.last_ping_s] * len(self.last_seen_s)
         for node in self.live:
-            self.send(node, [["ping", now_s := time.monotonic()]])
+            now_s = time.monotonic()
+            self.send(node, [["ping", now_s]])
             if now_s - self.last_seen_s[node] > self.patience_s:
                 self.inbox.put((node, ["lost", f"has not answered for {self.patience_s:g} s"]))
 

@@ -140,7 +140,8 @@ class Controller:
         def account(seconds: float, _: Any) -> None:
             if self.current[event.node] is event:
                 worker.computed_s += seconds - drawn_s
-                self.control_s += (late := self.clock.now - began - ticks(seconds)) / PER_SECOND
+                late = self.clock.now - began - ticks(seconds)
+                self.control_s += late / PER_SECOND
                 self.idle[event.node] = worker.activity.began_late(self.idle[event.node] + late)
 
         def ended(tick: int, seconds: float) -> None:
@@ -189,7 +190,10 @@ class Controller:
         members, row, size_bytes, gathers = asked
         ticket = self._await("allreduce", members, size_bytes, lambda tick, _: self.clock.at(tick, finish))
         if not self.world.context.with_gradients:  # a timing-only run has no rows, so only padding is sent
-            row, gathers, size_bytes = -1, False, size_bytes * len(members) // 2 if gathers else size_bytes
+            if gathers:
+                size_bytes = size_bytes * len(members) // 2
+            row = -1
+            gathers = False
             self.placement.rows[row] = self.placement.rows[0]
         if gathers:
             return self.placement.gather(row, members, size_bytes, ticket)
@@ -322,10 +326,8 @@ class Controller:
             raise ProcessLost(f"{description}, and {arm.algorithm.name} cannot continue without it")
         if rule := arm.algorithm.unfit(arm.model_copy(update={"faults": (Crash(workers=(node,), at_s=0.0),)})):
             raise ProcessLost(f"{description}, and {arm.algorithm.name} {rule}")
-        self.lost[node], tick = (
-            f"{description}; the others continued without it",
-            max(ticks(self.now_s), self.clock.now),
-        )
+        self.lost[node] = f"{description}; the others continued without it"
+        tick = max(ticks(self.now_s), self.clock.now)
         self.contacts.live.remove(node)
         self.clock.at(tick, self._continue_without, node)
         if self.world.finished:

@@ -127,7 +127,8 @@ class Journal:
     def _compare(self, replay: Reference, probe: Probe, first: int) -> int:
         real = {node: row for node in range(len(probe.rows)) if (row := self.snapshot(first + node)) is not None}
         for node, row in real.items():
-            if not torch.equal(row, replayed := replay.rows[probe.rows[node]]):
+            replayed = replay.rows[probe.rows[node]]
+            if not torch.equal(row, replayed):
                 raise RunError(
                     f"not verified: at {probe.stats.time_s:g} s, node {node} differs from its replay by "
                     f"{float((row - replayed).abs().max()):.2g}; the model must compute identical results in every "

@@ -134,7 +134,9 @@ class Launched(AbstractContextManager["Launched"]):
                 has_failed = not poller.is_alive() and self._task != "end"
                 if has_failed or time.monotonic() > self._last_seen_s + 2 * patience_s:
                     raise ProcessLost(f"rank {self.rank} has lost rank 0, at {self.address}")
-                if task is not (task := self._task):
+                previous = task
+                task = self._task
+                if task is not previous:
                     self._process = None
                     stack.close()
                     if isinstance(task, tuple) and self.rank <= task[1].nodes:
@@ -146,12 +148,14 @@ class Launched(AbstractContextManager["Launched"]):
         alive_key = ""
         with suppress(RuntimeError):
             while (current := json.loads(self.store.get("task")) if self.store.check(["task"]) else None) != "end":
-                if previous != (previous := current):
+                if current != previous:
+                    previous = current
                     self._process = self._task = None
                     if current:
                         rendezvous = RendezvousInfo(*current)._replace(store=self.address)
                         self._task = json.loads(self.store.get(f"order/{rendezvous.prefix}")), rendezvous
-                        self.store.set(alive_key := f"{rendezvous.prefix}/{self.rank - 1}", "")
+                        alive_key = f"{rendezvous.prefix}/{self.rank - 1}"
+                        self.store.set(alive_key, "")
                 elif (process := self._process) and wait([process.sentinel], 0):
                     self.store.delete_key(alive_key)
                 self._last_seen_s = time.monotonic()

@@ -103,7 +103,10 @@ class Placement:
             read = [self.need(operand, nodes, size_bytes) for operand in value.inputs]
             for node in nodes:
                 self.commands[node].append([*value.pending_op, value.number, read])
-            value.pending_op, value.inputs, value.depth, value.holders = None, (), 0, set(nodes)
+            value.holders = set(nodes)
+            value.pending_op = None
+            value.inputs = ()
+            value.depth = 0
         for node in nodes - value.holders:
             self.commands[min(value.holders)].append(["send", node, [value.number], [value.number], size_bytes, None])
         value.holders |= nodes

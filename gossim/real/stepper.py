@@ -105,7 +105,9 @@ class Stepper:
             cancelled.wait(left_s)
             seconds = max(seconds, time.monotonic() - start_s)
         with self.vectors.lock:  # the controller must see this report and message arrivals in the same order
-            has_message, self.has_message, now_s = self.has_message, False, time.monotonic()
+            now_s = time.monotonic()
+            has_message = self.has_message
+            self.has_message = False
             self.report("ended", ticket, now_s - seconds, now_s)
         number, at, vector, _, _ = self._last
         if speculative_step.average:

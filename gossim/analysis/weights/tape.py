@@ -55,7 +55,8 @@ class Tape:
         """
         for op in expanded(ops):
             if isinstance(op, Probe):
-                self.probe, self.length = op, len(self.outs)
+                self.probe = op
+                self.length = len(self.outs)
                 continue
             if isinstance(op, Apply):
                 op = self._fragment_term(op)

@@ -56,7 +56,8 @@ class Lottery:
     def _draw(self) -> None:
         entered = self._entered
         drawn = self._drawn
-        self._entered, self._drawn = [], self.clock.event()
+        self._entered = []
+        self._drawn = self.clock.event()
         drawn.succeed(self.ties.shuffled(entered)[0])
 
 

@@ -85,7 +85,8 @@ class Timeline:
         steps = itertools.pairwise(ticks[: bisect_right(ticks, self.open_until)])
         self._rows += [(end, worker - 0.5, worker, "computing", start, end, None, None, None) for start, end in steps]
         if len(self._rows) >= self.limit and not self.full:
-            self.full, self.open_until = True, self.clock.now
+            self.full = True
+            self.open_until = self.clock.now
 
 
 class Activity:

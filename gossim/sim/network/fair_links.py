@@ -160,7 +160,8 @@ class Fair(Unshared):
 
     def _start_next_transfer(self, flow: Flow) -> None:
         """Remove `flow`, the first transfer of its connection, and start the next one."""
-        flow.over, link = True, (flow.transfer.sender, flow.transfer.receiver)
+        flow.over = True
+        link = (flow.transfer.sender, flow.transfer.receiver)
         for share in flow.shares:
             del share.flows[flow]
         if star := flow.star:

@@ -106,7 +106,9 @@ class Star:
     def add(self, flow: Flow) -> None:
         """Move the state of a flow into the arrays."""
         state = float(flow.left), flow.rate, flow.since, flow.ends_at, flow.due
-        flow.star, flow.slot, flow.__class__ = self, len(self.flows), _StoredFlow
+        flow.star = self
+        flow.slot = len(self.flows)
+        flow.__class__ = _StoredFlow
         flow.left, flow.rate, flow.since, flow.ends_at, flow.due = state
         self.flows.append(flow)
         self._limits[flow.slot] = limit = self.hub.flows[flow].level

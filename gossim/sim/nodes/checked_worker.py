@@ -67,7 +67,8 @@ class CheckedWorker(GradientCountingWorker):
     def _is_stuck(self) -> bool:
         """Count a call, and return whether there were too many at this instant."""
         now = self.context.clock.now
-        self._instant, self._calls = now, self._calls + 1 if now == self._instant else 1
+        self._calls = self._calls + 1 if now == self._instant else 1
+        self._instant = now
         return self._calls > MAX_CALLS_PER_INSTANT + 10 * self.workers
 
 

@@ -24,7 +24,9 @@ class WithCompanion(Computing):
         Args:
             rate: The rate η at which `flow` mixes x and x̃.
         """
-        self.companion, self.flowed, self._flow_rate = self.draft(self.row), self.context.clock.now, rate
+        self.companion = self.draft(self.row)
+        self.flowed = self.context.clock.now
+        self._flow_rate = rate
 
     def flow(self) -> None:
         """Mix x and x̃ for the time since they were last mixed: (x, x̃) ← exp(sη [[−1, 1], [1, −1]]) (x, x̃).

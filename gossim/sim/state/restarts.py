@@ -57,7 +57,9 @@ class Restarts:
             self._saving = self._saving or self.clock.wait(self.settings.save_s)
             yield self._saving
             if self._saving:
-                self._saving, self.since, self.lost = None, self.clock.now, self.lost + ticks(self.settings.save_s)
+                self._saving = None
+                self.since = self.clock.now
+                self.lost += ticks(self.settings.save_s)
             self._save(worker)
 
     def go_back(self, workers: list[Any]) -> int:
@@ -68,7 +70,8 @@ class Restarts:
         for worker in workers:
             saved = self._saved[worker.index]
             self._copy(_model_rows(worker), saved.model)
-            worker.gradients, steps = saved.gradients, steps + worker.taken - saved.taken
+            worker.gradients = saved.gradients
+            steps += worker.taken - saved.taken
             if worker.optimizer:
                 worker.optimizer.steps = saved.optimizer_steps
             self._saved[worker.index] = saved._replace(taken=worker.taken)
