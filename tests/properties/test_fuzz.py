@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 import numpy as np
 import pytest
 
 import gossim
 from gossim import InputError
 from support.algorithms import ALGORITHMS as SMALL
+from support.cases import case
 from support.drawn_scenarios import drawn_parameter
 from support.fuzz import KINDS, run_case, within_limits
 from support.registry import ALGORITHMS
@@ -25,14 +24,36 @@ def test_every_parameter_of_an_algorithm_is_drawn(name: str) -> None:
             drawn_parameter(random, key, field.annotation, workers=4)
 
 
+REJECTS_HUGE = {
+    "allreduce": {"backup", "buckets"},
+    "decoupled_diloco": {"fragments", "quorum"},
+    "diloco": {"buckets", "fragments", "overlap_steps"},
+    "el_oracle": {"degree"},
+    "epidemic": {"peers"},
+    "hop": {"backup"},
+    "local_sgd": {"buckets"},
+    "rennala": {"batch_gradients"},
+    "shatter": {"degree", "virtual_nodes"},
+}
+"""The parameters that are bounded by the workers, the period, the size of the model or the memory."""
+
+
 @pytest.mark.sample("decoupled_diloco", "diloco", "gossip_pga", "hierarchical", "hop", "rennala", "ringmaster")
 @pytest.mark.parametrize("name", sorted(SMALL))
 def test_huge_parameter_values_do_not_hang_any_algorithm(name: str) -> None:
-    """Each whole number is 2⁶² once. The run ends, or is refused, in seconds."""
+    """Each integer is 2⁶² once. The bounded ones are rejected, and all other runs take their steps, in seconds."""
+    rejected = set()
     for key, field in ALGORITHMS[name].model_fields.items():
-        if "int" in str(field.annotation):
-            with within_limits(60 * UNIT_S), suppress(InputError):
-                gossim.run(scenario(until={"gradient_steps": 12}, algorithm={**SMALL[name], key: 2**62}))
+        if "int" not in str(field.annotation):
+            continue
+        with case(key), within_limits(60 * UNIT_S):
+            try:
+                results = gossim.run(scenario(until={"gradient_steps": 12}, algorithm={**SMALL[name], key: 2**62}))
+            except InputError:
+                rejected.add(key)
+            else:
+                assert results.summary().loc["arm", "gradient_steps"] == 12
+    assert rejected == REJECTS_HUGE.get(name, set())
 
 
 @pytest.mark.sample("mutated")

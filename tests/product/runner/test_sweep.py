@@ -16,6 +16,7 @@ import numpy as np
 import pandas as pd
 import pytest
 import yaml
+from matplotlib.image import imread
 
 import gossim
 from gossim import InputError, Results, ScenarioError
@@ -241,6 +242,11 @@ def test_gossim_sweep_runs_every_point_and_draws_figures(file: Path) -> None:
     assert "4 of 4: workers = 4" in done.stderr
     assert re.search("8 rows in .*, figures in .*figures", done.stdout)
     assert len(pd.read_parquet(file.parent / "runs" / "small,repeats=1" / "sweep.parquet")) == 8
+    figures = file.parent / "runs" / "small,repeats=1" / "figures"
+    assert {path.name for path in figures.glob("*.png")} == {"sweep.png", "speedup.png"}
+    for path in figures.glob("*.png"):
+        colours = imread(path)[..., :3]
+        assert np.ptp(colours, axis=-1).max() > 0.2, f"{path.name} has no coloured curve"
     refused = gossim_command("run", file, cwd=file.parent)
     assert refused.returncode == 2
     assert "sweep: describes many runs; use `gossim sweep`" in refused.stderr

@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from gossim.decide.advice import short_runs
+from gossim.decide.advice import short_runs, timing
 from gossim.decide.advice.advisor import Advisor
 from gossim.decide.advice.inputs.request import AdviceRequest
 from gossim.decide.advice.short_runs import ShortRuns, can_shorten
@@ -74,6 +74,16 @@ def test_short_runs_give_the_long_run_times_and_state_their_length(tmp_path, mon
 @pytest.mark.slow
 def test_a_stated_length_is_not_shortened(tmp_path, monkeypatch):
     monkeypatch.setattr(short_runs, "MAX_SMALL_CLUSTER", 1)
-    advice = answer(tmp_path, {"time_s": 0.1}, 2, until={"gradient_steps": 700})
-    assert advice.results.summary().loc["allreduce", "gradient_steps"] == 700
-    assert "kept short" not in " ".join(advice.assumed)
+    monkeypatch.setattr(short_runs, "EXCHANGES", 1)
+    shortened = answer(tmp_path / "shortened", {"time_s": 0.1}, 2)
+    stated = answer(tmp_path / "stated", {"time_s": 0.1}, 2, until={"gradient_steps": 704})
+    assert minibatches(shortened)["allreduce"] < 2 * timing.STEPWISE_ROUNDS
+    assert minibatches(stated) == dict.fromkeys(minibatches(shortened), 704)
+    notes = ["kept short" in " ".join(advice.assumed) for advice in (shortened, stated)]
+    assert notes == [True, False]
+
+
+def minibatches(advice):
+    """Return the minibatches that all workers of each candidate have processed."""
+    steps = advice.results.summary()["gradient_steps"]
+    return {name: steps[name] * arm.accumulate for name, arm in advice.results.scenario.arms.items()}
