@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..analysis.side_by_side import SideBySide
 from ..files.trust import Trust, trusting
 from ..problems.models import ModelSpec
-from ..scenario.compared import unlike_workers
+from ..scenario.compared import unlike_terms
 from ..scenario.scenario import Scenario
 from ..schema.violations import short
 from .losses import shown_loss
@@ -55,7 +55,7 @@ def _describe_mismatch(what: str, first: Scenario, second: Scenario, measure: st
     else:
         labelled = [(f"arm {name}", arm) for run in (first, second) for name, arm in run.arms.items()]
         with trusting(Trust(first.imports and second.imports, first.trust.files and second.trust.files)):
-            mismatch = unlike_workers(measure, labelled)
+            mismatch = unlike_terms(measure, labelled)
     return f"{what} of different problems ({mismatch}) are not comparable" if mismatch else None
 
 

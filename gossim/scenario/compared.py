@@ -10,7 +10,7 @@ from pydantic import PrivateAttr
 
 from ..files.trust import OWN, Trust, trusting
 from ..problems.models._formula import Formula
-from ..problems.scoring.metrics import of_mean_model
+from ..problems.scoring.metrics import of_mean_model, part_of
 from ..schema.violations import short
 from ..settings import Settings
 from .arm import Arm
@@ -18,6 +18,8 @@ from .shared import Shared
 
 Labelled = Iterable[tuple[object, Settings]]
 """Settings to compare, each with its label for messages."""
+
+SPLIT_LOSSES = ("train_loss", "test_loss", "validation_loss")
 
 
 class Compared(Shared):
@@ -44,7 +46,7 @@ class Compared(Shared):
 def unlike(measure: str, labelled: Labelled) -> str:
     """Like `Compared.unlike`, for any settings. Those without the measure are skipped."""
     labelled = list(labelled)
-    return unlike_definitions(measure, labelled) or unlike_workers(measure, labelled)
+    return unlike_definitions(measure, labelled) or unlike_terms(measure, labelled)
 
 
 def unlike_definitions(measure: str, labelled: Labelled) -> str:
@@ -61,17 +63,29 @@ def unlike_definitions(measure: str, labelled: Labelled) -> str:
     return ""
 
 
-def unlike_workers(measure: str, labelled: Labelled) -> str:
-    """Describe two settings in which `measure` averages the local objectives of different workers, or return ""."""
+def unlike_terms(measure: str, labelled: Labelled) -> str:
+    """Describe two settings in which `measure` is a mean over different samples or local objectives, or return ""."""
     measure = of_mean_model(measure)
     measured = [(label, each) for label, each in labelled if each.problem and measure in each.problem.measures]
     for (first, one), (second, other) in itertools.pairwise(measured):
+        if _evaluated_samples(one, measure) != _evaluated_samples(other, measure):
+            return f"{first}: {_evaluated_samples(one, measure)}; {second}: {_evaluated_samples(other, measure)}"
         if _scored_workers(one) != _scored_workers(other) and _has_local_objectives(one):
             return (
                 f"each worker has its own objective, and the loss is their mean; {first}: {_describe_workers(one)}; "
                 f"{second}: {_describe_workers(other)}"
             )
     return ""
+
+
+def _evaluated_samples(settings: Settings, measure: str) -> str:
+    """Describe the samples on which probes evaluate a measure of the mean model."""
+    assert settings.problem is not None
+    split = part_of(measure)
+    count = dict(settings.problem.evaluate).get(f"{split}_samples")
+    if count is None:
+        return f"all {split} samples"
+    return f"evaluate.{split}_samples = {count}"
 
 
 def _has_local_objectives(settings: Settings) -> bool:

@@ -20,7 +20,7 @@ from ..problems.data._targets import Tasks, inferred_tasks
 from ..process.call_cache import one_call
 from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation, short
-from .compared import unlike
+from .compared import SPLIT_LOSSES, unlike
 from .overrides import overlapping_keys, plain_copy, reject_misspelled_arms, set_path, split_path
 from .scenario import Scenario
 from .unused import unused_settings
@@ -132,9 +132,9 @@ class Sweep:
             with trusting(point.scenario.trust):
                 occurrences += [(warning, point.values) for warning in scenario_warnings(point.scenario)]
         messages = _group_messages(occurrences, len(self.points))
-        for arm in self.scenario.arms:
+        for arm, measure in itertools.product(self.scenario.arms, SPLIT_LOSSES):
             with trusting(self.scenario.trust):
-                differs = unlike("train_loss", [(point, point.scenario.arms[arm]) for point in self.points])
+                differs = unlike(measure, [(point, point.scenario.arms[arm]) for point in self.points])
             if differs:
                 return [
                     *messages,

@@ -24,7 +24,7 @@ from ..readers.from_file import FromFile
 from ..readers.matrices.labels import LabelsWorkers, label_conflicts
 from ..schema.violations import Violation
 from .arm import Arm
-from .compared import Compared
+from .compared import SPLIT_LOSSES, Compared
 from .unused import empty_selections, rules, unused_settings
 
 
@@ -258,10 +258,13 @@ def _target_warnings(scenario: Compared) -> Iterator[Violation]:
 
 
 def _loss_warnings(scenario: Compared) -> Iterator[Violation]:
-    """Warn if the training loss is not comparable between arms."""
-    if mismatch := scenario.unlike("train_loss"):
-        rule = f"the loss does not mean the same in all arms ({mismatch}), and is not compared"
-        yield Violation(("problem",), None, rule)
+    """Warn if the loss on some split is not comparable between arms."""
+    for measure in SPLIT_LOSSES:
+        mismatch = scenario.unlike(measure)
+        if mismatch:
+            rule = f"the loss does not mean the same in all arms ({mismatch}), and is not compared"
+            yield Violation(("problem",), None, rule)
+            return
 
 
 def _arms_phrase(names: list[str]) -> str:
@@ -271,7 +274,9 @@ def _arms_phrase(names: list[str]) -> str:
 def real_run_warnings(arms: Mapping[str, Arm]) -> list[str]:
     """Return a warning for each part of a scenario that a real run ignores."""
     arms = {name: arm for name, arm in arms.items() if arm.workers > 1}
-    messages = ["the real network is used instead of the scenario's latency and bandwidth"] * bool(arms)
+    messages = []
+    if arms:
+        messages.append("the real network is used instead of the scenario's latency and bandwidth")
     for name, arm in arms.items():
         collective = standard_parameter(arm.algorithm, "collective", None)
         is_plain = collective is None or (collective.name in ("ring", "ring_events", "gloo") and collective.in_front)
