@@ -15,6 +15,9 @@ from ..cluster.compute.work_time import WorkTime
 from ..cluster.durations import Distribution
 from ..cluster.faults import Churn, Failures
 from ..cluster.times_of import Kind
+from ..cluster.topology.base import GraphSettings
+from ..cluster.topology.matchings import Matchings
+from ..cluster.topology.redrawn import RedrawnRegular
 from ..problems.data import outputs_of, task_of
 from ..problems.footprint import Footprint, footprint_of
 from ..problems.models._base import LARGE_ROW_BYTES
@@ -27,6 +30,7 @@ PYTHON_BYTES = 15e7
 TORCH_BYTES = 35e7
 WORKER_BYTES = 3000
 LINK_BYTES = 400
+GRAPH_LINK_BYTES = 100
 TABLE_ROW_BYTES = 250
 TASK_BYTES = 5000
 
@@ -99,9 +103,10 @@ def cost(
     per_probe = arm.workers * (1 + arm.probe.modes + arm.probe.pairwise * (arm.workers - 1) / 2)
     rows = min(probes * per_probe, STORED_ROWS + 2 * per_probe) if stored else seeds * probes * per_probe
     rows += min(steps, TIMELINE_INTERVALS) * INTERVAL_ROWS
+    link_bytes = max(peers * LINK_BYTES, _graph_degree(arm) * GRAPH_LINK_BYTES)
     memory = {
         "for Python (the scenario)": PYTHON_BYTES,
-        "for workers and links (workers, topology)": arm.workers * (WORKER_BYTES + peers * LINK_BYTES),
+        "for workers and links (workers, topology)": arm.workers * (WORKER_BYTES + link_bytes),
         "for tables (probe.every_s, workers, until, repeats)": rows * TABLE_ROW_BYTES + seeds * TASK_BYTES,
     }
     work_s = TASK_S + sum(events.values()) * EVENT_S
@@ -112,6 +117,16 @@ def cost(
         gpu_memory = tensors if on_gpu else {}
         work_s += probes * PROBE_S + _operations(arm, dim, steps * arm.accumulate, probes) / FLOPS_PER_S
     return Cost(steps, events, 2 * steps * size_bytes if arm.workers > 1 else 0, work_s, memory, gpu_memory)
+
+
+def _graph_degree(arm: Arm) -> float:
+    """Return the links per worker of a graph that may be dense, and is held in memory whatever the algorithm sends."""
+    topology = arm.topology
+    if isinstance(topology, Matchings):
+        return topology.base.mean_degree(arm.workers)
+    if isinstance(topology, GraphSettings | RedrawnRegular) and topology.is_random:
+        return topology.mean_degree(arm.workers)
+    return 0
 
 
 def run_length(arm: Arm, size_bytes: float) -> tuple[float, float]:

@@ -88,6 +88,8 @@ def require_feasible_cluster(scenario: Scenario, gradients: bool = True) -> None
     Raises:
         ScenarioRejected: If even this run, the cheapest on the whole cluster, exceeds a limit.
     """
+    if scenario.problem and not scenario.problem.model.learns:  # no such run exists, and no arms are derived
+        return
     data = scenario.written() | {"arms": {"no_communication": {"algorithm": {"name": "sgd"}}}}
     with trusting(scenario.trust):
         cheapest = Scenario.parse(data, "the shared sections", alone=False)
