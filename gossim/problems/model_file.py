@@ -152,7 +152,8 @@ def _converted(tensor: torch.Tensor, like: torch.Tensor, place: str) -> torch.Te
     is_rounded = like.is_floating_point() or like.is_complex()
     if not is_rounded and not same_values(value.to(tensor), tensor):
         raise InputError(f"{place} has values that the model's {like.dtype} cannot hold")
-    if isinstance(like, nn.Parameter) and not value.isfinite().all():
+    # A frozen parameter may be infinite by design, as an attention mask is.
+    if isinstance(like, nn.Parameter) and not (value.isfinite() | (value == like)).all():
         raise InputError(f"{place} has values that are not finite in {like.dtype}")
     return value
 

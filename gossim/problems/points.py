@@ -169,9 +169,10 @@ class Points(NamedTuple):
         if len(shape) > 2:
             return f"must be one vector, or one per worker, but has the shape {shape}"
         if shape and shape[-1] != self.dim and not (len(shape) == 1 == self.dim):
-            hint = "; a flat list is one vector for all workers, and a list of lists has one for each"
-            each = " per worker" * (len(shape) - 1)
-            return f"has {shape[-1]:,} numbers{each}, but the model has {self.dim:,}{hint * (len(shape) == 1)}"
+            if len(shape) == 2:
+                return f"has {shape[-1]:,} numbers per worker, but the model has {self.dim:,}"
+            hint = "a flat list is one vector for all workers, and a list of lists has one for each"
+            return f"has {shape[-1]:,} numbers, but the model has {self.dim:,}; {hint}"
         if shape and self.differ and shape[0] != workers:
             return f"must have one value for each of {workers:,} workers, but has {shape[0]:,}"
         return None

@@ -11,6 +11,7 @@ from ..errors import InputError, error_line
 from ..schema.violations import short
 from .gradients.layers import cast_floats
 from .gradients.network_problem import NetworkProblem, initial_network
+from .gradients.norms import KINDS, can_be_frozen
 from .model_file import Signature, deserialized, load_state, serialized, tensors_of
 from .problem import Problem
 from .settings import ProblemSettings
@@ -23,7 +24,7 @@ SAVING = "save_models"
 
 
 def check_saving(problem: Problem) -> list[str]:
-    """Return a warning if model files would lack a part of the `state_dict`.
+    """Return warnings if model files would lack a part of the `state_dict`, or statistics that probes use.
 
     Raises:
         InputError: If they cannot hold one of the model's tensors.
@@ -37,12 +38,19 @@ def check_saving(problem: Problem) -> list[str]:
         raise InputError(f"{SAVING}: the model's state_dict(keep_vars=True) fails: {error_line(error)}") from None
     tensors = tensors_of(network, SAVING)
     others = [name for name in names if name not in tensors]
-    if not others:
-        return []
-    return [
-        f"{SAVING}: the files will lack {short(others)}, because safetensors stores only tensors; load them with "
-        "load_state_dict(..., strict=False), or let get_extra_state return a tensor"
-    ]
+    warnings = []
+    if others:
+        warnings.append(
+            f"{SAVING}: the files will lack {short(others)}, because safetensors stores only tensors; load them with "
+            "load_state_dict(..., strict=False), or let get_extra_state return a tensor"
+        )
+    untracked = [name for name, layer in network.named_modules() if type(layer) in KINDS and not can_be_frozen(layer)]
+    if untracked:
+        warnings.append(
+            f"{SAVING}: the BatchNorm layers {short(untracked)} have no running statistics, so a saved model will use "
+            "those of each batch, and its loss will differ from that of the probes; set track_running_stats=True"
+        )
+    return warnings
 
 
 def model_files(problem: Problem, vectors: Sequence[torch.Tensor]) -> Iterator[bytes]:

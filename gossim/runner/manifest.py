@@ -93,7 +93,10 @@ def _way_to_continue(directory: RunDirectory, stored: Identity, is_complete: boo
     sections = stored.scenario, *stored.scenario["arms"].values()
     is_timing_only = not stored.with_gradients and any(isinstance(each.get("problem"), Mapping) for each in sections)
     words = ["gossim", "run", str(directory.path / SCENARIO), "--out", str(directory.path)]
-    words += ["--real"] * stored.real + ["--no-gradients"] * is_timing_only
+    if stored.real:
+        words.append("--real")
+    if is_timing_only:
+        words.append("--no-gradients")
     return f"\nTo {'show' if is_complete else 'continue'} the stored run instead: {shlex.join(words)}"
 
 

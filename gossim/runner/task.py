@@ -18,7 +18,7 @@ from ..process.call_cache import call_cache
 from ..profiling import Stopwatch
 from ..scenario.arm import Arm
 from ..scenario.code_hashes import EDITED, NO_SOURCE_FILE
-from ..scenario.input_hashes import changed_inputs, changed_weights, initial_weights, inputs
+from ..scenario.input_hashes import KEPT_LABELS, changed_inputs, changed_weights, initial_weights, inputs
 from ..scenario.scenario import Scenario, load
 from ..scenario.warnings import log_warnings
 from ..scenario.yaml_file import read_scenario
@@ -261,7 +261,9 @@ def _changed_inputs(before: Mapping[str, str], now: Mapping[str, str]) -> list[s
     changes = []
     for name in changed_inputs(before, now):
         both = f"{before.get(name)} {now.get(name)}"
-        if EDITED in both:
+        if name.startswith(KEPT_LABELS):
+            changes.append(f"{name} have changed" if name in before else f"{name} were renumbered, and are now kept")
+        elif EDITED in both:
             changes.append(f"the file {name} was edited after its import, so restart Python or use importlib.reload")
         elif NO_SOURCE_FILE in both:
             changes.append(f"the code in {name} may have changed, which cannot be checked because it is not in a file")

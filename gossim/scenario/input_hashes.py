@@ -23,6 +23,9 @@ from .scenario import Scenario
 PARTIAL = "partial "
 """Prefix of the digest of a `Dataset` of which only some samples were read."""
 
+KEPT_LABELS = "the labels of "
+"""Prefix of the input that marks integer labels with gaps as not renumbered. gossim 0.3 and earlier renumbered them."""
+
 LARGE_START_BYTES = 2**28
 """The size from which the header of `problem.start_from` is checked before the file is hashed."""
 
@@ -135,8 +138,8 @@ def _factory_digests(problem: ProblemSettings, data: DataSpec) -> dict[str, str]
                 call_cache()["samples", digest] = samples
         if ":" in problem.model.name:
             digests[_format_call(problem.model)] = _layers_digest(problem)
-            if labelled_data(problem).keeps_labels:  # version 0.3.0 renumbered them, so its runs must not continue
-                name = f"gossim's numbering of the labels for {_format_call(problem.model)}"
+            if labelled_data(problem).keeps_labels:
+                name = KEPT_LABELS + _format_call(problem.model)
                 digests[name] = hashlib.sha256(repr(load_data(data).original_labels).encode()).hexdigest()
     return digests
 

@@ -43,8 +43,6 @@ def share_frozen(network: nn.Module, convert: Callable[[torch.Tensor], torch.Ten
         others = {other.data_ptr(): other.data for other in list(namesakes.values())}
         if _has_memory(values) and values.data_ptr() not in others:
             values = next((other for other in others.values() if _are_equal(values, other)), values)
-        if values.device != parameter.device and values.is_meta:  # `Module.to` replaces such a parameter
-            continue
         parameter.data = values
         namesakes[id(parameter)] = parameter
 

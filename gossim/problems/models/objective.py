@@ -45,7 +45,9 @@ class Objective(Formula):
 
     @property
     def measures(self) -> tuple[str, ...]:  # type: ignore[override]
-        return ("train_loss", "test_loss", *["test_gradient_norm"] * self.gradient_norm)
+        if self.gradient_norm:
+            return ("train_loss", "test_loss", "test_gradient_norm")
+        return ("train_loss", "test_loss")
 
     @model_validator(mode="after")
     def _reject_offered_names(self) -> Objective:

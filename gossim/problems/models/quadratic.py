@@ -49,7 +49,9 @@ class Quadratic(Formula):
 
     @property
     def measures(self) -> tuple[str, ...]:  # type: ignore[override]
-        return ("train_loss", "test_loss", *["test_gradient_norm"] * self.gradient_norm)
+        if self.gradient_norm:
+            return ("train_loss", "test_loss", "test_gradient_norm")
+        return ("train_loss", "test_loss")
 
     @model_validator(mode="after")
     def _check_curvature(self) -> Quadratic:

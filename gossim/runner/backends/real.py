@@ -62,10 +62,8 @@ class RealProcesses(ThisProcess):
     def check(self, scenario: Scenario, with_gradients: bool) -> None:
         """Raise InputError if the scenario cannot run on these processes."""
         arm = max(scenario.arms.values(), key=lambda arm: arm.processes)
-        needs = (
-            f"{arm.processes + 1} processes: {arm.workers} "
-            f"workers{', a server' * (arm.processes > arm.workers)} and a controller"
-        )
+        server = ", a server" if arm.processes > arm.workers else ""
+        needs = f"{arm.processes + 1} processes: {arm.workers} workers{server} and a controller"
         if self.launched and self.launched.size != arm.processes + 1:
             raise InputError(f"--real needs {needs}; {self.launched.size} were started")
         if not self.launched and arm.processes > max(LOCAL_PROCESSES.maximum, cores()):
