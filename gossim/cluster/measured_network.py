@@ -43,15 +43,15 @@ def measured_network(
     contents = {file: contents_of(file) for file in files}
     names = listed(files)
     if not any(found & LINK_TESTS for found in contents.values()):
-        times, accounts = read_measurements(files, workers, format_hint)
+        times, reports = read_measurements(files, workers, format_hint)
         fitted = fit(times, collective, names)
         if all(Content.NCCL in found for found in contents.values()):
             fitted = through_largest(fitted, times, collective)
-        return MeasuredNetwork(fitted, times, accounts)
+        return MeasuredNetwork(fitted, times, reports)
     if other := next((file for file, found in contents.items() if not found & LINK_TESTS), None):
         raise InputError(f"{other}: cannot be combined with the output of ping or iperf3; give one or the other")
     values: list[float] = []
-    accounts = []
+    reports = []
     for content, quantity in ((Content.PING, "latency"), (Content.IPERF, "bandwidth")):
         own = [file for file, found in contents.items() if content in found]
         if not own:
@@ -62,5 +62,5 @@ def measured_network(
             fastest = links.readable(links.fastest)
             read[0].warn(f"the slowest link, with {slowest}, is used for all; the fastest has {fastest}")
         values = [*values, links.slowest]
-        accounts = accounts + read
-    return MeasuredNetwork(Fit(values[0], None, 1 / values[1], None), {}, accounts)
+        reports = reports + read
+    return MeasuredNetwork(Fit(values[0], None, 1 / values[1], None), {}, reports)

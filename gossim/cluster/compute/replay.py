@@ -125,11 +125,11 @@ class _ForAll(dict[int, Any]):
 @cache_by_file
 def _read(file: str, choices: LogChoices) -> Reading[dict[int, _Rows]]:
     """Return the rows of each rank."""
-    seconds, _, (account,), lines = read_machine_times([file], choices)
+    seconds, _, (report,), lines = read_machine_times([file], choices)
     rows = {name: _Rows(lines[name], times) for name, times in seconds.items()}
-    notes = [*account.warnings, *(f"{file}: {line}" for line in account.drops())]
+    notes = [*report.warnings, *(f"{file}: {line}" for line in report.drops())]
     if not choices.literal:
-        notes.insert(0, f"{file}: is read as a {account.format}, using {listed(account.used, '; ')}")
+        notes.insert(0, f"{file}: is read as a {report.format}, using {listed(report.used, '; ')}")
     if len(rows) == 1 and not (choices.literal and "".join(rows).isdecimal()):
         if choices.worker != "none":
             notes.append(f"{file}: has the steps of one worker, which all workers replay")

@@ -166,14 +166,14 @@ def _of_tests(file: str, contents: set[Content], usual: str, choices: MatrixChoi
         raise InputError(f"{file}: is the output of {min(contents)}, but {quantity} need a matrix or {wanted}{fitted}")
     if choices.unit:
         raise InputError(f"{file}: is the output of {wanted}, which states its units; remove `unit`")
-    links, (account,) = read_links([file], usual == "s")
+    links, (report,) = read_links([file], usual == "s")
     if machines := natural_order(links.complete()):
         values = tuple(tuple(0.0 if a == b else links.between(a, b) for b in machines) for a in machines)
         note = f"{file}: the workers are numbered in this order: {listed(machines)}"
-        return Reading(Matrix(values, [1] * len(machines), tuple(machines), usual), [note, *account.warnings])
+        return Reading(Matrix(values, [1] * len(machines), tuple(machines), usual), [note, *report.warnings])
     which = f"the slowest of {len(links.values)} links" if len(links.values) > 1 else "the link"
     note = f"{file}: {which} that {wanted} tested stands for all, with {links.readable(links.slowest)} one way"
-    return Reading(Matrix((), [], (), usual, links.slowest), [note, *account.warnings])
+    return Reading(Matrix((), [], (), usual, links.slowest), [note, *report.warnings])
 
 
 def align_matrix(matrix: Matrix, file: str, machines: Sequence[str], other_file: str) -> Reading[Matrix]:

@@ -103,29 +103,29 @@ def read_iperf(files: Sequence[str]) -> list[tuple[list[Transfer], ReadReport]]:
     Raises:
         InputError: If a file has no finished test, or a rate of 0.
     """
-    accounts = []
+    reports = []
     found = []
     for file in files:
-        transfers, account = _read_file(file)
-        accounts.append(account)
-        found += [(transfer, account) for transfer in transfers]
+        transfers, report = _read_file(file)
+        reports.append(report)
+        found += [(transfer, report) for transfer in transfers]
     kept = _with_best_method(_without_copies(found))
-    for transfer, account in kept:
-        _warn_of_method(transfer, account)
-    return [([transfer for transfer, source in kept if source is account], account) for account in accounts]
+    for transfer, report in kept:
+        _warn_of_method(transfer, report)
+    return [([transfer for transfer, source in kept if source is report], report) for report in reports]
 
 
 def _without_copies(found: list[tuple[Transfer, ReadReport]]) -> list[tuple[Transfer, ReadReport]]:
     """Leave out the server's report of each transfer that its client also reports."""
     by_clients = Counter((one.connection, one.is_outgoing) for one, _ in found if not one.is_server)
     kept = []
-    for transfer, account in found:
+    for transfer, report in found:
         at_client = (transfer.connection.from_other_end(), not transfer.is_outgoing)
         if transfer.is_server and all(transfer.ends) and by_clients[at_client]:
             by_clients[at_client] -= 1
-            account.dropped["of the server's copy of a test"] += 1
+            report.dropped["of the server's copy of a test"] += 1
         else:
-            kept.append((transfer, account))
+            kept.append((transfer, report))
     return kept
 
 
@@ -135,31 +135,31 @@ def _with_best_method(found: list[tuple[Transfer, ReadReport]]) -> list[tuple[Tr
     for transfer, _ in found:
         best[transfer.ends] = min(transfer.method, best.get(transfer.ends, transfer.method))
     kept = []
-    for transfer, account in found:
+    for transfer, report in found:
         sender, receiver = transfer.ends
         if not sender or transfer.method == best[transfer.ends]:
-            kept.append((transfer, account))
+            kept.append((transfer, report))
         else:
-            account.warn(
+            report.warn(
                 f"{sender} to {receiver} was tested in different ways; {readable_rate(transfer.bytes_per_s)} with "
                 f"[{transfer.method}] is left out in favor of [{best[transfer.ends]}]; to use it, give that test alone"
             )
     return kept
 
 
-def _warn_of_method(transfer: Transfer, account: ReadReport) -> None:
+def _warn_of_method(transfer: Transfer, report: ReadReport) -> None:
     method = transfer.method
     if method.is_udp:
-        account.warn(
+        report.warn(
             "is a UDP test, which sends at the rate that -b sets, so the link may be much faster; measure without -u"
         )
     if method.is_limited:
         limit = readable_rate(transfer.limit_bytes_per_s)
-        account.warn(f"the test was limited to {limit} by -b, so the link may be faster")
+        report.warn(f"the test was limited to {limit} by -b, so the link may be faster")
     if method.is_at_sender:
-        account.warn("has no rate at the receiver, so that of the sender is used, which may be higher")
+        report.warn("has no rate at the receiver, so that of the sender is used, which may be higher")
     if method.streams > 1:
-        account.warn(f"the rate is the sum of {counted(method.streams, 'stream')}; a single connection may be slower")
+        report.warn(f"the rate is the sum of {counted(method.streams, 'stream')}; a single connection may be slower")
 
 
 def _read_file(file: str) -> tuple[list[Transfer], ReadReport]:
@@ -167,13 +167,13 @@ def _read_file(file: str) -> tuple[list[Transfer], ReadReport]:
     objects: list[Any] = []
     if IS_JSON.search(text):
         objects, text = _split_json(text, file)
-    account = ReadReport(file, "JSON output of iperf3" if objects else "output of iperf3")
-    transfers = [*_json_transfers(objects, account), *_text_transfers(text, account)]
+    report = ReadReport(file, "JSON output of iperf3" if objects else "output of iperf3")
+    transfers = [*_json_transfers(objects, report), *_text_transfers(text, report)]
     if not transfers:
         raise InputError(f"{file}: {_cause_of_no_test(objects, text)}")
     if not all(0 < transfer.bytes_per_s < 1e100 for transfer in transfers):
         raise InputError(f"{file}: iperf3 measured a rate of 0")
-    return transfers, account
+    return transfers, report
 
 
 def _cause_of_no_test(objects: list[Any], text: str) -> str:
@@ -217,16 +217,16 @@ class _TextTest:
         self.last_intervals[row["stream"]] = row[0]
 
 
-def _text_transfers(text: str, account: ReadReport) -> Iterator[Transfer]:
-    for test in _text_tests(text, account):
-        transfers = [] if test.is_broken_off else _transfers_of(test, account)
+def _text_transfers(text: str, report: ReadReport) -> Iterator[Transfer]:
+    for test in _text_tests(text, report):
+        transfers = [] if test.is_broken_off else _transfers_of(test, report)
         if not transfers and (test.connections or test.totals):
             name = f"the test with {test.connections[0].remote_host}" if test.connections else "a test"
-            account.warn(f"{name} did not finish, and is left out")
+            report.warn(f"{name} did not finish, and is left out")
         yield from transfers
 
 
-def _text_tests(text: str, account: ReadReport) -> list[_TextTest]:
+def _text_tests(text: str, report: ReadReport) -> list[_TextTest]:
     """Split a text into tests. Titles distinguish the lines of parallel tests."""
     tests = [_TextTest()]
     by_title: dict[str, _TextTest] = {}
@@ -246,7 +246,7 @@ def _text_tests(text: str, account: ReadReport) -> list[_TextTest]:
         # With --bidir, the client prints the totals of the second direction after the server's output.
         if test.quotes_server and not (test.is_done or is_client_start or (row and row["end"] == "C")):
             if row and row["side"]:
-                account.dropped["of the server's copy of a test"] += 1
+                report.dropped["of the server's copy of a test"] += 1
             continue
         if start or (connection and test.totals) or (test.is_done and (connection or row)):
             test = _TextTest(is_server=start is not None and not is_client_start)
@@ -263,7 +263,7 @@ def _text_tests(text: str, account: ReadReport) -> list[_TextTest]:
     return tests
 
 
-def _transfers_of(test: _TextTest, account: ReadReport) -> list[Transfer]:
+def _transfers_of(test: _TextTest, report: ReadReport) -> list[Transfer]:
     """Return the transfer in each direction of a test, or none if the totals of some streams are missing."""
     transfers = []
     for role in dict.fromkeys(row["role"] for row in test.totals):
@@ -295,7 +295,7 @@ def _transfers_of(test: _TextTest, account: ReadReport) -> list[Transfer]:
             transfers.append(Transfer(connection, is_server, is_outgoing, method, _rate(total)))
             if 0 < _number(total["rate"]) < 0.1:
                 printed = f"{total['rate']} {total['prefix']}{total['base']}/sec"
-                account.warn(f"'{printed}' is rounded to one digit; measure without -f")
+                report.warn(f"'{printed}' is rounded to one digit; measure without -f")
     return transfers
 
 
@@ -352,7 +352,7 @@ def _with_both_directions(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     return found
 
 
-def _json_transfers(objects: list[Any], account: ReadReport) -> Iterator[Transfer]:
+def _json_transfers(objects: list[Any], report: ReadReport) -> Iterator[Transfer]:
     is_server = False
     for test in objects:
         try:
@@ -361,9 +361,9 @@ def _json_transfers(objects: list[Any], account: ReadReport) -> Iterator[Transfe
                 is_server = "accepted_connection" in start
                 yield from _transfers_in(start, test["end"], is_server)
             elif start.get("connected") or not is_server:  # A server that is stopped appends an empty test.
-                account.warn(f"a test is left out, because iperf3 failed: {test['error']}")
+                report.warn(f"a test is left out, because iperf3 failed: {test['error']}")
         except (AttributeError, LookupError, TypeError):
-            raise InputError(f"{account.file}: has no end.sum_received.bits_per_second, as iperf3 -J writes") from None
+            raise InputError(f"{report.file}: has no end.sum_received.bits_per_second, as iperf3 -J writes") from None
 
 
 def _transfers_in(start: dict[str, Any], end: dict[str, Any], is_server: bool) -> Iterator[Transfer]:

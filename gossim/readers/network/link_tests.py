@@ -75,17 +75,17 @@ def read_links(
     read: list[tuple[list[LinkTest], ReadReport]] = []
     if are_latencies:
         for file in files:
-            latencies, account = read_ping(file, format_hint)
-            read.append(([LinkTest(*latency) for latency in latencies], account))
+            latencies, report = read_ping(file, format_hint)
+            read.append(([LinkTest(*latency) for latency in latencies], report))
     else:
-        for transfers, account in read_iperf(files):
-            read.append(([LinkTest(*transfer.ends, transfer.bytes_per_s) for transfer in transfers], account))
-    for tests, account in read:
-        account.used += [_describe(test, are_latencies) for test in tests]
+        for transfers, report in read_iperf(files):
+            read.append(([LinkTest(*transfer.ends, transfer.bytes_per_s) for transfer in transfers], report))
+    for tests, report in read:
+        report.used += [_describe(test, are_latencies) for test in tests]
         if any(LOOPBACK.fullmatch(test.receiver) for test in tests):
-            account.warn("measures a machine's connection to itself, not the network")
-        account.warnings = [*dict.fromkeys(account.warnings)]
-    return Links.of([test for tests, _ in read for test in tests], are_latencies), [account for _, account in read]
+            report.warn("measures a machine's connection to itself, not the network")
+        report.warnings = [*dict.fromkeys(report.warnings)]
+    return Links.of([test for tests, _ in read for test in tests], are_latencies), [report for _, report in read]
 
 
 def _describe(test: LinkTest, is_latency: bool) -> str:

@@ -52,8 +52,8 @@ def read_times(
         InputError: If the file has a different format. The message names the file and line.
     """
     if Content.NCCL in contents_of(file):
-        medians, (account,) = read_measurements([file], None, KEYS)
-        return Reading(medians, [*account.warnings, *(f"{file}: {line}" for line in account.drops())])
+        medians, (report,) = read_measurements([file], None, KEYS)
+        return Reading(medians, [*report.warnings, *(f"{file}: {line}" for line in report.drops())])
     required = ["operation", "workers"] if complete else []
     table = Table(file, *required, Wanted("size_bytes", ("size", "bytes")), Wanted("seconds", ("time", "duration", "")))
     operations = _row_operations(table, complete)
@@ -84,31 +84,31 @@ def read_measurements(
 ) -> tuple[dict[MeasuredCase, float], list[ReadReport]]:
     """Return the median seconds of each case in these tables and outputs of nccl-tests, and how they were read."""
     times: dict[MeasuredCase, list[float]] = {}
-    accounts = []
+    reports = []
     nccl_series: list[Series] = []
     for file in files:
         if Content.NCCL in contents_of(file):
-            account = ReadReport(file, "output of all_reduce_perf from nccl-tests")
-            nccl_series += read_nccl_tests(decode_file(file), account, workers, format_hint)
+            report = ReadReport(file, "output of all_reduce_perf from nccl-tests")
+            nccl_series += read_nccl_tests(decode_file(file), report, workers, format_hint)
         else:
             medians, notes = read_times(file)
-            account = ReadReport(file, "times of messages", warnings=[*notes])
+            report = ReadReport(file, "times of messages", warnings=[*notes])
             operations = ", ".join(dict.fromkeys(case.operation for case in medians))
-            account.used.append(f"the median of {counted(len(medians), 'case')} of {operations}")
+            report.used.append(f"the median of {counted(len(medians), 'case')} of {operations}")
             for case, seconds in medians.items():
                 times.setdefault(case, []).append(seconds)
-        accounts.append(account)
+        reports.append(report)
     in_tables = set(times)
     for series in comparable(nccl_series):
         cases = [MeasuredCase("allreduce", series.workers, size_bytes) for size_bytes, _ in series.all_reduces]
         for case, all_reduce in zip(cases, series.all_reduces, strict=True):
             times.setdefault(case, []).append(all_reduce.seconds)
         if not in_tables.isdisjoint(cases):
-            series.account.warn(
+            series.report.warn(
                 "has all-reduces that a table also has, and the median of both is used; "
                 "give only one of them if they measure different libraries or links"
             )
-    return {case: median(seconds) for case, seconds in sorted(times.items())}, accounts
+    return {case: median(seconds) for case, seconds in sorted(times.items())}, reports
 
 
 def _note_mixed_rows(table: Table, cases: list[MeasuredCase]) -> None:

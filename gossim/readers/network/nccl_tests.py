@@ -62,12 +62,12 @@ class Setup(NamedTuple):
 
 
 class Series(NamedTuple):
-    """The all-reduces of one run that have the same setup, and the account of their file."""
+    """The all-reduces of one run that have the same setup, and the report of their file."""
 
     workers: int
     setup: Setup
     all_reduces: list[AllReduce]
-    account: ReadReport
+    report: ReadReport
 
 
 class _Row(NamedTuple):
@@ -79,12 +79,12 @@ class _Row(NamedTuple):
     data_type: str
 
 
-def read_nccl_tests(text: str, account: ReadReport, workers: int | None, format_hint: HintStyle) -> list[Series]:
+def read_nccl_tests(text: str, report: ReadReport, workers: int | None, format_hint: HintStyle) -> list[Series]:
     """Return the in-place all-reduces, which is the kind that DDP uses. `comparable` selects among them.
 
     Args:
         text: The output of one or more runs.
-        account: Receives what was dropped.
+        report: Receives what was dropped.
         workers: The number of ranks, for output that does not list them.
         format_hint: How hints are written.
 
@@ -94,7 +94,7 @@ def read_nccl_tests(text: str, account: ReadReport, workers: int | None, format_
     measured: list[Series] = []
     others: list[str] = []
     for program, ranks, header, lines in _runs(text):
-        rows, operation = _rows(header, lines, account)
+        rows, operation = _rows(header, lines, report)
         listed_ranks = max(Counter(group for group, _ in ranks.values()).values(), default=0)
         possible = _possible_ranks(rows)
         if program and "all_reduce" not in program.lower().replace("allreduce", "all_reduce"):
@@ -104,15 +104,15 @@ def read_nccl_tests(text: str, account: ReadReport, workers: int | None, format_
             if listed_ranks:
                 operation += f" of {listed_ranks} ranks"
         if listed_ranks == 1:
-            raise InputError(f"{account.file}: nccl-tests ran on one rank, which sends nothing")
+            raise InputError(f"{report.file}: nccl-tests ran on one rank, which sends nothing")
         if operation:
             others.append(operation)
-            account.dropped[f"of {operation}"] += len(rows)
+            report.dropped[f"of {operation}"] += len(rows)
         elif rows:
             count = listed_ranks or (possible[0] if len(possible) == 1 else workers)
             if count is None or count not in possible:
                 raise InputError(
-                    f"{account.file}: does not list the ranks, and its busbw fits {possible[0]} to {possible[-1]}; "
+                    f"{report.file}: does not list the ranks, and its busbw fits {possible[0]} to {possible[-1]}; "
                     f"state their number, as with {format_hint('workers', max(possible, key=lambda p: p & -p))}"
                 )
             hosts = len({host for _, host in ranks.values()})
@@ -120,15 +120,15 @@ def read_nccl_tests(text: str, account: ReadReport, workers: int | None, format_
             for row in rows:
                 setup = Setup(row.reduction, row.data_type, hosts, is_cpu_time="cputime" in header)
                 by_setup.setdefault(setup, []).append(AllReduce(row.size_bytes, row.seconds))
-            measured += [Series(count, setup, all_reduces, account) for setup, all_reduces in by_setup.items()]
+            measured += [Series(count, setup, all_reduces, report) for setup, all_reduces in by_setup.items()]
     if not measured:
         found = f"only {others[0]}" if others else "no complete row"
-        raise InputError(f"{account.file}: must be the output of all_reduce_perf from nccl-tests, but has {found}")
+        raise InputError(f"{report.file}: must be the output of all_reduce_perf from nccl-tests, but has {found}")
     return measured
 
 
 def comparable(measured: Sequence[Series]) -> list[Series]:
-    """Keep the series of one setup for each number of ranks, and record in their accounts what is used and left out."""
+    """Keep the series of one setup for each number of ranks, and record in their reports what is used and left out."""
     kept = []
     for workers in dict.fromkeys(series.workers for series in measured):
         candidates = [series for series in measured if series.workers == workers]
@@ -136,10 +136,10 @@ def comparable(measured: Sequence[Series]) -> list[Series]:
         others = [series for series in candidates if series.setup != best]
         kept += [series for series in candidates if series.setup == best]
         for series in others:
-            series.account.dropped["of another redop, type or placement"] += len(series.all_reduces)
+            series.report.dropped["of another redop, type or placement"] += len(series.all_reduces)
         if others:
             names = listed([f"[{series.setup}]" for series in others])
-            others[0].account.warn(
+            others[0].report.warn(
                 f"the all-reduces among {workers} ranks differ; those with [{best}] are used, and not those with "
                 f"{names}; to use one of these, give its rows alone"
             )
@@ -180,7 +180,7 @@ def _runs(text: str) -> Iterator[tuple[str, dict[str, tuple[str, str]], list[str
         yield program, ranks, header, lines
 
 
-def _rows(header: list[str], lines: list[str], account: ReadReport) -> tuple[list[_Row], str]:
+def _rows(header: list[str], lines: list[str], report: ReadReport) -> tuple[list[_Row], str]:
     """Return the rows of one run, and the operation if the columns show that it is not an all-reduce."""
     rows = []
     operation = "" if "redop" in header else "a collective without a reduction"
@@ -193,20 +193,20 @@ def _rows(header: list[str], lines: list[str], account: ReadReport) -> tuple[lis
         named = dict(zip(header, cells, strict=False))
         numbers = [number_or_nan(cell) for cell in cells[at : at + 3]]
         if len(numbers) < 3 or not all(0 <= number < 1e100 for number in numbers):
-            account.dropped["cut off by other output"] += 1
+            report.dropped["cut off by other output"] += 1
             continue
         time_us, algbw, busbw = numbers
         row = _Row(int(cells[0]), time_us * 1e-6, algbw, busbw, named.get("redop", ""), named["type"])
         if not (row.size_bytes and row.seconds):
-            account.dropped["of size 0"] += 1
+            report.dropped["of size 0"] += 1
             continue
         if row.reduction == "none" or named.get("root", "-1") != "-1":
             operation = "a collective with a root or without a reduction"
         if header[at] == "time" and abs(row.size_bytes / row.seconds / 1e9 - row.algbw) > 0.1 * row.algbw + 0.011:
-            account.dropped["whose size and time do not give their algbw"] += 1
+            report.dropped["whose size and time do not give their algbw"] += 1
             continue
         if number_or_nan(named.get("#wrong", "")) > 0:
-            account.warn("the all-reduce computed wrong values (#wrong), so its times are doubtful")
+            report.warn("the all-reduce computed wrong values (#wrong), so its times are doubtful")
         rows.append(row)
     return rows, operation
 
@@ -221,23 +221,23 @@ def _possible_ranks(rows: list[_Row]) -> list[int]:
 
 
 def _describe(series: Series) -> None:
-    """Record in its account that a series is used, and why its times may differ from those of training."""
-    ranks, setup, _, account = series
+    """Record in its report that a series is used, and why its times may differ from those of training."""
+    ranks, setup, _, report = series
     used = f"size (bytes) and in-place time (µs) of all-reduces among {ranks} ranks"
     if setup.hosts:
         used += f" on {counted(setup.hosts, 'host')}"
-    account.used.append(used)
-    account.ignored = ["the out-of-place columns"]
+    report.used.append(used)
+    report.ignored = ["the out-of-place columns"]
     if setup.is_cpu_time:
-        account.warn("has the times of the CPU (-C 1), which do not include the transfer; measure without that option")
+        report.warn("has the times of the CPU (-C 1), which do not include the transfer; measure without that option")
     if setup.reduction not in REDUCTIONS:
-        account.warn(
+        report.warn(
             f"has only the redop {setup.reduction}, but training sums, which may be faster; measure with -o sum"
         )
     if setup.hosts == 1:
-        account.warn("all ranks are on one host, so it measures the links between its GPUs, not the network")
+        report.warn("all ranks are on one host, so it measures the links between its GPUs, not the network")
     elif 0 < setup.hosts < ranks:
-        account.warn(
+        report.warn(
             f"{ranks} ranks share {setup.hosts} hosts, but are read as workers with equal links; this fits an "
             "all-reduce, but messages between hosts, as in gossip, may be much slower"
         )

@@ -109,11 +109,11 @@ def read_ping(file: str, format_hint: HintStyle | None = None) -> tuple[list[Lat
     Raises:
         InputError: If a run has no reply with a readable time, or the file has no run.
     """
-    account = ReadReport(file, "output of ping")
+    report = ReadReport(file, "output of ping")
     latencies: list[Latency] = []
-    for run in _runs(decode_file(file), account):
+    for run in _runs(decode_file(file), report):
         if run.replies or run.mean_s is not None:
-            latencies += _latencies(run, account, format_hint)
+            latencies += _latencies(run, report, format_hint)
         elif run.unreadable:
             raise InputError(
                 f"{file}: has no time with a known unit in {run.unreadable[0]!r}; "
@@ -123,10 +123,10 @@ def read_ping(file: str, format_hint: HintStyle | None = None) -> tuple[list[Lat
             raise InputError(f"{file}: ping received no reply from {run.ends[0]}")
     if not latencies:
         raise InputError(f"{file}: has no reply to ping, and no summary")
-    return latencies, account
+    return latencies, report
 
 
-def _latencies(run: _Run, account: ReadReport, format_hint: HintStyle | None) -> Iterator[Latency]:
+def _latencies(run: _Run, report: ReadReport, format_hint: HintStyle | None) -> Iterator[Latency]:
     """Yield a latency for each machine that replied. Several reply if an excerpt or parallel runs mix their lines."""
     replies_by_machine = run.replies or {"": []}
     for machine, replies in replies_by_machine.items():
@@ -135,14 +135,14 @@ def _latencies(run: _Run, account: ReadReport, format_hint: HintStyle | None) ->
         mean_s = run.mean_s if is_alone and run.mean_s is not None else fmean(times_s)
         yield Latency(*_ends(run, machine, is_alone), mean_s / 2)
         if times_s and mean_s > MAX_MEAN_OVER_MEDIAN * median(times_s):
-            _warn_of_slow_replies(mean_s, median(times_s), account, format_hint)
+            _warn_of_slow_replies(mean_s, median(times_s), report, format_hint)
         for bound_ms in sorted({reply.seconds * 1000 for reply in replies if reply.is_upper_bound}):
-            account.warn(f"'time<{bound_ms:g}ms' is read as {bound_ms:g} ms, so the latency may be much lower")
+            report.warn(f"'time<{bound_ms:g}ms' is read as {bound_ms:g} ms, so the latency may be much lower")
     if run.loss and _number(run.loss):
-        account.warn(f"{run.loss}% of the packets were lost; losses are not simulated unless you set network.loss")
+        report.warn(f"{run.loss}% of the packets were lost; losses are not simulated unless you set network.loss")
     if run.unreadable:
-        account.dropped["without a readable time"] += len(run.unreadable)
-        account.warn(f"has no time with a known unit in {run.unreadable[0]!r}, so such lines are left out")
+        report.dropped["without a readable time"] += len(run.unreadable)
+        report.warn(f"has no time with a known unit in {run.unreadable[0]!r}, so such lines are left out")
 
 
 def _ends(run: _Run, machine: str, is_alone: bool) -> tuple[str, str]:
@@ -156,17 +156,17 @@ def _ends(run: _Run, machine: str, is_alone: bool) -> tuple[str, str]:
     return "", machine
 
 
-def _warn_of_slow_replies(mean_s: float, median_s: float, account: ReadReport, format_hint: HintStyle | None) -> None:
+def _warn_of_slow_replies(mean_s: float, median_s: float, report: ReadReport, format_hint: HintStyle | None) -> None:
     text = (
         f"slow replies raise the mean round trip to {readable_time(mean_s)}, which is used; the median is "
         f"{readable_time(median_s)}, or {readable_time(median_s / 2)} one way"
     )
     if format_hint:
         text += f", which {format_hint('latency', f'{median_s * 500:.4g}ms')} chooses"
-    account.warn(text)
+    report.warn(text)
 
 
-def _runs(text: str, account: ReadReport) -> Iterator[_Run]:
+def _runs(text: str, report: ReadReport) -> Iterator[_Run]:
     """Split a text into runs, each of which ends with its summary or before the next first line."""
     run = _Run()
     packets: set[str] = set()
@@ -174,14 +174,14 @@ def _runs(text: str, account: ReadReport) -> Iterator[_Run]:
         if len(line) > LONGEST_LINE:
             continue
         if summary := SUMMARY.search(line):
-            run.mean_s = _mean_of_summary(summary[1], account)
+            run.mean_s = _mean_of_summary(summary[1], report)
             if run.mean_s is None:
                 run.unreadable.append(line.strip())
             yield run
             run = _Run()
             packets = set()
         elif _is_reply(line):
-            _add_reply(line, run, packets, account)
+            _add_reply(line, run, packets, report)
         elif started := _started_run(line):
             yield run
             run = started
@@ -223,7 +223,7 @@ def _is_reply(line: str) -> bool:
     return any(":" in address for address in _addresses(line))
 
 
-def _add_reply(line: str, run: _Run, packets: set[str], account: ReadReport) -> None:
+def _add_reply(line: str, run: _Run, packets: set[str], report: ReadReport) -> None:
     """Add a reply to a run. Its time is the field after the TTL, or on Windows the one before it."""
     head, *tail = TTL.split(FLAG.sub("", line), maxsplit=1)
     has_ttl = bool(tail)
@@ -236,14 +236,14 @@ def _add_reply(line: str, run: _Run, packets: set[str], account: ReadReport) -> 
     if time and time[0] == "<1m":  # Some translations of Windows cut the unit.
         seconds = 1e-3
     elif time and (has_ttl or "seq" not in head or time_unit_key(time["unit"])):
-        seconds = _seconds(time["number"], time["unit"], account)
+        seconds = _seconds(time["number"], time["unit"], report)
     if time is None or seconds is None:
         if has_ttl:  # Without it, the line reports an error, such as an unreachable host.
             run.unreadable.append(line.strip())
         return
     packet = "".join(last_before).strip()
     if "DUP!" in line or (FLAG.search(line) and packet in packets):
-        account.dropped["of duplicate replies"] += 1
+        report.dropped["of duplicate replies"] += 1
         return
     packets.add(packet)
     run.replies.setdefault(_replier(head), []).append(_Reply(seconds, is_upper_bound=time["sign"] == "<"))
@@ -259,7 +259,7 @@ def _replier(text: str) -> str:
     return machines[-1] if machines else ""
 
 
-def _mean_of_summary(text: str, account: ReadReport) -> float | None:
+def _mean_of_summary(text: str, report: ReadReport) -> float | None:
     """Return the mean in a text such as `1.0/2.0/3.0/0.5 ms`, in seconds, or None if it is not of this form."""
     times = SUMMARY_TIMES.match(text)
     if times is None:
@@ -267,15 +267,15 @@ def _mean_of_summary(text: str, account: ReadReport) -> float | None:
     least, mean, most, unit = times.groups()
     if not _number(least) <= _number(mean) <= _number(most):
         return None
-    return _seconds(mean, unit, account)
+    return _seconds(mean, unit, report)
 
 
-def _seconds(number: str, unit: str, account: ReadReport) -> float | None:
+def _seconds(number: str, unit: str, report: ReadReport) -> float | None:
     """Convert a time to seconds, or return None if its unit is unknown."""
     key = time_unit_key(normalise_unit(unit))
     if key is None and not unit.isascii():
         key = "ms"
-        account.warn(f"the unit {unit!r} is read as milliseconds, which ping prints in every language")
+        report.warn(f"the unit {unit!r} is read as milliseconds, which ping prints in every language")
     if key is None:
         return None
     return _number(number) / (1 / UNITS[key].factor)

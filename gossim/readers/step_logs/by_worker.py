@@ -71,15 +71,15 @@ class StepRows:
         is_clock: Whether the step times were taken from timestamps.
     """
 
-    def __init__(self, table: Table, owner: str, choices: LogChoices, account: ReadReport):
+    def __init__(self, table: Table, owner: str, choices: LogChoices, report: ReadReport):
         self.table = table
         self.choices = choices
-        self.account = account
+        self.report = report
         self.format_hint = choices.format_hint
         self._evaluation = table.rows_where([])
         if not keeps_evaluation(choices):
             self._evaluation.rows = evaluation_rows(table)
-        self.used = select_rows(table, choices, account)
+        self.used = select_rows(table, choices, report)
         self.workers, self.worker_columns = workers_of_rows(table, owner, choices)
         rows: dict[Worker, list[int]] = {}
         for row, worker in enumerate(self.workers):
@@ -104,14 +104,14 @@ class StepRows:
             self._values[key] = seconds_of(self.table, source.place, self.choices, source.is_clock)
         return self._values[key]
 
-    def steps(self, source: Source, account: ReadReport) -> dict[Worker, Steps]:
-        """Return the step times of each worker in a source, and record in `account` what is dropped or doubtful."""
+    def steps(self, source: Source, report: ReadReport) -> dict[Worker, Steps]:
+        """Return the step times of each worker in a source, and record in `report` what is dropped or doubtful."""
         seconds = self.column(source).seconds
         steps = {}
         for worker, rows in self.groups.items():
             rows = rows[np.isfinite(seconds[rows])]
             if source.is_clock:
-                found = self._between_timestamps(source, seconds, rows, account)
+                found = self._between_timestamps(source, seconds, rows, report)
             else:
                 found = self._stated(source, seconds, rows)
             if found:
@@ -175,27 +175,27 @@ class StepRows:
         return Steps(times, np.ones(len(rows)), stride, self.table.line_number(rows[0]), self.numbers[rows])
 
     def _between_timestamps(
-        self, source: Source, clock_s: np.ndarray, rows: np.ndarray, account: ReadReport
+        self, source: Source, clock_s: np.ndarray, rows: np.ndarray, report: ReadReport
     ) -> Steps | None:
         """Return the time per step between one worker's rows, without the time of evaluations."""
         evaluations = self.evaluations(source)
         is_evaluation = np.isin(self.lines[rows], evaluations.lines)
-        account.dropped["of evaluation"] += int(is_evaluation.sum())
+        report.dropped["of evaluation"] += int(is_evaluation.sum())
         rows = rows[~is_evaluation]
         is_counted = np.isfinite(self.numbers[rows])
         uses_numbers = not self.choices.steps_per_row and bool(is_counted.any())
         if uses_numbers:
-            account.dropped["without a step number"] += int((~is_counted).sum())
+            report.dropped["without a step number"] += int((~is_counted).sum())
             rows = rows[is_counted]
             counts = self.numbers[rows]
         else:
             counts = np.arange(len(rows)) * float(self.choices.steps_per_row or 1)
         readings = Readings(self.lines[rows], clock_s[rows], counts, self.numbers[rows])
         is_first = readings.first_of_each_step()
-        account.dropped["of a step that the row before has too"] += int((~is_first).sum())
+        report.dropped["of a step that the row before has too"] += int((~is_first).sum())
         intervals = intervals_of(at_ticks(readings.at(is_first)), evaluations)
         advances = (intervals.elapsed_s > 0) & (intervals.spans > 0)
-        self._check_intervals(source, intervals, advances, uses_numbers, account)
+        self._check_intervals(source, intervals, advances, uses_numbers, report)
         if not advances.any():
             return None
         spans = intervals.spans[advances]
@@ -204,7 +204,7 @@ class StepRows:
         return Steps(intervals.elapsed_s[advances] / spans, spans, stride, line, np.full(len(spans), np.nan))
 
     def _check_intervals(
-        self, source: Source, intervals: Intervals, advances: np.ndarray, uses_numbers: bool, account: ReadReport
+        self, source: Source, intervals: Intervals, advances: np.ndarray, uses_numbers: bool, report: ReadReport
     ) -> None:
         """Record the intervals that are dropped. Raises InputError if evaluation leaves none."""
         label = self.label(source.place)
@@ -215,16 +215,16 @@ class StepRows:
                 f"{self.evaluations(source).lines[-1]}, so {label} does not give the time of training alone; log the "
                 f"step time, or {self.format_hint.by_hand()}"
             )
-        account.dropped["whose time since the row before includes an evaluation"] += int(interrupted.sum())
+        report.dropped["whose time since the row before includes an evaluation"] += int(interrupted.sum())
         if intervals.follow_evaluation.any():
-            account.used.append("the end of each validation, from which the next steps are timed")
+            report.used.append("the end of each validation, from which the next steps are timed")
         restarts = ~advances & ~interrupted
-        account.dropped["at which the steps or the clock start again"] += int(restarts.sum())
+        report.dropped["at which the steps or the clock start again"] += int(restarts.sum())
         if uses_numbers:
             restarts &= intervals.elapsed_s * intervals.spans < 0  # rows that are merely out of order agree
         if restarts.sum() > max(1, advances.sum() / 5):
             what = "the step number or " if uses_numbers else ""
-            account.fail(
+            report.fail(
                 f"{what}{label} decreases in {restarts.sum():,} of {len(restarts) + 1:,} rows, which a count of steps "
                 "and a clock rarely do",
                 f"if {label} has durations, add {self.format_hint('column', label)}",

@@ -41,7 +41,7 @@ def choose_source(log: StepRows) -> Source:
             )
         if best.role != Role.ELAPSED:
             return best._replace(is_clock=False)
-        log.account.warn(f"{name} grows from row to row, and is read as a clock; for durations, add {as_steps}")
+        log.report.warn(f"{name} grows from row to row, and is read as a clock; for durations, add {as_steps}")
     _compare(log, best, [other for other in others if other.is_clock == best.is_clock])
     return best
 
@@ -65,7 +65,7 @@ def _compare(log: StepRows, best: Source, others: list[Source]) -> None:
         )
         if _preference(log, other) == _preference(log, best) and not other.is_clock:
             raise InputError(f"{log.table.file}: {readings}; choose with {_hint(log, best)} or {_hint(log, other)}")
-        log.account.warn(f"{readings}; the first is used, and {_hint(log, other)} chooses the second")
+        log.report.warn(f"{readings}; the first is used, and {_hint(log, other)} chooses the second")
 
 
 def _sources(log: StepRows) -> list[Source]:
@@ -102,7 +102,7 @@ def _tensorboard_value(log: StepRows) -> list[Source]:
     if meaning and meaning.role <= Role.DURATION:
         log.table.header[place] = tag.metric
         return [Source(place, meaning.role, False)]
-    log.account.warn(
+    log.report.warn(
         "the file does not say what Value is, so the steps are timed by Wall time; if Value is the step time, add "
         f"{log.format_hint('column', log.table.names[place])}"
     )

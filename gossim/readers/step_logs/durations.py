@@ -52,7 +52,7 @@ def read_steps(log: StepRows) -> dict[Worker, Steps]:
     if source.is_clock and not log.choices.steps_per_row:
         _require_step_numbers(log)
     _record_columns(log, source, values)
-    steps = log.steps(source, log.account)
+    steps = log.steps(source, log.report)
     if not steps:
         reason = ", as it never advances" if source.is_clock else ""
         raise InputError(f"{table.file}: has no step times in {table.names[source.place]}{reason}")
@@ -60,7 +60,7 @@ def read_steps(log: StepRows) -> dict[Worker, Steps]:
         if log.worker_columns and not worker.name and values.given[rows].any():
             raise InputError(f"{table.where(log.worker_columns[-1], rows[0])}'': must name a machine")
         if worker not in steps and worker.name:
-            log.account.warn(f"{worker.name} has no step times, and is left out")
+            log.report.warn(f"{worker.name} has no step times, and is left out")
     _check(log, source, values, steps)
     return _without_evaluation(log, source, _without_communication(log, source, steps))
 
@@ -89,21 +89,21 @@ def _require_step_numbers(log: StepRows) -> None:
 
 
 def _record_columns(log: StepRows, source: Source, values: Values) -> None:
-    account = log.account
+    report = log.report
     name = log.table.names[source.place]
-    account.dropped[f"without a value in {log.label(source.place)}"] += int((~values.given).sum())
+    report.dropped[f"without a value in {log.label(source.place)}"] += int((~values.given).sum())
     if values.doubt:
-        account.warnings.append(values.doubt)
+        report.warnings.append(values.doubt)
     kind = "timestamps" if source.is_clock else "step times"
-    account.used.append(f"{name} ({kind}, in {values.unit})")
-    account.used += [f"{column} (worker)" for column in log.worker_columns]
-    account.used += [f"{column} (selects rows)" for column in log.used]
+    report.used.append(f"{name} ({kind}, in {values.unit})")
+    report.used += [f"{column} (worker)" for column in log.worker_columns]
+    report.used += [f"{column} (selects rows)" for column in log.used]
     log.used += [name, *log.worker_columns]
     if log.table.has("unit"):
         log.used.append("unit")
     if log.step is not None:
         log.used.append(log.table.names[log.step])
-        account.used.append(f"{log.table.names[log.step]} (step number)")
+        report.used.append(f"{log.table.names[log.step]} (step number)")
 
 
 def _check(log: StepRows, source: Source, values: Values, steps: dict[Worker, Steps]) -> None:
@@ -117,7 +117,7 @@ def _check(log: StepRows, source: Source, values: Values, steps: dict[Worker, St
     if not log.choices.literal:
         _check_ignored_times(log, source)
     if stride > 1 and not log.choices.literal:
-        log.account.warn(
+        log.report.warn(
             f"has one row for {stride:g} steps, so it may hide slow steps, which delay synchronous training most"
         )
     if not source.is_clock:
@@ -126,7 +126,7 @@ def _check(log: StepRows, source: Source, values: Values, steps: dict[Worker, St
 
 def _check_clock(log: StepRows, source: Source, values: Values, stride: float, median_s: float) -> None:
     """Warn if the steps between timestamps are not surely counted, or the timestamps are coarse."""
-    warn = log.account.warn
+    warn = log.report.warn
     counter = None
     if log.step is not None and np.isfinite(log.numbers).any():
         counter = owner_and_metric(log.table.names[log.step])[1]
@@ -212,9 +212,9 @@ def _report_disagreement(
         advice = "the first is used; check its unit and whether it is the time of one whole step"
     may_skip_steps = per == "row" and comparison.clock_s > comparison.stated_s
     if comparison.factor > GROSS_TOLERANCE and not may_skip_steps:
-        log.account.fail(finding, advice)
+        log.report.fail(finding, advice)
     else:
-        log.account.warn(f"{finding}; {advice}")
+        log.report.warn(f"{finding}; {advice}")
 
 
 def _check_steps_per_row(log: StepRows, source: Source, stride: float, median_s: float) -> None:
@@ -228,13 +228,13 @@ def _check_steps_per_row(log: StepRows, source: Source, stride: float, median_s:
         else:
             reading = f"one step, not as the time of {stride:g} steps"
             other = f"{log.format_hint('steps_per_row', round(stride))} gives {readable_time(median_s / stride)}"
-        log.account.warn(
+        log.report.warn(
             f"the steps go by {stride:g}, and {label} is read as {reading}: {readable_time(median_s)} per step; {other}"
         )
     elif log.step is None and table.has("epoch") and source.role >= Role.DURATION:
         epochs = [*zip(log.workers, table.strings("epoch"), strict=True)]
         if len({*epochs}) == len(epochs) > len(log.groups):
-            log.account.warn(
+            log.report.warn(
                 f"each row has its own epoch, but {label} is read as one step; if an epoch has 100 steps, for example, "
                 f"add {log.format_hint('steps_per_row', 100)}"
             )
@@ -247,12 +247,12 @@ def _check_durations(log: StepRows, source: Source, values: Values) -> None:
     workers = list(compress(log.workers, values.given))
     name = log.table.names[source.place]
     as_clock = f"add {log.format_hint('clock', log.label(source.place))}"
-    log.account.warnings += step_log_warnings(kept, name, workers, seconds, as_clock)
+    log.report.warnings += step_log_warnings(kept, name, workers, seconds, as_clock)
     grows = len(seconds) > 1 and np.all(np.diff(seconds) > 0) and seconds[-1] > 1.5 * seconds[0]  # a short log
     if source.role >= Role.DURATION and (grows or rises_like_a_clock(workers, seconds.tolist())):
-        log.account.failed_checks.append(f"{name} grows from row to row, like a running total")
+        log.report.failed_checks.append(f"{name} grows from row to row, like a running total")
     for warning in hidden_groups(kept, seconds, log.used, log.worker_columns, log.choices):
-        log.account.warn(warning)
+        log.report.warn(warning)
 
 
 def _check_ignored_times(log: StepRows, source: Source) -> None:
@@ -267,13 +267,13 @@ def _check_ignored_times(log: StepRows, source: Source) -> None:
         other = log.label(place)
         if WAITING.search(words) and not PARTS.search(words) and not choices.subtract and source.role != Role.COMPUTE:
             hint = log.format_hint("subtract", other)
-            log.account.warn(f"if {other} is communication within {label}, it counts twice; {hint} removes it")
+            log.report.warn(f"if {other} is communication within {label}, it counts twice; {hint} removes it")
         elif source.role >= Role.DURATION and not (PARTS.search(words) or choices.column or choices.clock):
             hint = log.format_hint("column", other)
-            log.account.warn(f"{label} is used, and {other} is ignored; if that is the step time, add {hint}")
+            log.report.warn(f"{label} is used, and {other} is ignored; if that is the step time, add {hint}")
     highest = table.names[source.place] + "__MAX"
     if highest in table.names and table.strings(table.names.index(highest)) != table.strings(source.place):
-        log.account.warn(f"{label} is a mean over several runs or steps, as it differs from {label}__MAX")
+        log.report.warn(f"{label} is a mean over several runs or steps, as it differs from {label}__MAX")
 
 
 def _without_evaluation(log: StepRows, source: Source, steps: dict[Worker, Steps]) -> dict[Worker, Steps]:
@@ -290,7 +290,7 @@ def _without_evaluation(log: StepRows, source: Source, steps: dict[Worker, Steps
         earlier = np.searchsorted(evaluations, log.lines[rows[is_timed[rows]]])
         follows = np.diff(earlier, prepend=earlier[0]) > 0
         keep = ~follows | (one.seconds <= STILL_SLOW * np.median(one.seconds[~follows]))
-        log.account.dropped["whose slow step directly follows an evaluation"] += int((~keep).sum())
+        log.report.dropped["whose slow step directly follows an evaluation"] += int((~keep).sum())
         kept[worker] = one._replace(seconds=one.seconds[keep], spans=one.spans[keep], numbers=one.numbers[keep])
     return kept
 
@@ -309,11 +309,11 @@ def _without_communication(log: StepRows, source: Source, steps: dict[Worker, St
         logged = log.label(place)
         if log.choices.column or source.is_clock:
             hint = log.format_hint("subtract", logged)
-            log.account.warn(f"if {label} includes {logged}, communication counts twice; {hint} removes it")
+            log.report.warn(f"if {label} includes {logged}, communication counts twice; {hint} removes it")
             return steps
         hint = log.format_hint("subtract", "0s")
         setting = f"{label} minus {logged}"
-        log.account.warn(f"{logged} is subtracted from {label}, because communication is simulated; {hint} keeps it")
+        log.report.warn(f"{logged} is subtracted from {label}, because communication is simulated; {hint} keeps it")
     elif places := named(table.names, stated):
         place = places[0]
     elif re.match(WITH_UNIT, stated):
@@ -324,7 +324,7 @@ def _without_communication(log: StepRows, source: Source, steps: dict[Worker, St
     if place is None:
         constant_s = step_seconds(str(stated), setting)
         less = dict.fromkeys(steps, np.array(constant_s))
-        log.account.used.append(f"{readable_time(constant_s)} of communication, subtracted from each step")
+        log.report.used.append(f"{readable_time(constant_s)} of communication, subtracted from each step")
     else:
         less = _logged(log, source, place, steps)
     steps = {worker: one._replace(seconds=one.seconds - less[worker]) for worker, one in steps.items()}
@@ -345,8 +345,8 @@ def _logged(log: StepRows, source: Source, place: int, steps: dict[Worker, Steps
     for row in np.flatnonzero(values.given & ~(values.seconds >= 0))[:1]:
         raise invalid_cell(table, place, row, "a number >= 0", log.choices)
     if values.doubt:
-        log.account.warnings.append(values.doubt)
-    log.account.used.append(f"{table.names[place]} (communication, in {values.unit}, subtracted)")
+        log.report.warnings.append(values.doubt)
+    log.report.used.append(f"{table.names[place]} (communication, in {values.unit}, subtracted)")
     log.used.append(table.names[place])
     timed = log.column(source).given
     seconds = np.nan_to_num(values.seconds) / (log.choices.steps_per_row or 1)

@@ -33,16 +33,16 @@ MAX_EXPANDED = 10_000
 Key = TypeVar("Key")
 
 
-def cleaned(steps: dict[Key, Steps], choices: LogChoices, account: ReadReport) -> dict[Key, np.ndarray]:
+def cleaned(steps: dict[Key, Steps], choices: LogChoices, report: ReadReport) -> dict[Key, np.ndarray]:
     """Return each worker's step times without warm-up and without excluded stalls, each time with the same weight."""
-    count = _warm_up(steps.values(), choices, account) if choices.warm_up is None else choices.warm_up
-    account.dropped[f"as warm-up (the first {count} of each worker)"] += count * len(steps)
+    count = _warm_up(steps.values(), choices, report) if choices.warm_up is None else choices.warm_up
+    report.dropped[f"as warm-up (the first {count} of each worker)"] += count * len(steps)
     kept = {key: np.arange(len(one.seconds)) >= count for key, one in steps.items()}
     if choices.warm_up is None and not choices.literal:
         for key, one in steps.items():
             restarts = _start_ups(one) & kept[key]
             if (kept[key] & ~restarts).any():
-                account.dropped["whose times include the start-up of a resumed job"] += int(restarts.sum())
+                report.dropped["whose times include the start-up of a resumed job"] += int(restarts.sum())
                 kept[key] &= ~restarts
     if choices.drop_above is not None:
         limit_s = step_seconds(choices.drop_above, f"{choices.format_hint.name('drop_above')} {choices.drop_above}")
@@ -51,15 +51,15 @@ def cleaned(steps: dict[Key, Steps], choices: LogChoices, account: ReadReport) -
             in_all = np.logical_and.reduce([*short.values()])
             short = dict.fromkeys(short, np.asarray(in_all))
         slow = sum(int((kept[key] & ~short[key]).sum()) for key in steps)
-        account.dropped[f"of steps that took over {readable_time(limit_s)}"] += slow
+        report.dropped[f"of steps that took over {readable_time(limit_s)}"] += slow
         kept = {key: kept[key] & short[key] for key in steps}
     seconds = {key: _evenly_weighted(one.seconds[kept[key]], one.spans[kept[key]]) for key, one in steps.items()}
     if choices.drop_above is None and not choices.literal and all(map(len, seconds.values())):
-        _report_stalls(seconds.values(), choices, account)
+        _report_stalls(seconds.values(), choices, report)
     return seconds
 
 
-def _warm_up(logs: Collection[Steps], choices: LogChoices, account: ReadReport) -> int:
+def _warm_up(logs: Collection[Steps], choices: LogChoices, report: ReadReport) -> int:
     """Return the number of leading rows to drop, and warn about the other reading."""
     certain, possible = map(max, zip(*map(_slow_start, logs), strict=True))
     shortest = min(len(log.seconds) for log in logs)
@@ -74,16 +74,16 @@ def _warm_up(logs: Collection[Steps], choices: LogChoices, account: ReadReport) 
         return max(float(np.average(log.seconds[first:], weights=log.spans[first:])) for log in logs)
 
     if count:
-        account.warn(
+        report.warn(
             f"warm-up is dropped up to step {count} of the log, which leaves a mean of {readable_time(mean_s(count))}; "
             f"{choices.format_hint('warm_up', 0)} keeps it, for a mean of {readable_time(mean_s(0))}"
         )
         return count
     if any(len(log.seconds) == 2 and log.seconds[0] > WARM_UP_FACTOR * log.seconds[1] for log in logs):
-        account.warn("has only two times, of which the first is far longer; both may include the start-up, so log more")
+        report.warn("has only two times, of which the first is far longer; both may include the start-up, so log more")
     slow = certain if choices.literal else possible
     if slow < shortest / 2 and mean_s(0) > (1 + NOTICEABLE) * mean_s(slow):
-        account.warn(
+        report.warn(
             f"the log is slow up to step {slow}, which raises the mean from {readable_time(mean_s(slow))} to "
             f"{readable_time(mean_s(0))}; if that is warm-up, add {choices.format_hint('warm_up', slow)}"
         )
@@ -145,13 +145,13 @@ def _evenly_weighted(seconds: np.ndarray, spans: np.ndarray) -> np.ndarray:
     return np.maximum((np.diff(elapsed_s) / np.diff(edges)).round(9), 1e-9)
 
 
-def _report_stalls(logs: Collection[np.ndarray], choices: LogChoices, account: ReadReport) -> None:
+def _report_stalls(logs: Collection[np.ndarray], choices: LogChoices, report: ReadReport) -> None:
     limit_s = round_significant(STALL_FACTOR * max(np.median(log) for log in logs), 2)
     log = max(logs, key=lambda log: log[log > limit_s].sum() / log.sum())
     stalls = log[log > limit_s]
     usual_s = float(log[log <= limit_s].mean())
     if log.mean() > (1 + NOTICEABLE) * usual_s:
-        account.warn(
+        report.warn(
             f"the mean step of a worker is {readable_time(log.mean())} with its {counted(len(stalls), 'stall')} of up "
             f"to {readable_time(stalls.max())}, and {readable_time(usual_s)} without; stalls are simulated, unless you "
             f"add {choices.format_hint('drop_above', f'{limit_s:g}s')}"

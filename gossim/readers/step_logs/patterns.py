@@ -137,16 +137,16 @@ def _tried(candidate: Candidate, index: int, lines: list[str], trial: Trial) -> 
     reasons = []
     for pattern in filter(None, (candidate.pattern, candidate.as_clock)):
         try:
-            seconds, account = trial(pattern, lines)
+            seconds, report = trial(pattern, lines)
         except CellError as error:
             reasons.append(error.finding)
             continue
         except InputError:
             reasons.append(f"{example}, the times cannot be read as those of single training steps")
             continue
-        if not account.failed_checks:
+        if not report.failed_checks:
             return Suggestion(candidate._replace(pattern=pattern), index, seconds)
-        reasons.append(f"{example}, {account.failed_checks[0]}")
+        reasons.append(f"{example}, {report.failed_checks[0]}")
     raise _Failed(reasons[0])
 
 

@@ -35,13 +35,13 @@ class MachineTimes(NamedTuple):
     Attributes:
         seconds: The step times.
         hosts: The host of each machine, or "" if it is unknown.
-        accounts: How each file was read.
+        reports: How each file was read.
         lines: The line of each machine's first row.
     """
 
     seconds: dict[str, np.ndarray]
     hosts: dict[str, str]
-    accounts: list[ReadReport]
+    reports: list[ReadReport]
     lines: dict[str, int]
 
 
@@ -52,21 +52,21 @@ def read_machine_times(files: Sequence[Path | str], choices: LogChoices | None =
         choices = choices._replace(column=None)
     _check(files, choices)
     choices = choices._replace(unit=choices.unit and step_unit(choices.unit))
-    parts, accounts = _read_files([*map(str, files)], choices)
-    summary = accounts[0] if len(files) == 1 else ReadReport(listed([*map(str, files)]), "together")
+    parts, reports = _read_files([*map(str, files)], choices)
+    summary = reports[0] if len(files) == 1 else ReadReport(listed([*map(str, files)]), "together")
     seconds = cleaned({worker: _joined(steps) for worker, steps in parts.items()}, choices, summary)
     if not all(map(len, seconds.values())):
         raise InputError(f"{summary.file}: has no step times left for a worker; {'; '.join(summary.drops())}")
     _warn_of_similar_names([*parts], summary)
     if len(files) > 1 and (summary.warnings or summary.drops()):
-        accounts.append(summary)
+        reports.append(summary)
     is_unique = len({worker.name for worker in parts}) == len(parts)
     by_name = {worker.name if is_unique else "/".join(worker): worker for worker in parts}
     by_name = {name: by_name[name] for name in natural_order([*by_name])}
     return MachineTimes(
         {name: seconds[worker] for name, worker in by_name.items()},
         {name: worker.host for name, worker in by_name.items()},
-        accounts,
+        reports,
         {name: parts[worker][0].line for name, worker in by_name.items()},
     )
 
@@ -74,26 +74,26 @@ def read_machine_times(files: Sequence[Path | str], choices: LogChoices | None =
 def _read_files(files: Sequence[str], choices: LogChoices) -> tuple[dict[Worker, list[Steps]], list[ReadReport]]:
     """Return each worker's step times in each file that has some, and how the files were read."""
     parts: dict[Worker, list[Steps]] = {}
-    accounts: list[ReadReport] = []
+    reports: list[ReadReport] = []
     first_in: dict[Worker, str] = {}
     spelled: dict[tuple[str, ...], Worker] = {}
     stems_differ = len({Path(file).stem for file in files}) == len(files)
     for file in files:
         try:
-            table, account = open_log(file, choices, partial(_try_pattern, file, choices))
-            by_worker, columns = _read_table(table, account, choices)
+            table, report = open_log(file, choices, partial(_try_pattern, file, choices))
+            by_worker, columns = _read_table(table, report, choices)
         except MemoryError:
             raise InputError(f"{file}: does not fit into the memory; {LOG_BYTES.remedy}") from None
-        accounts.append(account)
+        reports.append(report)
         for written, steps in by_worker.items():
             if not written.name and len(files) > 1 and choices.worker is None:
                 name = Path(file).stem if stems_differ else file
                 written = Worker(name, name)
-                account.used.append(f"the file as the worker {name}")
+                report.used.append(f"the file as the worker {name}")
             worker = spelled.setdefault(tuple(map(fold_name, written)), written)
             if written != worker:
                 names = " and ".join("/".join(dict.fromkeys(filter(None, one))) for one in (worker, written))
-                account.warn(f"{names} differ only in spelling, and are read as the same machine; if not, rename one")
+                report.warn(f"{names} differ only in spelling, and are read as the same machine; if not, rename one")
             is_local = choices.worker is None and not worker.host and LOCAL.fullmatch(worker.name)
             if is_local and first_in.setdefault(worker, file) != file:
                 message = (
@@ -104,15 +104,15 @@ def _read_files(files: Sequence[str], choices: LogChoices) -> tuple[dict[Worker,
                     message += f", and if they are parts of one log, {choices.format_hint('worker', ','.join(columns))}"
                 raise InputError(message)
             parts.setdefault(worker, []).append(steps)
-    return parts, accounts
+    return parts, reports
 
 
 def _try_pattern(file: str, choices: LogChoices, pattern: str, lines: list[str]) -> tuple[np.ndarray, ReadReport]:
     """Return the step times of all workers that a pattern finds in these lines, and how they were read."""
     choices = LogChoices(unit=choices.unit, steps_per_row=choices.steps_per_row, format_hint=choices.format_hint)
-    table, account = open_text(file, lines, pattern, choices)
-    steps, _ = _read_table(table, account, choices)
-    return np.concatenate([one.seconds for one in steps.values()]), account
+    table, report = open_text(file, lines, pattern, choices)
+    steps, _ = _read_table(table, report, choices)
+    return np.concatenate([one.seconds for one in steps.values()]), report
 
 
 def _check(files: Sequence[Path | str], choices: LogChoices) -> None:
@@ -129,17 +129,17 @@ def _check(files: Sequence[Path | str], choices: LogChoices) -> None:
         raise InputError(f"{next(path for path in paths if paths.count(path) > 1)}: is given twice")
 
 
-def _warn_of_similar_names(workers: Sequence[Worker], account: ReadReport) -> None:
+def _warn_of_similar_names(workers: Sequence[Worker], report: ReadReport) -> None:
     """Warn about names that differ only in a domain, in punctuation or in leading zeros, as `n1` and `n-01.lan` do."""
     first: dict[tuple[str, str], str] = {}
     for host, name in (worker for worker in workers if worker.name[:1].isalpha() and "/" not in worker.name):
         words = re.findall(r"[^\W\d_]+|\d+", re.sub(r"(\.[a-z][\w-]*)+$", "", name.lower()))
         key = "" if host == name else host, " ".join(word.lstrip("0") for word in words)
         if first.setdefault(key, name) != name:
-            account.warn(f"{first[key]} and {name} are read as two machines; if they are the same machine, rename one")
+            report.warn(f"{first[key]} and {name} are read as two machines; if they are the same machine, rename one")
 
 
-def _read_table(table: Table, account: ReadReport, choices: LogChoices) -> tuple[dict[Worker, Steps], list[str]]:
+def _read_table(table: Table, report: ReadReport, choices: LogChoices) -> tuple[dict[Worker, Steps], list[str]]:
     """Return the step times in the table of one file, and the columns that identify its workers."""
     if isinstance(table, MatchedTable) and table.time and not (choices.column or choices.clock):
         choices = choices._replace(column=table.time)
@@ -147,13 +147,13 @@ def _read_table(table: Table, account: ReadReport, choices: LogChoices) -> tuple
     used = set[str]()
     columns: list[str] = []
     is_whole = False
-    for owner, part in split_by_owner(table, choices, account).items():
+    for owner, part in split_by_owner(table, choices, report).items():
         if not part.rows:
-            account.warn(f"{owner} has no values, and is left out")
+            report.warn(f"{owner} has no values, and is left out")
             continue
-        rows = StepRows(part, owner, choices, account)
+        rows = StepRows(part, owner, choices, report)
         if isinstance(part, MatchedTable):
-            warn_of_mixed_lines(part, account, choices)
+            warn_of_mixed_lines(part, report, choices)
         for worker, times in read_steps(rows).items():
             steps[worker] = _joined([steps[worker], times]) if worker in steps else times
         used.update(rows.used)
@@ -163,14 +163,14 @@ def _read_table(table: Table, account: ReadReport, choices: LogChoices) -> tuple
         raise InputError(f"{table.file}: has no step times")
     if (is_whole or isinstance(table, MatchedTable)) and choices.subtract is None:
         example = f"{min(times.seconds.min() for times in steps.values()) * 100:.1g}"
-        account.warn(
+        report.warn(
             "if this job ran on several workers, its steps include communication, which is then counted twice; use the "
             f"log of a job with one worker, or state its time per step, as with "
             f"{choices.format_hint('subtract', f'{float(example):g}ms')}"
         )
     ignored = [name for name in table.names if name and name not in used]
-    account.ignored = sorted(ignored, key=lambda name: name.endswith(("__MIN", "__MAX")))
-    account.warnings = [*dict.fromkeys([*table.notes, *account.warnings])]
+    report.ignored = sorted(ignored, key=lambda name: name.endswith(("__MIN", "__MAX")))
+    report.warnings = [*dict.fromkeys([*table.notes, *report.warnings])]
     return steps, columns
 
 

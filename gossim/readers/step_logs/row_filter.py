@@ -29,13 +29,13 @@ GROUP_TOLERANCE = 1.25
 """An ignored column is reported if it has at most MAX_GROUPS values, whose step times differ by this factor."""
 
 
-def select_rows(table: Table, choices: LogChoices, account: ReadReport) -> list[str]:
+def select_rows(table: Table, choices: LogChoices, report: ReadReport) -> list[str]:
     """Remove the rows that `where` excludes and those of evaluation, and return the names of the deciding columns."""
     used = []
     for column, wanted in _conditions(choices):
         if not table.has(column):
             raise InputError(f"{table.file}: has no column '{column}'{nearest(column, filter(None, table.names))}")
-        _keep(table, table.place(column), wanted, account)
+        _keep(table, table.place(column), wanted, report)
         used.append(table.names[table.place(column)])
     for place, name in enumerate(table.names):
         if name in used:
@@ -47,11 +47,11 @@ def select_rows(table: Table, choices: LogChoices, account: ReadReport) -> list[
             continue
         if choices.literal:
             only = choices.format_hint("where", f"{name}={','.join(training)}")
-            account.warn(f"rows with {name} = {listed(others)} are read as training steps; {only} drops them")
+            report.warn(f"rows with {name} = {listed(others)} are read as training steps; {only} drops them")
         else:
             every = choices.format_hint("where", f"{name}={','.join(values)}")
-            account.warn(f"only rows with {name} = {listed(training)} are read as steps; {every} keeps all")
-            _keep(table, place, training, account)
+            report.warn(f"only rows with {name} = {listed(training)} are read as steps; {every} keeps all")
+            _keep(table, place, training, report)
         used.append(name)
     return used
 
@@ -101,13 +101,13 @@ def _phases(table: Table, place: int) -> list[str]:
     return values if any(map(TRAINING.fullmatch, values)) else []
 
 
-def _keep(table: Table, place: int, values: Sequence[str], account: ReadReport) -> None:
+def _keep(table: Table, place: int, values: Sequence[str], report: ReadReport) -> None:
     wanted = {value.casefold() for value in values}
     name = table.names[place]
     others = [cell or "(empty)" for cell in table.strings(place) if cell.casefold() not in wanted]
     if len(others) == len(table.rows):
         raise InputError(f"{table.file}: has no row with {name} = {' or '.join(values)}, only {listed(others)}")
-    account.dropped[f"with {name} = {listed(others)}"] += len(others)
+    report.dropped[f"with {name} = {listed(others)}"] += len(others)
     table.rows = [row for row in table.rows if row.cells[place].casefold() in wanted]
 
 

@@ -21,7 +21,7 @@ from .text_logs import PRESETS, MatchedTable, pattern_of_bar, preset_of
 
 
 def open_log(file: str, choices: LogChoices, trial: Trial) -> tuple[Table, ReadReport]:
-    """Return the table of a log, and an account that names its format.
+    """Return the table of a log, and a report that names its format.
 
     Raises:
         InputError: If the file cannot be read. For a text log, the message has the patterns that pass `trial`.
@@ -43,7 +43,7 @@ def open_log(file: str, choices: LogChoices, trial: Trial) -> tuple[Table, ReadR
 
 
 def open_text(file: str, lines: list[str], pattern: str, choices: LogChoices) -> tuple[MatchedTable, ReadReport]:
-    """Return the table of the lines that match a pattern or a preset, and its account. Raises InputError."""
+    """Return the table of the lines that match a pattern or a preset, and its report. Raises InputError."""
     matched = MatchedTable(file, lines, pattern, choices)
     chosen = choices.column or choices.clock
     if chosen and not named(matched.names, chosen):
@@ -51,12 +51,12 @@ def open_text(file: str, lines: list[str], pattern: str, choices: LogChoices) ->
     if not (chosen or matched.time or time_columns(matched.names)):
         raise InputError(f"{file}: the pattern has no group for the time; name one (?P<time>…)")
     preset = PRESETS.get(pattern.lower())
-    account = ReadReport(file, f"{preset.title if preset else 'text'} log with {len(matched.rows):,} matching lines")
-    account.dropped["of other text"] = matched.skipped
-    return matched, account
+    report = ReadReport(file, f"{preset.title if preset else 'text'} log with {len(matched.rows):,} matching lines")
+    report.dropped["of other text"] = matched.skipped
+    return matched, report
 
 
-def warn_of_mixed_lines(matched: MatchedTable, account: ReadReport, choices: LogChoices) -> None:
+def warn_of_mixed_lines(matched: MatchedTable, report: ReadReport, choices: LogChoices) -> None:
     """Warn if the matching lines seem to come from several loops or workers."""
     bars = matched.bars()
     if len(bars) > 1:
@@ -65,13 +65,13 @@ def warn_of_mixed_lines(matched: MatchedTable, account: ReadReport, choices: Log
             f"{total or 'no total'})"
             for total, count in bars.most_common(3)
         )
-        account.fail(
+        report.fail(
             f"the rates of {len(bars)} progress bars are mixed, such as those of training and evaluation",
             f"choose one with {hints}",
         )
     lines_per_step = matched.lines_per_step()
     if lines_per_step > 1:
-        account.warn(
+        report.warn(
             f"each step has {lines_per_step} matching lines, which are read as consecutive steps of one "
             "worker; if they are from several workers, that hides the slowest, so log the rank, as in rank=3"
         )

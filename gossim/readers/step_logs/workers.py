@@ -30,7 +30,7 @@ class Worker(NamedTuple):
     name: str
 
 
-def split_by_owner(table: Table, choices: LogChoices, account: ReadReport) -> dict[str, Table]:
+def split_by_owner(table: Table, choices: LogChoices, report: ReadReport) -> dict[str, Table]:
     """Return one table for each run or machine that has its own columns, with those and the shared columns.
 
     If the step times are in one column, the result is the whole table, under the name "".
@@ -70,7 +70,7 @@ def split_by_owner(table: Table, choices: LogChoices, account: ReadReport) -> di
         other = (
             f"if they are different jobs, choose one, as with {choices.format_hint('column', one[0])}" if one else ""
         )
-        account.warn(f"each run is read as one worker ({listed([*owners])}); {other or 'export one run for one job'}")
+        report.warn(f"each run is read as one worker ({listed([*owners])}); {other or 'export one run for one job'}")
     return {owner: table.part(places, shared) for owner, places in owners.items()} or {"": table}
 
 
