@@ -119,6 +119,9 @@ def main() -> None:
     except RunError as error:
         _print_error("[bold red]failed:[/]", error)
         sys.exit(1)
+    except MemoryError:
+        _print_error("[bold red]failed:[/] out of memory; use smaller inputs, or allow the process more memory")
+        sys.exit(1)
     except (KeyboardInterrupt, typer.Abort):
         _print_error("[bold]interrupted[/]")
         sys.exit(INTERRUPTED)

@@ -8,6 +8,7 @@ from enum import StrEnum
 
 from ..files.guards import require_regular_file
 from ..limits import LOG_BYTES, LOG_LINES
+from .from_file import within_memory
 from .network.ping import MARKERS as PING_MARKERS
 from .step_logs.text_logs import preset_of
 from .text.cells import decode_file, require_file_size
@@ -35,6 +36,7 @@ MARKERS = {
 """The patterns of which one occurs in each content. Each begins with fixed text, which makes a search fast."""
 
 
+@within_memory
 def contents_of(file: str) -> set[Content]:
     """Return what a file has. The result is empty for logs of step times and for matrices. Raises InputError."""
     if file.endswith(".json.gz") or _begins_like_a_profile(file):

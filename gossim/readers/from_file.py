@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import wraps
-from typing import Any, Generic, NamedTuple, Self, TypeVar
+from typing import Any, Concatenate, Generic, NamedTuple, ParamSpec, Self, TypeVar
 
 from pydantic import model_validator
 
@@ -13,9 +14,11 @@ from ..errors import InputError
 from ..files import trust
 from ..schema.fields import Frozen
 from ..schema.violations import broken_at, rule_error
+from .matrices.packed import PACKED
 from .text.table import UnitError
 
 T = TypeVar("T")
+P = ParamSpec("P")
 
 
 class Reading(NamedTuple, Generic[T]):
@@ -51,19 +54,34 @@ def try_reading(section: Frozen, read: Callable[[], object]) -> None:
             raise rule_error(str(error)) from None
 
 
+def within_memory(read: Callable[Concatenate[str, P], T]) -> Callable[Concatenate[str, P], T]:
+    """Make `read(file, ...)` raise InputError if the file is within the limits, but too large for the memory."""
+
+    @wraps(read)
+    def guarded(file: str, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        with suppress(MemoryError):  # leaving this block frees what was read
+            return read(file, *args, **kwargs)
+        raise InputError(f"{file}: does not fit into the memory; use a smaller file, or allow the process more memory")
+
+    return guarded
+
+
 def cache_by_file(read: Callable[..., T]) -> Callable[..., T]:
-    """Cache the results of `read(file, ...)` until the file changes."""
+    """Cache the results of `read(file, ...)` until the file changes. Lack of memory becomes an InputError."""
     cache: dict[tuple[Any, ...], T] = {}
+    guarded = within_memory(read)
 
     @wraps(read)
     def cached(file: str, *args: Any) -> T:
-        try:
-            stat = os.stat(file)
-        except (OSError, ValueError):
-            return read(file, *args)
-        state = (file, stat.st_dev, stat.st_ino, stat.st_mtime_ns, stat.st_size, args)
+        state: tuple[Any, ...] = (file, args)
+        if not file.startswith(PACKED):  # which is its own content
+            try:
+                stat = os.stat(file)
+            except (OSError, ValueError):
+                return guarded(file, *args)
+            state += (stat.st_dev, stat.st_ino, stat.st_mtime_ns, stat.st_size)
         if state not in cache:
-            cache[state] = read(file, *args)
+            cache[state] = guarded(file, *args)
         return cache[state]
 
     return cached

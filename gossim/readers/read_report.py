@@ -9,6 +9,9 @@ import numpy as np
 
 from ..formatting import counted, listed, readable_time
 
+REPEAT_FACTOR = 1.5
+"""Repeated measurements are reported if they differ by more than this factor."""
+
 
 @dataclass
 class ReadReport:
@@ -39,6 +42,13 @@ class ReadReport:
         """Record a check that the reading failed, and warn about it."""
         self.failed_checks.append(finding)
         self.warn(f"{finding}; {advice}")
+
+    def warn_of_repeats(self, subject: str, lowest: str, highest: str) -> None:
+        """Warn that measurements which differ by more than REPEAT_FACTOR are replaced by their median."""
+        self.warn(
+            f"{subject} range from {lowest} to {highest}, and their median is used; if they had different settings, "
+            "give only those of one kind"
+        )
 
     def details(self) -> list[str]:
         """Return what was used, ignored and dropped, as lines."""

@@ -9,6 +9,7 @@ from pydantic import AfterValidator
 
 from ...formatting import listed
 from ...readers.from_file import FromFile, Reading, cache_by_file
+from ...readers.matrices.labels import Hosts
 from ...readers.step_logs.options import LogChoices
 from ...readers.step_logs.read import read_machine_times
 from ...schema.fields import Count, FileName, Index, named
@@ -76,6 +77,11 @@ class Replay(FromFile):
         given = {key: value for key, value in self if key in LogChoices._fields}
         return _read(self.replay, LogChoices(**given, literal=bool(self.worker and self.column)))
 
+    def labelled_inputs(self) -> dict[str, tuple[str, ...]]:
+        ranks = self.read().content
+        hosts = Hosts(ranks[rank].host for rank in sorted(ranks))
+        return {self.replay: hosts} if len(hosts) > 1 and all(hosts) else {}
+
     def recorded(self) -> dict[int, np.ndarray]:
         """Return the times of each rank in the file, in seconds. If one log stands for all, any rank is a key."""
         ranks = self.read().content
@@ -109,10 +115,11 @@ class Replay(FromFile):
 
 
 class _Rows(NamedTuple):
-    """The times of one rank, and the line number of its first row."""
+    """The times of one rank, the line number of its first row, and its host or else its name, or ""."""
 
     line: int
     times: np.ndarray
+    host: str
 
 
 class _ForAll(dict[int, Any]):
@@ -125,8 +132,11 @@ class _ForAll(dict[int, Any]):
 @cache_by_file
 def _read(file: str, choices: LogChoices) -> Reading[dict[int, _Rows]]:
     """Return the rows of each rank."""
-    seconds, _, (report,), lines = read_machine_times([file], choices)
-    rows = {name: _Rows(lines[name], times) for name, times in seconds.items()}
+    seconds, hosts, (report,), lines = read_machine_times([file], choices)
+    rows = {}
+    for name, times in seconds.items():
+        host = hosts[name] or name
+        rows[name] = _Rows(lines[name], times, "" if host.isdecimal() else host)
     notes = [*report.warnings, *(f"{file}: {line}" for line in report.drops())]
     if not choices.literal:
         notes.insert(0, f"{file}: is read as a {report.format}, using {listed(report.used, '; ')}")

@@ -9,7 +9,8 @@ from typing import Annotated, Any
 from pydantic import Discriminator, Tag, model_validator
 
 from ...readers.from_file import FromFile, Reading
-from ...readers.matrices.matrix import Matrix, MatrixChoices, read_matrix
+from ...readers.matrices.labels import as_integers
+from ...readers.matrices.matrix import Matrix, MatrixChoices, matrix_name, read_matrix
 from ...readers.text.column_units import unit_validator
 from ...rng import Purpose
 from ...schema.fields import AS_TUPLE, FileName, Frozen, Indices, PositiveQuantity, Quantity
@@ -33,11 +34,16 @@ class LatencyMatrix(FromFile):
     factor: PositiveQuantity | None = None
     mirror: bool | None = None
 
+    @property
+    def source(self) -> str:
+        """The name of the matrix in messages."""
+        return matrix_name(self.matrix, "s")
+
     def read(self) -> Reading[Matrix]:
         return read_matrix(self.matrix, "s", MatrixChoices(self.unit, self.mirror, self.factor is not None))
 
     def labelled_inputs(self) -> dict[str, tuple[str, ...]]:
-        return {self.matrix: self.read().content.machines}
+        return {self.source: self.read().content.machines}
 
     def between(self, sender: int, receiver: int, seed: int) -> float:
         return self.read().content.between(sender, receiver) * (self.factor or 1)
@@ -45,11 +51,24 @@ class LatencyMatrix(FromFile):
     def describe_out_of_range(self, workers: int) -> str | None:
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         rows = self.read().content.lines
-        return f"{self.matrix}, line {rows[workers]}: is a row of worker {workers}" if len(rows) > workers else None
+        return f"{self.source}, line {rows[workers]}: is a row of worker {workers}" if len(rows) > workers else None
 
     def unfit(self, workers: int) -> str | None:
-        size = len(self.read().content.values)
-        return f"has {size} rows, and there are {workers} workers" if 0 < size < workers else None
+        return missing_rows(self.read().content, workers)
+
+
+def missing_rows(matrix: Matrix, workers: int) -> str | None:
+    """Explain that a matrix is too small for this number of workers, or return None if it is not."""
+    size = len(matrix.values)
+    if not 0 < size < workers:
+        return None
+    rule = f"has {size} rows, and there are {workers} workers"
+    if not matrix.machines or as_integers(matrix.machines):
+        return rule
+    return (
+        f"{rule}; if ranks share a host, repeat its row and its column for each rank, or give the log and the matrix "
+        "to `gossim advise`, which does that"
+    )
 
 
 class Regions(Frozen):
@@ -135,13 +154,9 @@ def _union_tag(value: Any) -> str:
         return "some places"
     if isinstance(value, LatencyOverTime):
         return "measurements"
-    return (
-        "some regions"
-        if isinstance(value, Regions)
-        else "a distribution"
-        if isinstance(value, Distribution)
-        else "a number"
-    )
+    if isinstance(value, Regions):
+        return "some regions"
+    return "a distribution" if isinstance(value, Distribution) else "a number"
 
 
 Latency = Annotated[

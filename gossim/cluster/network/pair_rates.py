@@ -7,14 +7,14 @@ from typing import Annotated, Any, Literal
 from pydantic import Discriminator, PrivateAttr, Tag, model_validator
 
 from ...readers.from_file import FromFile, Reading, cache_by_file, try_reading
-from ...readers.matrices.matrix import Matrix, MatrixChoices, align_matrix, read_matrix
+from ...readers.matrices.matrix import Matrix, MatrixChoices, align_matrix, matrix_name, read_matrix
 from ...readers.text.column_units import unit_validator
 from ...schema.fields import AS_TUPLE, FileName, Frozen, Indices, PositiveQuantity
 from ...schema.unit_names import RATE
 from ...schema.violations import broken_at
 from ..durations import Distribution, RateDistribution
 from .bandwidth import missing_rates, surplus_rates
-from .latency import LatencyMatrix, beyond_regions, check_regions, in_no_region
+from .latency import LatencyMatrix, beyond_regions, check_regions, in_no_region, missing_rows
 from .places import GBIT_PER_S, ByPlace
 
 FASTEST = "fastest"
@@ -62,15 +62,20 @@ class BandwidthMatrix(FromFile):
     down: WorkerRate = "fastest"
     _latency: LatencyMatrix | None = PrivateAttr(None)
 
+    @property
+    def source(self) -> str:
+        """The name of the matrix in messages."""
+        return matrix_name(self.matrix, "B/s")
+
     def read(self) -> Reading[Matrix]:
         choices = MatrixChoices(self.unit, self.mirror, self.factor is not None)
         latency = self._latency
         if latency is None:
             return read_matrix(self.matrix, "B/s", choices)
-        return _read_aligned(self.matrix, choices, latency.read().content.machines, latency.matrix)
+        return _read_aligned(self.matrix, choices, latency.read().content.machines, latency.source)
 
     def labelled_inputs(self) -> dict[str, tuple[str, ...]]:
-        return {self.matrix: self.read().content.machines}
+        return {self.source: self.read().content.machines}
 
     def aligned_with(self, latency: LatencyMatrix | None) -> BandwidthMatrix:
         """Return a copy ordered like the `latency` matrix. Raises a validation error if their labels conflict."""
@@ -95,20 +100,17 @@ class BandwidthMatrix(FromFile):
         """Describe a setting that refers to a worker outside 0 … workers − 1, or return None if all are in range."""
         rows = self.read().content.lines
         if len(rows) > workers:
-            return f"{self.matrix}, line {rows[workers]}: is a row of worker {workers}"
+            return f"{self.source}, line {rows[workers]}: is a row of worker {workers}"
         return surplus_rates(self, workers)
 
     def unfit(self, workers: int) -> str | None:
-        size = len(self.read().content.values)
-        return (
-            f"has {size} rows, and there are {workers} workers" if 0 < size < workers else missing_rates(self, workers)
-        )
+        return missing_rows(self.read().content, workers) or missing_rates(self, workers)
 
 
 @cache_by_file
 def _read_aligned(file: str, choices: MatrixChoices, machines: tuple[str, ...], other_file: str) -> Reading[Matrix]:
     matrix, notes = read_matrix(file, "B/s", choices)
-    aligned, more_notes = align_matrix(matrix, file, machines, other_file)
+    aligned, more_notes = align_matrix(matrix, matrix_name(file, "B/s"), machines, other_file)
     return Reading(aligned, [*notes, *more_notes])
 
 

@@ -12,11 +12,21 @@ import numpy as np
 
 from ...errors import InputError
 from ...limits import YAML_CHARACTERS
-from ...readers.matrices.frames import frame_links, frame_matrix, frame_values, is_frame, is_series, lists_links
+from ...readers.matrices.frames import (
+    frame_links,
+    frame_matrix,
+    frame_text,
+    frame_values,
+    is_frame,
+    is_series,
+    lists_links,
+)
 from ...readers.matrices.graph_files import numbered_links
 from ...readers.matrices.labels import Labelled, is_numbering, label_conflicts, order_note
+from ...readers.matrices.matrix import packed_matrix
 from ...readers.matrices.mixing import in_one_order, square_matrix, weight_of
-from .inline import PACKED, pack
+from ...readers.matrices.packed import PACKED
+from .inline import pack
 
 READABLE = 1024
 """Up to this number of values, a matrix or a graph is stored as lists. The size of a scenario file is limited."""
@@ -56,7 +66,8 @@ class Findings:
 def with_plain_topologies(data: Any) -> Any:
     """Replace the arrays, data frames and graphs in a scenario, in a sweep's grid, or in dotted overrides.
 
-    These are the topologies, and the values of the workers. Assumptions about their labels are logged as warnings.
+    These are the topologies, the values of the workers, and the matrices of the network. Assumptions about their
+    labels are logged as warnings.
 
     Raises:
         InputError: If one is invalid, or if together they are too large for a scenario file.
@@ -82,8 +93,10 @@ def _converted(value: Any, path: tuple[str, ...], findings: Findings) -> Any:
         return _matrices(value, place, findings)
     if keys in POINTS:
         return _points(value, place, findings)
-    if keys[:2] in LINKS and is_frame(value):
-        raise InputError(f"{place}: is a data frame; save it with to_csv, and give the name of the file as `matrix`")
+    if keys in LINKS and is_frame(value):
+        return {"matrix": packed_matrix(frame_text(value), place)}
+    if keys[:2] in LINKS and keys[2:] == ("matrix",) and is_frame(value):
+        return packed_matrix(frame_text(value), place)
     is_topology = keys in (("topology",), ("topology", "base"))
     if not (is_topology or keys in SECTIONS) or len(path) > 5:
         return value

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import base64
-import zlib
 from functools import lru_cache
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -15,34 +13,33 @@ from ...limits import MIXING_SEQUENCE
 from ...readers.from_file import Reading
 from ...readers.matrices.edges import Edge, edges_of, reject_adjacency_matrix
 from ...readers.matrices.mixing import square_matrix, weight_of
+from ...readers.matrices.packed import DAMAGED, PACKED, pack_bytes, unpack_bytes
 from ...readers.text.numerals import RANK
 from ...schema.violations import rule_error
 
 if TYPE_CHECKING:
     from scipy.sparse import csr_array
 
-PACKED = "packed:"
-"""The start of a packed string. It continues with base64 of zlib of float64 values: all i, all j, all weights."""
-
-MAX_UNPACKED_BYTES = 2**28
-
 
 def pack(triples: np.ndarray) -> str:
-    """Return an array of shape `(count, 3)` as a string, exactly. A weight of NaN stands for none."""
-    return PACKED + base64.b64encode(zlib.compress(triples.T.astype("<f8").tobytes())).decode()
+    """Return an array of shape `(count, 3)` as a string, exactly. A weight of NaN stands for none.
+
+    The content is float64 values: all i, all j, and then all weights.
+    """
+    return pack_bytes(triples.T.astype("<f8").tobytes())
 
 
 def _unpack(text: str) -> np.ndarray:
     if not text.startswith(PACKED):
         raise InputError("must be a list; give the name of a file as `file`")
+    content = unpack_bytes(text)
     try:
-        content = zlib.decompressobj().decompress(base64.b64decode(text[len(PACKED) :]), MAX_UNPACKED_BYTES)
         triples = np.frombuffer(content, "<f8").reshape(3, -1).T
-    except (ValueError, zlib.error):
-        triples = np.empty((0, 3))
+    except ValueError:
+        raise InputError(DAMAGED) from None
     indices = triples[:, :2]
-    if not indices.size or len(content) == MAX_UNPACKED_BYTES or not np.all((indices >= 0) & (indices < 2**31)):
-        raise InputError("is damaged: it is not what gossim stored for an array or a graph from Python")
+    if not indices.size or not np.all((indices >= 0) & (indices < 2**31)):
+        raise InputError(DAMAGED)
     return triples
 
 

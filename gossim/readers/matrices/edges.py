@@ -110,6 +110,11 @@ def _read_table(file: str, weighted: bool) -> Reading[Edges]:
     rows = [_split_line(line) for line in lines if not line.is_comment]
     if not rows:
         raise InputError(f"{file}: lists no links")
+    if lines[0].cells[0].lower().startswith("%%matrixmarket"):  # its first row is the size, and not a link
+        raise InputError(
+            f"{file}: is a matrix in the Matrix Market format; give it the suffix .mtx, and use the topology "
+            "`mixing_matrix`, with `weighted: false` if it only marks the links"
+        )
     notes: list[str] = []
     start = _first_link(rows)
     header, nodes = _read_heading(file, rows[:start], rows[-1], notes)
@@ -130,6 +135,8 @@ def _read_table(file: str, weighted: bool) -> Reading[Edges]:
         for row, pair, weight in zip(rows, pairs, weights, strict=True)
     )
     longer = [row for row in rows if any(cell not in ("", "{}") for cell in row.cells[max(ends) + 1 :])]
+    if not longer and not weighted and weight_column(header, ends) is not None:
+        notes.append(f"{file}: its weights {UNUSED_WEIGHTS}")
     if longer and not weighted:
         announced = any("weight" in " ".join(line.cells).lower() for line in lines if line.is_comment)
         if not announced and len(header) < len(longer[0].cells):
@@ -248,7 +255,13 @@ def endpoint_columns(header: list[str], width: int) -> tuple[int, int]:
     ends = named_ends(header)
     if ends is not None and len(header) >= width > max(ends):
         return ends
-    return (1, 2) if len(header) == width > 2 and header[0] in NUMBERING else (0, 1)
+    if len(header) != width or width <= 2:
+        return 0, 1
+    first = 1 if header[0] in NUMBERING else 0
+    candidates = [at for at in range(first, width) if header[at] not in ("weight", "weights")]
+    if len(candidates) < 2:
+        return first, first + 1
+    return candidates[0], candidates[1]
 
 
 def _pairs(file: str, rows: list[Line], ends: tuple[int, int]) -> Labelled[list[tuple[int, int]]]:

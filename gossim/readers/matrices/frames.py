@@ -11,7 +11,7 @@ from ...errors import InputError
 from ..text.header import fold_name
 from .edges import endpoint_columns, reject_adjacency_matrix, weight_column
 from .graph_files import worker_numbers
-from .labels import Labelled, as_integers, named_ends
+from .labels import Labelled, as_integers, have_same_labels, named_ends
 from .mixing import is_weight, labelled_matrix
 from .vectors import arrange_values
 
@@ -30,12 +30,16 @@ def is_series(value: Any) -> bool:
 
 def lists_links(frame: pd.DataFrame) -> bool:
     """Return whether the columns of a frame name the two ends of a link, and not the workers of a matrix."""
+    if _has_ends_in_index(frame):
+        return True
     columns = _strings(frame.columns)
     return named_ends(columns) is not None and set(columns) != set(_strings(frame.index))
 
 
 def frame_matrix(frame: pd.DataFrame, source: str, notes: list[str]) -> Labelled[csr_array]:
     """Return the mixing matrix in a frame. Raises InputError."""
+    if frame.shape[1] == len(frame) + 1 and have_same_labels(_strings(frame.iloc[:, 0]), _strings(frame.columns[1:])):
+        frame = frame.iloc[:, 1:].set_axis(frame.iloc[:, 0])  # as pandas.read_csv returns it without `index_col`
     rows = _strings(frame.index)
     columns = _strings(frame.columns)
     default = [str(number) for number in range(len(rows))]
@@ -64,6 +68,8 @@ def frame_values(table: pd.DataFrame | pd.Series, source: str, notes: list[str])
 
 def frame_links(frame: pd.DataFrame, source: str) -> Labelled[list[tuple[Any, Any, Any]]]:
     """Return the two workers of the link in each row, and its weight or None. Raises InputError."""
+    if _has_ends_in_index(frame):
+        frame = frame.reset_index(allow_duplicates=True)
     header = [fold_name(name) for name in _strings(frame.columns)]
     if len(header) < 2:
         raise InputError(f"{source}: must have two columns of workers, such as `source` and `target`")
@@ -88,6 +94,17 @@ def frame_links(frame: pd.DataFrame, source: str) -> Labelled[list[tuple[Any, An
     return Labelled(links, labels)
 
 
+def frame_text(frame: pd.DataFrame) -> str:
+    """Return a matrix as CSV, without an index that only counts the rows of named columns."""
+    counts_rows = _strings(frame.index) == _strings(range(len(frame)))
+    has_labels = not counts_rows or bool(as_integers(_strings(frame.columns)))
+    return str(frame.to_csv(index=has_labels, lineterminator="\n", na_rep="nan"))
+
+
+def _has_ends_in_index(frame: pd.DataFrame) -> bool:
+    return named_ends(_strings(frame.index.names)) is not None
+
+
 def _index_name(name: Any) -> str:
     return "" if name is None else str(name)
 
@@ -97,6 +114,7 @@ def _strings(labels: Any) -> list[str]:
 
 
 def _numbers(frame: pd.DataFrame, source: str) -> np.ndarray:
+    frame = frame.infer_objects()
     for name, dtype in frame.dtypes.items():
         if dtype.kind not in "iufb":
             raise InputError(f"{source}: the column {name!r} has the type {dtype}, but must hold real numbers")

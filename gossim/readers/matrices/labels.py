@@ -32,6 +32,10 @@ class Labelled(NamedTuple, Generic[T]):
     labels: tuple[str, ...] = ()
 
 
+class Hosts(tuple[str, ...]):
+    """The host of each worker, as its label. Several workers may have the same one."""
+
+
 @runtime_checkable
 class LabelsWorkers(Protocol):
     """A section of a scenario whose file may label the workers."""
@@ -155,18 +159,30 @@ def label_conflicts(inputs: Mapping[str, Sequence[str]]) -> Iterator[str]:
     for source, labels in named.items():
         stems = {re.sub(r"\d+", "", label, count=1) for label in labels}
         numbers = as_integers("".join(re.findall(r"\d+", label)[:1]) for label in labels)
-        if len(stems) == 1 and not as_integers(labels) and numbers != sorted(numbers):
+        are_numbered_names = len(stems) == 1 and not as_integers(labels) and not isinstance(labels, Hosts)
+        if are_numbered_names and numbers != sorted(numbers):
             yield (
                 f"{source}: workers with names are numbered as they are listed ({listed(labels)}), not by the numbers "
                 "in their names; sort them, or use the numbers alone as labels"
             )
     for one, other in combinations(named, 2):
-        if misplaced := misplaced_label(named[one], named[other]):
-            label, in_one, in_other = misplaced
-            yield (
-                f"the label {label!r} is worker {in_one} in {one}, but worker {in_other} in {other}; they are matched "
-                "by position, so list the labels in the same order in both"
-            )
+        misplaced = misplaced_label(named[one], named[other])
+        if misplaced is None:
+            continue
+        label, in_one, in_other = misplaced
+        remedy = "list the labels in the same order in both"
+        if isinstance(named[one], Hosts) or isinstance(named[other], Hosts):
+            remedy = "list each rank's host in the order of the ranks"
+        yield (
+            f"the label {label!r} is worker {in_one} in {one}, but worker {in_other} in {other}; they are matched "
+            f"by position, so {remedy}"
+        )
+
+
+def ends_in(names: Sequence[str]) -> list[int]:
+    """Return 0 for each name of a link's source, and 1 for each name of its target. Other names are skipped."""
+    stems = [END_SUFFIX.sub("", fold_name(name)) for name in names]
+    return [end for stem in stems for end, accepted in enumerate(ENDS) if stem in accepted]
 
 
 def named_ends(header: Sequence[str]) -> tuple[int, int] | None:

@@ -9,18 +9,19 @@ from typing import NamedTuple, TypeVar
 
 from ...errors import InputError
 from ...formatting import listed
-from ...limits import LINK_MATRIX_CELLS
+from ...limits import LINK_MATRIX_CELLS, YAML_CHARACTERS
 from ...schema.unit_names import UNITS, normalise_unit, unit_key
 from ..formats import Content, contents_of
 from ..from_file import Reading, cache_by_file
 from ..hints import KEYS, HintStyle
 from ..network.link_tests import read_links
 from ..step_logs.workers import natural_order
-from ..text.cells import TableText, require_table_size
+from ..text.cells import Line, TableText, require_table_size
 from ..text.header import fold_name
 from ..text.numerals import POSITIVE, SECONDS, numbers_in, readings, require, without_unit
-from .labels import are_distinct, as_integers, column_order, is_numbering, misplaced_label
+from .labels import are_distinct, as_integers, column_order, ends_in, is_numbering, misplaced_label
 from .layout import titles_and_rows, without_labels, without_summaries
+from .packed import PACKED, pack_bytes, unpack_bytes
 from .triangles import mirrored, with_blank_half_mirrored, zero_half
 
 T = TypeVar("T")
@@ -79,29 +80,63 @@ class MatrixChoices(NamedTuple):
     format_hint: HintStyle = KEYS
 
 
+def packed_matrix(text: str, place: str) -> str:
+    """Return a table as a string that `read_matrix` accepts instead of a file. Raises InputError if it is too large."""
+    LINK_MATRIX_CELLS.require(text.count(",") + text.count("\n"), place)
+    packed = pack_bytes(text.encode())
+    if len(packed) > 0.4 * YAML_CHARACTERS.maximum:  # a network has two matrices
+        raise InputError(
+            f"{place}: takes {len(packed):,} characters, too many to store in the scenario; save it with to_csv, and "
+            "give the name of the file as `matrix`"
+        )
+    return packed
+
+
+def matrix_name(file: str, usual: str) -> str:
+    """Return what messages call a matrix: the name of its file, unless it is packed."""
+    if not file.startswith(PACKED):
+        return file
+    return "the data frame of latencies" if usual == "s" else "the data frame of bandwidths"
+
+
 @cache_by_file
 def read_matrix(file: str, usual: str, choices: MatrixChoices) -> Reading[Matrix]:
     """Read a matrix, or the output of ping or iperf3, and convert it to the base unit.
 
     Args:
-        file: The file to read.
+        file: The file to read, or a table from `packed_matrix`.
         usual: The base unit, `s` or `B/s`. It is assumed if no unit is stated.
         choices: How to read the file.
 
     Raises:
         InputError: If the file is not such a matrix. The message names the file, line and column.
     """
+    if file.startswith(PACKED):
+        return _of_table(_unpacked_table(file, matrix_name(file, usual)), usual, choices)
     require_table_size(file, LINK_MATRIX_CELLS)
-    if contents := contents_of(file):
+    contents = contents_of(file)
+    if contents:
         return _of_tests(file, contents, usual, choices)
-    unit, mirror, has_factor, format_hint = choices
+    return _of_table(TableText(file), usual, choices)
+
+
+def _unpacked_table(packed: str, name: str) -> TableText:
+    text = unpack_bytes(packed).decode(errors="replace")
+    LINK_MATRIX_CELLS.require(text.count(",") + text.count("\n"), name)
+    table = TableText(name, text)
+    table.separators = ","
+    return table
+
+
+def _of_table(text: TableText, usual: str, choices: MatrixChoices) -> Reading[Matrix]:
+    file = text.file
     notes: list[str] = []
-    text = TableText(file)
     separator = text.likely_separator()
     lines = list(text.lines(separator))
-    if mirror is not False and (filled := with_blank_half_mirrored(lines)):
+    filled = None if choices.mirror is False else with_blank_half_mirrored(lines)
+    if filled:
         lines = filled
-        if mirror is None:
+        if choices.mirror is None:
             notes.append(f"{file}: is blank on one side of the diagonal, and is read as symmetric")
     above, rows = titles_and_rows(file, lines)
     top, side, rows = without_labels(file, above, without_summaries(file, above, rows, notes))
@@ -116,38 +151,65 @@ def read_matrix(file: str, usual: str, choices: MatrixChoices) -> Reading[Matrix
         return f"{file}, line {rows[places[at][0]].number}, column {places[at][1] + 1 + bool(side)}: "
 
     numbers = numbers_in(cells, separator, where, notes)
-    if half := zero_half(numbers, size):
-        if mirror is None and usual == "s":
-            notes.append(
-                f"{file}: has only zeros {half} the diagonal, which are read as links without latency; "
-                f"{format_hint('mirror', True)} copies the other triangle"
-            )
-        elif mirror is not False:
-            if mirror is None:
-                notes.append(f"{file}: has only zeros {half} the diagonal, and is read as symmetric")
-            numbers = mirrored(numbers, size)
+    half = zero_half(numbers, size)
+    if half and _mirrors_zeros(file, half, usual, choices, notes):
+        numbers = mirrored(numbers, size)
     require(SECONDS if usual == "s" else POSITIVE, numbers, cells, where)
     heading = " ".join(cell for line in above for cell in line.cells if cell not in side) + f" ({in_cells})"
     stated = _stated_unit(file, heading, usual, choices)
-    file_unit = stated or _assumed_unit(file, numbers, usual, notes, format_hint)
-    if unit is None and file_unit != usual and format_hint.style == "key":
-        notes.append(
-            f"{file}: is read as {UNITS[file_unit].words}, as its text states; "
-            f"{format_hint('unit', file_unit)} confirms it"
-        )
-    if not has_factor and re.search(TWO_WAY[usual][0], f"{heading} {Path(file).stem}".lower()):
-        notes.append(
-            f"{file}: seems to hold {TWO_WAY[usual][1]}; if so, {format_hint('factor', 0.5)} halves its numbers"
-        )
+    unit = stated or _assumed_unit(file, numbers, usual, notes, choices.format_hint)
+    notes += _notes_on_heading(file, heading, unit, usual, choices)
+    factor = UNITS[unit].factor
     rest = iter(numbers)
-    values = tuple(
-        tuple(0.0 if i == j else next(rest) * UNITS[file_unit].factor for j in range(size)) for i in range(size)
-    )
+    values = tuple(tuple(0.0 if i == j else next(rest) * factor for j in range(size)) for i in range(size))
+    if _calls_rows_receivers(above, top) and values != tuple(zip(*values, strict=True)):
+        notes.append(f"{file}: its header calls the rows receivers, but they are read as senders; transpose the matrix")
     machines = tuple(map(fold_name, side or top))
-    machines = machines if len(machines) == size else ()
     own = [rows[i].cells[order[i]].removesuffix(in_cells).strip() for i in range(size)]
-    diagonal = tuple(_positive_or_zero(cell) * UNITS[file_unit].factor for cell in own)
-    return Reading(Matrix(values, [row.number for row in rows], machines, stated, None, bool(half), diagonal), notes)
+    matrix = Matrix(
+        values,
+        [row.number for row in rows],
+        machines if len(machines) == size else (),
+        stated,
+        is_triangle=bool(half),
+        diagonal=tuple(_positive_or_zero(cell) * factor for cell in own),
+    )
+    return Reading(matrix, notes)
+
+
+def _mirrors_zeros(file: str, half: str, usual: str, choices: MatrixChoices, notes: list[str]) -> bool:
+    """Return whether the zeros in this half of a matrix stand for the other half. A default adds a note."""
+    if choices.mirror is not None:
+        return choices.mirror
+    if usual == "s":
+        notes.append(
+            f"{file}: has only zeros {half} the diagonal, which are read as links without latency; "
+            f"{choices.format_hint('mirror', True)} copies the other triangle"
+        )
+        return False
+    notes.append(f"{file}: has only zeros {half} the diagonal, and is read as symmetric")
+    return True
+
+
+def _notes_on_heading(file: str, heading: str, unit: str, usual: str, choices: MatrixChoices) -> list[str]:
+    """Return the notes on a `unit` that only the text states, and on words that suggest values of both directions."""
+    format_hint = choices.format_hint
+    notes = []
+    if choices.unit is None and unit != usual and format_hint.style == "key":
+        notes.append(
+            f"{file}: is read as {UNITS[unit].words}, as its text states; {format_hint('unit', unit)} confirms it"
+        )
+    words, meaning = TWO_WAY[usual]
+    if not choices.has_factor and re.search(words, f"{heading} {Path(file).stem}".lower()):
+        notes.append(f"{file}: seems to hold {meaning}; if so, {format_hint('factor', 0.5)} halves its numbers")
+    return notes
+
+
+def _calls_rows_receivers(above: list[Line], top: list[str]) -> bool:
+    """Return whether the cell above the row labels names the receiver first, as `dst` and `to/from` do."""
+    if not above or above[-1].cells[0] in top:
+        return False
+    return ends_in(re.split(r"[/\\]", above[-1].cells[0]))[:1] == [1]
 
 
 def _positive_or_zero(cell: str) -> float:

@@ -127,13 +127,13 @@ def arrange_values(
     if chosen is None:
         for at in labelling:
             if at >= index_columns:
-                which = f"column {at + 1 - index_columns}" if at > index_columns else "the first column"
+                which = _ordinal(at - index_columns)
                 notes.append(f"{source}: {which} is read as the names of the workers, not as values")
-    may_be_labels = not labelling and len(columns) > 1 and chosen != 0 and _may_number_workers(columns[0])
-    if may_be_labels and (chosen is None or not is_numbering(columns[0])):
+    unused = _unused_numbering(header, columns, labelling, chosen)
+    if unused is not None:
         notes.append(
-            f"{source}: the first column is not read as labels; if it numbers the workers, name it `worker` in a "
-            "header line"
+            f"{source}: {_ordinal(unused - index_columns)} is not read as labels; if it numbers the workers, name it "
+            "`worker` in a header line"
         )
     names = [header[at] for at in places] if header else []
     if height == 1 and len(names) > 1:  # one column for each worker
@@ -153,6 +153,31 @@ def arrange_values(
     if len(names) == height and have_same_labels(labels, names):  # a square matrix, such as a Hessian
         places = [places[at] for at in matching_order(labels, names, source, notes)]
     return Arrangement(order, places, tuple(labels))
+
+
+def _ordinal(column: int) -> str:
+    return f"column {column + 1}" if column else "the first column"
+
+
+def _unused_numbering(
+    header: Sequence[str], columns: Sequence[Sequence[str]], labelling: list[int], chosen: int | None
+) -> int | None:
+    """Return a column that may number the workers although it is not read as labels, or None."""
+    others = [at for at in range(len(columns)) if at not in labelling]
+    only_counts_rows = all(header and _is_index(header[at]) and is_numbering(columns[at]) for at in labelling)
+    if len(others) < 2 or not only_counts_rows:
+        return None
+    for at in others if header else others[:1]:
+        if at == chosen or not _may_number_workers(columns[at]):
+            continue
+        changes_the_order = not is_numbering(columns[at])
+        if changes_the_order or (at == 0 and chosen is None):
+            return at
+    return None
+
+
+def _is_index(name: str) -> bool:
+    return not name or INDEX_COLUMN.fullmatch(fold_name(name)) is not None
 
 
 def _label_columns(header: Sequence[str], columns: Sequence[Sequence[str]], index_columns: int) -> list[int]:

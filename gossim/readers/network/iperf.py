@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from ...errors import InputError
 from ...formatting import counted, readable_rate
+from ..from_file import within_memory
 from ..read_report import ReadReport
 from ..text.cells import decode_file, text_lines
 
@@ -162,6 +163,7 @@ def _warn_of_method(transfer: Transfer, report: ReadReport) -> None:
         report.warn(f"the rate is the sum of {counted(method.streams, 'stream')}; a single connection may be slower")
 
 
+@within_memory
 def _read_file(file: str) -> tuple[list[Transfer], ReadReport]:
     text = decode_file(file)
     objects: list[Any] = []

@@ -9,12 +9,12 @@ from typing import NamedTuple
 
 from ...formatting import readable_rate, readable_time
 from ..hints import HintStyle
-from ..read_report import ReadReport
+from ..read_report import REPEAT_FACTOR, ReadReport
 from .iperf import read_iperf
 from .ping import read_ping
 
 SKEW = 1.2
-"""Two values of one link are reported if they differ by more than this factor."""
+"""Links count as different if their values differ by more than this factor."""
 
 LOOPBACK = re.compile(r"127(\.\d+){3}|::1|localhost")
 
@@ -80,12 +80,29 @@ def read_links(
     else:
         for transfers, report in read_iperf(files):
             read.append(([LinkTest(*transfer.ends, transfer.bytes_per_s) for transfer in transfers], report))
+    _warn_of_unlike_repeats(read, are_latencies)
     for tests, report in read:
         report.used += [_describe(test, are_latencies) for test in tests]
         if any(LOOPBACK.fullmatch(test.receiver) for test in tests):
             report.warn("measures a machine's connection to itself, not the network")
         report.warnings = [*dict.fromkeys(report.warnings)]
     return Links.of([test for tests, _ in read for test in tests], are_latencies), [report for _, report in read]
+
+
+def _warn_of_unlike_repeats(read: list[tuple[list[LinkTest], ReadReport]], are_latencies: bool) -> None:
+    """Warn if the tests of one link differ so much that they may have had different settings."""
+    by_link: dict[tuple[str, str], list[float]] = {}
+    reports: dict[tuple[str, str], ReadReport] = {}
+    for tests, report in read:
+        for sender, receiver, value in tests:
+            by_link.setdefault((sender, receiver), []).append(value)
+            reports[sender, receiver] = report
+    readable = readable_time if are_latencies else readable_rate
+    for (sender, receiver), values in by_link.items():
+        if sender and max(values) > REPEAT_FACTOR * min(values):
+            reports[sender, receiver].warn_of_repeats(
+                f"the tests of {sender} to {receiver}", readable(min(values)), readable(max(values))
+            )
 
 
 def _describe(test: LinkTest, is_latency: bool) -> str:

@@ -13,9 +13,9 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from ...errors import InputError
-from ...formatting import counted, listed
+from ...formatting import counted, listed, readable_time
 from ..hints import HintStyle
-from ..read_report import ReadReport
+from ..read_report import REPEAT_FACTOR, ReadReport
 from ..text.cells import text_lines
 from ..text.numerals import number_or_nan
 
@@ -134,7 +134,9 @@ def comparable(measured: Sequence[Series]) -> list[Series]:
         candidates = [series for series in measured if series.workers == workers]
         best = min((series.setup for series in candidates), key=Setup.distance_from_training)
         others = [series for series in candidates if series.setup != best]
-        kept += [series for series in candidates if series.setup == best]
+        repeats = [series for series in candidates if series.setup == best]
+        _warn_of_unlike_repeats(repeats)
+        kept += repeats
         for series in others:
             series.report.dropped["of another redop, type or placement"] += len(series.all_reduces)
         if others:
@@ -146,6 +148,21 @@ def comparable(measured: Sequence[Series]) -> list[Series]:
     for series in kept:
         _describe(series)
     return kept
+
+
+def _warn_of_unlike_repeats(repeats: list[Series]) -> None:
+    """Compare the largest size that was measured repeatedly. The output does not show settings such as NCCL_ALGO."""
+    by_size: dict[int, list[float]] = {}
+    for series in repeats:
+        for size_bytes, seconds in series.all_reduces:
+            by_size.setdefault(size_bytes, []).append(seconds)
+    repeated = [size_bytes for size_bytes, times_s in by_size.items() if len(times_s) > 1]
+    if not repeated:
+        return
+    times_s = by_size[max(repeated)]
+    if max(times_s) > REPEAT_FACTOR * min(times_s):
+        subject = f"the all-reduces of {max(repeated):,} bytes among {repeats[0].workers} ranks"
+        repeats[-1].report.warn_of_repeats(subject, readable_time(min(times_s)), readable_time(max(times_s)))
 
 
 def _position(name: str, preferred: Sequence[str]) -> int:

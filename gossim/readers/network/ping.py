@@ -17,6 +17,7 @@ from typing import NamedTuple
 from ...errors import InputError
 from ...formatting import readable_time
 from ...schema.unit_names import UNITS, normalise_unit, time_unit_key
+from ..from_file import within_memory
 from ..hints import HintStyle
 from ..read_report import ReadReport
 from ..text.cells import decode_file, text_lines
@@ -99,6 +100,7 @@ class _Run:
     unreadable: list[str] = field(default_factory=list)
 
 
+@within_memory
 def read_ping(file: str, format_hint: HintStyle | None = None) -> tuple[list[Latency], ReadReport]:
     """Return the latency that each run of ping in a file measured.
 

@@ -17,6 +17,7 @@ from ...errors import InputError
 from ...files.guards import require_regular_file
 from ...limits import TRACE_BYTES, TRACE_NESTING
 from ...schema.violations import short
+from ..from_file import within_memory
 from ..text.numerals import Rule, number_or_nan, require
 from .steps import DURATION, INSTANT, Profile, ProfiledStep, in_order, on_device
 
@@ -40,6 +41,7 @@ STUB_SHARE = 0.05
 Event = dict[str, Any]
 
 
+@within_memory
 def read_kineto(file: str) -> Profile:
     """Read a `.json` or `.json.gz` trace from torch.profiler's `export_chrome_trace` or `tensorboard_trace_handler`.
 
@@ -101,8 +103,6 @@ def _read_json(file: str) -> Any:
         raise InputError(f"{file}: cannot be read: {getattr(error, 'strerror', None) or error}") from None
     except ValueError as error:
         raise InputError(f"{file}: is not valid JSON: {error}") from None
-    except MemoryError:
-        raise InputError(f"{file}: does not fit into the memory; {TRACE_BYTES.remedy}") from None
 
 
 def _chunks(file: str) -> Iterator[bytes]:

@@ -7,6 +7,7 @@ import re
 from ...errors import InputError
 from ...schema.violations import short
 from ..formats import require_log_size
+from ..from_file import within_memory
 from ..text.header import Wanted
 from ..text.table import Table
 from .steps import DURATION, INSTANT, Profile, ProfiledStep, in_order, on_device
@@ -18,6 +19,7 @@ ON_DEVICE = (
 )
 
 
+@within_memory
 def read_nsys(file: str, name: str) -> Profile:
     """Read the CSV of `nsys stats --format csv`, with the report `nvtx_gpu_proj_trace` or `nvtx_pushpop_trace`.
 

@@ -75,6 +75,6 @@ def _repeated_step(table: Table, worker_ids: Sequence[Hashable]) -> Iterator[str
         if seen.setdefault(key, row) != row:
             yield (
                 f"{table.where(step, row)}{key[0]}: is in line {table.rows[seen[key]].number} too, which suggests two "
-                "runs or parts of a step; each row is read as a whole step of one run"
+                "runs, several workers or parts of a step; each row is read as a whole step of one run"
             )
             return

@@ -12,8 +12,8 @@ import numpy as np
 
 from ...errors import InputError
 from ...formatting import listed
-from ...limits import LOG_BYTES
 from ...schema.quantities import step_unit
+from ..from_file import within_memory
 from ..read_report import ReadReport
 from ..text.header import fold_name
 from ..text.table import Table
@@ -79,11 +79,7 @@ def _read_files(files: Sequence[str], choices: LogChoices) -> tuple[dict[Worker,
     spelled: dict[tuple[str, ...], Worker] = {}
     stems_differ = len({Path(file).stem for file in files}) == len(files)
     for file in files:
-        try:
-            table, report = open_log(file, choices, partial(_try_pattern, file, choices))
-            by_worker, columns = _read_table(table, report, choices)
-        except MemoryError:
-            raise InputError(f"{file}: does not fit into the memory; {LOG_BYTES.remedy}") from None
+        by_worker, columns, report = _read_file(file, choices)
         reports.append(report)
         for written, steps in by_worker.items():
             if not written.name and len(files) > 1 and choices.worker is None:
@@ -105,6 +101,14 @@ def _read_files(files: Sequence[str], choices: LogChoices) -> tuple[dict[Worker,
                 raise InputError(message)
             parts.setdefault(worker, []).append(steps)
     return parts, reports
+
+
+@within_memory
+def _read_file(file: str, choices: LogChoices) -> tuple[dict[Worker, Steps], list[str], ReadReport]:
+    """Return the step times in one file, the columns that identify its workers, and how it was read."""
+    table, report = open_log(file, choices, partial(_try_pattern, file, choices))
+    steps, columns = _read_table(table, report, choices)
+    return steps, columns, report
 
 
 def _try_pattern(file: str, choices: LogChoices, pattern: str, lines: list[str]) -> tuple[np.ndarray, ReadReport]:

@@ -130,7 +130,8 @@ def _explained(error: InputError, file: str, text: str, choices: LogChoices, tri
     names = [name for name in likely_header(TableText(file, text)) if name and not name.endswith(("__MIN", "__MAX"))]
     if time_columns(names):  # the column of the workers is missing
         return error
-    if len(names) < 2 and " " in "".join(names):
+    is_sentence = len(names) < 2 and " " in "".join(names)
+    if is_sentence or all(name[0].isdecimal() for name in names):
         return InputError(f"{file}: is not a table with a header; {advice_without_pattern(lines, format_hint)}")
     timed = [name for name in names if TIMED.search(owner_and_metric(name)[1].lower())]
     hints = (

@@ -25,9 +25,10 @@ _HOURS = r"h(?:ours?|rs?)?(?![a-z])"
 _MINUTES = r"m(?:inutes?|ins?)?(?![a-z])"
 _SECONDS = r"s(?:econds?|ecs?)?(?![a-z])"
 _PART = r"\d++(?:\.\d++)?+"
+_AND = r",? ?(?:and )?"
 COMPOUND = (
-    rf"(?=\d++(?: ?(?:{_HOURS}|{_MINUTES}|{_SECONDS}) ?| (?:{_HOURS}|{_MINUTES}), )\d)"
-    rf"(?:(?P<h>{_PART}) ?{_HOURS})?(?:,? ?(?P<min>{_PART}) ?{_MINUTES})?(?:,? ?(?P<s>{_PART}) ?{_SECONDS})?"
+    rf"(?=\d++(?: ?(?:{_HOURS}|{_MINUTES}|{_SECONDS}) ?| (?:{_HOURS}|{_MINUTES}), | ?(?:{_HOURS}|{_MINUTES}),? and )\d)"
+    rf"(?:(?P<h>{_PART}) ?{_HOURS})?(?:{_AND}(?P<min>{_PART}) ?{_MINUTES})?(?:{_AND}(?P<s>{_PART}) ?{_SECONDS})?"
     rf"(?: ?(?P<ms>{_PART}) ?ms)?(?<=[a-z])(?![\w/]| per )"
 )
 """Matches a time in several units, such as `1m30s` and `1h 2min`."""
@@ -37,7 +38,7 @@ _AMOUNT = re.compile(rf"{COMPOUND}|\d+(?::\d\d)+(?!\d)(?:[.,]\d+)?|{_NUMBER}")
 _COUNT = re.compile(rf"{_NUMBER}(?:[kKM]\b)?")
 _PER = rf"(?:/[A-Za-z]+|(?:/| / | per )(?:\d+ ?)?(?:{STEP_WORDS}|s|sec|second|epoch|sample|token|image)\b)"
 _ATTACHED = re.compile(
-    rf"[A-Za-zµμ%][A-Za-z\d]*{_PER}?|/(?:s|sec)\b|{_PER}(?<=steps)| ?[(\[](?:[mµμun]?s|sec|min)[)\]]"
+    rf"[A-Za-zµμ%×][A-Za-z\d]*{_PER}?|/(?:s|sec)\b|{_PER}(?<=steps)| ?[(\[](?:[mµμun]?s|sec|min)[)\]]"
 )
 _DETACHED = re.compile(rf" +(?!(?:min|[kKmM]) +\d)([A-Za-zµμ]++)({_PER})?+(?![\w/]| ?[:=])")
 _INSIDE_NUMBER = re.compile(rf"[\d.](?:[,:{_GROUPING}]|[eE][-+]?| ?(?:{_HOURS}|{_MINUTES}|{_SECONDS}),? ?)?$")
@@ -128,7 +129,7 @@ def token_at(line: str, start: int) -> Token | None:
 @lru_cache(maxsize=1024)
 def _is_unit(word: str, per: str) -> bool:
     """Return whether a word after a number is a unit of time or of a rate, even one that no step time can have."""
-    if word in ("k", "K", "m", "M"):  # a multiple, or an ambiguous unit
+    if word in ("k", "K", "m", "M", "day", "days"):  # a multiple, an ambiguous unit, or the start of a longer time
         return True
     return step_unit(word) is not None or re.fullmatch(r"(/| / | per )(s|sec|second)", per) is not None
 
@@ -222,17 +223,19 @@ def _key(text: str) -> Key | None:
     words = match[1].split()
     if words[-1].lower() in ("per", "of", "in"):  # as in `time per 100 steps`
         return None
-    follows_number = digit and not before[: match.start()].strip()
-    if (
-        follows_number and len(words) > 1 and (not before.startswith(" ") or step_unit(words[0]))
-    ):  # the unit of that number
+    follows_number = bool(digit) and not before[: match.start()].strip()
+    begins_with_its_unit = follows_number and (not before.startswith(" ") or step_unit(words[0]) is not None)
+    if begins_with_its_unit and len(words) > 1:
         del words[0]
+    is_assigned = not follows_number and re.search("[:=]", match[2]) is not None  # as in `seconds: 1.7`
     for first in range(len(words)):
         name = " ".join(words[first:]).lstrip("(-")
         if not name[:1].isalpha():
             continue
         meaning = meaning_of(name)
-        if meaning and meaning.role not in (Role.UNIT, Role.SECONDS):
+        if meaning is None or meaning.role == Role.UNIT:
+            continue
+        if meaning.role != Role.SECONDS or is_assigned:
             return Key(name, match[2], tuple(words[:first]), meaning)
     return None
 

@@ -29,6 +29,9 @@ UNIX_S = 1e8
 EPOCH_UNITS = ((1e17, "ns"), (1e14, "us"), (1e11, "ms"))
 """The unit of a Unix time that is at least this large."""
 
+PLAUSIBLE_UNIX_S = 9.4e8, 4.1e9
+"""The Unix times from about 2000 to 2099. Other large numbers may come from a clock that starts with the machine."""
+
 SPREADSHEET_DAYS = 36526, 73050
 """The numbers that spreadsheets store for the dates from 2000 to 2099."""
 
@@ -152,7 +155,13 @@ def decide_units(
         return ["s"], assumed
     smallest = np.nanmin(numbers, initial=np.inf)
     if smallest >= UNIX_S:
-        return [next((unit for size, unit in EPOCH_UNITS if smallest >= size), "s")], ""
+        unit = next((unit for size, unit in EPOCH_UNITS if smallest >= size), "s")
+        if PLAUSIBLE_UNIX_S[0] < smallest * UNITS[unit].factor < PLAUSIBLE_UNIX_S[1]:
+            return [unit], ""
+        return [unit], (
+            f"column {metric}: states no unit in {table.file}, and is read as {UNITS[unit].words}, although it has no "
+            f"Unix times of this century; state the unit, as with {choices.format_hint('unit', 'ns')}"
+        )
     if re.search("_runtime|relative time|wall time", name.lower()):  # W&B and TensorBoard write seconds
         return ["s"], ""
     if SPREADSHEET_DAYS[0] < smallest < SPREADSHEET_DAYS[1]:

@@ -12,6 +12,7 @@ from typing import Any, TextIO
 import numpy as np
 
 from ...limits import LINE_CHARACTERS, SAMPLES_BYTES
+from ..from_file import within_memory
 from .cells import require_file_size
 from .numerals import Rule, numbers_in, without_unit
 from .table import SUMMARY, Table
@@ -81,6 +82,7 @@ def _without_gaps(lines: TextIO) -> Iterator[str]:
         yield line
 
 
+@within_memory
 def read_samples(file: str, *columns: str) -> Table:
     """Read a table in which all columns except the given ones are numeric. Raises InputError."""
     require_file_size(file, SAMPLES_BYTES)

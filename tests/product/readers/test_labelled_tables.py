@@ -153,10 +153,8 @@ def test_objects_that_number_the_same_names_differently_cause_a_warning(caplog):
     assert "not by the numbers in their names" in caplog.text
 
 
-def test_a_frame_of_latencies_is_told_to_be_a_file():
+def test_advise_tells_a_frame_of_latencies_to_be_a_file():
     frame = pd.DataFrame(1 - np.eye(3))
-    with pytest.raises(InputError, match="network.latency_s.matrix: is a data frame; save it with to_csv"):
-        scenario(network={"latency_s": {"matrix": frame}, "bandwidth_bytes_per_s": None})
     with pytest.raises(InputError, match="is a data frame; save it with to_csv"):
         gossim.advise(step_time=1, workers=3, model_size=1, latency=frame, bandwidth=1, dry_run=True)
 
