@@ -22,8 +22,11 @@ class HintStyle(NamedTuple):
     def __call__(self, key: str, value: object = True) -> str:
         if self.style == "key":
             return f"`{key}: {_as_yaml(value)}`"
+        if self.style == "keyword" and self.section:
+            overrides = {f"{self.section}.{key}": value}
+            return f"`overrides={overrides!r}`"
         if self.style == "keyword":
-            return f"`overrides={ {f'{self.section}.{key}': value}!r}`" if self.section else f"`{key}={value!r}`"
+            return f"`{key}={value!r}`"
         if self.section:
             return f"`--set {shlex.quote(f'{self.section}.{key}={_as_yaml(value)}')}`"
         return f"`{self.name(key)}`" if value is True else f"`{self.name(key)} {shlex.quote(str(value))}`"

@@ -101,7 +101,10 @@ class EdgeList(MaybeDirected, FromFile):
 
         listed: dict[tuple[int, int], Edge] = {}
         for link in filter(lambda link: _fits(link, workers), self.read().content):
-            for entry in [(link.j, link.i)] + [(link.i, link.j)] * (not self.directed):
+            positions = [(link.j, link.i)]
+            if not self.directed:
+                positions.append((link.i, link.j))
+            for entry in positions:
                 before = listed.setdefault(entry, link)
                 if before.weight != link.weight:
                     hint = "" if before.i == link.i else "; for a weight in each direction, write `directed: true`"

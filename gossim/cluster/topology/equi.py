@@ -138,7 +138,8 @@ class RandomShift(ByMatrices):
             return workers, (workers + shift) % self.workers
         partners: dict[int, int] = {}
         for i in workers.tolist():
-            if i not in partners and (j := (i + shift) % self.workers) not in partners:
+            j = (i + shift) % self.workers
+            if i not in partners and j not in partners:
                 partners[i], partners[j] = j, i
         return np.array(list(partners)), np.array(list(partners.values()))
 

@@ -59,7 +59,9 @@ class GivenWeights:
         for number, matrix in enumerate(self.matrices):
             if reason := next(filter(None, self._failures(matrix, use, undirected)), None):
                 return reason + (f" (in matrix {number} of the sequence)" if len(self.matrices) > 1 else "")
-        if not self.by_rule and (self.must_average or use == "push_sum") and (apart := unreached(self.matrices)):
+        must_be_connected = not self.by_rule and (self.must_average or use == "push_sum")
+        apart = unreached(self.matrices) if must_be_connected else None
+        if apart:
             return f"needs a connected graph, but {apart}" + ("" if use == "push_sum" else f"; {ANYWAY}")
         return None
 
@@ -80,9 +82,11 @@ class GivenWeights:
                 yield f"needs a positive diagonal, but row {empty[0]} has {matrix.diagonal()[empty[0]]:.3g} there"
         else:
             yield rows and f"needs rows that sum to 1 (row stochastic), but {rows}{transpose}"
-        if use != "average" and (entry := _first(matrix, lambda i, j, weight: weight < -ROUNDING)):
-            yield f"needs weights that are not negative, but {entry}"
-        if undirected and (pair := asymmetry(matrix)):
+        negative = None if use == "average" else _first(matrix, lambda i, j, weight: weight < -ROUNDING)
+        if negative:
+            yield f"needs weights that are not negative, but {negative}"
+        pair = asymmetry(matrix) if undirected else None
+        if pair:
             yield f"needs a symmetric matrix, but {pair}"
         if columns and self.must_average:
             yield (
@@ -101,7 +105,10 @@ class GivenWeights:
                 return []
             if close := _wrong_sum(summed, kind, ROUNDING):
                 warnings = [f"{close}; the diagonal takes the difference from 1"]
-        if self.workers <= DENSE and (second := second_modulus(product(self.matrices))) > 1 - ROUNDING:
+        if self.workers > DENSE:
+            return warnings
+        second = second_modulus(product(self.matrices))
+        if second > 1 - ROUNDING:
             of = "the mixing matrix" if len(self.matrices) == 1 else "the product of the matrices"
             result = "moves the workers apart" if second > 1 + PRINTED else "does not bring the workers together"
             warnings.append(f"{of} has |λ₂| = {second:.4g}, so x ← Wx {result}")
@@ -140,8 +147,10 @@ def _wrong_sum(matrix: csr_array, noun: str, tolerance: float = PRINTED) -> str 
     """Describe the first row that does not sum to 1, calling it a `noun`, or return None."""
     sums = matrix.sum(axis=1)
     for at in np.flatnonzero(np.abs(sums - 1) > tolerance)[:1]:
-        rounded = bool(PRINTED < abs(sums[at] - 1) < 0.02)
-        return f"{noun} {at} sums to {sums[at]:.10g}" + (" (write more digits, or fractions such as 1/3)" * rounded)
+        description = f"{noun} {at} sums to {sums[at]:.10g}"
+        if PRINTED < abs(sums[at] - 1) < 0.02:
+            description += " (write more digits, or fractions such as 1/3)"
+        return description
     return None
 
 

@@ -110,7 +110,8 @@ class MixingMatrix(TopologySettings, FromFile):
             if matrix.shape[0] != workers:
                 which = f"matrix {number} of the sequence" if len(matrices) > 1 else "the matrix"
                 return f"{which} has {matrix.shape[0]} rows, but there are {workers} workers"
-        if not self.weighted and self.must_average and (apart := unreached(matrices)):
+        apart = unreached(matrices) if self.must_average and not self.weighted else None
+        if apart:
             return f"the graph is not connected: {apart}"
         return None
 
@@ -136,7 +137,11 @@ def _direction(file: str, matrices: list[csr_array]) -> str | None:
     for matrix in matrices:
         if asymmetry(matrix):
             excess = (abs(matrix) - abs(matrix.T)).tocoo()
-            i, j = (excess.row[at := excess.data.argmax()], excess.col[at]) if excess.nnz else (None, None)
-            example = "" if i is None else f": worker {i} gives the weight {matrix[i, j]:.6g} to what {j} sends"
+            example = ""
+            if excess.nnz:
+                largest = excess.data.argmax()
+                i = excess.row[largest]
+                j = excess.col[largest]
+                example = f": worker {i} gives the weight {matrix[i, j]:.6g} to what {j} sends"
             return f"{file}: is not symmetric, and is read as x ← Wx: rows are receivers, columns senders{example}"
     return None

@@ -62,7 +62,8 @@ def read_edges(file: str, weighted: bool = False) -> Reading[Edges]:
     Raises:
         InputError: If a line is not a link. The message names file and line.
     """
-    edges, notes = _read_graph_file(file, weighted) if is_graph_file(file) else _read_table(file, weighted)
+    read = _read_graph_file if is_graph_file(file) else _read_table
+    edges, notes = read(file, weighted)
     if any(label not in (str(worker), f"n{worker}") for worker, label in enumerate(edges.labels)):
         notes = [*notes, order_note(file, edges.labels, "nodes")]
     return Reading(edges, notes)
@@ -124,8 +125,9 @@ def _read_table(file: str, weighted: bool) -> Reading[Edges]:
     rows = rows[start:]
     ends = endpoint_columns(header, len(rows[0].cells))
     pairs, labels = _pairs(file, rows, ends)
-    if nodes is not None and nodes != (named := 1 + max(map(max, pairs))):
-        raise InputError(f"{file}: begins with the number of workers, {nodes}, but links workers 0 to {named - 1}")
+    highest = max(map(max, pairs))
+    if nodes is not None and nodes != highest + 1:
+        raise InputError(f"{file}: begins with the number of workers, {nodes}, but links workers 0 to {highest}")
     weights: Sequence[float | None] = [None] * len(rows)
     if weighted:
         cells = [_weight_cell(file, row, header, ends, separator) for row in rows]
@@ -233,9 +235,10 @@ def _weight_cell(file: str, row: Line, header: list[str], ends: tuple[int, int],
     place = _quoted(file, row)
     if column is None and any(rest[1:]) and (header or separator == ","):
         raise InputError(f"{place}: has several columns that may be the weight; name one `weight` in a header")
-    if cell := "".join(rest[:1] if column is None else row.cells[column : column + 1]):
-        return cell
-    raise InputError(f"{place}: has no weight after the two workers")
+    candidates = rest if column is None else row.cells[column:]
+    if not candidates or not candidates[0]:
+        raise InputError(f"{place}: has no weight after the two workers")
+    return candidates[0]
 
 
 def weight_column(header: list[str], ends: tuple[int, int]) -> int | None:

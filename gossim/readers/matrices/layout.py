@@ -24,16 +24,23 @@ def titles_and_rows(file: str, lines: list[Line]) -> tuple[list[Line], list[Line
 
 def _is_text(line: Line, last: Line) -> bool:
     """Return whether a line is a title or header: it has no numbers, or begins with a word and has few numbers."""
-    count, usual = (sum(bool(readings(cell) or without_unit([cell])[1]) for cell in row.cells) for row in (line, last))
-    return not count or (line.cells[0][:1].isalpha() and count < usual - 1)
+    count = _count_numbers(line)
+    return not count or (line.cells[0][:1].isalpha() and count < _count_numbers(last) - 1)
+
+
+def _count_numbers(line: Line) -> int:
+    """Count the cells that have a number, with or without a unit."""
+    return sum(bool(readings(cell) or without_unit([cell])[1]) for cell in line.cells)
 
 
 def without_summaries(file: str, above: list[Line], rows: list[Line], notes: list[str]) -> list[Line]:
     """Remove trailing rows and columns with a summary label such as `Mean`."""
-    while len(rows) > 1 and SUMMARY.fullmatch(label := rows[-1].cells[0]):
-        notes.append(f"{file}, line {rows.pop().number}: the row '{label}' is a summary and is left out")
+    while len(rows) > 1 and SUMMARY.fullmatch(rows[-1].cells[0]):
+        summary = rows.pop()
+        notes.append(f"{file}, line {summary.number}: the row '{summary.cells[0]}' is a summary and is left out")
     while above and len(rows[0].cells) >= len(above[-1].cells) > len(rows) and SUMMARY.fullmatch(above[-1].cells[-1]):
-        notes.append(f"{file}: the column '{above[-1].cells.pop()}' is a summary and is left out")
+        label = above[-1].cells.pop()
+        notes.append(f"{file}: the column '{label}' is a summary and is left out")
         rows = [Line(row.number, row.cells[:-1] or row.cells) for row in rows]
     return rows
 
@@ -54,7 +61,8 @@ def without_labels(file: str, above: list[Line], rows: list[Line]) -> tuple[list
         is_numbering(first_column) or not any(map(readings, first_column)) or sorted(first_column) == sorted(top)
     )
     side = first_column if is_labelled and len(rows[0].cells) > len(rows) else []
-    rows = [Line(row.number, row.cells[bool(side) :]) for row in rows]
+    if side:
+        rows = [Line(row.number, row.cells[1:]) for row in rows]
     for row in rows:
         if len(row.cells) != len(rows):
             raise InputError(

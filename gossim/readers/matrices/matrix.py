@@ -55,7 +55,9 @@ class Matrix(NamedTuple):
     """The positive numbers that the file has on its diagonal, with 0 for any other cell; empty if there is no file."""
 
     def between(self, sender: int, receiver: int) -> float:
-        return self.values[sender][receiver] if self.uniform is None else self.uniform * (sender != receiver)
+        if self.uniform is None:
+            return self.values[sender][receiver]
+        return 0.0 if sender == receiver else self.uniform
 
     def reordered(self, order: Sequence[int]) -> Matrix:
         """Return the matrix of the machines in these rows."""
@@ -148,7 +150,9 @@ def _of_table(text: TableText, usual: str, choices: MatrixChoices) -> Reading[Ma
     cells, in_cells = without_unit([rows[i].cells[j] for i, j in places])
 
     def where(at: int) -> str:
-        return f"{file}, line {rows[places[at][0]].number}, column {places[at][1] + 1 + bool(side)}: "
+        row, column = places[at]
+        first_column = 2 if side else 1
+        return f"{file}, line {rows[row].number}, column {first_column + column}: "
 
     numbers = numbers_in(cells, separator, where, notes)
     half = zero_half(numbers, size)
@@ -222,13 +226,17 @@ def _positive_or_zero(cell: str) -> float:
 
 def _of_tests(file: str, contents: set[Content], usual: str, choices: MatrixChoices) -> Reading[Matrix]:
     """Return the matrix of the links that ping or iperf3 tested. Unless all pairs were, the slowest stands for all."""
-    wanted, quantity = (Content.PING, "latencies") if usual == "s" else (Content.IPERF, "bandwidths")
+    are_latencies = usual == "s"
+    wanted = Content.PING if are_latencies else Content.IPERF
     if wanted not in contents:
-        fitted = "; `gossim calibrate` fits a network to it" * bool(contents & {Content.NCCL, Content.MEASURE})
-        raise InputError(f"{file}: is the output of {min(contents)}, but {quantity} need a matrix or {wanted}{fitted}")
+        quantity = "latencies" if are_latencies else "bandwidths"
+        message = f"{file}: is the output of {min(contents)}, but {quantity} need a matrix or {wanted}"
+        if contents & {Content.NCCL, Content.MEASURE}:
+            message += "; `gossim calibrate` fits a network to it"
+        raise InputError(message)
     if choices.unit:
         raise InputError(f"{file}: is the output of {wanted}, which states its units; remove `unit`")
-    links, (report,) = read_links([file], usual == "s")
+    links, (report,) = read_links([file], are_latencies)
     if machines := natural_order(links.complete()):
         values = tuple(tuple(0.0 if a == b else links.between(a, b) for b in machines) for a in machines)
         note = f"{file}: the workers are numbered in this order: {listed(machines)}"
@@ -280,7 +288,8 @@ def _stated_unit(file: str, heading: str, usual: str, choices: MatrixChoices) ->
         for word in re.findall(r"(?<![\w/])(?<!\d )[^\W\d]+(?:/\w+)?", normalise_unit(heading).replace("_", " "))
         if word.lower() not in ("us", "s", "ns", "ps", "second")
     ]
-    units = {name for word in (*words, *filter(str.islower, marked)) if (name := unit_key(word))} - {"min", "h"}
+    words_and_marked = [*words, *filter(str.islower, marked)]
+    units = set(filter(None, map(unit_key, words_and_marked))) - {"min", "h"}
     stated = sorted(name for name in units if UNITS[name].quantity == UNITS[usual].quantity)
     if unit is not None and stated and unit not in stated:
         raise InputError(f"{file}: says {' and '.join(stated)}, which contradicts {format_hint('unit', unit)}")
@@ -298,8 +307,13 @@ def _stated_unit(file: str, heading: str, usual: str, choices: MatrixChoices) ->
 def _assumed_unit(file: str, numbers: list[float], usual: str, notes: list[str], format_hint: HintStyle) -> str:
     """Return the `usual` unit, with a note. In a scenario, it needs one only if the numbers are implausible in it."""
     largest = max(numbers, default=0)
-    if largest and (format_hint.style != "key" or (largest >= LONG_S if usual == "s" else largest <= SLOW_BYTES_PER_S)):
-        other = "ms" if usual == "s" else "Mbit/s" if largest <= SLOW_BYTES_PER_S else "bit/s"
+    if usual == "s":
+        is_implausible = largest >= LONG_S
+        other = "ms"
+    else:
+        is_implausible = largest <= SLOW_BYTES_PER_S
+        other = "Mbit/s" if is_implausible else "bit/s"
+    if largest and (is_implausible or format_hint.style != "key"):
         notes.append(
             f"{file}: states no unit, so {largest:g} is read as {UNITS[usual].words}; "
             f"write {format_hint('unit', other)} or {format_hint('unit', usual)}"

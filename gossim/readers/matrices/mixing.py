@@ -157,9 +157,12 @@ def _read_arrays(file: str) -> list[Any]:
             return [sparse]
         arrays = load_arrays(file, names)
     MIXING_SEQUENCE.require(sum(len(array) if array.ndim == 3 else 1 for array in arrays), file)
-    if matrices := [matrix for array in arrays for matrix in (array if array.ndim == 3 else [array])]:
-        return matrices
-    raise InputError(f"{file}: is empty")
+    matrices: list[Any] = []
+    for array in arrays:
+        matrices.extend(array if array.ndim == 3 else [array])
+    if not matrices:
+        raise InputError(f"{file}: is empty")
+    return matrices
 
 
 def _read_table(file: str, notes: list[str]) -> list[Labelled[csr_array]]:
@@ -182,7 +185,9 @@ def _read_table(file: str, notes: list[str]) -> list[Labelled[csr_array]]:
         notes.append(f"{file}: is read as {len(rows) // size} matrices of {size} rows, one for each round in turn")
 
     def place(at: int) -> str:
-        return f"{file}, line {rows[at // size].number}, column {first + bool(side) + at % size + 1}: "
+        row, column = divmod(at, size)
+        first_column = first + (2 if side else 1)
+        return f"{file}, line {rows[row].number}, column {first_column + column}: "
 
     numbers = weights_in([cell for row in rows for cell in row.cells], separator, place, notes)
     return [

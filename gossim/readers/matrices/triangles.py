@@ -31,13 +31,16 @@ def with_blank_half_mirrored(lines: list[Line]) -> list[Line] | None:
 
 def _has_one_half(cells: list[list[str]]) -> bool:
     pairs = [(cells[i][j], cells[j][i]) for j in range(len(cells)) for i in range(j)]
-    return any(
-        all(
-            pair[half].lower() in BLANKS and (without_unit([pair[1 - half]])[1] or _is_positive(pair[1 - half]))
-            for pair in pairs
-        )
-        for half in (0, 1)
-    )
+    only_below = all(_only_first_is_blank(above, below) for above, below in pairs)
+    only_above = all(_only_first_is_blank(below, above) for above, below in pairs)
+    return only_below or only_above
+
+
+def _only_first_is_blank(cell: str, opposite: str) -> bool:
+    if cell.lower() not in BLANKS:
+        return False
+    has_unit = bool(without_unit([opposite])[1])
+    return has_unit or _is_positive(opposite)
 
 
 def _is_positive(cell: str) -> bool:
@@ -51,9 +54,11 @@ def _either(cell: str, opposite: str) -> str:
 
 def zero_half(numbers: Sequence[float], size: int) -> str | None:
     """Return "above" or "below" if only that half is all zeros. `numbers` are by row, without the diagonal."""
-    places = [i < j for i in range(size) for j in range(size) if i != j]
-    above, below = (any(x for x, is_above in zip(numbers, places, strict=True) if is_above == half) for half in (1, 0))
-    return None if above == below else "below" if above else "above"
+    halves = ["above" if i < j else "below" for i in range(size) for j in range(size) if i != j]
+    filled = {half for half, number in zip(halves, numbers, strict=True) if number}
+    if len(filled) != 1:
+        return None
+    return "below" if "above" in filled else "above"
 
 
 def mirrored(numbers: Sequence[float], size: int) -> list[float]:

@@ -322,7 +322,8 @@ def _commented_header(lines: list[Line], first_row: Line, column: str | None) ->
     comments = [line for line in lines[:HEADER_SEARCH_LINES] if line.is_comment and line.number < first_row.number]
     if not comments:
         return []
-    names = [name for cell in comments[-1].cells if (name := cell.lstrip("#%/ "))]
+    unmarked = [cell.lstrip("#%/ ") for cell in comments[-1].cells]
+    names = [name for name in unmarked if name]
     is_header = len(names) == len(first_row.cells) and _has_known_name(Line(0, names), column)
     return names if is_header else []
 

@@ -334,7 +334,8 @@ def _split_json(text: str, file: str) -> tuple[list[Any], str]:
     objects = []
     between = []
     position = 0
-    while (start := text.find("{", position)) >= 0:
+    start = text.find("{")
+    while start >= 0:
         between.append(text[position:start])
         try:
             found, position = decoder.raw_decode(text, start)
@@ -342,6 +343,7 @@ def _split_json(text: str, file: str) -> tuple[list[Any], str]:
             raise InputError(f"{file}: is not valid JSON: {error}") from None
         if not between[-1].rstrip().endswith("Server JSON output:"):
             objects.append(found)
+        start = text.find("{", position)
     return objects, "\n".join([*between, text[position:]])
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Sequence
 from statistics import median
@@ -44,11 +45,11 @@ class Links(NamedTuple):
 
     @property
     def slowest(self) -> float:
-        return (max if self.are_latencies else min)(self.values.values())
+        return max(self.values.values()) if self.are_latencies else min(self.values.values())
 
     @property
     def fastest(self) -> float:
-        return (min if self.are_latencies else max)(self.values.values())
+        return min(self.values.values()) if self.are_latencies else max(self.values.values())
 
     @property
     def differ(self) -> bool:
@@ -61,7 +62,9 @@ class Links(NamedTuple):
         """Return the machines if there are at least three, and each pair was tested in some direction; else []."""
         machines = [*dict.fromkeys(end for ends in self.values for end in ends)]
         pairs = {frozenset(ends) for ends in self.values if ends[0] != ends[1]}
-        return machines if "" not in machines and 2 * len(pairs) == len(machines) * (len(machines) - 1) > 2 else []
+        if "" in machines or len(machines) < 3 or len(pairs) != math.comb(len(machines), 2):
+            return []
+        return machines
 
     def between(self, sender: str, receiver: str) -> float:
         """Return the value of a link, or of its opposite direction if it was not tested."""

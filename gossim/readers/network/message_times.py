@@ -64,13 +64,15 @@ def read_times(
         for size in table.numbers("size_bytes", POSITIVE_INTEGER if to_bytes == 1 else POSITIVE)
     ]
     workers_column = next(filter(table.has, WORKERS), None)
-    workers = (
-        table.integers(workers_column, AT_LEAST_TWO if complete else POSITIVE_INTEGER)
-        if workers_column
-        else [0] * len(sizes)
-    )
-    if not workers_column and len(set(sizes)) < len(sizes) and len(table.names) > 2 + table.has("operation"):
-        table.notes.append(f"{file}: has no column 'workers', so all rows of one size count as the same measurement")
+    if workers_column:
+        workers = table.integers(workers_column, AT_LEAST_TWO if complete else POSITIVE_INTEGER)
+    else:
+        workers = [0] * len(sizes)
+        known_columns = 3 if table.has("operation") else 2
+        if len(set(sizes)) < len(sizes) and len(table.names) > known_columns:
+            table.notes.append(
+                f"{file}: has no column 'workers', so all rows of one size count as the same measurement"
+            )
     cases = [*map(MeasuredCase, operations, workers, sizes)]
     _note_mixed_rows(table, cases)
     times: dict[MeasuredCase, list[float]] = {}

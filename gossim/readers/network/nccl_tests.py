@@ -109,7 +109,8 @@ def read_nccl_tests(text: str, report: ReadReport, workers: int | None, format_h
             others.append(operation)
             report.dropped[f"of {operation}"] += len(rows)
         elif rows:
-            count = listed_ranks or (possible[0] if len(possible) == 1 else workers)
+            inferred_ranks = possible[0] if len(possible) == 1 else None
+            count = listed_ranks or inferred_ranks or workers
             if count is None or count not in possible:
                 raise InputError(
                     f"{report.file}: does not list the ranks, and its busbw fits {possible[0]} to {possible[-1]}; "

@@ -252,7 +252,7 @@ def _add_reply(line: str, run: _Run, packets: set[str], report: ReadReport) -> N
 
 
 def _has_unit(fields: list[str]) -> bool:
-    return any((time := TIME.match(text)) and time_unit_key(time["unit"]) for text in fields)
+    return any(time and time_unit_key(time["unit"]) for time in map(TIME.match, fields))
 
 
 def _replier(text: str) -> str:
@@ -300,7 +300,8 @@ def _machine(text: str) -> str:
 
 def _addresses(text: str) -> list[str]:
     """Return the IP addresses in a text."""
-    return [address for candidate in ADDRESS.findall(text) if (address := _address(candidate))]
+    addresses = map(_address, ADDRESS.findall(text))
+    return [address for address in addresses if address]
 
 
 @lru_cache(maxsize=1024)

@@ -74,7 +74,8 @@ def read_kineto(file: str) -> Profile:
         if _is_time(event.get("ts")) and _is_time(event.get("dur", 0))
     ]
     if _ends_with_a_stub(steps, timed):
-        warnings.append(f"{file}: step {steps.pop().number} is left out, because the profiler was closed as it began")
+        stub = steps.pop()
+        warnings.append(f"{file}: step {stub.number} is left out, because the profiler was closed as it began")
     collectives = [
         event["name"] for event in timed if event["name"].startswith(COLLECTIVES) and _step_containing(steps, event)
     ]
@@ -212,10 +213,12 @@ def _device_spans(steps: list[ProfiledStep], events: list[Event]) -> dict[int, t
     }
     spans: dict[int, tuple[float, float]] = {}
     for event in events:
-        if event["cat"] in DEVICE_WORK and (step := launched.get(correlation(event))):
+        step = launched.get(correlation(event)) if event["cat"] in DEVICE_WORK else None
+        mark = NAMED_STEP.fullmatch(event["name"]) if event["cat"].startswith("gpu") else None
+        if step:
             number = step.number
-        elif event["cat"].startswith("gpu") and (match := NAMED_STEP.fullmatch(event["name"])):
-            number = int(match[1])
+        elif mark:
+            number = int(mark[1])
         else:
             continue
         begins_s, ends_s = spans.get(number, (event["ts"], event["ts"]))

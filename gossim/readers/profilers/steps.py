@@ -85,8 +85,11 @@ def by_rank(profiles: Sequence[Profile]) -> list[Profile]:
     unranked = [profile for profile in profiles if profile.rank is None]
     if ranked and unranked:
         raise InputError(f"{unranked[0].file}: does not state its rank, but {ranked[0].file} does")
-    if other := next((item for item in ranked if item.world_size != ranked[0].world_size), None):
-        raise InputError(f"{other.file}: has {other.world_size} ranks, but {ranked[0].file} has {ranked[0].world_size}")
+    for profile in ranked:
+        if profile.world_size != ranked[0].world_size:
+            raise InputError(
+                f"{profile.file}: has {profile.world_size} ranks, but {ranked[0].file} has {ranked[0].world_size}"
+            )
     merged: dict[object, Profile] = {}
     for profile in profiles:
         key = profile.rank if ranked else profile.process or profile.file

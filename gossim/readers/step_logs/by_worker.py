@@ -171,7 +171,8 @@ class StepRows:
             return None
         stride = self.choices.steps_per_row or _stride(self.numbers[rows])
         covers_gap = source.role == Role.ELAPSED and not self.choices.literal
-        times = seconds[rows] / (stride if self.choices.steps_per_row or covers_gap else 1)
+        steps_per_time = stride if self.choices.steps_per_row or covers_gap else 1
+        times = seconds[rows] / steps_per_time
         return Steps(times, np.ones(len(rows)), stride, self.table.line_number(rows[0]), self.numbers[rows])
 
     def _between_timestamps(

@@ -114,10 +114,12 @@ def _preference(log: StepRows, source: Source) -> float:
     if source.role == Role.COMPUTE and log.communication() is not None:
         return -1
     meaning = meaning_of(log.table.header[source.place])
-    rank = Role.CLOCK - source.role if source.is_clock else source.role
-    is_documented = stem(log.label(source.place)) == "step time"
-    may_be_minimum = meaning is not None and meaning.unit == "min"
-    return rank - (0.25 if is_documented else 0) + (0.5 if may_be_minimum else 0)
+    rank: float = Role.CLOCK - source.role if source.is_clock else source.role
+    if stem(log.label(source.place)) == "step time":  # the documented name
+        rank -= 0.25
+    if meaning is not None and meaning.unit == "min":  # which may be a minimum
+        rank += 0.5
+    return rank
 
 
 def _is_surely_clock(log: StepRows, source: Source) -> bool:

@@ -89,7 +89,7 @@ def meaning_of(name: str) -> Meaning | None:
     text = re.sub("wall[ _-]clock", "wallclock", text)
     text, rates = re.subn(rf"(?<![a-z])(?<!time/)({STEP_WORDS})/(s|secs?|seconds?)(?![a-z])", " ", text)
     words = [word for word in re.findall(r"[^\W_]+|[/%]", text) if not _FILLERS.fullmatch(word)]
-    units = {unit for word in words if (unit := time_unit_key(word))}
+    units = set(filter(None, map(time_unit_key, words)))
     others = [word for word in words if not time_unit_key(word)]
     roles = [role for role, pattern in _WORDS.items() if any(re.fullmatch(pattern, word) for word in others)]
     if len(units) > 1 or not all(re.fullmatch("|".join(_WORDS.values()), word) for word in others):
@@ -101,7 +101,9 @@ def meaning_of(name: str) -> Meaning | None:
         return None
     if not roles:
         is_machine = bool(owner) and not metric
-        return Meaning(Role.SECONDS if text == "seconds" else Role.UNIT, unit) if unit or is_machine else None
+        if not (unit or is_machine):
+            return None
+        return Meaning(Role.SECONDS if text == "seconds" else Role.UNIT, unit)
     if not unit and all(re.fullmatch(STEP_WORDS, word) for word in others):  # a step number
         return None
     return Meaning(roles[0], unit)

@@ -62,7 +62,8 @@ def read_steps(log: StepRows) -> dict[Worker, Steps]:
         if worker not in steps and worker.name:
             log.report.warn(f"{worker.name} has no step times, and is left out")
     _check(log, source, values, steps)
-    return _without_evaluation(log, source, _without_communication(log, source, steps))
+    steps = _without_communication(log, source, steps)
+    return _without_evaluation(log, source, steps)
 
 
 def _require_step_numbers(log: StepRows) -> None:

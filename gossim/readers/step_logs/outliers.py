@@ -61,7 +61,9 @@ def cleaned(steps: dict[Key, Steps], choices: LogChoices, report: ReadReport) ->
 
 def _warm_up(logs: Collection[Steps], choices: LogChoices, report: ReadReport) -> int:
     """Return the number of leading rows to drop, and warn about the other reading."""
-    certain, possible = map(max, zip(*map(_slow_start, logs), strict=True))
+    slow_starts = [_slow_start(log) for log in logs]
+    certain = max(rows for rows, _ in slow_starts)
+    possible = max(rows for _, rows in slow_starts)
     shortest = min(len(log.seconds) for log in logs)
     count = 0 if shortest <= max(WARM_UP_STEPS, certain) else certain
     if shortest > 2 and any(_start_ups(log)[0] for log in logs):
@@ -129,7 +131,8 @@ def _slow_start(log: Steps) -> tuple[int, int]:
     if not is_extreme[:WARM_UP_STEPS].any():
         return 0, end_of(ratios > STILL_SLOW, 0)
     end = 0
-    while len(extreme := np.flatnonzero(is_extreme[end : end + WARM_UP_STEPS])):
+    while is_extreme[end : end + WARM_UP_STEPS].any():
+        extreme = np.flatnonzero(is_extreme[end : end + WARM_UP_STEPS])
         end += int(extreme[-1]) + 1
     end = min(end_of(ratios > STILL_SLOW, end), end + MAX_WARM_UP)
     return end, end

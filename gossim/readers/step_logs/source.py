@@ -95,7 +95,8 @@ def _open_table(file: str, text: str, choices: LogChoices) -> Table:
 
     def with_chosen(names: Sequence[str]) -> list[int]:
         parts = [Wanted(part.strip()).places(names) for part in str(chosen).split(",")]
-        return named(names, str(chosen))[:1] or (parts[0] if all(parts) else [])
+        first_of_list = parts[0] if all(parts) else []
+        return named(names, str(chosen))[:1] or first_of_list
 
     if chosen:
         wanted = Wanted(chosen, finds=with_chosen)
@@ -134,15 +135,13 @@ def _explained(error: InputError, file: str, text: str, choices: LogChoices, tri
     if is_sentence or all(name[0].isdecimal() for name in names):
         return InputError(f"{file}: is not a table with a header; {advice_without_pattern(lines, format_hint)}")
     timed = [name for name in names if TIMED.search(owner_and_metric(name)[1].lower())]
-    hints = (
-        "log the step time or a timestamp, "
-        f"or name the column with {format_hint.name('column')} or {format_hint.name('clock')}"
-    )
-    hints += f"; for a text log, set {format_hint.name('pattern')}"
     if timed:
+        _, metric = owner_and_metric(timed[0])
+        hints = f"if one of them has the step times, choose it, as with {format_hint('column', metric)}"
+    else:
         hints = (
-            "if one of them has the step times, choose it, "
-            f"as with {format_hint('column', owner_and_metric(timed[0])[1])}"
+            f"log the step time or a timestamp, or name the column with {format_hint.name('column')} or "
+            f"{format_hint.name('clock')}; for a text log, set {format_hint.name('pattern')}"
         )
     if len(timed) > 1 and not any(map(RUN.fullmatch, timed)):
         hints += f"; if each worker has its own column, list them, as with {format_hint('column', ','.join(timed))}"

@@ -18,7 +18,7 @@ from ..text.table import Table
 from .column_names import Role, meaning_of, named, step_column
 from .options import LogChoices
 from .search import SearchStopped, Spans, search_lines
-from .tokens import SCANNED, other_work_in, quoted, rank_in, step_in, token_at, whole_count, whole_time
+from .tokens import SCANNED, TIME_OF_DAY, other_work_in, quoted, rank_in, step_in, token_at, whole_count, whole_time
 
 
 class Preset(NamedTuple):
@@ -37,7 +37,7 @@ class Preset(NamedTuple):
     needs: str
 
 
-TIMESTAMP = r"(?P<timestamp>\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:[.,]\d+)?)"
+TIMESTAMP = rf"(?P<timestamp>\d{{4}}-\d\d-\d\d[ T]{TIME_OF_DAY})"
 
 PRESETS = {
     # Source: `training_log` in Megatron-LM. The time is the mean since the previous line. Some forks print seconds.
@@ -136,7 +136,7 @@ class MatchedTable(Table):
         step = step_column(self.names)
         self._step = None if step is None else self.names[step]
         rest = [name for name in self.names if name not in (self._step, "unit", "rank", "worker", "host")]
-        meanings = {name: meaning for name in rest if (meaning := meaning_of(name))}
+        meanings = {name: meaning for name, meaning in zip(rest, map(meaning_of, rest), strict=True) if meaning}
         self.time = rest[0] if len(rest) == 1 and not meanings else None
         self._clocks = {name for name, meaning in meanings.items() if meaning.role == Role.CLOCK}
         self._times = {*meanings, self.time}
@@ -147,12 +147,12 @@ class MatchedTable(Table):
         """Fill the rows. Return the index in each row's line at which its last time begins, and the other lines."""
         starts = []
         unmatched = []
-        times = [group for name, group in self._groups.items() if name in self._times - self._clocks]
+        groups = list(self._groups.items())
+        times = [group for name, group in groups if name in self._times - self._clocks]
         for number, (line, spans) in enumerate(zip(self.lines, self._search(), strict=True), 1):
             if spans:
-                self.rows.append(
-                    Line(number, [self._cell(name, line, *spans[at]) for name, at in self._groups.items()])
-                )
+                cells = [self._cell(name, line, spans[group]) for name, group in groups]
+                self.rows.append(Line(number, cells))
                 starts.append(max([spans[group][0] for group in times], default=len(line)))
             elif line.strip():
                 unmatched.append(number)
@@ -169,7 +169,8 @@ class MatchedTable(Table):
         except OSError as error:
             raise InputError(f"{self.file}: cannot be searched for the pattern {self._pattern}: {error}") from None
 
-    def _cell(self, name: str, line: str, start: int, end: int) -> str:
+    def _cell(self, name: str, line: str, span: tuple[int, int]) -> str:
+        start, end = span
         captured = line[start:end]
         text = captured.strip()
         if not text:
@@ -202,7 +203,8 @@ class MatchedTable(Table):
             token = token_at(line, found.end()) if found else None
             return re.sub(r"\d+", "0", line[token.start : token.end]) if token else None
 
-        missed = {number: form for number in unmatched if (form := notation(self.lines[number - 1]))}
+        forms = {number: notation(self.lines[number - 1]) for number in unmatched}
+        missed = {number: form for number, form in forms.items() if form}
         known = {notation(self.text_of(row)) for row in range(len(self.rows))} if missed else set()
         numbers = [number for number, form in missed.items() if form not in known]
         if numbers:
@@ -245,9 +247,8 @@ class MatchedTable(Table):
 
 def _reports_evaluation(line: str, usual: int) -> bool:
     """Return whether a line that is not a step reports an evaluation, also after the loss on the training set."""
-    return (
-        other_work_in(line)[0] > usual or re.search(r"train.loss.{0,40}\bval\w{0,7}.loss", line[:SCANNED]) is not None
-    )
+    evaluation, _ = other_work_in(line)
+    return evaluation > usual or re.search(r"train.loss.{0,40}\bval\w{0,7}.loss", line[:SCANNED]) is not None
 
 
 def _compile(pattern: str) -> re.Pattern[str]:

@@ -63,14 +63,14 @@ def split_by_owner(table: Table, choices: LogChoices, report: ReadReport) -> dic
             f"{table.file}: the step times may be in {table.names[common[0]]}, or in {listed(own.split(','))}; choose "
             f"with {choices.format_hint('column', table.names[common[0]])} or {choices.format_hint('column', own)}"
         )
-    owners = timed or (owned if is_chart else {})
+    owners = owned if is_chart and not timed else timed
     if len(owners) > 1 and is_chart and choices.worker is None and not all(map(_is_numbered, owners)):
         first = next(iter(owners.values()))
         one = [table.names[at] for at in first if at in times]
-        other = (
-            f"if they are different jobs, choose one, as with {choices.format_hint('column', one[0])}" if one else ""
-        )
-        report.warn(f"each run is read as one worker ({listed([*owners])}); {other or 'export one run for one job'}")
+        advice = "export one run for one job"
+        if one:
+            advice = f"if they are different jobs, choose one, as with {choices.format_hint('column', one[0])}"
+        report.warn(f"each run is read as one worker ({listed([*owners])}); {advice}")
     return {owner: table.part(places, shared) for owner, places in owners.items()} or {"": table}
 
 
@@ -106,7 +106,11 @@ def workers_of_rows(table: Table, owner: str, choices: LogChoices) -> tuple[list
         if len({*pairs}) > len({*hosts}):
             return _pairs(hosts, pairs), [host, found[DEVICES][0]]
     column = column or host or next(iter(found[DEVICES]), None)
-    return _pairs(hosts, _names(table, column) if column else hosts), [*dict.fromkeys(filter(None, [*used, column]))]
+    if column is None:
+        return _pairs(hosts, hosts), used
+    if column not in used:
+        used.append(column)
+    return _pairs(hosts, _names(table, column)), used
 
 
 def _chosen_workers(table: Table, owner: str, choices: LogChoices) -> tuple[list[Worker], list[str]]:
@@ -137,7 +141,10 @@ def _pairs(hosts: Sequence[str], names: Sequence[str]) -> list[Worker]:
 def _names(table: Table, column: str) -> list[str]:
     """Return the cells of a column, with whole numbers such as `3.0` and `03` written as `3`."""
     cells = table.strings(column)
-    plain = {cell: match[1] if (match := re.fullmatch(r"0*(\d+)(?:[.,]0+)?", cell)) else cell for cell in {*cells}}
+    plain = {}
+    for cell in set(cells):
+        integer = re.fullmatch(r"0*(\d+)(?:[.,]0+)?", cell)
+        plain[cell] = integer[1] if integer else cell
     return [plain[cell] for cell in cells]
 
 

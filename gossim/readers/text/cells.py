@@ -22,6 +22,8 @@ from .numerals import readings
 SEPARATORS = ";\t,| "
 """The separators, in the order in which they are tried. With semicolons or tabs, a comma is part of a number."""
 
+STATED_SEPARATOR = re.compile(r'"?sep=([^"\n])"?[;,\s]*', re.IGNORECASE)
+"""Matches the first line with which a file tells a spreadsheet its separator."""
 
 COMMENT = re.compile(r"\s*(#(?!N/A|NV|[A-Z/0]+[!?])|%|//)")
 """Matches the start of a comment. `#N/A` and `#DIV/0!` are spreadsheet error values, not comments."""
@@ -55,7 +57,8 @@ class TableText:
         lines = list(io.StringIO(decode_file(file) if text is None else text, newline=None))
         LINE_CHARACTERS.require(max(map(len, lines), default=0), f"{file}, its longest line")
         self._lines = ["\n" if not line[0].isalnum() and DECORATION.fullmatch(line) else line for line in lines]
-        if self._lines and (stated := re.fullmatch(r'"?sep=([^"\n])"?[;,\s]*', self._lines[0], re.IGNORECASE)):
+        stated = STATED_SEPARATOR.fullmatch(self._lines[0]) if self._lines else None
+        if stated:
             self.separators = stated[1]
             self._lines[0] = "\n"
 
@@ -114,20 +117,25 @@ def require_table_size(file: str, cells: Limit) -> None:
     words = 0
     count = 0
     with suppress(OSError, ValueError), open(file, "rb") as stream:  # `decode_file` reports these errors
-        while count <= cells.maximum and (chunk := stream.read(2**20)):
+        while chunk := stream.read(2**20):
             for counts in (separators, line_ends):
                 for byte in counts:
                     counts[byte] += chunk.count(byte)
             words += len(chunk.replace(b"\0", b"").split())
             count = max(words, max(separators.values()) + max(line_ends.values()))
+            if count > cells.maximum:
+                break
     if count > cells.maximum:
         raise InputError(f"{file}: is too large: {cells.exceeded()}")
 
 
 def text_lines(text: str) -> Iterator[str]:
     """Yield the lines of a program's output, without the escape sequences that color it."""
-    for line in re.finditer(r"([^\r\n]*)(?:\r\n?|\n|\Z)", text):
-        yield (ESCAPE.sub("", line[1]) if "\x1b" in line[1] else line[1]).replace("\xa0", " ")
+    for match in re.finditer(r"([^\r\n]*)(?:\r\n?|\n|\Z)", text):
+        line = match[1]
+        if "\x1b" in line:
+            line = ESCAPE.sub("", line)
+        yield line.replace("\xa0", " ")
 
 
 def decode_file(file: str) -> str:

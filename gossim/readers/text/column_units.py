@@ -86,12 +86,9 @@ def _split_words(text: str) -> list[str]:
     """Split a column's name into words. `uploadMbps` and `latencyMs` have two words each."""
     words: list[str] = []
     for word in re.split(r"[^A-Za-z0-9/]+", text):
-        if (
-            word
-            and not (unit_key(word) or size_unit_key(word))
-            and word.partition("/")[0]
-            and unit_key(word.partition("/")[0]) is None
-        ):
+        numerator = word.partition("/")[0]
+        is_unit = unit_key(word) or size_unit_key(word) or unit_key(numerator)
+        if numerator and not is_unit:
             words += [part for part in _CAMEL.split(word) if part]
         elif word:
             words.append(word)

@@ -52,13 +52,21 @@ def fold_name(name: str) -> str:
     return re.sub(r"[\s_]+", " ", unicodedata.normalize("NFKC", name)).strip().casefold()
 
 
+class _Candidate(NamedTuple):
+    """A line with all wanted names. Its `rank` is whether it is not a comment, and its number of names."""
+
+    rank: tuple[bool, int]
+    separator: str
+    header: Line
+
+
 def find_header(text: TableText, columns: Sequence[Wanted]) -> tuple[str, Line]:
     """Return the separator and the header, which is the widest line that contains all of these columns.
 
     Raises:
         InputError: If no line contains them all.
     """
-    candidates: list[tuple[tuple[bool, int], str, Line]] = []
+    candidates: list[_Candidate] = []
     for separator in text.separators:
         if separator == " " and (candidates or text.likely_separator() in ";\t|"):  # a title may contain the names
             break
@@ -66,25 +74,24 @@ def find_header(text: TableText, columns: Sequence[Wanted]) -> tuple[str, Line]:
             names = _header_names(line, columns)
             names = names[1:] if separator == " " and names[0] in ("#", "%") else names
             if all(column.places(names) for column in columns):
-                follows_names = bool(candidates) and (candidates[-1][1], candidates[-1][2].number) == (
-                    separator,
-                    line.number - 1,
-                )
-                if (
-                    follows_names
-                    and not line.is_comment
-                    and len(names) > 1
-                    and len(names) != len(candidates[-1][2].cells)
-                ):
-                    candidates.pop()  # a title with the names in it
-                candidates.append(((names == line.cells, sum(map(bool, names))), separator, Line(line.number, names)))
-            elif candidates and candidates[-1][1] == separator and all(map(readings, names)):
+                if candidates and _is_title_of(candidates[-1], separator, line, names):
+                    candidates.pop()
+                rank = (names == line.cells, sum(map(bool, names)))
+                candidates.append(_Candidate(rank, separator, Line(line.number, names)))
+            elif candidates and candidates[-1].separator == separator and all(map(readings, names)):
                 break  # the data rows have begun
     if not candidates:
         raise _missing_column_error(text, columns)
-    _, separator, header = max(candidates, key=lambda candidate: candidate[0])
+    _, separator, header = max(candidates, key=lambda candidate: candidate.rank)
     _reject_numeric_header(text.file, header)
     return separator, header
+
+
+def _is_title_of(previous: _Candidate, separator: str, line: Line, names: list[str]) -> bool:
+    """Return whether the previous candidate only mentions the names, directly above the `line` that has them."""
+    is_directly_above = previous.separator == separator and previous.header.number == line.number - 1
+    has_other_width = len(names) > 1 and len(names) != len(previous.header.cells)
+    return is_directly_above and has_other_width and not line.is_comment
 
 
 def _header_names(line: Line, columns: Sequence[Wanted]) -> list[str]:

@@ -62,7 +62,7 @@ def is_failed_number(text: str) -> bool:
 
 def decimal_marks(strings: Iterable[str]) -> set[str]:
     """Return the decimal marks that these strings imply: `0,5` implies a comma, and `1,500` implies nothing."""
-    return {mark for text in strings if len(values := readings(text)) == 1 for mark in values}
+    return {mark for values in map(readings, strings) if len(values) == 1 for mark in values}
 
 
 def numbers_in(
@@ -90,9 +90,12 @@ def numbers_in(
     marks = {mark for values in read if len(values) == 1 for mark in values}
     ambiguous = next((at for at, values in enumerate(read) if len(set(values.values())) > 1), None)
     if ambiguous is not None and len(marks) != 1:
-        text, written = strings[ambiguous], {mark for mark in FORMS if any(mark in text for text in strings)}
-        present, other = ".," if "." in text else ",."
-        likely, unlikely = (f"{read[ambiguous][mark]:g}" for mark in (present, other))
+        text = strings[ambiguous]
+        written = {mark for mark in FORMS if any(mark in cell for cell in strings)}
+        present = "." if "." in text else ","
+        other = "," if present == "." else "."
+        likely = f"{read[ambiguous][present]:g}"
+        unlikely = f"{read[ambiguous][other]:g}"
         marks = marks or decimal_marks(others)
         if other in marks | written or (not marks and present == "," and separator != ";"):
             raise InputError(

@@ -37,7 +37,8 @@ class PlainTable(Table):
         self.separator = ","
         with open(file, encoding="utf-8-sig") as lines:
             header = lines.readline(LINE_CHARACTERS.maximum)
-            self.header = self.names = header[:-1].split(",") if header.endswith("\n") else []
+            self.names = header[:-1].split(",") if header.endswith("\n") else []
+            self.header = self.names
             self._strings: dict[int, list[str]] = {self.names.index(column): [] for column in columns}
             converters: Any = {place: partial(_collect_string, strings) for place, strings in self._strings.items()}
             self._numbers = np.loadtxt(
@@ -59,7 +60,8 @@ class PlainTable(Table):
         return row + 2
 
     def strings(self, column: str | int) -> list[str]:
-        return self._strings.get(place := self.place(column)) or list(map(str, self._numbers[:, place]))
+        place = self.place(column)
+        return self._strings.get(place) or list(map(str, self._numbers[:, place]))
 
     def numbers(self, column: str | int, rule: Rule | None = None) -> Any:
         place = self.place(column)

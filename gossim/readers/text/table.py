@@ -48,7 +48,8 @@ class Table:
     def __init__(self, source: str | TableText, *columns: str | Wanted):
         wanted = [Wanted(column) if isinstance(column, str) else column for column in columns]
         text = TableText(source) if isinstance(source, str) else source
-        file = self.file = text.file
+        file = text.file
+        self.file = file
         self.notes: list[str] = []
         self._wanted = {column.name: column for column in wanted}
         self.separator, header = find_header(text, wanted)
@@ -170,12 +171,14 @@ class Table:
     def _leave_out_comments(self) -> None:
         """Drop rows such as `#3,0.5` if all other rows begin with a number. Otherwise `#3` may be a name."""
         marked = [row for row in self.rows if row.is_comment]
-        if marked and (others := [row for row in self.rows if not row.is_comment]):
-            are_comments = all(readings(row.cells[0]) for row in others)
-            self.rows, reading = (
-                (others, "comments, not as values") if are_comments else (self.rows, "values, not as comments")
-            )
-            self.notes.append(f"{self.file}, line {marked[0].number}: rows that begin like this are read as {reading}")
+        if not marked or len(marked) == len(self.rows):
+            return
+        others = [row for row in self.rows if not row.is_comment]
+        reading = "values, not as comments"
+        if all(readings(row.cells[0]) for row in others):
+            self.rows = others
+            reading = "comments, not as values"
+        self.notes.append(f"{self.file}, line {marked[0].number}: rows that begin like this are read as {reading}")
 
     def _fit_to_header(self, line: Line, fields: int) -> Line:
         """Pad or trim a line to one cell per column name. `fields` counts the header's cells, including empty ones."""
