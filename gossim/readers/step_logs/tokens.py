@@ -71,7 +71,7 @@ _EVALUATION_LOSS = re.compile(r"\b(?:val|valid|validation|eval|test)[ _/]$")
 _SAVING = re.compile(r"(?<![\w/.-])(?:checkpoint|saved?|saving)(?![a-z\d]|[./-]\w)")
 
 _NO_BRACKETS = str.maketrans("", "", "()[]")
-_SAME_DIGITS = str.maketrans("123456789", "0" * 9)
+_ONES = str.maketrans("023456789", "111111111")
 _KEY = re.compile(r"""((?:[A-Za-z_/()-]+ ){0,4}(?:[A-Za-z_/()-]+|\[[a-z]+\]))(["']?\s*[:=]?\s*["']?)$""")
 
 
@@ -150,6 +150,24 @@ def whole_time(line: str, start: int, end: int, pattern: str) -> str:
 
     The unit is the one after the number, or else the one that the words before it state.
     """
+    if len(line) <= SCANNED and line[start - 1 : start] in " =":
+        unit = _unit_of_plain_number(line.translate(_ONES), start, end, pattern)
+        if unit is not None:
+            return line[start:end] + unit
+    return _whole_time(line, start, end, pattern)
+
+
+@lru_cache(maxsize=1024)
+def _unit_of_plain_number(layout: str, start: int, end: int, pattern: str) -> str | None:
+    """Return the unit of a number such as `1.11` that was captured whole, or None for any other text.
+
+    `layout` is a line with 1 for each digit. A log has few layouts, so this is much faster than reading each line.
+    """
+    plain = re.fullmatch(r"(1+(?:\.1+)?)(\D*)", _whole_time(layout, start, end, pattern))
+    return plain[2] if plain and plain[1] == layout[start:end] else None
+
+
+def _whole_time(line: str, start: int, end: int, pattern: str) -> str:
     token = token_at(line, _start_of_number(line, start, pattern))
     if token is None or line[token.end : end].strip(" ,;."):
         return line[start:end]
@@ -210,13 +228,13 @@ def _separates(pattern: str, mark: str, is_after: bool) -> bool:
 
 def key_before(line: str, start: int) -> Key | None:
     """Return the words before the number at `start` if they name a time, or None."""
-    return _key(line[max(0, start - 80) : start].translate(_SAME_DIGITS))
+    return _key(line[max(0, start - 80) : start].translate(_ONES))
 
 
 @lru_cache(maxsize=1024)
 def _key(text: str) -> Key | None:
     field = re.split("[,|;]", text)[-1]
-    _, digit, before = field.rpartition("0")
+    _, digit, before = field.rpartition("1")
     match = _KEY.search(before)
     if match is None:
         return None
