@@ -65,7 +65,8 @@ BYTES_SENT = Limit(2**62, "bytes", "the traffic of one arm and seed")
 
 BUCKETS = Limit(10_000, "buckets", "a gradient")
 PAIRWISE_WORKERS = Limit(256, "workers", "`probe.pairwise`")
-SPECTRUM_WORKERS = Limit(1024, "workers", "`probe.modes` and `mixing: best_constant`")
+SPECTRUM_WORKERS = Limit(1024, "workers", "`probe.modes`, `mixing: best_constant` and `gossim list --workers`")
+DRAWN_SHIFTS = Limit(10_000_000, "shifts", "`equi_static` and `equi_dyn`")
 LOCAL_PROCESSES = Limit(64, "processes", "`--real` on one machine that has fewer cores")
 """Each has two threads, and three connections per peer."""
 

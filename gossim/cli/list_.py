@@ -8,6 +8,7 @@ from typing import Annotated
 import typer
 
 from ..errors import InputError
+from ..limits import SPECTRUM_WORKERS
 from ..process.console import new_console
 
 
@@ -34,7 +35,10 @@ def list_command(
     workers: Annotated[
         int | None,
         typer.Option(
-            metavar="M", min=1, max=1024, help="Number of workers for which spectral gaps are shown  [default: 16]"
+            metavar="M",
+            min=1,
+            max=SPECTRUM_WORKERS.maximum,
+            help="Number of workers for which spectral gaps are shown  [default: 16]",
         ),
     ] = None,
 ) -> None:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 import numpy as np
 
 from ...errors import RunError
+from ...limits import DRAWN_SHIFTS
 from ...rng import Purpose, stream
 from ...schema.fields import Count, SomeProbability, scalar_or_per_worker
 from .base import CACHED_ROUNDS, Topology, TopologySettings
@@ -37,6 +38,8 @@ class OfShifts(TopologySettings):
         return self.directed
 
     def multi_worker_incompatibility(self, workers: int) -> str | None:
+        if isinstance(self.shifts, int) and self.shifts > DRAWN_SHIFTS.maximum:
+            return DRAWN_SHIFTS.exceeded(self.shifts)
         if not isinstance(self.shifts, tuple):
             return None
         if not self.shifts or max(self.shifts) >= workers:
