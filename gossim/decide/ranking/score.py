@@ -56,13 +56,21 @@ class Score(NamedTuple):
     def times(self) -> Times:
         """Return the times by which the entrant is compared with others."""
         every_s = float(self.scenario["probe"]["every_s"])
+        target = Target(**self.scenario["target"])
+        return Times(self.times_s, every_s, float(missed_until_s(self._end_of_misses_s(), target, every_s)))
+
+    def _end_of_misses_s(self) -> float:
+        """Return the time at which the runs that missed the target ended; infinite if there are none."""
         missed = np.isnan(self.spent["time_s"])
-        ends_s = [curve[0][-1] for curve, is_miss in zip(self.curves, missed, strict=False) if is_miss and curve]
-        # The score does not say which runs diverged. Those that did not ended at the limit, which is the latest end.
-        end_s = self.scenario["until"].get("time_s") or max(ends_s, default=math.inf)
         if not missed.any():
-            end_s = math.inf
-        return Times(self.times_s, every_s, float(missed_until_s(end_s, Target(**self.scenario["target"]), every_s)))
+            return math.inf
+        until = self.scenario["until"]
+        limit_s = float(until.get("time_s") or math.inf)
+        if until.keys() == {"time_s"}:
+            return limit_s
+        # The score does not say which runs diverged. Those that did not ended at a limit, which is the latest end.
+        ends_s = [curve[0][-1] for curve, is_miss in zip(self.curves, missed, strict=False) if is_miss and curve]
+        return max(ends_s, default=limit_s)
 
 
 Scores = Mapping[str, Score]
