@@ -164,13 +164,18 @@ def verdict(
     if not present.all():
         low = high = math.nan
     estimate, low, high = (float(np.exp(number)) if ratio else number for number in (estimate, low, high))
-    if seeds < (fewest := fewest_seeds(comparisons)):
-        return Verdict(
-            estimate, math.nan, math.nan, "unresolved", fewest if seeds == 1 else needed and max(needed, fewest)
-        )
+    fewest = fewest_seeds(comparisons)
+    if seeds < fewest:
+        if seeds == 1:
+            needed = fewest
+        elif needed:
+            needed = max(needed, fewest)
+        return Verdict(estimate, math.nan, math.nan, "unresolved", needed)
     if is_resolved:
         return Verdict(estimate, low, high, "lower" if one < other else "higher", needed)
-    return Verdict(estimate, low, high, "unresolved", needed and max(needed, seeds + 1))
+    if needed:
+        needed = max(needed, seeds + 1)
+    return Verdict(estimate, low, high, "unresolved", needed)
 
 
 def ended_early(arm: Times, other: Times) -> bool:

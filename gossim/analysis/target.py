@@ -110,6 +110,9 @@ def final_average_entry(scenario: Scenario, name: str, seed: int, pieces: Pieces
         return {}
     measured = (piece for piece in pieces("probes") if target.measure in piece)
     probe = TargetDetector(target, is_higher_better(scenario, target.measure), measured).probe
-    if probe is None or (charge := charge_at(scenario, name, seed, probe, pieces)) == NEVER:
+    if probe is None:
+        return {}
+    charge = charge_at(scenario, name, seed, probe, pieces)
+    if charge == NEVER:
         return {}
     return {RECORDED: {"start_s": probe["time_s"], **charge._asdict()}}

@@ -95,18 +95,18 @@ def advise_command(
     given = {name: arguments[name] for name in Options.__annotations__ if name in arguments}
     options = Options(**given | {"files": files or []}, overrides=parse_set_option(changes), format_hint=OPTIONS)
     changed = parse_set_option(what_if, "--what-if")
-    question = ask(options, out, changed, seeds)
+    request = ask(options, out, changed, seeds)
     if not quiet:
-        print(question.understood.text(warnings=False), end="\n\n", flush=True)
-    show_warnings([*map(printable, question.understood.warnings)], quiet)
+        print(request.understood.text(warnings=False), end="\n\n", flush=True)
+    show_warnings([*map(printable, request.understood.warnings)], quiet)
     if dry_run:
         return
     from ..decide.advice.give import give_advice
     from .tables import show, terminal_table
 
-    question.save()
+    request.save()
     answer = give_advice(
-        question, out, what_if=changed, seeds=seeds, minutes=minutes, jobs=jobs, force=force, quiet=quiet
+        request, out, what_if=changed, seeds=seeds, minutes=minutes, jobs=jobs, force=force, quiet=quiet
     )
     console = new_console(quiet=quiet, highlight=False)
     for table in answer.tables():

@@ -49,7 +49,8 @@ class ParameterBuffer:
 
     def admit(self, initial: torch.Tensor, measures: Sequence[OnProbe], first_worker: int = 0) -> Tenant:
         """Add and return a tenant that starts from the parameters `initial`."""
-        self.tenants.append(tenant := Tenant({}, measures, first_worker))
+        tenant = Tenant({}, measures, first_worker)
+        self.tenants.append(tenant)
         self.write(tenant, [INITIAL_ROW], initial.unsqueeze(0))
         return tenant
 
@@ -127,10 +128,11 @@ class ParameterBuffer:
 
     def _descend(self, x: torch.Tensor, details: np.ndarray, steps: list[float | torch.Tensor]) -> torch.Tensor:
         workers, numbers, _ = details.repeat(self.lanes, axis=0).T
-        keep, rate = (
-            factor[self._index(details[:, 2])].view(-1, 1) if isinstance(factor, torch.Tensor) else factor
-            for factor in steps
-        )
+        keep, rate = steps
+        if isinstance(keep, torch.Tensor):
+            keep = keep[self._index(details[:, 2])].view(-1, 1)
+        if isinstance(rate, torch.Tensor):
+            rate = rate[self._index(details[:, 2])].view(-1, 1)
         self.problem.descend(x.flatten(0, 1), workers, numbers, keep, rate)
         return x
 
@@ -152,10 +154,16 @@ class ParameterBuffer:
 
     def _common(self, numbers: Sequence[Any]) -> float | torch.Tensor:
         """Return a scalar if all numbers are equal in all lanes, which is faster, and otherwise `_by_lane`."""
-        first, *others = {
-            value for number in numbers for value in (number.values if type(number) is ByLane else [number])
-        }
-        return self._by_lane(numbers) if others or abs(first) > torch.finfo(self.slots.dtype).max else first
+        distinct: set[float] = set()
+        for number in numbers:
+            if type(number) is ByLane:
+                distinct.update(number.values)
+            else:
+                distinct.add(number)
+        first, *others = distinct
+        if others or abs(first) > torch.finfo(self.slots.dtype).max:
+            return self._by_lane(numbers)
+        return first
 
     def _grow(self, used: int) -> None:
         if used > len(self.slots):
@@ -188,4 +196,6 @@ class Batched(Executor):
 
 def batched_executor(problem: Problem, measure: OnProbe, watch: Stopwatch | None = None) -> Batched | LargeRows:
     """Return the implementation of the batched executor that suits the size of the model."""
-    return (LargeRows if getattr(problem, "large_rows", False) else Batched)(problem, measure, watch)
+    if getattr(problem, "large_rows", False):
+        return LargeRows(problem, measure, watch)
+    return Batched(problem, measure, watch)

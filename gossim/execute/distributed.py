@@ -93,9 +93,11 @@ class Divided(Executor):
             except Exception as error:  # reported after the window, because other processes wait for rows
                 failure = error
             self._send(stage.sends, failed=failure is not None)
-        message = None if failure is None else str(failure) if isinstance(failure, RunError) else error_line(failure)
-        out_of_memory = failure is not None and is_out_of_memory(failure)
-        self._record(self.exchange.all(WindowResult(self._measured, message, out_of_memory)))
+        result = WindowResult(self._measured, None)
+        if failure is not None:
+            message = str(failure) if isinstance(failure, RunError) else error_line(failure)
+            result = WindowResult(self._measured, message, is_out_of_memory(failure))
+        self._record(self.exchange.all(result))
 
     def values(self, rows: Sequence[int]) -> torch.Tensor:
         """Gather these rows, `(rows, dim)`, on rank 0. Other ranks return an empty tensor."""
@@ -142,7 +144,8 @@ class Divided(Executor):
     def _require_same_window(self, ops: Sequence[Op]) -> None:
         """Raise RunError unless all processes have the same window. Python's hashes of numbers are not randomized."""
         digests = self.exchange.all(hash(tuple([op for op in ops if not isinstance(op, Probe)])))
-        if different := [rank for rank, digest in enumerate(digests) if digest != digests[0]]:
+        different = [rank for rank, digest in enumerate(digests) if digest != digests[0]]
+        if different:
             raise RunError(
                 f"window {self.windows}: the simulation of process {different[0]} differs from that of process 0: do "
                 "both machines have the same versions and files?"
@@ -158,12 +161,11 @@ class Divided(Executor):
     def _send(self, transfers: Sequence[Transfer], failed: bool) -> None:
         """Send these rows. A failed process sends uninitialized data, so that the others do not block forever."""
         for transfer in transfers:
-            self.exchange.send(
-                transfer.receiver,
-                self._empty(len(transfer.source_slots))
-                if failed
-                else self.local_executor.values(transfer.source_slots),
-            )
+            if failed:
+                rows = self._empty(len(transfer.source_slots))
+            else:
+                rows = self.local_executor.values(transfer.source_slots)
+            self.exchange.send(transfer.receiver, rows)
 
     def _measure(self, rows: Rows, number: int) -> None:
         try:
@@ -182,5 +184,9 @@ class Divided(Executor):
                 raise Diverged(probe.stats.time_s, probe.stats.gradient_steps)
             if self.exchange.rank == 0:
                 self.recorder.observed.add(probe.stats, self.recorder.with_average(numbers, probe.stats))
-        if failure := next((result.failure for result in results if result.failure is not None), None):
-            raise (MemoryError if any(result.out_of_memory for result in results) else RunError)(failure)
+        failure = next((result.failure for result in results if result.failure is not None), None)
+        if not failure:
+            return
+        if any(result.out_of_memory for result in results):
+            raise MemoryError(failure)
+        raise RunError(failure)

@@ -65,7 +65,8 @@ def _by_tensor(compute: Callable[..., torch.Tensor], functions: Sequence[Any], v
 
 
 def _dct(f: CosineFunction, tiling: Tiling, tensor: torch.Tensor) -> torch.Tensor:
-    left, right = (_dct_basis(side, tensor.dtype, tensor.device) for side in (tiling.height, tiling.width))
+    left = _dct_basis(tiling.height, tensor.dtype, tensor.device)
+    right = _dct_basis(tiling.width, tensor.dtype, tensor.device)
     return left @ tensor.view(*tiling).transpose(1, 2) @ right.T
 
 
@@ -76,7 +77,8 @@ def _top_k_per_block(f: BlockTopKFunction, tiling: Tiling, tensor: torch.Tensor)
 
 
 def _inverse_dct(f: InverseCosineFunction, tiling: Tiling, tensor: torch.Tensor) -> torch.Tensor:
-    left, right = (_dct_basis(side, tensor.dtype, tensor.device) for side in (tiling.height, tiling.width))
+    left = _dct_basis(tiling.height, tensor.dtype, tensor.device)
+    right = _dct_basis(tiling.width, tensor.dtype, tensor.device)
     blocks = left.T @ tensor.view(tiling.down, tiling.across, tiling.height, tiling.width) @ right
     error = DCT_ERROR_EPS * torch.finfo(blocks.dtype).eps * blocks.abs().amax(dim=(2, 3), keepdim=True)
     return torch.where(blocks.abs() < error, 0, blocks.sign() if f.sign else blocks).transpose(1, 2)
@@ -88,9 +90,6 @@ def _dct_basis(side: int, dtype: torch.dtype, device: torch.device) -> torch.Ten
     places = torch.arange(side, dtype=torch.float64, device=device)
     waves = torch.cos(torch.outer(places, places + 0.5) * (math.pi / side))
     return (waves / torch.linalg.vector_norm(waves, dim=1, keepdim=True)).to(dtype)
-
-
-__all__ = ["FUNCTIONS", "columns"]
 
 
 def apply(functions: Sequence[Any], *rows: torch.Tensor) -> torch.Tensor:
@@ -125,10 +124,14 @@ def piecewise(functions: Sequence[Piecewise], *rows: torch.Tensor) -> torch.Tens
     sizes, owners, pieces = functions[0]
     by_piece = [[f.pieces[number].function for f in functions] for number in range(len(pieces))]
     is_unchanged = [all(f.pieces[number] == UNCHANGED for f in functions) for number in range(len(pieces))]
-    results = [
-        segments[0] if is_unchanged[owner] else apply(by_piece[owner], *[segments[i] for i in pieces[owner].operands])
-        for owner, *segments in zip(owners, *[row.split_with_sizes(sizes, dim=1) for row in rows], strict=True)
-    ]
+    split_rows = [row.split_with_sizes(sizes, dim=1) for row in rows]
+    results = []
+    for owner, *segments in zip(owners, *split_rows, strict=True):
+        if is_unchanged[owner]:
+            results.append(segments[0])
+        else:
+            operands = [segments[i] for i in pieces[owner].operands]
+            results.append(apply(by_piece[owner], *operands))
     return torch.cat(results, dim=1)
 
 

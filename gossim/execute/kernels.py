@@ -122,8 +122,9 @@ def initial_weights(functions: Sequence[InitialWeightsFunction], like: torch.Ten
     problems = {text: ProblemSettings.model_validate(json.loads(text)) for text in {f.problem for f in functions}}
     rows = torch.empty_like(like)
     for f, row in zip(functions, rows, strict=True):
+        seed = key(f.seed, Purpose.START, f.worker) % 2**62 if f.worker else f.seed
         with torch.inference_mode(False), torch.enable_grad():
-            network = problems[f.problem].built(key(f.seed, Purpose.START, f.worker) % 2**62 if f.worker else f.seed)
+            network = problems[f.problem].built(seed)
             weights = torch.cat([p.detach().flatten() for p in network.parameters() if p.requires_grad])
         if len(weights) != len(row):
             raise RunError("problem.start = independent: the model's number of parameters must not be random")

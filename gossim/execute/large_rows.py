@@ -30,8 +30,10 @@ from .recorder import OnProbe
 from .tiled import KERNELS, UNDIVIDED, Kernel, combine
 
 CPU_TILE = 2**17
+"""The number of elements in a tile on a CPU, such that the tiles of a few operands fit into the cache of a core."""
+
 GPU_TILE = 2**24
-"""The number of elements in a tile. On a CPU, the tiles of a few operands fit into the cache of a core."""
+"""The number of elements in a tile on a GPU."""
 
 
 class _Storage:
@@ -62,7 +64,8 @@ class _Value:
         self.identity = identity
         self.op = op
         self.operands = operands
-        self.uses = self.missing = 0  # `missing` counts the operands that are not computed yet
+        self.uses = 0
+        self.missing = 0  # the number of operands that are not computed yet
         self.readers: list[int] = []  # positions in the window of the operations that wait for it
 
 
@@ -116,7 +119,8 @@ class LargeRows(Executor):
         alignment of a row affects the choice of kernels, and therefore the rounding.
         """
         for row, content in zip(rows, values, strict=True):
-            value = self.rows[row] = _Value(next(self._serials))
+            value = _Value(next(self._serials))
+            self.rows[row] = value
             value.storage = self._allocate() if self._free or is_gpu(self._template.device) else _Storage(content)
             value.storage.row.copy_(content)
 
@@ -131,7 +135,8 @@ class LargeRows(Executor):
             reads, out = rows_of(op)
             operands = [rows[row] for row in reads]
             identity: object = next(self._serials)
-            if tiled := self._kernel_of(op):
+            tiled = self._kernel_of(op)
+            if tiled:
                 # A digest, unlike a table of past operations, stays valid after the operands have been freed.
                 described = repr((tiled[1], [operand.identity for operand in operands]))
                 identity = hashlib.blake2b(described.encode(), digest_size=16).digest()
@@ -182,7 +187,8 @@ class LargeRows(Executor):
         for position, value in enumerate(pending):
             awaited = [operand for operand in value.operands if operand.op is not None]
             if type(value.op) is Probe:  # probes are recorded in order
-                awaited = awaited + ([last_probe] if last_probe else [])
+                if last_probe:
+                    awaited.append(last_probe)
                 last_probe = value
             value.missing = len(awaited)
             for operand in awaited:
@@ -205,10 +211,11 @@ class LargeRows(Executor):
     def _compute(self, batch: list[_Value]) -> None:
         """Compute several gradients, or one other operation, and release the operands."""
         first = batch[0]
-        op = batch[0].op
+        op = first.op
         operands = [operand for value in batch for operand in value.operands]
         rows = [operand.storage.row for operand in operands]
-        if tiled := self._kernel_of(op):
+        tiled = self._kernel_of(op)
+        if tiled:
             tiles = [operand.storage.tiles for operand in operands]
             self._release(operands[:1])  # so that the result can overwrite it
             first.storage = self._allocate()

@@ -142,8 +142,8 @@ class Division:
             elif isinstance(op, Probe):  # round-robin, because evaluating the model is expensive
                 rank = self._probes % len(self.slot_tables)
                 op = op._replace(stats=probes)
-                probes = probes + 1
-                self._probes = self._probes + 1
+                probes += 1
+                self._probes += 1
             else:
                 rank = self._place(reads, op.out, lookahead)
             ready = [phases.written[row] for row in reads]
@@ -156,12 +156,16 @@ class Division:
             slots = [self._read(rank, row, since, first) for row, since in zip(reads, ready, strict=True)]
             if out is not None:
                 self._write(rank, out)
-            local = renumber_rows(op, slots, -1 if out is None else self.slot_tables[rank].put(out, first - 1))
+            out_slot = -1 if out is None else self.slot_tables[rank].put(out, first - 1)
+            local = renumber_rows(op, slots, out_slot)
             for row in lookahead.spent:
                 for table in self.slot_tables:
                     if row in table.received:
                         table.release(row)
-            placed[rank] += steps_of(local, first) if isinstance(local, LocalSteps) else [(first, local)]
+            if isinstance(local, LocalSteps):
+                placed[rank] += steps_of(local, first)
+            else:
+                placed[rank].append((first, local))
         stages = [self._stages(rank, sorted(local, key=itemgetter(0))) for rank, local in enumerate(placed)]
         self._end_window()
         return stages
@@ -229,7 +233,8 @@ class Division:
             table.received[row] = transfer
             table.read[row] = phase
         transfer = table.received[row]
-        transfer.needed, table.read[row] = min(transfer.needed, phase), max(table.read[row], phase)
+        transfer.needed = min(transfer.needed, phase)
+        table.read[row] = max(table.read[row], phase)
         return table.slot_of[row]
 
     def _write(self, rank: int, row: int) -> None:
@@ -275,7 +280,9 @@ def rows_of(op: Op) -> tuple[Sequence[int], int | None]:
         return (op.at,), op.out
     if isinstance(op, Combine):
         return [row for _, row in op.terms], op.out
-    return op.rows, op.out if isinstance(op, Apply) else None
+    if isinstance(op, Apply):
+        return op.rows, op.out
+    return op.rows, None
 
 
 def renumber_rows(op: Op, reads: Sequence[int], out: int) -> Op:

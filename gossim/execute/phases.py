@@ -24,7 +24,9 @@ class Phases:
         read = self.read
         if isinstance(op, LocalSteps):
             first = (max(written[op.row], read[op.row]) // WAVE + 1) * WAVE
-            phase = written[op.row] = read[op.row] = first + (op.steps - 1) * WAVE
+            phase = first + (op.steps - 1) * WAVE
+            written[op.row] = phase
+            read[op.row] = phase
         elif isinstance(op, Grad):
             earliest = max(written[op.at], written[op.out], read[op.out])
             phase = (earliest // WAVE + 1) * WAVE
@@ -37,7 +39,8 @@ class Phases:
                 read[row] = max(read[row], phase)
             written[op.out] = phase
         else:
-            phase = self.last_probe = max(self.last_probe, 1 + max(written[row] for row in op.rows))
+            phase = max(self.last_probe, 1 + max(written[row] for row in op.rows))
+            self.last_probe = phase
             for row in op.rows:
                 read[row] = max(read[row], phase)
         return phase

@@ -63,8 +63,11 @@ class TimedGradients(Problem):
 
 def profiled(executor: str, watch: Stopwatch, problem: Problem, measure: OnProbe) -> Executor:
     """Return the executor with this name, `batched` or `reference`, timed by a stopwatch."""
-    timed = TimedGradients(settle_with(watch, problem.device), problem), _timed(watch, measure)
-    return batched_executor(*timed, watch) if executor == "batched" else Reference(*timed)
+    timed_problem = TimedGradients(settle_with(watch, problem.device), problem)
+    timed_measure = _timed(watch, measure)
+    if executor == "batched":
+        return batched_executor(timed_problem, timed_measure, watch)
+    return Reference(timed_problem, timed_measure)
 
 
 def _timed(watch: Stopwatch, measure: OnProbe) -> OnProbe:

@@ -81,7 +81,8 @@ class Recorder:
         if model is None or settings is None:
             return measured
         before = self.observed.running_average or RunningAverage(model, 0.0, stats.time_s)
-        average = self.observed.running_average = before.after(model, stats.time_s, settings.half_life_s)
+        average = before.after(model, stats.time_s, settings.half_life_s)
+        self.observed.running_average = average
         x = torch.tensor(average.values, dtype=self.problem.dtype, device=self.problem.device)
         scores = self.problem.losses(x).columns()
         columns = {f"averaged_{column}": value for column, value in scores.items() if value is not None}
@@ -94,26 +95,28 @@ class Recorder:
         mean, or of the server's parameters if there is a server. Raises Diverged if any of these is not finite.
         """
         present = stats.participants
-        model = rows[-1] if stats.served else None
+        server = rows[-1] if stats.served else None
         rows = rows[: len(stats.by_worker.steps)]
         mean, distances, layers, squared_bias, pairwise, modes = spread(rows, stats, self.extras)
-        losses = self.problem.losses(mean if model is None else model)
+        model = mean if server is None else server
+        losses = self.problem.losses(model)
         if losses.diverged or not all(math.isfinite(distances[worker]) for worker in present):
             raise Diverged(stats.time_s, stats.gradient_steps)
         measured = Measurements(
             distances, losses.columns(), layers=layers, squared_bias=squared_bias, pairwise=pairwise, modes=modes
         )
         if self.probe.running_average:
-            measured = measured._replace(scored_model=(mean if model is None else model).to("cpu", copy=True).numpy())
+            measured = measured._replace(scored_model=model.to("cpu", copy=True).numpy())
         if self.probe.gradient_gap:
             measured = measured._replace(gaps=self._gaps(rows, mean, stats))
         scored = sorted(self.scored.intersection(present)) if self.scored else []
-        if local := {m: self.problem.local_losses(rows[m].clone(), m).columns() for m in scored}:
+        if scored:
+            local = {m: self.problem.local_losses(rows[m].clone(), m).columns() for m in scored}
             columns = losses.columns() | self._over_workers(local)
             measured = measured._replace(losses=columns, own_models=[*local.items()])
         if stats.is_last and self.save_models != "none":
             workers = present if self.save_models == "all" else []
-            files = model_files(self.problem, [mean if model is None else model, *(rows[m] for m in workers)])
+            files = model_files(self.problem, [model, *(rows[m] for m in workers)])
             measured = measured._replace(models=dict(zip([None, *workers], files, strict=True)))
         return measured
 
@@ -125,7 +128,9 @@ class Recorder:
             summary[f"own_{column}"] = float(values.mean())
             if measure.better:
                 sign = 1 if measure.better == "lower" else -1  # NaN sorts last, as the worst
-                summary[f"worst_{column}"] = sign * float(np.sort(sign * values)[-math.ceil(len(values) / 10) :].mean())
+                worst_count = math.ceil(len(values) / 10)
+                worst = np.sort(sign * values)[-worst_count:]
+                summary[f"worst_{column}"] = sign * float(worst.mean())
         return summary
 
     def _gaps(self, rows: Rows, mean: torch.Tensor, stats: ProbeStats) -> list[tuple[float, float]]:
@@ -142,11 +147,13 @@ class Recorder:
         for first in range(0, len(present), count):
             workers = present[first : first + count]
             next_steps = steps[first : first + count]
-            local = self.problem.gradients(
-                torch.stack([rows[worker] for worker in workers]), workers, next_steps
-            ).double()
+            local_rows = torch.stack([rows[worker] for worker in workers])
+            local = self.problem.gradients(local_rows, workers, next_steps).double()
+            del local_rows  # as large as the model
             common = self.problem.gradients(mean.expand(len(workers), -1).contiguous(), workers, next_steps).double()
-            gaps += zip(*(torch.linalg.vector_norm(g, dim=1).tolist() for g in (local - common, common)), strict=True)
+            differences = torch.linalg.vector_norm(local - common, dim=1).tolist()
+            norms = torch.linalg.vector_norm(common, dim=1).tolist()
+            gaps += zip(differences, norms, strict=True)
         return gaps
 
 

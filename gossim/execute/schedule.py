@@ -83,7 +83,8 @@ class Schedule:
         groups = self._groups
         first = tenant.first_worker
         waves: dict[int, int] = defaultdict(int)  # the last wave of each worker
-        probed = zero = 0
+        probed = 0  # the phase of the last probe
+        zero = 0  # the value that all zero vectors share, once there is one
         for op in ops:
             value = len(phases)
             if type(op) is Combine:
@@ -91,22 +92,27 @@ class Schedule:
                 if len(terms) == 1 and terms[0][0] == 1:
                     rows[out] = rows[terms[0][1]]
                     continue
-                if not terms and (zero := zero or value) != value:
-                    rows[out] = zero
-                    continue
+                if not terms:
+                    zero = zero or value
+                    if zero != value:
+                        rows[out] = zero
+                        continue
                 phase = 1
                 reads = []
                 coefficients = []
                 for coefficient, row in terms:
-                    reads.append(read := rows[row])
+                    read = rows[row]
+                    reads.append(read)
                     coefficients.append(coefficient)
                     if phases[read] >= phase:
                         phase = phases[read] + 1
                 groups[phase, Combine, len(reads)].append((value, reads, coefficients))
             elif type(op) is Grad:
                 out, at, worker, step = op
-                wave = waves[worker] = max(phases[rows[at]] // WAVE, waves[worker]) + 1
-                groups[phase := wave * WAVE, Grad, 1].append((value, (rows[at],), (first + worker, step)))
+                wave = max(phases[rows[at]] // WAVE, waves[worker]) + 1
+                waves[worker] = wave
+                phase = wave * WAVE
+                groups[phase, Grad, 1].append((value, (rows[at],), (first + worker, step)))
             elif type(op) is LocalSteps:
                 out, worker, step, count = op[:4]
                 wave = phases[rows[out]] // WAVE
@@ -131,11 +137,11 @@ class Schedule:
         batches = [*self._probes, *self._waves(width)]
         for (phase, kind, _), ops in self._groups.items():
             gathered = len(ops[0][1]) if kind is Apply else 1  # a median may read a row of every worker
-            for begin, end in _pieces(0, len(ops), max(1, min(width, width * FEW_ARGUMENTS // max(1, gathered)))):
+            limit = max(1, min(width, width * FEW_ARGUMENTS // max(1, gathered)))
+            for begin, end in _pieces(0, len(ops), limit):
                 outs, reads, details = zip(*ops[begin:end], strict=True)
-                batches.append(
-                    Batch(phase, kind, outs, _by_column(reads), _by_column(details) if kind is Combine else details)
-                )
+                batch_details = _by_column(details) if kind is Combine else details
+                batches.append(Batch(phase, kind, outs, _by_column(reads), batch_details))
         return sorted(batches, key=itemgetter(0))
 
     def _waves(self, width: int) -> Iterator[Batch]:
@@ -184,7 +190,7 @@ class Schedule:
                 slot_of[value] = free.pop()
             else:
                 slot_of[value] = self.slots
-                self.slots = self.slots + 1
+                self.slots += 1
         for tenant in tenants:
             tenant.rows = {row: slot_of[value] for row, value in tenant.rows.items()}
         return np.array(slot_of)[values], lengths

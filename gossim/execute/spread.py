@@ -19,9 +19,13 @@ Rows = torch.Tensor | Sequence[torch.Tensor]
 """Parameter vectors: a tensor of shape `(rows, dim)`, or a list of tensors of shape `(dim,)`."""
 
 MAX_UNTILED_ELEMENTS = 2**22
+"""Above this number of elements in total, rows are converted to float64 in tiles of some columns."""
+
 TILE_ELEMENTS = 2**18
+"""The approximate number of elements in such a tile on a CPU."""
+
 MIN_COLUMNS = 64
-"""Above `MAX_UNTILED_ELEMENTS` in total, rows are converted to float64 in column tiles of about `TILE_ELEMENTS`."""
+"""The minimum number of columns in a tile."""
 
 
 class Modes:
@@ -91,11 +95,13 @@ def spread(rows: Rows, stats: ProbeStats, extras: Extras) -> Spread:
     spans = dict(zip(extras.layers, itertools.pairwise([0, *ends]), strict=True))
     layer_norms = {name: list[torch.Tensor]() for name in spans}
     # All allocated before the loop: small tensors that outlive an iteration would fragment the heap.
-    buffer, norms, vectors = (
-        mean.new_empty(shape, dtype=torch.float64) for shape in ((count * width,), (len(begins), count), (2, width))
-    )
-    sizes = 1, len(present) * (len(present) - 1) // 2 * extras.pairwise, count * (extras.modes is not None)
-    bias, apart, along = (buffer.new_zeros(size) for size in sizes)
+    buffer = mean.new_empty(count * width, dtype=torch.float64)
+    norms = buffer.new_empty(len(begins), count)
+    vectors = buffer.new_empty(2, width)
+    pairs = len(present) * (len(present) - 1) // 2
+    bias = buffer.new_zeros(1)
+    apart = buffer.new_zeros(pairs if extras.pairwise else 0)
+    along = buffer.new_zeros(0 if extras.modes is None else count)
     with one_thread():
         for number, begin in enumerate(begins):
             columns = slice(begin, min(begin + width, dim))

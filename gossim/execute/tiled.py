@@ -88,7 +88,8 @@ def _muon_step(f: MuonStep, out: torch.Tensor, scratch: torch.Tensor, operands: 
 
 def _piecewise(f: Piecewise, out: torch.Tensor, scratch: torch.Tensor, operands: Sequence[torch.Tensor]) -> None:
     for owner, result, *segments in zip(f.owners, *[row.split(f.sizes) for row in (out, *operands)], strict=True):
-        function, places = piece = f.pieces[owner]
+        piece = f.pieces[owner]
+        function, places = piece
         if piece == UNCHANGED and out is operands[0]:
             continue
         kernel = KERNELS[type(function)]

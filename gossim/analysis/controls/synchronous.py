@@ -76,8 +76,13 @@ def best_allreduce(arm: Arm, overlap: bool = True, **fixed: Any) -> dict[str, An
     best = next(each for each, speed in zip(candidates, speeds, strict=True) if CLEAR_GAIN * speed >= max(speeds))
     if arm.faults and not arm.restart:
         round_s = (arm.workers - fixed.get("backup", 0)) / max(speeds)
-        best["timeout_s"] = round_significant(TIMEOUT_ROUNDS * round_s, 2)
+        best["timeout_s"] = round_timeout_s(round_s)
     return best
+
+
+def round_timeout_s(round_s: float) -> float:
+    """Return the timeout for rounds that take `round_s` on average."""
+    return round_significant(TIMEOUT_ROUNDS * round_s, 2)
 
 
 class Backup(NamedTuple):

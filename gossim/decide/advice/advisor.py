@@ -28,8 +28,10 @@ from .training import PILOT_ROUNDS, Training, training_work_s
 from .workspace import HALF, RUN, TIMING, WHAT_IF, Workspace
 
 SEEDS = 10
+"""The default number of seeds."""
+
 STAND_IN_TIMING_SEEDS = 3
-"""The default number of seeds, and that of the timing-only runs beside a stand-in model."""
+"""The number of seeds of the timing-only runs beside a stand-in model."""
 
 
 Cases = dict[str, tuple[Sections, Candidates]]
@@ -37,10 +39,10 @@ Cases = dict[str, tuple[Sections, Candidates]]
 
 @dataclass
 class Advisor:
-    """Answer a question by running simulations. Repeating a question in the same directory resumes interrupted runs.
+    """Answer a request by running simulations. Repeating a request in the same directory resumes interrupted runs.
 
     Attributes:
-        question: The cluster and the training problem.
+        request: The cluster and the training problem.
         out: The output directory.
         seeds: The number of seeds of the final runs.
         minutes: The time budget. If training would take longer, the answer is based on a timing-only simulation.
@@ -51,7 +53,7 @@ class Advisor:
         may_reduce_seeds: Whether timing-only runs may use fewer than `seeds` seeds where more add little.
     """
 
-    question: AdviceRequest
+    request: AdviceRequest
     out: Path
     seeds: int = SEEDS
     minutes: float = 10.0
@@ -73,8 +75,8 @@ class Advisor:
 
         If a key of `what_if` ends in `*`, its value multiplies the current one.
         """
-        workspace = Workspace(self.out, self.jobs, self.force, self.bars, self.on_stage, list(self.question.assumed))
-        selector = self.SELECTOR(self.question.sections, self.question.reduction_s_per_byte)
+        workspace = Workspace(self.out, self.jobs, self.force, self.bars, self.on_stage, list(self.request.assumed))
+        selector = self.SELECTOR(self.request.sections, self.request.reduction_s_per_byte)
         versions = self._versions(selector, what_if, workspace.assumed)
         if self.force:
             workspace.discard_answer()
@@ -91,14 +93,15 @@ class Advisor:
             stand_in = _train(training, {name: cases[name] for name in versions})
             outcomes = self._time_beside_stand_in(workspace, cases)
         for name, outcome in (stand_in or outcomes).items():
-            workspace.note(name, *(_run_warnings(outcome) if name != HALF else ()))
+            if name != HALF:
+                workspace.note(name, *_run_warnings(outcome))
         return Answer(
             outcomes[RUN],
             outcomes.get(WHAT_IF),
             outcomes.get(HALF),
             stand_in.get(RUN),
             stand_in.get(WHAT_IF),
-            self.question.understood,
+            self.request.understood,
             list(dict.fromkeys(workspace.assumed)),
         )
 
@@ -106,7 +109,7 @@ class Advisor:
         self, selector: CandidateSelector, what_if: Mapping[str, Any], assumed: list[str]
     ) -> dict[str, Sections]:
         """Return the sections of the cluster and of the changed cluster, by folder, and note the assumptions."""
-        sections = self.question.sections
+        sections = self.request.sections
         arms = arms_of(selector.algorithms)
         plain = {name: arm for name, arm in arms.items() if "buckets" not in arm["algorithm"]}
         cluster = Scenario.parse(timing_scenario(sections, plain, PILOT_ROUNDS), "advise")
@@ -116,7 +119,8 @@ class Advisor:
             Scenario.parse(timing_scenario(versions[WHAT_IF], arms, 1), "--what-if")
         elif (self.out / WHAT_IF).exists():
             assumed.append(f"what_if/ and what_if.yaml in {self.out} belong to an earlier question.")
-        assumed += [*self.question.warnings_of(cluster), *(describe_change(self.question, *c) for c in what_if.items())]
+        assumed += self.request.warnings_of(cluster)
+        assumed += [describe_change(self.request, key, value) for key, value in what_if.items()]
         assumed.append("Communication intervals were derived from step and link times; they were not tuned.")
         assumed += self.CAVEATS
         return versions
@@ -124,21 +128,24 @@ class Advisor:
     def _training(self, workspace: Workspace, selector: CandidateSelector, versions: int) -> Training | None:
         """Run the pilot if there is a model, and return its training unless that would exceed the time budget."""
         arm = selector.cluster
-        sections = self.question.sections
+        sections = self.request.sections
         if arm.problem is None or not arm.measures("train_loss"):
             return None
-        sizes = (parameter_bytes(arm), message_bytes(arm))
+        trained_bytes = parameter_bytes(arm)
+        sent_bytes = message_bytes(arm)
+        is_stand_in = trained_bytes != sent_bytes
+        cases = versions if is_stand_in else versions + 1  # the user's own model is also run with 16 bits
         model = short(arm.problem.model.model_dump(mode="json"))
 
         def is_affordable(steps: float | None = None) -> bool:
-            seeds = self.seeds * (versions + (sizes[0] == sizes[1]))  # the user's own model is also run with 16 bits
-            minutes = training_work_s(sections, versions, seeds, steps) / 60 / (self.jobs or cores())
+            work_s = training_work_s(sections, versions, self.seeds * cases, steps)
+            minutes = work_s / 60 / (self.jobs or cores())
             fits = self._has_time_for(minutes)
             if not fits:
                 workspace.assumed.append(
                     f"{model} was not trained, which would take {'about' if steps else 'at least'} {minutes:,.1f} "
                     f"minutes on this machine. Raise --minutes, or give a smaller stand-in with --model and "
-                    f"--model-size {sizes[1]}B."
+                    f"--model-size {sent_bytes}B."
                 )
             return fits
 
@@ -148,8 +155,9 @@ class Advisor:
         if not is_affordable(training.pilot.steps):
             return None
         workspace.assumed += training.notes
-        if sizes[0] != sizes[1]:
-            small, large = map(readable_bytes, sizes)
+        if is_stand_in:
+            small = readable_bytes(trained_bytes)
+            large = readable_bytes(sent_bytes)
             workspace.assumed.append(
                 f"{model} ({small}) stands in for your model ({large}), which may converge differently."
             )
@@ -164,13 +172,14 @@ class Advisor:
         """Return the case in which every candidate sends 16-bit numbers, unless they have those or gain nothing."""
         cluster: Arm = selector.cluster
         assert cluster.network is not None
-        bits = self.question.message_bits or (32 if cluster.network.message_bytes else cluster.number_bits)
+        bits = self.request.message_bits or (32 if cluster.network.message_bytes else cluster.number_bits)
         if bits <= 16:
             return {}
-        if selector.round_s < MIN_GAIN * (selector.round_s - selector.averaging_s * (1 - 16 / bits)):
+        saved_s = selector.averaging_s * (1 - 16 / bits)
+        if selector.round_s < MIN_GAIN * (selector.round_s - saved_s):
             assumed.append(f"16-bit messages would shorten a step by less than {MIN_GAIN - 1:.0%}, and are not listed.")
             return {}
-        if cluster.network.message_bytes and self.question.message_bits is None:
+        if cluster.network.message_bytes and self.request.message_bits is None:
             assumed.append(
                 "The model size is assumed to count 32 bits per number, so 16-bit messages halve it. If it counts 16, "
                 "there is no such saving: pass --message-bits 16."
@@ -181,18 +190,19 @@ class Advisor:
     def _time_beside_stand_in(self, workspace: Workspace, cases: Cases) -> dict[str, Outcome]:
         """Measure step times in folders of their own, because those of the stand-in's training are taken."""
         folders = {RUN: TIMING, WHAT_IF: f"{TIMING}_{WHAT_IF}", HALF: HALF}
-        timed = {
-            folders[name]: (sections, {arm: one for arm, one in candidates.items() if one.change != Change.CONTROL})
-            for name, (sections, candidates) in cases.items()
-        }
+        timed = {}
+        for name, (sections, candidates) in cases.items():
+            without_controls = {arm: one for arm, one in candidates.items() if one.change != Change.CONTROL}
+            timed[folders[name]] = (sections, without_controls)
         outcomes = Timing(workspace, timed, STAND_IN_TIMING_SEEDS).outcomes()
         return {name: outcomes[folders[name]] for name in cases}
 
 
 def _train(training: Training, cases: Cases) -> dict[str, Outcome]:
     outcomes: dict[str, Outcome] = {}
-    for name, case in cases.items():
-        outcomes[name] = training.outcome(name, *case, outcomes[RUN] if name == HALF else None)
+    for name, (sections, candidates) in cases.items():
+        tuned = outcomes[RUN] if name == HALF else None
+        outcomes[name] = training.outcome(name, sections, candidates, tuned)
     return outcomes
 
 
@@ -204,6 +214,8 @@ def _run_warnings(outcome: Outcome) -> list[str]:
         never_waits = "push_probability" in outcome.candidates[entry["arm"]].arm["algorithm"]
         ignored = () if never_waits else (WarningKind.OVERLOAD, None)  # older simulations rarely have another kind
         warnings = [text for kind, text in warnings_of(entry) if kind not in ignored]
-        if note := entry.get("error") or next(iter(warnings), None):
-            by_arm[entry["arm"]] = note
+        if entry.get("error"):
+            by_arm[entry["arm"]] = entry["error"]
+        elif warnings:
+            by_arm[entry["arm"]] = warnings[0]
     return [f"{arm}: {note}" for arm, note in by_arm.items()]

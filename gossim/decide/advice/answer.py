@@ -63,9 +63,11 @@ class Answer:
     @property
     def winner(self) -> str | None:
         """The arm that trains the user's own model clearly sooner than the baseline, or None."""
-        now = self.outcome
+        outcome = self.outcome
         choice = self.choice
-        return choice if now.is_trained and choice and now.is_faster(choice, now.baseline) else None
+        if outcome.is_trained and choice and outcome.is_faster(choice, outcome.baseline):
+            return choice
+        return None
 
     @property
     def left_out(self) -> list[str]:
@@ -96,15 +98,23 @@ class Answer:
         `time_s`, `cost` and `energy_kwh` are for one step of the whole cluster or, if the user's own model was trained,
         to a model at the target. `break_even` is the time of the best synchronous candidate over that of the arm.
         """
-        now = self.outcome
-        rows = {}
+        outcome = self.outcome
         others = {"time_16_bit_s": self.with_16_bits, "time_what_if_s": self.what_if, "time_stand_in_s": self.stand_in}
-        for arm in [*now.synchronous, *(arm for arm in now.order if arm not in now.synchronous)]:
-            row = {"label": now.label(arm), "synchronous": now.candidates[arm].change == Change.NONE}
-            row |= {key: median(spent[arm]) for key, spent in now.spent.items()}
-            row |= {"learning_rate": now.rates[arm]} if now.is_trained else {"break_even": now.break_even(arm)}
-            row["staleness_s"] = now.staleness_s(arm)
-            rows[arm] = row | {key: one.time_s(arm) for key, one in others.items() if one and arm in one.times}
+        not_synchronous = [arm for arm in outcome.order if arm not in outcome.synchronous]
+        rows = {}
+        for arm in outcome.synchronous + not_synchronous:
+            row = {"label": outcome.label(arm), "synchronous": outcome.candidates[arm].change == Change.NONE}
+            for key, spent in outcome.spent.items():
+                row[key] = median(spent[arm])
+            if outcome.is_trained:
+                row["learning_rate"] = outcome.rates[arm]
+            else:
+                row["break_even"] = outcome.break_even(arm)
+            row["staleness_s"] = outcome.staleness_s(arm)
+            for key, other in others.items():
+                if other and arm in other.times:
+                    row[key] = other.time_s(arm)
+            rows[arm] = row
         return pd.DataFrame.from_dict(rows, orient="index").rename_axis("arm")
 
     def sentences(self) -> list[str]:
@@ -113,16 +123,22 @@ class Answer:
             sentences = after_training(self.outcome, self.with_16_bits)
         else:
             sentences = by_step_times(self.outcome, self.with_16_bits, self.stand_in)
-        sentences += [change(self.outcome, self.what_if)] if self.what_if else []
-        runs = (outcome for outcome in (self.outcome, self.what_if) if outcome)
-        return list(dict.fromkeys([*sentences, *filter(None, map(too_few_failures, runs))]))
+        caveats = [too_few_failures(self.outcome)]
+        if self.what_if:
+            sentences.append(change(self.outcome, self.what_if))
+            caveats.append(too_few_failures(self.what_if))
+        sentences += filter(None, caveats)
+        return list(dict.fromkeys(sentences))
 
     def tables(self) -> list[ShownTable]:
         """Return the table of the training, if there was any, and that of the step times, if those decide."""
         if self.outcome.is_trained:
             return [training_table(self.outcome, self.what_if, self.with_16_bits)]
-        trained = [training_table(self.stand_in, self.stand_in_what_if, is_stand_in=True)] if self.stand_in else []
-        return [*trained, step_table(self.outcome, self.what_if, self.with_16_bits)]
+        tables = []
+        if self.stand_in:
+            tables.append(training_table(self.stand_in, self.stand_in_what_if, is_stand_in=True))
+        tables.append(step_table(self.outcome, self.what_if, self.with_16_bits))
+        return tables
 
     def text(self) -> str:
         """Return the assumptions, the costs that are left out, and the sentences."""

@@ -58,23 +58,24 @@ def advise(
         InputError: If the input is invalid, incomplete or ambiguous.
     """
     valid = [option.name for option in fields(Options) if option.name not in ("files", "format_hint")]
-    if unknown := [key for key in options if key not in valid]:
-        raise InputError(f"{unknown[0]}: unknown argument{nearest(unknown[0], valid)}")
+    for key in options:
+        if key not in valid:
+            raise InputError(f"{key}: unknown argument{nearest(key, valid)}")
     if seeds is not None and not (isinstance(seeds, int) and seeds >= 3):
         raise InputError(f"seeds = {seeds}: must be an integer >= 3")
     temporary = tempfile.TemporaryDirectory(prefix="gossim-advice-") if out is None and not dry_run else None
     folder = Path(temporary.name if temporary else out or "")
     try:
-        question = ask(Options(files, **options), folder, what_if, seeds)
+        request = ask(Options(files, **options), folder, what_if, seeds)
         if not quiet:
-            print(question.understood.text(), file=sys.stderr)
+            print(request.understood.text(), file=sys.stderr)
         if dry_run:
-            return question.understood
+            return request.understood
         from .give import give_advice  # imports the simulator
 
-        question.save()
+        request.save()
         answer = give_advice(
-            question, folder, what_if=what_if or {}, seeds=seeds, minutes=minutes, jobs=jobs, force=force, quiet=quiet
+            request, folder, what_if=what_if or {}, seeds=seeds, minutes=minutes, jobs=jobs, force=force, quiet=quiet
         )
     except BaseException:
         if temporary:

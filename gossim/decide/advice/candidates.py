@@ -15,10 +15,13 @@ from ...scenario.overrides import Sections
 from ...scenario.scenario import Scenario
 
 ALLREDUCE = "allreduce"
-BASELINE = "ddp"
-ALONE = "alone"
-"""The arms of all-reduce without overlap, of all-reduce as PyTorch's DDP runs it, and of a single worker."""
+"""The arm of all-reduce without overlap."""
 
+BASELINE = "ddp"
+"""The arm of all-reduce as PyTorch's DDP runs it."""
+
+ALONE = "alone"
+"""The arm of a single worker."""
 
 ROUNDS = 100
 """The default steps per worker in a timing-only run."""
@@ -62,7 +65,8 @@ class _SilentProgress(NoProgress):
 
 def timing_scenario(sections: Sections, arms: dict[str, Sections], rounds: int, seeds: int = 1) -> Sections:
     """Return a scenario without a target that runs for `rounds` steps per worker, on average."""
-    until = {"gradient_steps": rounds * sections["workers"] if type(sections["workers"]) is int else rounds}
+    workers = sections["workers"]
+    until = {"gradient_steps": rounds * workers if type(workers) is int else rounds}
     return {**sections, "target": None, "repeats": seeds, "until": until, "probe": {"every_s": 1e9}, "arms": arms}
 
 
@@ -86,4 +90,6 @@ def settings_of(sections: Sections, overrides: Sections | None = None) -> Arm:
     """Return the validated settings of a cluster, with the `overrides` of an arm. Raises InputError."""
     silent = {"algorithm": {"name": "gosgd_push", "push_probability": 0}}
     data = timing_scenario(sections, {"cluster": silent | (overrides or {})}, 1)
-    return Scenario.parse(data | ({"unused": "warn"} if overrides else {}), "advise").arms["cluster"]
+    if overrides:
+        data["unused"] = "warn"
+    return Scenario.parse(data, "advise").arms["cluster"]

@@ -1,4 +1,4 @@
-"""Answer a saved question, under the rules of the release that began its directory."""
+"""Answer a saved request, under the rules of the release that began its directory."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ EARLIER_RULES: dict[str, type[Advisor]] = {"0.2": rules_0_2.Advisor02, "0.3": ru
 
 
 def give_advice(
-    question: AdviceRequest,
+    request: AdviceRequest,
     out: Path,
     *,
     what_if: Mapping[str, Any],
@@ -29,11 +29,11 @@ def give_advice(
     force: bool = False,
     quiet: bool = False,
 ) -> Answer:
-    """Answer a question that has been saved in `out`, and write the answer there. Progress goes to standard error."""
+    """Answer a request that has been saved in `out`, and write the answer there. Progress goes to standard error."""
     console = new_console(stderr=True, quiet=quiet, highlight=False, markup=False)
     kind = Advisor if force else _advisor_for(out)
     advisor = kind(
-        question,
+        request,
         out,
         seeds or SEEDS,
         minutes,

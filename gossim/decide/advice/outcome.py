@@ -100,7 +100,8 @@ class Outcome:
             return math.inf
         probes = self.results.probes
         ends = probes[probes["arm"] == arm].groupby("seed")[["time_s", "gradient_steps"]].max().loc[missed]
-        return float((ends["gradient_steps"] * self.step_s[arm] if self.step_s else ends["time_s"]).min())
+        ends_s = ends["gradient_steps"] * self.step_s[arm] if self.step_s else ends["time_s"]
+        return float(ends_s.min())
 
     @cached_property
     def cut_short(self) -> list[str]:
@@ -157,8 +158,11 @@ class Outcome:
             return next((arm for arm in self.others if self.time_s(arm) < reference_s), None)
         savings = {arm: reference_s - self.time_s(arm) for arm in self.others if self.is_faster(arm, self.reference)}
         largest = max(savings.values(), default=0)
-        waiting = max((s for arm, s in savings.items() if self.candidates[arm].change != Change.GOSSIP), default=0)
-        needed = min(MOST * largest, waiting) if waiting >= largest / 2 else MOST * largest
+        without_gossip = [saving for arm, saving in savings.items() if self.candidates[arm].change != Change.GOSSIP]
+        largest_without_gossip = max(without_gossip, default=0)
+        needed = MOST * largest
+        if largest_without_gossip >= largest / 2:
+            needed = min(needed, largest_without_gossip)
         enough = [arm for arm in self.candidates if savings.get(arm, -1) >= needed]
         if not enough:
             return None
@@ -194,7 +198,7 @@ class Outcome:
     def staleness_s(self, arm: str) -> float:
         """Return the median age of merged parameters, or NaN if the arm merges no messages."""
         entries = (entry for entry in self.results.manifest["runs"] if entry["arm"] == arm)
-        ages = [age for entry in entries if (age := entry.get("staleness_s")) is not None]
+        ages = [entry["staleness_s"] for entry in entries if entry.get("staleness_s") is not None]
         return float(np.median(ages)) if ages else math.nan
 
     def weight_in_flight(self, arm: str) -> float:

@@ -21,19 +21,24 @@ if TYPE_CHECKING:
 
 def write_page(answer: Answer, path: Path) -> None:
     """Write the advice, with a plot of the measure that decided, above the report of the folder `run`."""
-    now = answer.outcome
     results = answer.results
-    curves = [chart._replace(key="advice_curve") for chart in [target_chart(results)] if chart]
-    legend = "".join(
-        f'<span><i style="border-color:{line["color"]}"></i>{escape(line["name"])}</span>'
-        for line in arm_lines(results)
-    )
-    training = f'{chart_containers(curves)}<p class="keys">{legend}</p>' if curves else ""
+    chart = target_chart(results)
+    curves = [chart._replace(key="advice_curve")] if chart else []
     *stand_in, deciding = map(_table, answer.tables())
     parts = [f"<p><strong>{escape(sentence)}</strong></p>" for sentence in answer.sentences()]
-    parts += [_bars(now), deciding, *(["<h3>The stand-in model</h3>", *stand_in] if stand_in else []), training]
-    parts += [answer.understood.html(), _list("Assumptions", answer.assumed)]
-    parts += [_list("Costs that are left out", answer.left_out), f'<p class="note">{_about_the_rest(answer)}</p>']
+    parts += [_bars(answer.outcome), deciding]
+    if stand_in:
+        parts += ["<h3>The stand-in model</h3>", *stand_in]
+    if curves:
+        legend = "".join(
+            f'<span><i style="border-color:{line["color"]}"></i>{escape(line["name"])}</span>'
+            for line in arm_lines(results)
+        )
+        parts.append(f'{chart_containers(curves)}<p class="keys">{legend}</p>')
+    parts.append(answer.understood.html())
+    parts.append(_list("Assumptions", answer.assumed))
+    parts.append(_list("Costs that are left out", answer.left_out))
+    parts.append(f'<p class="note">{_about_the_rest(answer)}</p>')
     style = (files(__package__) / "page.css").read_text(encoding="utf-8")
     lead = f'<style>{style}</style><section id="advice"><h2>Advice</h2>{"".join(parts)}</section>'
     write_report(results, path, lead, curves)
@@ -55,7 +60,12 @@ def _bars(now: Outcome) -> str:
     for arm in arms:
         seconds = now.time_s(arm)
         kind = "same" if now.candidates[arm].change == Change.NONE else "other"
-        value, width = (f"{format_3_digits(seconds)} s", seconds) if seconds < math.inf else ("missed", 0)
+        if seconds < math.inf:
+            value = f"{format_3_digits(seconds)} s"
+            width = seconds
+        else:
+            value = "missed"
+            width = 0
         bars.append(
             f'<div class="bar"><span>{escape(now.label(arm))}</span><b>{value}</b>'
             f'<div><i class="{kind}" style="width:{100 * width / longest_s:.2f}%"></i></div></div>'
@@ -88,4 +98,5 @@ def _table(table: ShownTable) -> str:
 
 
 def _list(title: str, lines: list[str]) -> str:
-    return f"<h3>{title}</h3><ul>{''.join(f'<li>{escape(line)}</li>' for line in lines)}</ul>"
+    items = "".join(f"<li>{escape(line)}</li>" for line in lines)
+    return f"<h3>{title}</h3><ul>{items}</ul>"

@@ -25,11 +25,23 @@ def balanced_batches(sections: Sections, cluster: Arm, times: np.ndarray) -> Sec
         sizes[((sizes + 1) * per_sample).argmin()] += 1
     if times.max() < MIN_GAIN * (sizes * per_sample).max():
         return None
-    balanced: Sections = {"problem": {"batch_size": sizes.tolist()}} if has_batches else {}
-    source = cluster.compute.time_s
-    workload = source if isinstance(source, WorkTime) else cluster.trace if source == "trace" else None
-    if has_batches and workload and not workload.samples_per_gradient:  # the step times follow the batch sizes
-        return balanced
+    balanced: Sections = {}
+    if has_batches:
+        balanced["problem"] = {"batch_size": sizes.tolist()}
+        if _times_follow_batches(cluster):
+            return balanced
     factors = sizes / before
-    rules = [{"workers": np.flatnonzero(factors == f).tolist(), "factor": f} for f in np.unique(factors).tolist()]
-    return balanced | {"compute": {"stragglers": [*sections["compute"].get("stragglers", []), *rules]}}
+    rules = list(sections["compute"].get("stragglers", []))
+    for factor in np.unique(factors).tolist():
+        rules.append({"workers": np.flatnonzero(factors == factor).tolist(), "factor": factor})
+    return balanced | {"compute": {"stragglers": rules}}
+
+
+def _times_follow_batches(cluster: Arm) -> bool:
+    """Return whether the cluster computes its step times from the batch sizes."""
+    source = cluster.compute.time_s
+    if isinstance(source, WorkTime):
+        return not source.samples_per_gradient
+    if source == "trace" and cluster.trace:
+        return not cluster.trace.samples_per_gradient
+    return False

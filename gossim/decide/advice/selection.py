@@ -18,7 +18,7 @@ from ...analysis.controls.subcluster import (
     relative_step_times,
     subcluster,
 )
-from ...analysis.controls.synchronous import CLEAR_GAIN, with_timeout
+from ...analysis.controls.synchronous import CLEAR_GAIN, round_timeout_s, with_timeout
 from ...cluster.collectives.buckets import DDP_BYTES
 from ...errors import InputError, RunError, error_summary
 from ...estimates.cost import mean_gradient_s
@@ -43,12 +43,16 @@ from .remedies import balanced_batches
 from .short_runs import accumulation_of
 
 MIN_PERIOD = 4
+"""The lower bound on the shorter period of local SGD."""
+
 MAX_PERIOD = 200
-"""The bounds on the shorter period of local SGD."""
+"""The upper bound on that period, and on the steps between two exchanges of gossip."""
 
 MODERATE_ACCUMULATION = 8
+"""Accumulating up to this many gradients counts as a small change to the training."""
+
 SHORT_PERIOD = 32
-"""Up to these numbers of steps, gradient accumulation and local SGD count as small changes to the training."""
+"""Local SGD with up to this period counts as a small change to the training."""
 
 OUTER = {"name": "sgd", "learning_rate": 0.7, "momentum": 0.9, "nesterov": True}
 """The outer optimizer of DiLoCo, as in arXiv:2311.08105."""
@@ -177,7 +181,9 @@ class CandidateSelector:
             )
             return
         change = Change.LARGER_BATCH if accumulated <= MODERATE_ACCUMULATION else Change.MUCH_LARGER_BATCH
-        optimizer = {"accumulate": accumulated} | ({} if self.cluster.optimizer else {"learning_rate": 0.1})
+        optimizer: Sections = {"accumulate": accumulated}
+        if not self.cluster.optimizer:
+            optimizer["learning_rate"] = 0.1
         arm = {"algorithm": best if gain >= MIN_GAIN else baseline, "optimizer": optimizer}
         yield f"accumulate_{accumulated}", Candidate(arm, f"DDP accumulating {accumulated} gradients", change)
 
@@ -252,21 +258,10 @@ class CandidateSelector:
 
     def _runnable(self, sections: Sections, candidates: Candidates) -> Candidates:
         """Give the candidates the reduction time and timeouts that the cluster needs, and return those that run."""
-        cluster = self.cluster
         runnable = {}
-        assert cluster.network is not None
         for name, candidate in candidates.items():
-            algorithm = candidate.arm["algorithm"]
-            if self.reduction_s_per_byte and "collective" in algorithm:
-                if "reduction_s_per_byte" in ALGORITHMS[algorithm["name"]].model_fields:
-                    algorithm["reduction_s_per_byte"] = round_significant(self.reduction_s_per_byte, 4)
-                else:
-                    self.notes.append(f"{name} does not include the measured reduction time, so it appears too fast.")
-            can_stall = cluster.faults or cluster.network.can_lose_messages
-            if can_stall and not (cluster.restart and "collective" in algorithm) and not algorithm.get("buckets"):
-                steps = algorithm.get("period") or algorithm.get("local_steps") or accumulation_of(candidate.arm)
-                timeout_s = round_significant(3 * (self.round_s + steps * self.step_s), 2)
-                candidate.arm["algorithm"] = with_timeout(algorithm, timeout_s)
+            self._add_reduction_time(name, candidate.arm["algorithm"])
+            self._add_timeout(candidate.arm)
             try:
                 steps_per_s(sections | {"unused": "warn"}, {name: candidate.arm}, 1)
                 runnable[name] = candidate
@@ -275,6 +270,25 @@ class CandidateSelector:
                     raise
                 self.notes.append(f"{name} is left out: {error_summary(error)}")
         return runnable
+
+    def _add_reduction_time(self, name: str, algorithm: Sections) -> None:
+        if not self.reduction_s_per_byte or "collective" not in algorithm:
+            return
+        if "reduction_s_per_byte" in ALGORITHMS[algorithm["name"]].model_fields:
+            algorithm["reduction_s_per_byte"] = round_significant(self.reduction_s_per_byte, 4)
+        else:
+            self.notes.append(f"{name} does not include the measured reduction time, so it appears too fast.")
+
+    def _add_timeout(self, arm: Sections) -> None:
+        """Give an arm a timeout if a failure or a lost message could otherwise stall it."""
+        cluster = self.cluster
+        assert cluster.network is not None
+        algorithm = arm["algorithm"]
+        can_stall = cluster.faults or cluster.network.can_lose_messages
+        restarts = cluster.restart and "collective" in algorithm
+        if can_stall and not restarts and not algorithm.get("buckets"):
+            steps = algorithm.get("period") or algorithm.get("local_steps") or accumulation_of(arm)
+            arm["algorithm"] = with_timeout(algorithm, round_timeout_s(self.round_s + steps * self.step_s))
 
 
 def algorithm_candidate(label: str, change: Change, name: str, **parameters: Any) -> Candidate:
@@ -313,9 +327,14 @@ def _with_default_buckets(cluster: Arm, best: Sections) -> tuple[Sections, float
     """
     if not isinstance(best.get("buckets"), int) or message_bytes(cluster) > max(synchronous.BUCKET_COUNTS) * DDP_BYTES:
         return best, 1.0
-    variants = (best, best | {"buckets": "ddp"}, best | {"buckets": None})
-    tuned, default, without = (synchronous.allreduce_steps_per_s(cluster, one, 2 * cluster.workers) for one in variants)
-    return (variants[1], tuned / default) if MIN_GAIN * default >= without else (best, 1.0)
+    with_default = best | {"buckets": "ddp"}
+    steps = 2 * cluster.workers
+    best_speed = synchronous.allreduce_steps_per_s(cluster, best, steps)
+    default_speed = synchronous.allreduce_steps_per_s(cluster, with_default, steps)
+    speed_without_overlap = synchronous.allreduce_steps_per_s(cluster, best | {"buckets": None}, steps)
+    if MIN_GAIN * default_speed >= speed_without_overlap:
+        return with_default, best_speed / default_speed
+    return best, 1.0
 
 
 def _describe(allreduce: Sections, has_faults: bool) -> str:

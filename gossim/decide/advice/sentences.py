@@ -14,12 +14,14 @@ from .tables import percent
 MARGIN = f"{MIN_GAIN - 1:.0%}"
 
 
-def by_step_times(now: Outcome, half: Outcome | None, stand_in: Outcome | None) -> list[str]:
+def by_step_times(now: Outcome, with_16_bits: Outcome | None, stand_in: Outcome | None) -> list[str]:
     """Return what step times show: the baseline, the best synchronous candidate, and the experiment that remains."""
     reference = now.reference
     challenger = now.challenger
-    sentences = [f"A step takes {_step(now, ALLREDUCE)}"]
-    sentences[0] += f", and {_step(now, now.baseline)}, the baseline." if now.baseline != ALLREDUCE else "."
+    first = f"A step takes {_step(now, ALLREDUCE)}"
+    if now.baseline != ALLREDUCE:
+        first += f", and {_step(now, now.baseline)}, the baseline"
+    sentences = [f"{first}."]
     if reference != now.baseline:
         sentences.append(
             f"The best synchronous candidate is {now.label(reference)}: {duration(now.time_s(reference))} for the same "
@@ -40,15 +42,24 @@ def by_step_times(now: Outcome, half: Outcome | None, stand_in: Outcome | None) 
         sentences += filter(None, [_cost_of_machines(now, challenger), _staleness(now)])
     if stand_in and not stand_in.tells_apart:
         sentences.append(f"On the stand-in, {_against_controls(stand_in)}.")
-    if half:
-        arm = challenger if challenger and half.is_faster(challenger, half.reference) else half.challenger
-        rest = f"{half.label(arm)} {_pays_off(half, arm)}" if arm else None
-        steps = " and ".join(_step(half, one) for one in dict.fromkeys([half.baseline, half.reference]))
-        sentences.append(
-            f"With 16-bit messages for all, a step takes {steps}, and "
-            f"{rest or f'no other candidate is faster by {MARGIN}'}."
-        )
-    return [*sentences, *filter(None, [_experiment(now, half)])]
+    if with_16_bits:
+        sentences.append(_steps_with_16_bits(with_16_bits, challenger))
+    experiment = _experiment(now, with_16_bits)
+    if experiment:
+        sentences.append(experiment)
+    return sentences
+
+
+def _steps_with_16_bits(outcome: Outcome, challenger: str | None) -> str:
+    """Describe the step times with 16-bit messages. `challenger` is the candidate to try without them."""
+    if not (challenger and outcome.is_faster(challenger, outcome.reference)):
+        challenger = outcome.challenger
+    if challenger:
+        rest = f"{outcome.label(challenger)} {_pays_off(outcome, challenger)}"
+    else:
+        rest = f"no other candidate is faster by {MARGIN}"
+    steps = " and ".join(_step(outcome, arm) for arm in dict.fromkeys([outcome.baseline, outcome.reference]))
+    return f"With 16-bit messages for all, a step takes {steps}, and {rest}."
 
 
 def _cheapest(now: Outcome) -> str | None:
@@ -67,7 +78,10 @@ def _cheapest(now: Outcome) -> str | None:
 
 def _cost_of_machines(now: Outcome, arm: str) -> str | None:
     """Give the break-even factor in cost, if fewer machines or fees for traffic make it differ from that in time."""
-    if "cost" not in now.spent or not (cost := median(now.spent["cost"][arm])):
+    if "cost" not in now.spent:
+        return None
+    cost = median(now.spent["cost"][arm])
+    if not cost:
         return None
     factor = median(now.spent["cost"][now.reference]) / cost
     if not factor or 1 / MIN_GAIN < factor / now.break_even(arm) < MIN_GAIN:
@@ -79,7 +93,9 @@ def _cost_of_machines(now: Outcome, arm: str) -> str | None:
 
 def _against_controls(trained: Outcome) -> str:
     """Say that no candidate clearly beats the controls, and whether the task or the number of seeds is the cause."""
-    controls = f"the control{'s' * (len(trained.controls) > 1)} ({' and '.join(map(trained.label, trained.controls))})"
+    noun = "controls" if len(trained.controls) > 1 else "control"
+    labels = " and ".join(map(trained.label, trained.controls))
+    controls = f"the {noun} ({labels})"
     seeds = trained.results.scenario.repeats
     fewest = fewest_seeds(len(trained.times) - 1)
     if trained.order[0] in trained.controls:
@@ -89,14 +105,15 @@ def _against_controls(trained: Outcome) -> str:
     return f"no candidate is clearly faster than {controls}, so these runs cannot tell the algorithms apart"
 
 
-def _experiment(now: Outcome, half: Outcome | None) -> str | None:
+def _experiment(now: Outcome, with_16_bits: Outcome | None) -> str | None:
     """Describe the one experiment that step times cannot replace, if there is any."""
     if now.challenger is None:
         return None
     start = "One experiment would decide: train your model to the same validation loss with"
-    if half and half.challenger is None:
+    if with_16_bits and with_16_bits.challenger is None:
+        reference = with_16_bits.label(with_16_bits.reference)
         return (
-            f"{start} {half.label(half.reference)}, once with 16-bit messages and once without. If it needs as many "
+            f"{start} {reference}, once with 16-bit messages and once without. If it needs as many "
             "samples with them, no other change is worth making."
         )
     return (
@@ -120,7 +137,7 @@ def _staleness(now: Outcome) -> str | None:
     return f"{start}, but merges parameters that are {format_3_digits(age_s)} s old{weight}."
 
 
-def after_training(now: Outcome, half: Outcome | None) -> list[str]:
+def after_training(now: Outcome, with_16_bits: Outcome | None) -> list[str]:
     """Return what the training of the user's own model shows."""
     sentences = [f"{_capital(_recommendation(now))}."]
     if now.choice is None:
@@ -128,9 +145,10 @@ def after_training(now: Outcome, half: Outcome | None) -> list[str]:
     for arm, other in ((now.reference, now.baseline), (now.challenger, now.reference)):
         if arm and arm != now.choice and now.time_s(arm) < now.time_s(now.choice) and not now.is_faster(arm, other):
             needed = now.versus(arm, other).seeds_needed
+            remedy = f"; about --seeds {needed} would resolve it" if needed else ""
             sentences.append(
                 f"{_capital(now.label(arm))} has a lower median, {duration(now.time_s(arm))}, but its difference from "
-                f"{now.label(other)} is unresolved" + (f"; about --seeds {needed} would resolve it." if needed else ".")
+                f"{now.label(other)} is unresolved{remedy}."
             )
     if not now.tells_apart:
         sentences.append(f"{_capital(_against_controls(now))}.")
@@ -140,7 +158,9 @@ def after_training(now: Outcome, half: Outcome | None) -> list[str]:
             f"These runs missed the target, but ended before {now.label(now.choice)} reached it, so longer ones might "
             f"be faster: {ends}."
         )
-    return [*sentences, *([f"With 16-bit messages for all, {_recommendation(half)}."] if half else [])]
+    if with_16_bits:
+        sentences.append(f"With 16-bit messages for all, {_recommendation(with_16_bits)}.")
+    return sentences
 
 
 def _recommendation(outcome: Outcome) -> str:
@@ -192,7 +212,11 @@ def change(now: Outcome, what_if: Outcome) -> str:
 def too_few_failures(outcome: Outcome) -> str | None:
     """Return a caveat if runs finished before any failure."""
     results = outcome.results
-    if not results.scenario.faults or not (count := (results.activities.groupby("seed")["down_s"].sum() == 0).sum()):
+    if not results.scenario.faults:
+        return None
+    down_s = results.activities.groupby("seed")["down_s"].sum()
+    count = (down_s == 0).sum()
+    if not count:
         return None
     return (
         f"The effect of failures is understated: {count} of {results.scenario.repeats} seeds finished before the first "
@@ -206,16 +230,8 @@ def left_out(now: Outcome, has_16_bits: bool) -> list[str]:
     costs = []
     cluster = scenario.arms[ALLREDUCE]
     prices = cluster.prices
-    has_regions = bool(cluster.network and len({*cluster.network.regions().values()}) > 1)
     if not (prices and (prices.sent_per_gb or prices.between_regions_per_gb)):
-        arms = dict.fromkeys(arm for arm in (now.baseline, now.choice) if arm and arm != ALONE)
-        sent = " and ".join(f"{now.label(arm)} sends {readable_bytes(now.bytes_per_step(arm))}" for arm in arms)
-        key = "between_regions_per_gb" if has_regions else "sent_per_gb"
-        hint = f"{'' if prices else '--price 2.5 '}--set prices.{key}=0.08"
-        links = ", within and between regions" * has_regions
-        costs.append(
-            f"Fees for traffic (egress): per step{links}, {sent}. To include them, pass your prices, as in {hint}."
-        )
+        costs.append(_traffic_fees(now))
     if not now.is_trained:
         average = duration(average_over_links(cluster, scenario.seed).time_s)
         costs += ["The additional samples that a change needs.", f"The final average after gossip: {average}, once."]
@@ -230,6 +246,23 @@ def left_out(now: Outcome, has_16_bits: bool) -> list[str]:
         "Evaluation, checkpoints, and the slowdown of computation while messages are sent.",
         "The memory for message buffers and DiLoCo's outer optimizer, and the work of making and tuning a change.",
     ]
+
+
+def _traffic_fees(now: Outcome) -> str:
+    """State the traffic of the baseline and of the choice, and how to put a price on it."""
+    cluster = now.results.scenario.arms[ALLREDUCE]
+    arms = dict.fromkeys(arm for arm in (now.baseline, now.choice) if arm and arm != ALONE)
+    sent = " and ".join(f"{now.label(arm)} sends {readable_bytes(now.bytes_per_step(arm))}" for arm in arms)
+    regions = set(cluster.network.regions().values()) if cluster.network else set()
+    if len(regions) > 1:
+        links = ", within and between regions"
+        hint = "--set prices.between_regions_per_gb=0.08"
+    else:
+        links = ""
+        hint = "--set prices.sent_per_gb=0.08"
+    if not cluster.prices:
+        hint = f"--price 2.5 {hint}"
+    return f"Fees for traffic (egress): per step{links}, {sent}. To include them, pass your prices, as in {hint}."
 
 
 def _step(outcome: Outcome, arm: str) -> str:

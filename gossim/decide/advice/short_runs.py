@@ -26,18 +26,19 @@ MAX_SMALL_CLUSTER = 32
 """Runs with at most this many workers are never shortened."""
 
 EXCHANGES = 16_000
-MIN_EXCHANGES = 32
-PREFERRED_EXCHANGES = 100
-"""The budget of exchanges per arm, over all workers and seeds, and the minimum per worker and seed.
+"""The budget of exchanges per arm, over all workers and seeds."""
 
-Below PREFERRED_EXCHANGES per worker and seed, fewer seeds are used, unless the user has set their number.
-"""
+MIN_EXCHANGES = 32
+"""The minimum number of exchanges per worker and seed."""
+
+PREFERRED_EXCHANGES = 100
+"""Below this many exchanges per worker and seed, fewer seeds are used, unless the user has set their number."""
 
 MIN_SEEDS = 3
+"""The fewest seeds, except on a very large cluster."""
+
 VERY_LARGE_CLUSTER = 256
-"""The fewest seeds. The mean over more workers than VERY_LARGE_CLUSTER hardly varies, so two suffice there, or
-one if step times and links are not random.
-"""
+"""The mean over more workers hardly varies, so two seeds suffice, or one if step times and links are not random."""
 
 GOSSIP_SHARE = 1 / 3
 """Gossip has no barrier, and gets this share of the exchanges that a barrier needs if step times have a heavy tail."""
@@ -49,8 +50,10 @@ SAMPLED_STEPS = 2**19
 """The number of step times that are drawn to estimate the statistical error of a run."""
 
 LOG_TOLERANCE = 0.01
+"""The relative error at which a run represents its log."""
+
 RING_TOLERANCE = 0.05
-"""The relative error at which a run represents its log, and the same for the effect of a barrier on gossip on a ring.
+"""The same for the effect of a barrier on gossip on a ring.
 
 A ring waits less than a barrier, so that error is only an upper estimate.
 """
@@ -110,7 +113,10 @@ class ShortRuns:
     def __init__(self, cluster: Settings, full_rounds: int):
         self.workers = cluster.workers
         self.full_rounds = full_rounds
-        self.min_seeds = MIN_SEEDS if cluster.workers <= VERY_LARGE_CLUSTER else 1 if is_repeatable(cluster) else 2
+        if cluster.workers <= VERY_LARGE_CLUSTER:
+            self.min_seeds = MIN_SEEDS
+        else:
+            self.min_seeds = 1 if is_repeatable(cluster) else 2
         source = cluster.compute.time_s
         self.log = StepLog(source, cluster.workers) if isinstance(source, Replay) else None
         # Step times with a heavy tail need more exchanges, because a barrier waits for the slowest worker.
@@ -126,8 +132,9 @@ class ShortRuns:
         """Return the length of an arm's runs, or of runs with a `fraction` of its exchanges."""
         algorithm = arm["algorithm"]
         period = period_of(arm)
-        has_formula = isinstance(algorithm.get("collective"), str)
-        exchanges = max(MIN_EXCHANGES, self.exchanges / seeds, has_formula * self.barriers / seeds)
+        exchanges = max(MIN_EXCHANGES, self.exchanges / seeds)
+        if isinstance(algorithm.get("collective"), str):  # its time has a formula, so more barriers cost little
+            exchanges = max(exchanges, self.barriers / seeds)
         if period > 1 and "local_steps" not in algorithm:  # accumulation, local SGD, DiLoCo and push gossip
             # Equal rounds give about the error of all-reduce. Twice as many make the last, partial period negligible.
             exchanges = min(exchanges, max(MIN_LONG_PERIODS, 2 * exchanges / period))
@@ -145,7 +152,8 @@ def accumulation_of(arm: Sections) -> int:
 def period_of(arm: Sections) -> int:
     """Return the mean number of steps between two exchanges of a worker."""
     algorithm = arm["algorithm"]
-    if probability := algorithm.get("push_probability"):
+    probability = algorithm.get("push_probability")
+    if probability:
         return round(1 / probability)
     return int(algorithm.get("period") or algorithm.get("local_steps") or accumulation_of(arm))
 
@@ -160,7 +168,8 @@ def steps_of(arm: Sections, rounds: int, workers: int) -> int:
 
 def _rounds(periods: int, period: int) -> int:
     """Return the rounds of these periods, plus one if needed so that the run includes the last exchange."""
-    return max(1, periods) * period + (period > 1)
+    rounds = max(1, periods) * period
+    return rounds + 1 if period > 1 else rounds
 
 
 def _barrier_variation(cluster: Settings) -> float:
@@ -185,7 +194,8 @@ def _representative(log: StepLog, arm: Sections, periods: int) -> RunLength:
         periods = math.ceil(1.05 * periods)
     barrier_error = partial(log.barrier_error, period=period, backup=algorithm.get("backup", 0))
     lengths = []
-    for rounds in (_rounds(count, period) for count in sorted(choices)):
+    for count in sorted(choices):
+        rounds = _rounds(count, period)
         error = barrier_error(rounds) if "collective" in algorithm else log.asynchronous_error(rounds)
         ring_error = barrier_error(rounds) if algorithm["name"] == "dpsgd" else 0.0
         lengths.append(RunLength(rounds, max(error, ring_error)))
@@ -217,7 +227,8 @@ def settled_step_s(workers: pd.DataFrame, is_short: bool) -> float | None:
         return float(steps.index[-1] / steps["min"].iloc[-1]) if steps["min"].iloc[-1] else None
     if len(steps) < 8:
         return None
-    halves = steps["min"].iloc[: len(steps) // 2], steps["min"].iloc[len(steps) // 2 :]
+    middle = len(steps) // 2
+    halves = (steps["min"].iloc[:middle], steps["min"].iloc[middle:])
     mean_rate = steps["mean"].iloc[-1] / steps.index[-1]
     # A single stall, or random variation, holds back the slowest worker mostly in one half.
     if not all(mean_rate > LAG_FACTOR * _slope(half) > 0 for half in halves):

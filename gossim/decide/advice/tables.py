@@ -19,23 +19,27 @@ Columns = dict[str, Callable[[str], str]]
 EMPTY = "–"
 
 
-def step_table(now: Outcome, what_if: Outcome | None = None, half: Outcome | None = None) -> ShownTable:
+def step_table(now: Outcome, what_if: Outcome | None = None, with_16_bits: Outcome | None = None) -> ShownTable:
     """Return the step times. Only synchronous candidates have a rank, because the others may need more steps."""
 
     def rank(arm: str) -> str:
-        return str(1 + sum(now.is_faster(other, arm) for other in now.synchronous)) if arm in now.synchronous else EMPTY
+        if arm not in now.synchronous:
+            return EMPTY
+        ahead = sum(now.is_faster(other, arm) for other in now.synchronous)
+        return str(1 + ahead)
 
     def staleness(arm: str) -> str:
         if now.candidates[arm].change != Change.GOSSIP:
             return EMPTY
-        return "nothing\narrived" if math.isnan(age_s := now.staleness_s(arm)) else format_3_digits(age_s)
+        age_s = now.staleness_s(arm)
+        return "nothing\narrived" if math.isnan(age_s) else format_3_digits(age_s)
 
     columns: Columns = {"rank": rank, **_spent(now)}
     columns["break-even\nsteps [×]"] = lambda arm: format_3_digits(now.break_even(arm, ALLREDUCE))
     columns |= _changes(now, what_if)
     if now.reference != ALLREDUCE:
         columns[f"break-even\nagainst\n{now.reference} [×]"] = lambda arm: format_3_digits(now.break_even(arm))
-    columns |= {"staleness\n[s]": staleness, **_with_16_bits(half)}
+    columns |= {"staleness\n[s]": staleness, **_16_bit_column(with_16_bits)}
     caption = (
         f"for one step, in which each candidate processes the same number of samples; {_over_seeds(now)}; only "
         "synchronous candidates with at most today's batch are ranked; a candidate that needs the break-even multiple "
@@ -45,7 +49,7 @@ def step_table(now: Outcome, what_if: Outcome | None = None, half: Outcome | Non
 
 
 def training_table(
-    now: Outcome, what_if: Outcome | None = None, half: Outcome | None = None, is_stand_in: bool = False
+    now: Outcome, what_if: Outcome | None = None, with_16_bits: Outcome | None = None, is_stand_in: bool = False
 ) -> ShownTable:
     """Return the times to a model at the target, in the order of their medians. A stand-in gives no ranks."""
 
@@ -61,7 +65,8 @@ def training_table(
         return f"{format_3_digits(found.estimate)}\n{outcome}" if 0 < found.estimate < math.inf else outcome
 
     def final_average(arm: str) -> str:
-        return EMPTY if math.isnan(seconds := now.final_average_s[arm]) else format_3_digits(seconds)
+        seconds = now.final_average_s[arm]
+        return EMPTY if math.isnan(seconds) else format_3_digits(seconds)
 
     columns: Columns = {"rank": rank, **_spent(now), "learning\nrate": lambda arm: f"{now.rates[arm]:g}"}
     columns |= _changes(now, what_if)
@@ -70,9 +75,10 @@ def training_table(
     assert target is not None
     model = "the stand-in, whose order may not hold for your model," if is_stand_in else "a model"
     caption = f"until a worker holds {model} with {target.words}, including the final average; {_over_seeds(now)}"
-    if now.results.scenario.repeats < (fewest := fewest_seeds(len(now.times) - 1)):
+    fewest = fewest_seeds(len(now.times) - 1)
+    if now.results.scenario.repeats < fewest:
         caption += f"; fewer than {fewest} seeds resolve no difference"
-    return _table(now, now.order, columns | _with_16_bits(half), caption)
+    return _table(now, now.order, columns | _16_bit_column(with_16_bits), caption)
 
 
 def percent(factor: float) -> str:
@@ -103,8 +109,10 @@ def _spent(outcome: Outcome) -> Columns:
     return {heading: column(key) for key, heading in _headings(outcome).items()}
 
 
-def _with_16_bits(half: Outcome | None) -> Columns:
-    return {"time with\n16 bits [s]": lambda arm: _cell(half.times[arm])} if half else {}
+def _16_bit_column(with_16_bits: Outcome | None) -> Columns:
+    if with_16_bits is None:
+        return {}
+    return {"time with\n16 bits [s]": lambda arm: _cell(with_16_bits.times[arm])}
 
 
 def _changes(now: Outcome, what_if: Outcome | None) -> Columns:
@@ -130,7 +138,10 @@ def _cell(values: Sequence[float]) -> str:
     reached = int(np.isfinite(values).sum())
     middle = median(values)
     if reached < len(values):
-        return f"{format_3_digits(middle) if middle < math.inf else 'missed'}\n({reached} of {len(values)} reach)"
+        shown = format_3_digits(middle) if middle < math.inf else "missed"
+        return f"{shown}\n({reached} of {len(values)} reach)"
     low = format_3_digits(min(values))
     high = format_3_digits(max(values))
-    return format_3_digits(middle) + (f"\n({low}–{high})" if low != high else "")
+    if low == high:
+        return format_3_digits(middle)
+    return f"{format_3_digits(middle)}\n({low}–{high})"

@@ -13,7 +13,7 @@ import pandas as pd
 
 from ...analysis.summary import per_seed
 from ...cluster.prices import of_all
-from ...formatting import round_significant
+from ...formatting import counted, round_significant
 from ...scenario.overrides import Sections, get_path
 from .candidates import ALLREDUCE, ROUNDS, Candidates, Change, arms_of, settings_of, steps_per_s, timing_scenario
 from .outcome import Outcome, cost_columns
@@ -34,8 +34,10 @@ from .short_runs import (
 from .workspace import HALF, Workspace
 
 EXCHANGES = 20
+"""The minimum number of exchanges in a run."""
+
 STEPWISE_ROUNDS = 321
-"""The exchanges that a run has at least, and the steps per worker that suffice if a worker exchanges in every step."""
+"""The steps per worker that suffice if a worker exchanges in every step."""
 
 PERIODIC_ROUNDS = 10
 """The updates in a run in which all take the same time."""
@@ -72,7 +74,8 @@ class Timing:
     ):
         self.workspace = workspace
         self.cases = cases
-        self.accumulate = settings_of(next(iter(cases.values()))[0]).accumulate
+        first_sections, _ = next(iter(cases.values()))
+        self.accumulate = settings_of(first_sections).accumulate
         self.plans = self._short_plans()
         self.is_repeatable = all(is_repeatable(settings_of(sections)) for sections, _ in cases.values())
         self.seeds = self._needed_seeds(seeds) if may_reduce_seeds else seeds
@@ -99,34 +102,51 @@ class Timing:
         outcomes = {}
         first = next(iter(self.cases))
         scenarios: dict[str, Sections] = {}
-        for name, (sections, _) in self.cases.items():
+        for name in self.cases:
             self.workspace.announce(name, "running a timing-only simulation")
-            notes: list[str] = []
-            plan = self.plans.get(first if name == HALF else name)
-            control_rates = pd.Series()
             if name == HALF:
-                seeds = 1 if plan or self.is_repeatable else min(MIN_SEEDS, self.seeds)
-                data = scenarios[first] | {"network": sections["network"], "repeats": seeds}
-                data["arms"] = data["arms"] | (self._shorter_gossip(data["arms"], plan) if plan else {})
-            elif plan:
-                data, control_rates = self._short_scenario(name, plan, notes)
+                outcomes[name] = self._with_16_bits(scenarios[first], self.plans.get(first))
             else:
-                data = self._full_scenario(name, notes)
-            scenarios[name], outcomes[name] = data, self._measure(name, data)
-            settled = RING in data["arms"] and _settle_ring(outcomes[name], plan is not None, notes)
-            if plan and name != HALF:
-                notes.append(_effect_of_length(outcomes[name], control_rates.drop([RING] * settled, errors="ignore")))
-            if name == HALF:
-                notes = ["there is one seed, and gossip in pairs and on a ring runs half as long."] if plan else []
-            self.workspace.note(name, *notes)
+                scenarios[name], outcomes[name] = self._run(name)
         return outcomes
+
+    def _run(self, name: str) -> tuple[Sections, Outcome]:
+        """Choose the run lengths of a version, and return its scenario and its outcome."""
+        notes: list[str] = []
+        plan = self.plans.get(name)
+        control_rates = pd.Series()
+        if plan:
+            data, control_rates = self._short_scenario(name, plan, notes)
+        else:
+            data = self._full_scenario(name, notes)
+        outcome = self._measure(name, data)
+        is_settled = RING in data["arms"] and _settle_ring(outcome, plan is not None, notes)
+        if is_settled:
+            control_rates = control_rates.drop(RING, errors="ignore")
+        if plan:
+            notes.append(_effect_of_length(outcome, control_rates))
+        self.workspace.note(name, *notes)
+        return data, outcome
+
+    def _with_16_bits(self, scenario: Sections, plan: ShortRuns | None) -> Outcome:
+        """Run the `scenario` of the first version, which has this `plan`, with 16-bit messages and fewer seeds."""
+        sections, _ = self.cases[HALF]
+        seeds = 1 if plan or self.is_repeatable else min(MIN_SEEDS, self.seeds)
+        data = scenario | {"network": sections["network"], "repeats": seeds}
+        if plan:
+            data["arms"] = data["arms"] | self._shorter_gossip(data["arms"], plan)
+        outcome = self._measure(HALF, data)
+        if RING in data["arms"]:
+            _settle_ring(outcome, plan is not None, notes=[])
+        if plan:
+            self.workspace.note(HALF, "there is one seed, and gossip in pairs and on a ring runs half as long.")
+        return outcome
 
     def _shorter_gossip(self, arms: dict[str, Sections], plan: ShortRuns) -> dict[str, Sections]:
         """Return the arms with a start-up phase, which take longest to simulate, with half of their exchanges."""
         gossip = {name: arm for name, arm in arms.items() if "local_steps" in arm["algorithm"]}
-        return with_lengths(
-            gossip, {name: plan.length(arm, self.seeds, 0.5) for name, arm in gossip.items()}, plan.workers
-        )
+        lengths = {name: plan.length(arm, self.seeds, 0.5) for name, arm in gossip.items()}
+        return with_lengths(gossip, lengths, plan.workers)
 
     def _full_scenario(self, name: str, notes: list[str]) -> Sections:
         sections, candidates = self.cases[name]
@@ -138,15 +158,19 @@ class Timing:
         if rounds == at_least:
             cluster = settings_of(sections)
             lengths = dict.fromkeys(arms, RunLength(rounds))
-            for arm in arms if not stated and is_steady(cluster) else ():
-                if is_periodic(cluster, arms[arm]):
-                    lengths[arm] = RunLength(min(rounds, 1 + PERIODIC_ROUNDS * period_of(arms[arm])))
-                elif candidates[arm].change != Change.GOSSIP:  # gossip needs the full length for its start-up phase
-                    own = max(STEPWISE_ROUNDS, 1 + EXCHANGES * period_of(arms[arm]))
-                    lengths[arm] = RunLength(min(rounds, rounds_for_log(cluster, own, self.seeds)[0]))
+            if not stated and is_steady(cluster):
+                for arm in arms:
+                    period = period_of(arms[arm])
+                    if is_periodic(cluster, arms[arm]):
+                        lengths[arm] = RunLength(min(rounds, 1 + PERIODIC_ROUNDS * period))
+                    elif candidates[arm].change != Change.GOSSIP:  # gossip needs the full length to start up
+                        shortest = max(STEPWISE_ROUNDS, 1 + EXCHANGES * period)
+                        representative, _ = rounds_for_log(cluster, shortest, self.seeds)
+                        lengths[arm] = RunLength(min(rounds, representative))
             covering = with_lengths(arms, lengths, workers)
         first = {arm: RunLength(min(rounds, 2 * period_of(arms[arm]) + EXCHANGES)) for arm in arms}
-        return self._scenario(sections, covering, rounds, steps_per_s(sections, with_lengths(arms, first, workers)))
+        rates = steps_per_s(sections, with_lengths(arms, first, workers))
+        return self._scenario(sections, covering, rounds, rates)
 
     def _short_scenario(self, name: str, plan: ShortRuns, notes: list[str]) -> tuple[Sections, pd.Series]:
         """Return the short runs of `plan`, and the steps per second of some arms in runs half as long."""
@@ -162,9 +186,9 @@ class Timing:
         first = {arm: RunLength(2 * period_of(arms[arm]) + 1) for arm in arms} | controls
         rates = steps_per_s(sections, with_lengths(arms, first, workers))
         listed = ", ".join(f"{arm} {length.rounds:,}" for arm, length in lengths.items())
-        counted = f"{seeds} seed{'s' * (seeds > 1)}"
-        self.workspace.on_stage(f"short runs for {workers:,} workers, with {counted}; steps per worker: {listed}")
-        notes.append(f"With {workers:,} workers, the runs are kept short: {counted}; steps per worker: {listed}.")
+        of_seeds = counted(seeds, "seed")
+        self.workspace.on_stage(f"short runs for {workers:,} workers, with {of_seeds}; steps per worker: {listed}")
+        notes.append(f"With {workers:,} workers, the runs are kept short: {of_seeds}; steps per worker: {listed}.")
         if min(length.rounds for length in lengths.values()) < plan.full_rounds:
             notes[-1] += (
                 f" For {plan.full_rounds:,} steps per worker with every algorithm, pass --set "
@@ -178,9 +202,11 @@ class Timing:
 
     def _scenario(self, sections: Sections, arms: dict[str, Sections], rounds: int, rates: pd.Series) -> Sections:
         """Run the arms for `rounds`, unless they have their own `until`. `rates` estimates their steps per second."""
-        steps = {arm: get_path(arms[arm], "until.gradient_steps") or rounds * sections["workers"] for arm in arms}
-        every_s = {arm: round_significant(steps[arm] / rates[arm] / self._probe_count(arms[arm]), 2) for arm in arms}
-        probed = {arm: arms[arm] | {"probe": {"every_s": every_s[arm]}} for arm in arms}
+        probed = {}
+        for name, arm in arms.items():
+            steps = get_path(arm, "until.gradient_steps") or rounds * sections["workers"]
+            every_s = round_significant(steps / rates[name] / self._probe_count(arm), 2)
+            probed[name] = arm | {"probe": {"every_s": every_s}}
         return timing_scenario(sections, probed, rounds, self.seeds)
 
     def _probe_count(self, arm: Sections) -> int:
@@ -221,7 +247,10 @@ def cover_log(
 def _effect_of_length(outcome: Outcome, rates: pd.Series) -> str:
     """Describe how the time per step differs from that of shorter runs, which had these steps per second."""
     workers = outcome.results.scenario.workers
-    changes = [f"{abs(workers / rate / outcome.times[str(arm)][0] - 1):.1%} for {arm}" for arm, rate in rates.items()]
+    changes = []
+    for arm, rate in rates.items():
+        ratio = workers / rate / outcome.times[str(arm)][0]
+        changes.append(f"{abs(ratio - 1):.1%} for {arm}")
     effect = f": with runs about half as long, the time per step differs by {' and '.join(changes)}" if changes else ""
     return f"The ranges over seeds do not include the effect of the run length{effect}."
 

@@ -41,32 +41,43 @@ from .timing import STEPWISE_ROUNDS, cover_log, min_rounds
 from .workspace import HALF, PILOT, Workspace
 
 PILOT_ROUNDS = 400
-PILOT_FACTORS = (0.003, 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30)
-PILOT_PROBES = 80
-"""Steps per worker in the pilot run, its learning rates as multiples of the scenario's, and its probes per run.
+"""The steps per worker of the pilot: the all-reduce run that finds the target and the range of learning rates."""
 
-The pilot is an all-reduce run that determines the target and the range of learning rates for tuning.
-"""
+PILOT_FACTORS = (0.003, 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30)
+"""The learning rates of the pilot, as multiples of the scenario's."""
+
+PILOT_PROBES = 80
+"""The probes per run of the pilot."""
 
 TARGET_PROGRESS = 0.95
 """The default target lies this fraction of the way from the initial loss to the pilot's best loss."""
 
 FACTORS = (1 / 8, 1 / 4, 1 / 2, 1, 2)
+"""The first learning rates of each candidate, as multiples of the pilot's best one."""
+
 PROBES = 100
+"""The probes per run of a candidate."""
+
 TRIAL_SEEDS = 2
-"""The first learning rates, as multiples of the pilot's best one, the probes per run, and the seeds per rate."""
+"""The seeds per learning rate."""
 
 MAX_TIME_FACTOR = 3
+"""A run lasts this multiple of the baseline's time, within the next two bounds."""
+
 MIN_STEPS_FACTOR = 2
+"""A run processes at least this multiple of the samples that the baseline needs."""
+
 MAX_STEPS_FACTOR = 12
-"""A run lasts this multiple of the baseline's time, within these multiples of the samples that the baseline needs."""
+"""A run processes at most this multiple of those samples."""
 
 CANDIDATES = 12
+"""For estimates: the usual number of candidates."""
+
 RUN_LENGTH = 4
+"""For estimates: the usual length of a run, as a multiple of the steps to the target."""
+
 EARLY_TARGET = 0.05
-"""For estimates: the usual number of candidates, the usual length of a run as a multiple of the steps to the target,
-and the fraction of the pilot after which an easy target is reached.
-"""
+"""For estimates: the fraction of the pilot after which an easy target is reached."""
 
 MAX_LOG_ERROR = 0.05
 """If the step times replayed in training deviate from the log by more than this fraction, the whole log is used."""
@@ -93,7 +104,9 @@ def training_work_s(sections: Sections, versions: int, seeds: int, steps: float 
     pilot = cost(arm, dim=parameter_bytes(arm) * 8 // arm.number_bits)
     share = EARLY_TARGET if steps is None else steps / max(1, pilot.steps)
     trials = versions * TRIAL_SEEDS * (len(FACTORS) + RUN_LENGTH)  # all but the best rate stop when that has arrived
-    return pilot.work_s * (len(PILOT_FACTORS) * TRIAL_SEEDS + share * CANDIDATES * (trials + seeds * RUN_LENGTH))
+    pilot_runs = len(PILOT_FACTORS) * TRIAL_SEEDS
+    later_runs = share * CANDIDATES * (trials + seeds * RUN_LENGTH)  # in units of one run of the pilot
+    return pilot.work_s * (pilot_runs + later_runs)
 
 
 class Pilot(NamedTuple):
@@ -148,37 +161,33 @@ class Training:
         stage = "training with the same learning rates" if tuned else f"tuning {len(candidates)} candidates"
         self.workspace.announce(name, stage)
         arms = arms_of(candidates)
-        steps = self.pilot.steps
         log_totals = self._totals_over_log(name, sections, arms)
+        self._limit_runs(sections, arms, log_totals)
+        probe = (sections.get("probe") or {}) | arms[ALLREDUCE]["probe"]
+        shared = {"until": arms[ALLREDUCE]["until"], "probe": probe}
+        data = sections | shared | {"target": self.pilot.target, "repeats": self.seeds, "arms": arms}
+        if tuned:
+            rates = dict(tuned.rates)
+            data["arms"] = _with_rates(arms, rates)
+            results = self._run_despite_divergence(name, data)
+        else:
+            results, rates = self._tune(name, data)
+            data["arms"] = _with_rates(arms, rates)
+        self.workspace.write(name, data)
+        return _outcome(results, candidates, rates, log_totals)
+
+    def _limit_runs(self, sections: Sections, arms: dict[str, Sections], log_totals: pd.DataFrame | None) -> None:
+        """Set the end and the probe interval of each arm. With `log_totals`, the end is a number of steps."""
+        steps = self.pilot.steps
         speeds = self._speeds(sections, arms) if log_totals is None else log_totals["steps_per_s"]
         baseline_s = steps / speeds.get(BASELINE, speeds[ALLREDUCE])
         for arm, speed in speeds.items():
             own_s = steps / accumulation_of(arms[arm]) / speed
-            at_least_s = self.rules.min_steps_factor * own_s
-            end_s = round_significant(min(max(MAX_TIME_FACTOR * baseline_s, at_least_s), MAX_STEPS_FACTOR * own_s), 2)
+            wanted_s = max(MAX_TIME_FACTOR * baseline_s, self.rules.min_steps_factor * own_s)
+            end_s = round_significant(min(wanted_s, MAX_STEPS_FACTOR * own_s), 2)
             until = {"time_s": end_s} if log_totals is None else {"gradient_steps": math.ceil(end_s * speed)}
             every_s = round_significant(end_s / self.rules.probes, 2)
             arms[arm] |= {"until": until, "probe": {"every_s": every_s}}
-        shared = {"until": arms[ALLREDUCE]["until"], "probe": (sections.get("probe") or {}) | arms[ALLREDUCE]["probe"]}
-        data = sections | shared | {"target": self.pilot.target, "repeats": self.seeds, "arms": arms}
-        results, rates = (None, dict(tuned.rates)) if tuned else self._tune(name, data)
-        optimizers = {arm: arms[arm].get("optimizer", {}) | {"learning_rate": rates[arm]} for arm in arms}
-        data["arms"] = {arm: arms[arm] | {"optimizer": optimizers[arm]} for arm in arms}
-        results = results or self._run_despite_divergence(name, data)
-        self.workspace.write(name, data)
-        runs = per_seed(results).set_index(["arm", "seed"])
-        spent: dict[str, BySeed] = {}
-        averages = {}
-        for key in cost_columns(results):
-            with_average, without = FINAL_AVERAGE[key]
-            charge = (
-                (runs[with_average] - runs[without]).unstack().reindex(index=[*arms], columns=results.scenario.seeds)
-            )
-            to_target = _to_target(results, key, log_totals)
-            spent[key] = {arm: (to_target[arm] + charge.loc[arm]).tolist() for arm in arms}
-            averages[key] = {str(arm): float(amount) for arm, amount in charge.median(axis=1).items()}
-        step_s = {} if log_totals is None else log_totals["time_s"] / log_totals["gradient_steps"]
-        return Outcome(results, candidates, spent, rates, averages["time_s"], dict(step_s))
 
     def _speeds(self, sections: Sections, arms: dict[str, Sections]) -> pd.Series:
         """Return each arm's gradient steps per second."""
@@ -240,18 +249,19 @@ class Training:
             "step over the whole log. The curves and the written scenario show the short runs."
         ]
         rounds, covering = cover_log(sections, arms, at_least, 1, notes)
-        self.workspace.note(name, *(notes if name != HALF else ()))
+        if name != HALF:
+            self.workspace.note(name, *notes)
         return timing_totals(sections, covering, rounds)
 
     def _pilot(self, sections: Sections, allreduce: Sections) -> Pilot:
         self.workspace.on_stage("finding a target and the range of learning rates")
-        rates = {
-            f"rate {rate:g}": rate
-            for rate in (round_significant(np.mean(get_path(sections, LEARNING_RATE)) * f, 2) for f in PILOT_FACTORS)
-        }
+        stated_rate = np.mean(get_path(sections, LEARNING_RATE))
+        grid = [round_significant(stated_rate * factor, 2) for factor in PILOT_FACTORS]
+        rates = {f"rate {rate:g}": rate for rate in grid}
         arms = {name: allreduce | {"optimizer": {"learning_rate": rate}} for name, rate in rates.items()}
         data = timing_scenario(sections, arms, PILOT_ROUNDS, TRIAL_SEEDS)
-        data |= {"seed": sections.get("seed", 0) + self.seeds, "until": sections.get("until") or data["until"]}
+        data["seed"] = sections.get("seed", 0) + self.seeds
+        data["until"] = sections.get("until") or data["until"]
         timing = run(data | {"arms": {ALLREDUCE: allreduce}, "repeats": 1}, gradients=False, quiet=True)
         probe = {"every_s": round_significant(timing.probes["time_s"].max() / PILOT_PROBES, 2)}
         results = self._run_despite_divergence(PILOT, data | {"probe": probe})
@@ -282,6 +292,33 @@ class Training:
             f"{pilot.probes['gradient_steps'].max():,} steps. A different target may change the ranking."
         )
         return {loss: goal}
+
+
+def _with_rates(arms: dict[str, Sections], rates: dict[str, float]) -> dict[str, Sections]:
+    """Return the arms, each with its learning rate."""
+    changed = {}
+    for name, arm in arms.items():
+        optimizer = arm.get("optimizer", {}) | {"learning_rate": rates[name]}
+        changed[name] = arm | {"optimizer": optimizer}
+    return changed
+
+
+def _outcome(
+    results: Results, candidates: Candidates, rates: dict[str, float], log_totals: pd.DataFrame | None
+) -> Outcome:
+    """Return what each candidate has spent to the target, plus the charge for its final average."""
+    runs = per_seed(results).set_index(["arm", "seed"])
+    spent: dict[str, BySeed] = {}
+    averages = {}
+    for key in cost_columns(results):
+        with_average, without = FINAL_AVERAGE[key]
+        by_run = runs[with_average] - runs[without]
+        charge = by_run.unstack().reindex(index=list(candidates), columns=results.scenario.seeds)
+        to_target = _to_target(results, key, log_totals)
+        spent[key] = {arm: (to_target[arm] + charge.loc[arm]).tolist() for arm in candidates}
+        averages[key] = {str(arm): float(amount) for arm, amount in charge.median(axis=1).items()}
+    step_s = {} if log_totals is None else log_totals["time_s"] / log_totals["gradient_steps"]
+    return Outcome(results, candidates, spent, rates, averages["time_s"], dict(step_s))
 
 
 def _to_target(results: Results, column: str, log_totals: pd.DataFrame | None) -> dict[str, list[float]]:

@@ -19,14 +19,19 @@ from ...tables.run_directory import RunDirectory
 from .inputs.request import ADVICE_FILE, REPORT_FILE
 
 RUN = "run"
-WHAT_IF = "what_if"
-HALF = "16_bit"
-PILOT = "pilot"
-TIMING = "timing"
-"""The folders of the cluster as described, after `--what-if`, with 16-bit messages, and of the pilot run.
+"""The folder of the cluster as described."""
 
-With a stand-in model, the timing-only runs of the first two are in `timing` and `timing_what_if`.
-"""
+WHAT_IF = "what_if"
+"""The folder of the cluster after `--what-if`."""
+
+HALF = "16_bit"
+"""The folder of the cluster with 16-bit messages."""
+
+PILOT = "pilot"
+"""The folder of the pilot run."""
+
+TIMING = "timing"
+"""With a stand-in model, the folder of the timing-only runs. Those after `--what-if` are in `timing_what_if`."""
 
 
 def begun_by(out: Path) -> str | None:
@@ -91,9 +96,17 @@ class Workspace:
 
     def announce(self, name: str, stage: str) -> None:
         """Report that a stage starts in the folder `name`."""
-        self.on_stage(stage + " for --what-if" * name.endswith(WHAT_IF) + " with 16-bit messages" * (name == HALF))
+        if name.endswith(WHAT_IF):
+            stage += " for --what-if"
+        elif name == HALF:
+            stage += " with 16-bit messages"
+        self.on_stage(stage)
 
     def note(self, name: str, *notes: str) -> None:
         """Record assumptions about the run in the folder `name`, unless an earlier run has made the same."""
-        prefix = "With the change: " if name.endswith(WHAT_IF) else "With 16-bit messages: " * (name == HALF)
+        prefix = ""
+        if name.endswith(WHAT_IF):
+            prefix = "With the change: "
+        elif name == HALF:
+            prefix = "With 16-bit messages: "
         self.assumed += [prefix + note for note in notes if note not in self.assumed]

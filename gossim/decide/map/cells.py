@@ -22,7 +22,7 @@ from ...analysis.controls.arms import (
     control_arms,
     describe_control,
 )
-from ...analysis.controls.synchronous import TIMEOUT_ROUNDS
+from ...analysis.controls.synchronous import round_timeout_s
 from ...analysis.final_average import average_over_links
 from ...analysis.significance import by_median, median
 from ...analysis.summary import TIME_TO_MODEL
@@ -39,12 +39,17 @@ from ...runner.manifest import finished_results
 from ...runner.run import run
 from ...runner.tuning.search import sort_key
 from ...runner.tuning.stages import tune_rates
+from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes
 from ...scenario.overrides import Sections
 from ...scenario.scenario import Scenario
 from ...scenario.vary import Variant, with_arms
 
-GOSSIP, LOCAL, SYNC = FAMILIES = "gossip", "local SGD", "synchronous"
+GOSSIP = "gossip"
+LOCAL = "local SGD"
+SYNC = "synchronous"
+FAMILIES = (GOSSIP, LOCAL, SYNC)
+
 KINDS = ("persistent", "random")
 
 TABLE = "map.csv"
@@ -119,7 +124,8 @@ def soonest_map(
         require_feasible(_alone(data, "the map"), stored=True)
     grid = itertools.product(KINDS, sorted(set(factors)), sorted(set(bandwidths or _default_bandwidths(scenario))))
     cells = [Cell(*point) for point in grid]
-    entrants = {name: _entrants(scenario, cell, seeds) for name, cell in {cell.name: cell for cell in cells}.items()}
+    distinct = {cell.name: cell for cell in cells}
+    entrants = {name: _entrants(scenario, cell, seeds) for name, cell in distinct.items()}
     if force:
         require_replaceable(out, out / "figures", *(out / "cells" / name for name in entrants))
         delete(out / TABLE, out / "figures" / "map.png", out / "figures" / "map.svg")
@@ -137,7 +143,11 @@ def soonest_map(
     on_table(table)
     with path_errors(out):
         write_text(out / TABLE, table.to_csv(index=False, lineterminator="\n"), lasting=True)
-    return table, [note if len(at) == len(entrants) else f"{'; '.join(at)}: {note}" for note, at in warnings.items()]
+    located = []
+    for note, names in warnings.items():
+        is_everywhere = len(names) == len(entrants)
+        located.append(note if is_everywhere else f"{'; '.join(names)}: {note}")
+    return table, located
 
 
 def _check(scenario: Scenario, out: Path, factors: Sequence[float], bandwidths: Sequence[float]) -> None:
@@ -174,48 +184,68 @@ def _default_bandwidths(scenario: Scenario) -> list[float]:
     ]
 
 
-def _entrants(scenario: Scenario, cell: Cell, seeds: int) -> Entrants:
-    """Return the entrants of a cell. Their intervals between exchanges follow from the time of one average."""
+def _cell_sections(scenario: Scenario, cell: Cell, seeds: int) -> Sections:
+    """Return the sections of the scenario with the stragglers and the bandwidth of a cell."""
     data = scenario.written()
     workers = scenario.workers
-    source = f"the cell {cell.name}"
     slow = max(1, round(SLOW_SHARE * workers))
-    rule = {"name": "random_slowdown", "probability": slow / workers}
-    if cell.stragglers == "persistent":
-        rule = {"name": "persistent", "workers": list(range(workers - slow, workers))}
-    data["compute"] |= {"stragglers": [rule | {"factor": cell.factor}] * (cell.factor != 1)}
-    data["network"] |= {"bandwidth_bytes_per_s": cell.bandwidth_bytes_per_s}
+    stragglers: list[Sections]
+    if cell.factor == 1:
+        stragglers = []
+    elif cell.stragglers == "persistent":
+        stragglers = [{"name": "persistent", "workers": list(range(workers - slow, workers)), "factor": cell.factor}]
+    else:
+        stragglers = [{"name": "random_slowdown", "probability": slow / workers, "factor": cell.factor}]
+    data["compute"]["stragglers"] = stragglers
+    data["network"]["bandwidth_bytes_per_s"] = cell.bandwidth_bytes_per_s
     data["network"]["sharing"] = data["network"].get("sharing") or "fair"
-    data |= {"repeats": seeds, "save_models": "none"}
-    cluster = _alone(data, source)
-    controls = control_arms(cluster)
-    arm = cluster.arms["alone"]
-    if SYNC_BEST not in controls.arms:
-        raise InputError(f"{source}: {'; '.join(controls.notes)}")
+    return data | {"repeats": seeds, "save_models": "none"}
+
+
+def _algorithms(arm: Arm, factor: float, allreduce: Sections) -> dict[str, dict[str, Sections]]:
+    """Return the algorithms of gossip and local SGD, by family and name.
+
+    Their intervals between exchanges follow from the time of one average.
+
+    Args:
+        arm: The cluster of a cell.
+        factor: How many times as long its slow gradients take.
+        allreduce: Its best all-reduce, whose parameters local SGD gets.
+    """
     step_s = mean_gradient_s(arm, math.inf)
     average_s = average_over_links(arm).time_s
     interval = min(max(1, math.ceil(average_s / step_s)), 10**6)
-    may_time_out = bool(arm.faults or (arm.network and arm.network.can_lose_messages))
 
-    def waiting(steps: int, is_needed: bool) -> Sections:
-        return (
-            {"timeout_s": round_significant(TIMEOUT_ROUNDS * (steps * step_s * cell.factor + average_s), 2)}
-            if is_needed
-            else {}
-        )
+    def timeout_s(steps: int) -> float:
+        return round_timeout_s(steps * step_s * factor + average_s)
 
-    local = {key: value for key, value in controls.arms[SYNC_BEST]["algorithm"].items() if key != "timeout_s"}
-    periods = [max(2, interval) * times for times in (1, 4, 16)]
-    algorithms = {
-        GOSSIP: {
-            **{f"push_{n}": {"name": "gosgd_push", "push_probability": 1 / n} for n in (2 * interval, 10 * interval)},
-            "pairwise": {"name": "adpsgd", "local_steps": interval, **waiting(interval, may_time_out)},
-        },
-        LOCAL: {
-            f"local_{n}": local | {"name": "local_sgd", "period": n, **waiting(n, bool(arm.faults and not arm.restart))}
-            for n in periods
-        },
-    }
+    gossip: dict[str, Sections] = {}
+    for period in (2 * interval, 10 * interval):
+        gossip[f"push_{period}"] = {"name": "gosgd_push", "push_probability": 1 / period}
+    gossip["pairwise"] = {"name": "adpsgd", "local_steps": interval}
+    if arm.faults or (arm.network and arm.network.can_lose_messages):
+        gossip["pairwise"]["timeout_s"] = timeout_s(interval)
+
+    shared = {key: value for key, value in allreduce.items() if key != "timeout_s"}
+    local = {}
+    for multiple in (1, 4, 16):
+        period = max(2, interval) * multiple
+        algorithm = shared | {"name": "local_sgd", "period": period}
+        if arm.faults and not arm.restart:
+            algorithm["timeout_s"] = timeout_s(period)
+        local[f"local_{period}"] = algorithm
+    return {GOSSIP: gossip, LOCAL: local}
+
+
+def _entrants(scenario: Scenario, cell: Cell, seeds: int) -> Entrants:
+    """Return the entrants of a cell. One that the scenario does not allow is left out with a note."""
+    data = _cell_sections(scenario, cell, seeds)
+    source = f"the cell {cell.name}"
+    cluster = _alone(data, source)
+    controls = control_arms(cluster)
+    if SYNC_BEST not in controls.arms:
+        raise InputError(f"{source}: {'; '.join(controls.notes)}")
+    algorithms = _algorithms(cluster.arms["alone"], cell.factor, controls.arms[SYNC_BEST]["algorithm"])
     arms = dict(controls.arms)
     families = {SYNC: [name for name in controls.arms if name in SYNCHRONOUS]}
     for family, by_name in algorithms.items():
@@ -234,12 +264,13 @@ def _run_cell(entrants: Entrants, out: Path, **options: Any) -> tuple[Results, l
     """Tune the entrants, and run the best of each family and the first two controls. Also returns warnings."""
     tuned, trials, warnings = tune_rates(entrants.scenario, list(entrants.scenario.arms), out, **options)
     keys = {arm: sort_key(rows[TIME_TO_MODEL], rows["train_loss"].astype(float)) for arm, rows in trials.groupby("arm")}
-    best = {
-        family: min(entrants.families[family], key=keys.__getitem__)
-        for family in FAMILIES
-        if family in entrants.families
-    }
-    chosen = best | {name: name for name in (NO_COMMUNICATION, ONE_WORKER) if name in tuned.arms}
+    chosen = {}
+    for family in FAMILIES:
+        if family in entrants.families:
+            chosen[family] = min(entrants.families[family], key=keys.__getitem__)
+    for control in (NO_COMMUNICATION, ONE_WORKER):
+        if control in tuned.arms:
+            chosen[control] = control
     final = with_arms(tuned, [Variant(arm, {}, name) for name, arm in chosen.items()], "the map")
     try:
         results = run(final, out, figures=False, quiet=True, **options)

@@ -26,14 +26,19 @@ def cell_text(row: Any) -> list[str]:
     """Return the family with the lowest median, and its lead over the next. `?` and `*` are explained in the legend."""
     if row.soonest == "none":
         return ["target", "not reached"]
-    lead = "others miss" if row.lead == math.inf else f"{row.lead:.{1 if row.lead >= 1.1 else 2}f}×"
-    return [f"{row.soonest}{'?' * (not row.resolved)}", f"{lead}{' *' * (not row.beats_controls)}"]
+    digits = 1 if row.lead >= 1.1 else 2
+    lead = "others miss" if row.lead == math.inf else f"{row.lead:.{digits}f}×"
+    if not row.beats_controls:
+        lead += " *"
+    family = row.soonest if row.resolved else f"{row.soonest}?"
+    return [family, lead]
 
 
 def draw_map(table: pd.DataFrame, scenario: Scenario, seeds: int) -> Figure:
     """Draw one panel for each kind of straggler, with a cell for each factor and bandwidth."""
     assert scenario.target is not None
-    factors, bandwidths = (sorted(set(table[key])) for key in ("factor", "bandwidth_bytes_per_s"))
+    factors = sorted(set(table["factor"]))
+    bandwidths = sorted(set(table["bandwidth_bytes_per_s"]))
     with style():
         figure = Figure(figsize=inches(max(12, 2 + 3.4 * len(bandwidths)), 2.4 + 1.05 * len(factors)))
         for axes, kind in zip(figure.subplots(1, len(KINDS), sharey=True), KINDS, strict=True):

@@ -95,26 +95,34 @@ class Ranking:
         self.asked: dict[Entry, dict[str, Any]] = {}
         controls = {name for arms in rules.controls.values() for name in arms}
         entrants = read_entrants([argument for argument in arguments if argument not in controls])
-        if taken := [name for name in entrants if name in controls]:
-            raise InputError(f"{taken[0]}: is the name of a control; rename the entrant")
+        for name in entrants:
+            if name in controls:
+                raise InputError(f"{name}: is the name of a control; rename the entrant")
         checked: dict[str, Scenario] = {}
         for benchmark in rules.benchmarks:
             for name, arm in rules.entries(benchmark, entrants if arguments else None).items():
-                scenario = checked[name] = checked.get(name) or self._checked(benchmark, name, arm)
-                request = self.asked[benchmark, name] = {"arm": plain_copy(arm), "inputs": inputs(scenario)}
-                is_forced = force and (name in entrants or name in arguments or not arguments)
-                stored = {} if is_forced else _read(self._file((benchmark, name)))
-                differs = stored.get("asked", request) != request
-                if differs and get_path(stored, "score.spent"):
-                    raise InputError(
-                        f"{name} is in {out} with different settings or code; rename it, or replace it with --force"
-                    )
-                if is_forced or differs:
-                    self.outdated.add((benchmark, name))
-                if differs or SCORE not in stored:
-                    self.missing[benchmark, name] = request
-                    self.work_s += rules.work_s(scenario.arms[name], scenario.repeats)
+                if name not in checked:
+                    checked[name] = self._checked(benchmark, name, arm)
+                is_selected = not arguments or name in entrants or name in arguments
+                self._add((benchmark, name), arm, checked[name], is_forced=force and is_selected)
         self._require_same_environment()
+
+    def _add(self, entry: Entry, arm: Sections, scenario: Scenario, is_forced: bool) -> None:
+        """Record that an entry is asked for, and whether it is missing or outdated."""
+        _, name = entry
+        request = {"arm": plain_copy(arm), "inputs": inputs(scenario)}
+        self.asked[entry] = request
+        stored = {} if is_forced else _read(self._file(entry))
+        differs = stored.get("asked", request) != request
+        if differs and get_path(stored, "score.spent"):
+            raise InputError(
+                f"{name} is in {self.out} with different settings or code; rename it, or replace it with --force"
+            )
+        if is_forced or differs:
+            self.outdated.add(entry)
+        if differs or SCORE not in stored:
+            self.missing[entry] = request
+            self.work_s += self.rules.work_s(scenario.arms[name], scenario.repeats)
 
     def _require_same_environment(self) -> None:
         """Raise InputError if scores that are kept come from other packages, or from another device than new ones.
@@ -168,8 +176,10 @@ class Ranking:
         if type(get_path(arm, LEARNING_RATE) or 1) not in (int, float):
             raise InputError(f"{name}: {LEARNING_RATE} must be one number, the centre of the tuning grid")
         for key, values in arm.get(TUNE, {}).items():
-            if error := next(filter(None, (rejection(data, {key: value}) for value in values)), None):
-                raise InputError(f"{name}: {TUNE}: {error}")
+            for value in values:
+                error = rejection(data, {key: value})
+                if error:
+                    raise InputError(f"{name}: {TUNE}: {error}")
         return scenario
 
     def complete(self, jobs: int | None, on_score: Callable[[str, str, Score, bool], None]) -> None:
@@ -218,12 +228,13 @@ class Ranking:
         if not self.rules.RETUNES:
             return {}
         done = self.scores(RETUNED)
-        return {
-            (benchmark, standing.arm): scores[standing.arm]
-            for benchmark, scores in self.scores().items()
-            for standing in order(scores)[:LEADERS]
-            if standing.reached and standing.arm not in done[benchmark] and (benchmark, standing.arm) in self.asked
-        }
+        todo: dict[Entry, Score | None] = {}
+        for benchmark, scores in self.scores().items():
+            for standing in order(scores)[:LEADERS]:
+                entry = (benchmark, standing.arm)
+                if standing.reached and standing.arm not in done[benchmark] and entry in self.asked:
+                    todo[entry] = scores[standing.arm]
+        return todo
 
     def _store(
         self,
@@ -232,9 +243,10 @@ class Ranking:
         jobs: int | None,
         on_score: Callable[[str, str, Score, bool], None],
     ) -> None:
-        devices = (data.get("device", "auto") for data in self.rules.benchmarks.values())
-        jobs = min(jobs or int(min(processors(devices), machine_bytes() / PROCESS_BYTES)), len(todo))
-        with closing(self._compute_scores(todo, jobs)) as scored:
+        if not jobs:
+            devices = (data.get("device", "auto") for data in self.rules.benchmarks.values())
+            jobs = int(min(processors(devices), machine_bytes() / PROCESS_BYTES))
+        with closing(self._compute_scores(todo, min(jobs, len(todo)))) as scored:
             for entry, score in scored:
                 _write(self._file(entry), _read(self._file(entry)) | {key: score._asdict()})
                 on_score(*entry, score, key == RETUNED)

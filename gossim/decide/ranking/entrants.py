@@ -41,8 +41,12 @@ def read_entrants(arguments: Sequence[str]) -> dict[str, Sections]:
 @cache
 def built_in() -> dict[str, Sections]:
     """Return the arm of each built-in entrant."""
-    arms = {name: Sections() for name in ALGORITHMS} | dict(read_scenario(Path(__file__).with_suffix(".yaml")))
-    return {name: arm | {"algorithm": {"name": name, **arm.get("algorithm", {})}} for name, arm in arms.items()}
+    arms = {name: Sections() for name in ALGORITHMS}
+    arms |= read_scenario(Path(__file__).with_suffix(".yaml"))
+    for name, arm in arms.items():
+        algorithm = {"name": name, **arm.get("algorithm", {})}
+        arms[name] = arm | {"algorithm": algorithm}
+    return arms
 
 
 def _entrants(argument: str) -> Iterator[tuple[str, Sections]]:
@@ -52,20 +56,35 @@ def _entrants(argument: str) -> Iterator[tuple[str, Sections]]:
     if arm is not None:
         yield argument, arm
     elif path.is_dir():
-        files = sorted(file for file in path.iterdir() if file.suffix in SUFFIXES and file.name[0] not in "._")
-        configured = [entrant for file in files if file.suffix != ".py" for entrant in _entrants(str(file))]
-        classes = [entrant for file in files if file.suffix == ".py" for entrant in _entrants(str(file))]
-        taken = [arm["algorithm"].get("name") for _, arm in configured]
-        yield from configured + [(name, arm) for name, arm in classes if arm["algorithm"]["name"] not in taken]
+        yield from _in_folder(path)
     elif path.is_file():
         sys.path.append(str(path.parent.resolve()))
-        yield from _classes(path) if path.suffix == ".py" else [(path.stem, _arm(path))]
+        if path.suffix == ".py":
+            yield from _classes(path)
+        else:
+            yield path.stem, _arm(path)
     elif ":" in argument:
         yield argument.partition(":")[2], {"algorithm": {"name": argument}}
     else:
         raise InputError(
             f"{argument}: is not a file, a folder, an algorithm or module:Class{nearest(argument, ALGORITHMS)}"
         )
+
+
+def _in_folder(folder: Path) -> Iterator[tuple[str, Sections]]:
+    """Yield the YAML entrants of a folder, and then its classes that none of these configures."""
+    files = sorted(file for file in folder.iterdir() if file.suffix in SUFFIXES and file.name[0] not in "._")
+    configured: list[tuple[str, Sections]] = []
+    for file in files:
+        if file.suffix != ".py":
+            configured += _entrants(str(file))
+    yield from configured
+    taken = [arm["algorithm"].get("name") for _, arm in configured]
+    for file in files:
+        if file.suffix == ".py":
+            for name, arm in _entrants(str(file)):
+                if arm["algorithm"]["name"] not in taken:
+                    yield name, arm
 
 
 def _classes(file: Path) -> Iterator[tuple[str, Sections]]:
@@ -89,9 +108,11 @@ def _classes(file: Path) -> Iterator[tuple[str, Sections]]:
 def _arm(file: Path) -> Sections:
     """Read the arm of a YAML entrant."""
     data = read_scenario(file)
+    if not isinstance(data, dict):
+        data = {}
+    tuned = data.pop(TUNE, None)
     arm: Sections = {}
-    tuned = data.pop(TUNE, None) if isinstance(data, dict) else None
-    for key, value in data.items() if isinstance(data, dict) else ():
+    for key, value in data.items():
         set_path(arm, str(key), value, str(file))
     if "algorithm" not in arm or set(arm) - set(ENTRANT_KEYS):
         raise InputError(
@@ -108,11 +129,13 @@ def _arm(file: Path) -> Sections:
 
 def _main_parameter(file: Path, tuned: object) -> Sections:
     """Return the section `tune` of an entrant. Raises InputError unless it has three values of one parameter."""
-    key, values = next(iter(tuned.items())) if isinstance(tuned, dict) and len(tuned) == 1 else ("", None)
-    has_three = isinstance(values, list) and len(values) == len({*map(repr, values)}) == 3
-    if not (has_three and str(key).startswith(("algorithm.", "topology")) and key != "algorithm.name"):
-        raise InputError(
-            f"{file}: `{TUNE}` must give three different values of one parameter of the algorithm or topology, "
-            "such as {algorithm.period: [2, 8, 32]}"
-        )
-    return {key: values}
+    if isinstance(tuned, dict) and len(tuned) == 1:
+        ((key, values),) = tuned.items()
+        is_parameter = str(key).startswith(("algorithm.", "topology")) and key != "algorithm.name"
+        has_three = isinstance(values, list) and len(values) == 3 and len(set(map(repr, values))) == 3
+        if is_parameter and has_three:
+            return {key: values}
+    raise InputError(
+        f"{file}: `{TUNE}` must give three different values of one parameter of the algorithm or topology, "
+        "such as {algorithm.period: [2, 8, 32]}"
+    )

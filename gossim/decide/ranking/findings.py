@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import takewhile
 
 import numpy as np
 
@@ -24,7 +23,9 @@ def format_time(score: Score) -> str:
     misses = f"missed in {missed} of {len(score.times_s)}"
     if middle == math.inf:
         return misses
-    return f"{format_3_digits(middle)} s{f' ({misses})' * bool(missed)}"
+    if missed:
+        return f"{format_3_digits(middle)} s ({misses})"
+    return f"{format_3_digits(middle)} s"
 
 
 def places(standings: Sequence[Standing]) -> dict[str, int]:
@@ -43,7 +44,9 @@ def headline(scores: Scores) -> str:
     text = f"{first.arm} has the lowest median, {format_time(scores[first.arm])}."
     if level:
         return f"{text} Its lead is unresolved against {len(level)} of the {len(others)} others."
-    return f"{text}{' All others are shown to be later.' * bool(others)}"
+    if others:
+        return f"{text} All others are shown to be later."
+    return text
 
 
 def control_times(scores: Scores) -> str:
@@ -77,42 +80,69 @@ def summary(scores: Scores) -> list[str]:
 def further(scores: Scores, retuned: Scores) -> Iterator[str]:
     """Yield sentences on the bytes sent, the power of the comparisons, and the effect of repeated tuning."""
     standings = order(scores)
-    times = {each.arm: each.median for each in standings}
-    limit_s = min((times[name] for name in WITHOUT_COMMUNICATION if name in times), default=math.inf)
-    sizes = {name: median(scores[name].sizes_bytes) for name, time_s in times.items() if time_s < limit_s}
-    sizes = {name: size for name, size in sizes.items() if size}
-    if sizes:
-        name = min(sizes, key=sizes.__getitem__)
-        among = f" and have a lower median time than {' and '.join(WITHOUT_COMMUNICATION)}"
-        yield (
-            f"Of the entrants that communicate{among if limit_s < math.inf else ''}, {name} sends the fewest bytes: "
-            f"{format_3_digits(sizes[name] / 1e6)} MB. Every entrant is tuned for time, not for bytes."
-        )
-    if needed := seeds_for_factor(scores, standings):
+    yield from _fewest_bytes(scores, standings)
+    needed = seeds_for_factor(scores, standings)
+    if needed:
         yield (
             f"At the median variation of these times, {needed} seeds detect a true factor of 1.5 four times in five. "
             f"This benchmark has {len(scores[standings[0].arm].times_s)}."
         )
-    if moved := moves(scores, retuned):
-        before, after = ({name: median(each[name].times_s) for name in moved} for each in (scores, retuned))
-        change = max((abs(after[name] / before[name] - 1) for name in moved if before[name]), default=0)
-        most = f"by up to {change:.0%}" if change < math.inf else "and one misses the target"
-        yield (
-            f"When the first {len(moved)} are tuned again on other seeds, {min(after, key=after.__getitem__)} has the "
-            f"lowest median. Their medians change {most}, and their places among each other change by "
-            f"{np.mean([*moved.values()]):.1f} on average and by at most {max(moved.values())}."
-        )
+    yield from _effect_of_retuning(scores, retuned)
+
+
+def _fewest_bytes(scores: Scores, standings: Sequence[Standing]) -> Iterator[str]:
+    times = {each.arm: each.median for each in standings}
+    limit_s = min((times[name] for name in WITHOUT_COMMUNICATION if name in times), default=math.inf)
+    sizes = {name: median(scores[name].sizes_bytes) for name, time_s in times.items() if time_s < limit_s}
+    sizes = {name: size for name, size in sizes.items() if size}
+    if not sizes:
+        return
+    name = min(sizes, key=sizes.__getitem__)
+    among = "the entrants that communicate"
+    if limit_s < math.inf:
+        among += f" and have a lower median time than {' and '.join(WITHOUT_COMMUNICATION)}"
+    yield (
+        f"Of {among}, {name} sends the fewest bytes: "
+        f"{format_3_digits(sizes[name] / 1e6)} MB. Every entrant is tuned for time, not for bytes."
+    )
+
+
+def _effect_of_retuning(scores: Scores, retuned: Scores) -> Iterator[str]:
+    moved = moves(scores, retuned)
+    if not moved:
+        return
+    before = {name: median(scores[name].times_s) for name in moved}
+    after = {name: median(retuned[name].times_s) for name in moved}
+    soonest = min(after, key=after.__getitem__)
+    change = max((abs(after[name] / before[name] - 1) for name in moved if before[name]), default=0)
+    most = f"by up to {change:.0%}" if change < math.inf else "and one misses the target"
+    yield (
+        f"When the first {len(moved)} are tuned again on other seeds, {soonest} has the "
+        f"lowest median. Their medians change {most}, and their places among each other change by "
+        f"{np.mean([*moved.values()]):.1f} on average and by at most {max(moved.values())}."
+    )
 
 
 def seeds_for_factor(scores: Scores, standings: Sequence[Standing]) -> int | None:
     """Return the seeds that detect a factor of 1.5 to the first entrant, at the median spread of the paired ratios."""
     ranked = [scores[name].times_s for name in places(standings)]
-    spreads = [each for times_s in ranked[1:] if not math.isnan(each := spread(times_s, ranked[0]))]
-    return seeds_needed(float(np.median(spreads)), 1.5, math.comb(len(standings), 2)) if spreads else None
+    spreads = [spread(times_s, ranked[0]) for times_s in ranked[1:]]
+    known = [value for value in spreads if not math.isnan(value)]
+    if not known:
+        return None
+    pairs = math.comb(len(standings), 2)
+    return seeds_needed(float(np.median(known)), 1.5, pairs)
 
 
 def moves(scores: Scores, retuned: Scores) -> Mapping[str, int]:
     """Return by how many places each of the leaders moves among them when all are tuned again."""
-    leaders = list(takewhile(lambda name: name in retuned and retuned[name].spent, places(order(scores))))[:LEADERS]
-    before, after = (places(order({name: each[name] for name in leaders})) for each in (scores, retuned))
-    return {name: abs(after.get(name, len(leaders)) - before[name]) for name in leaders} if len(leaders) > 1 else {}
+    leaders = []
+    for name in list(places(order(scores)))[:LEADERS]:
+        if name not in retuned or not retuned[name].spent:
+            break
+        leaders.append(name)
+    if len(leaders) < 2:
+        return {}
+    before = places(order({name: scores[name] for name in leaders}))
+    after = places(order({name: retuned[name] for name in leaders}))
+    return {name: abs(after.get(name, len(leaders)) - before[name]) for name in leaders}

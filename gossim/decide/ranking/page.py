@@ -21,29 +21,38 @@ from .rules import Rules
 from .score import Score, Scores, order
 
 DRAWN_SEEDS = 5
+"""The number of seeds whose curves the details of an entry show."""
+
 DRAWN_POINTS = 60
-"""The details of an entry show the curves of this many seeds, with about this many points at most."""
+"""The approximate maximum number of points of such a curve."""
 
 
 def ranking_page(rules: Rules, scores: Mapping[str, Scores], retuned: Mapping[str, Scores], unscored: int) -> str:
     """Return the page for the scores by benchmark, and those after repeated tuning. Some entries may be `unscored`."""
-    unfinished = f"<p><strong>This ranking is unfinished: {unscored} entries are missing from the tables.</strong>"
-    ran = {benchmark: rules.benchmarks[benchmark] for benchmark, by_entrant in scores.items() if by_entrant}
-    return Template(Path(__file__).with_suffix(".html").read_text(encoding="utf-8")).substitute(
+    unfinished = ""
+    if unscored:
+        unfinished = f"<p><strong>This ranking is unfinished: {unscored} entries are missing from the tables.</strong>"
+    summaries = []
+    sections = []
+    details = []
+    for benchmark, by_entrant in scores.items():
+        if not by_entrant:
+            continue
+        data = rules.benchmarks[benchmark]
+        link = f'<a href="#{benchmark}">{html.escape(data["title"])}</a>'
+        summaries.append(f"<li>{link}{_paragraph(summary(by_entrant))}")
+        sections.append(_section(benchmark, data, by_entrant, retuned[benchmark]))
+        for name, score in by_entrant.items():
+            details.append(_details(benchmark, name, score, retuned[benchmark].get(name)))
+    template = Template(Path(__file__).with_suffix(".html").read_text(encoding="utf-8"))
+    return template.substitute(
         style=asset("page.css"),
-        unfinished=unfinished * bool(unscored),
+        unfinished=unfinished,
         entrants=len({name for by_entrant in scores.values() for name in by_entrant}),
-        summary="".join(
-            f'<li><a href="#{benchmark}">{html.escape(data["title"])}</a>{_paragraph(summary(scores[benchmark]))}'
-            for benchmark, data in ran.items()
-        ),
+        summary="".join(summaries),
         rules=_items(rules.description()),
-        benchmarks="\n".join(_section(name, data, scores[name], retuned[name]) for name, data in ran.items()),
-        details="\n".join(
-            _details(benchmark, name, score, retuned[benchmark].get(name))
-            for benchmark in ran
-            for name, score in scores[benchmark].items()
-        ),
+        benchmarks="\n".join(sections),
+        details="\n".join(details),
     )
 
 
@@ -58,11 +67,14 @@ def _items(texts: Iterable[str]) -> str:
 def _section(benchmark: str, data: Sections, scores: Scores, retuned: Scores) -> str:
     standings = order(scores)
     place_of = places(standings)
-    rows = [
-        _row(benchmark, each.arm, place_of.get(each.arm), [*_cells(each, scores[each.arm], retuned.get(each.arm))])
-        for each in standings
-    ]
-    rows += [_row(benchmark, name, None, ["cannot run", *[""] * 4]) for name in scores if not scores[name].spent]
+    rows = []
+    for standing in standings:
+        name = standing.arm
+        cells = list(_cells(standing, scores[name], retuned.get(name)))
+        rows.append(_row(benchmark, name, place_of.get(name), cells))
+    for name, score in scores.items():
+        if not score.spent:
+            rows.append(_row(benchmark, name, None, ["cannot run", "", "", "", ""]))
     heads = ["", "entrant", "time", "against the first", "tuned again", "steps", "MB"]
     return (
         f'<section id="{benchmark}"><h2>{html.escape(data["title"])}</h2>{_paragraph([_setting(data)])}'
@@ -72,7 +84,8 @@ def _section(benchmark: str, data: Sections, scores: Scores, retuned: Scores) ->
 
 
 def _setting(data: Sections) -> str:
-    model, name = (get_path(data, f"problem.{part}.name") or data["problem"].get(part) for part in ("model", "data"))
+    model = get_path(data, "problem.model.name") or data["problem"].get("model")
+    name = get_path(data, "problem.data.name") or data["problem"].get("data")
     until = data["until"]
     limit = f"{until['time_s']:g} s" if "time_s" in until else f"{until['gradient_steps']:,} steps"
     return f"The model {model} is trained on {name} to {Target(**data['target']).words}, for at most {limit}."
@@ -80,13 +93,14 @@ def _setting(data: Sections) -> str:
 
 def _row(benchmark: str, name: str, place: int | None, cells: list[str]) -> str:
     link = f'<a href="#{benchmark}-{html.escape(name)}">{html.escape(name)}</a>'
-    kind = ' class="control"' * (name in CONTROLS)
+    kind = ' class="control"' if name in CONTROLS else ""
     return f'\n<tr{kind}><td>{place or ""}<th scope="row">{link}<td>{"<td>".join(map(html.escape, cells))}'
 
 
 def _cells(standing: Standing, score: Score, retuned: Score | None) -> Iterator[str]:
     yield format_time(score)
-    if found := standing.verdict:
+    found = standing.verdict
+    if found:
         outcome = "later" if found.outcome == "higher" else "unresolved"
         yield f"{found.estimate:.2f}× {outcome}" if found.estimate < math.inf else outcome
     else:
@@ -97,14 +111,7 @@ def _cells(standing: Standing, score: Score, retuned: Score | None) -> Iterator[
 
 
 def _details(benchmark: str, name: str, score: Score, retuned: Score | None) -> str:
-    lines = []
-    if score.spent:
-        steps = median(score.spent["gradient_steps"])
-        size_bytes = median(score.sizes_bytes)
-        spent = f", with {format_3_digits(steps)} steps and {format_3_digits(size_bytes / 1e6)} MB"
-        by_seed = ", ".join(format_3_digits(time_s) if time_s < math.inf else "missed" for time_s in score.times_s)
-        lines += [f"Median: {format_time(score)}{spent * (steps < math.inf)}.", f"Seconds by seed: {by_seed}."]
-        lines.append(f"Chosen{f' from {len(score.trials)} trials' * bool(score.trials)}: {_chosen(score)}.")
+    lines = list(_result_lines(score)) if score.spent else []
     if retuned and retuned.spent:
         lines.append(f"Tuned again: {format_time(retuned)}, with {_chosen(retuned)}.")
     return (
@@ -113,6 +120,20 @@ def _details(benchmark: str, name: str, score: Score, retuned: Score | None) -> 
         f"<ul>{_items(lines + score.notes)}</ul>{_curves(score)}"
         f"<p>The scenario, for <code>gossim run</code>:<pre>{html.escape(yaml12.write(score.scenario))}</pre></aside>"
     )
+
+
+def _result_lines(score: Score) -> Iterator[str]:
+    """Describe the medians, the time of each seed and the chosen values of an entrant that has run."""
+    medians = format_time(score)
+    steps = median(score.spent["gradient_steps"])
+    if steps < math.inf:
+        size_mb = median(score.sizes_bytes) / 1e6
+        medians += f", with {format_3_digits(steps)} steps and {format_3_digits(size_mb)} MB"
+    yield f"Median: {medians}."
+    by_seed = ", ".join(format_3_digits(time_s) if time_s < math.inf else "missed" for time_s in score.times_s)
+    yield f"Seconds by seed: {by_seed}."
+    among = f" from {len(score.trials)} trials" if score.trials else ""
+    yield f"Chosen{among}: {_chosen(score)}."
 
 
 def _chosen(score: Score) -> str:
@@ -127,11 +148,12 @@ def _curves(score: Score) -> str:
     target = Target(**score.scenario["target"])
     end_s = max(curve[-1][0] for curve in curves) or 1.0
     top = 1.25 * max(target.goal, curves[0][0][1])
-    thinned = ([*curve[: -1 : math.ceil(len(curve) / DRAWN_POINTS)], curve[-1]] for curve in curves)
-    lines = "".join(
-        "M" + " ".join(f"{400 * t / end_s:.0f} {200 - 200 * min(2, y / top):.0f}" for t, y in curve)
-        for curve in thinned
-    )
+    lines = ""
+    for curve in curves:
+        stride = math.ceil(len(curve) / DRAWN_POINTS)
+        thinned = [*curve[:-1:stride], curve[-1]]
+        points = (f"{400 * t / end_s:.0f} {200 - 200 * min(2, y / top):.0f}" for t, y in thinned)
+        lines += "M" + " ".join(points)
     level = round(200 - 200 * target.goal / top)
     label = html.escape(target.measure.replace("_", " "))
     return (

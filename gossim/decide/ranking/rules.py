@@ -26,8 +26,10 @@ from .score import Score
 from .search import TRIALS, Grid, rejection, tuned_score, with_values
 
 PROBES = 160
+"""The number of probes of a run that misses the target."""
+
 COSTLY_PROBES = 40
-"""The number of probes of a run that misses the target, and that on a benchmark with a problem of its own."""
+"""The same on a benchmark with a problem of its own."""
 
 MOMENTA = [0.0, 0.6, 0.9]
 
@@ -73,18 +75,26 @@ class Rules:
     def of(cls, size: str, changes: Mapping[str, Any]) -> Rules:
         """Return the rules for a `size`, "small" or "full", with the overrides of `--set`. Raises InputError."""
         config = read_scenario(Path(__file__).with_name("benchmarks.yaml"))
-        own = [benchmark for benchmark, overrides in config["tasks"].items() if "problem" in overrides]
-        left_out = own if any(key.split(".")[0] in ("problem", "target", "optimizer") for key in changes) else []
-        config["sizes"][size]["set"] |= {} if "problem.data.name" in changes else config["sizes"][size]["images"]
-        tasks = benchmark_scenarios(config, size, changes, left_out)
-        for benchmark, data in tasks.items():
-            _limit_by_time(data, changes, COSTLY_PROBES if benchmark in own else PROBES)
-            require_feasible(Scenario.parse(data | {"arms": ALONE}), has_override=False)
-        controls = {name: control_arms(Scenario.parse(data | {"arms": ALONE})).arms for name, data in tasks.items()}
-        request = {"size": size, "changes": plain_copy(changes)}
-        finalists = dict.fromkeys(own, config["finalists"])
-        trial_seeds = config["sizes"][size]["trial_seeds"]
-        return cls(tasks, trial_seeds, request, controls, config["grids"], config["rates"], finalists, left_out)
+        with_own_problem = [name for name, overrides in config["tasks"].items() if "problem" in overrides]
+        changes_problem = any(key.split(".")[0] in ("problem", "target", "optimizer") for key in changes)
+        left_out = with_own_problem if changes_problem else []
+        of_size = config["sizes"][size]
+        if "problem.data.name" not in changes:
+            of_size["set"] |= of_size["images"]
+        benchmarks = benchmark_scenarios(config, size, changes, left_out)
+        for name, data in benchmarks.items():
+            _limit_by_time(data, changes, COSTLY_PROBES if name in with_own_problem else PROBES)
+            require_feasible(_alone(data), has_override=False)
+        return cls(
+            benchmarks,
+            of_size["trial_seeds"],
+            request={"size": size, "changes": plain_copy(changes)},
+            controls={name: control_arms(_alone(data)).arms for name, data in benchmarks.items()},
+            grids=config["grids"],
+            rates=config["rates"],
+            finalists=dict.fromkeys(with_own_problem, config["finalists"]),
+            left_out=left_out,
+        )
 
     @classmethod
     def from_stored(cls, stored: Mapping[str, Any]) -> Self:
@@ -97,10 +107,11 @@ class Rules:
 
     def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
         """Return the arms that run on a benchmark: its controls and the `entrants`, or by default the algorithms."""
-        names = self.finalists.get(benchmark, [name for name in ALGORITHMS if name != "sgd"])  # `sgd` is two controls
-        return self.controls[benchmark] | (
-            {name: built_in()[name] for name in names} if entrants is None else {**entrants}
-        )
+        if entrants is None:
+            algorithms = [name for name in ALGORITHMS if name != "sgd"]  # `sgd` is two controls
+            names = self.finalists.get(benchmark, algorithms)
+            entrants = {name: built_in()[name] for name in names}
+        return self.controls[benchmark] | dict(entrants)
 
     def scenario(self, benchmark: str, name: str, arm: Sections) -> Sections:
         """Return the scenario that runs one entrant on one benchmark, before its values are chosen."""
@@ -111,13 +122,15 @@ class Rules:
             del arm["optimizer"]
         elif get_path(arm, "optimizer.name"):  # such a section would replace the shared one, with its rate
             arm["optimizer"] = data["optimizer"] | arm["optimizer"]
-        if name not in (controls := self.controls[benchmark]):
+        controls = self.controls[benchmark]
+        if name not in controls:
             best = get_path(controls, f"{SYNC_BEST}.algorithm") or {}
             if data.get("faults"):
                 arm["algorithm"] = with_timeout(arm["algorithm"], best.get("timeout_s", TIMEOUT_S))
             if "collective" in best and "collective" not in arm["algorithm"]:
                 fastest = {"algorithm.collective": best["collective"]}
-                arm = arm if rejection(data | {"arms": {name: arm}}, fastest) else with_values(arm, fastest)
+                if rejection(data | {"arms": {name: arm}}, fastest) is None:
+                    arm = with_values(arm, fastest)
         return {**data, "arms": {name: arm}}
 
     def _is_for_sgd(self, benchmark: str, arm: Sections) -> bool:
@@ -126,38 +139,50 @@ class Rules:
 
     def grid(self, benchmark: str, name: str, arm: Sections) -> Grid:
         """Return what is tuned. A value that `--set` or an entrant states is kept, except a built-in algorithm's."""
-        settings = Scenario.parse(data := self.scenario(benchmark, name, arm)).arms[name]
-        assert settings.optimizer is not None
-        assert not isinstance(settings.optimizer.learning_rate, tuple)
+        data = self.scenario(benchmark, name, arm)
+        optimizer = Scenario.parse(data).arms[name].optimizer
+        assert optimizer is not None
+        assert not isinstance(optimizer.learning_rate, tuple)
         algorithm = arm["algorithm"]["name"]
-        is_control = name in self.controls[benchmark]
-        listed = [{key: values} for key, values in ({} if is_control else self.grids.get(algorithm, {})).items()]
-        key = MOMENTUM_KEYS.get(settings.optimizer.name)
-        stated = {} if self._is_for_sgd(benchmark, arm) else {"optimizer": arm.get("optimizer")}
-        stated |= {} if built_in().get(name) == arm else {part: arm.get(part) for part in ("algorithm", "topology")}
-        main, momentum = (
-            {
-                key: values
-                for key, values in axis.items()
-                if (get_path(stated, key), get_path(data, key)) == (None, None)
-            }
-            for axis in (listed[0] if listed else {}, listed[1] if listed[1:] else {key: MOMENTA} if key else {})
-        )
-        main = arm.get(TUNE, main)
-        momentum = {} if momentum.keys() == main.keys() else momentum
-        is_heavy_ball = [*momentum.values()] == [MOMENTA] and "optimizer.beta1" not in momentum
-        is_scaled = settings.optimizer.name == "sgd" and get_path(stated, LEARNING_RATE) is None
-        rate = settings.optimizer.learning_rate * (self.rates.get(algorithm, 1) if is_scaled else 1)
+        stated = self._stated(benchmark, name, arm)
+
+        listed = {} if name in self.controls[benchmark] else self.grids.get(algorithm, {})
+        main, momentum = _default_axes(listed, optimizer.name)
+        main = arm[TUNE] if TUNE in arm else _unless_set(main, stated, data)
+        momentum = _unless_set(momentum, stated, data)
+        if momentum.keys() == main.keys():
+            momentum = {}
+        is_heavy_ball = list(momentum.values()) == [MOMENTA] and "optimizer.beta1" not in momentum
+
+        rate = optimizer.learning_rate
+        if optimizer.name == "sgd" and get_path(stated, LEARNING_RATE) is None:
+            rate *= self.rates.get(algorithm, 1)
         return Grid(rate, main, momentum, is_heavy_ball)
+
+    def _stated(self, benchmark: str, name: str, arm: Sections) -> Sections:
+        """Return the sections of an entrant whose values are kept instead of tuned."""
+        stated = {}
+        if not self._is_for_sgd(benchmark, arm):
+            stated["optimizer"] = arm.get("optimizer")
+        if arm != built_in().get(name):
+            stated["algorithm"] = arm.get("algorithm")
+            stated["topology"] = arm.get("topology")
+        return stated
 
     def score(self, benchmark: str, name: str, arm: Sections, folder: Path, first: Score | None = None) -> Score:
         """Tune and evaluate an entrant. If it has a `first` score, the tuning is repeated with other seeds."""
         data = self.scenario(benchmark, name, arm)
-        if error := rejection(data, {}):
+        error = rejection(data, {})
+        if error:
             return Score(data, {}, [], [incompatibility(data) or error_summary(error)])
-        start = data.get("seed", 0) + data["repeats"] + (self.trial_seeds if first else 0)
-        score = tuned_score(data, self.grid(benchmark, name, arm), range(start, start + self.trial_seeds), first)
-        notes = ["Its optimizer settings are for SGD, and do not apply here."] * self._is_for_sgd(benchmark, arm)
+        start = data.get("seed", 0) + data["repeats"]
+        if first:
+            start += self.trial_seeds
+        trial_seeds = range(start, start + self.trial_seeds)
+        score = tuned_score(data, self.grid(benchmark, name, arm), trial_seeds, first)
+        notes = []
+        if self._is_for_sgd(benchmark, arm):
+            notes.append("Its optimizer settings are for SGD, and do not apply here.")
         if arm.get("workers", data["workers"]) < data["workers"] and get_path(data, "problem.data.partition"):
             notes.append("It has fewer workers, but still the data of all.")
         return score._replace(notes=list(dict.fromkeys([*score.notes, *notes])))
@@ -190,20 +215,50 @@ class Rules:
         return WORK_SHARE * cost(arm).work_s * (TRIALS * self.trial_seeds + seeds)
 
 
+def _default_axes(listed: Sections, optimizer: str) -> tuple[Sections, Sections]:
+    """Return the values of an algorithm's main parameter and of its momentum, each by its dotted key, or nothing.
+
+    Args:
+        listed: The algorithm's entry in `Rules.grids`: its main parameter, and then its own momentum, if it has one.
+        optimizer: The name of the optimizer, whose momentum is tuned otherwise.
+    """
+    axes = [{key: values} for key, values in listed.items()]
+    main = axes[0] if axes else {}
+    if len(axes) > 1:
+        return main, axes[1]
+    if optimizer in MOMENTUM_KEYS:
+        return main, {MOMENTUM_KEYS[optimizer]: MOMENTA}
+    return main, {}
+
+
+def _unless_set(axis: Sections, stated: Sections, benchmark: Sections) -> Sections:
+    """Return an axis of the grid, or nothing if the entrant or the benchmark sets its key."""
+    is_set = any(get_path(stated, key) is not None or get_path(benchmark, key) is not None for key in axis)
+    return {} if is_set else axis
+
+
+def _alone(data: Sections) -> Scenario:
+    """Return a benchmark's scenario with one arm that does not communicate."""
+    return Scenario.parse(data | {"arms": ALONE})
+
+
 def benchmark_scenarios(
     config: Sections, size: str, changes: Mapping[str, Any], left_out: list[str]
 ) -> dict[str, Sections]:
     """Return the scenario of each benchmark in a file of benchmarks. Raises InputError if `changes` break one."""
-    tasks = {}
-    for benchmark in (name for name in config["tasks"] if name not in left_out):
-        tasks[benchmark] = data = plain_copy(config["shared"])
-        for overrides in (config["sizes"][size]["set"], config["tasks"][benchmark], changes):
+    benchmarks = {}
+    for benchmark, own_overrides in config["tasks"].items():
+        if benchmark in left_out:
+            continue
+        data = plain_copy(config["shared"])
+        for overrides in (config["sizes"][size]["set"], own_overrides, changes):
             for key, value in overrides.items():
                 set_path(data, key, value, "--set")
         checked = Scenario.parse({"probe": {"every_s": 1}} | data | {"arms": ALONE}, f"benchmark {benchmark}")
         if not (checked.target and checked.until.gradient_steps and checked.repeats > 1):
             raise InputError("--set: a ranking needs a target, until.gradient_steps and at least 2 repeats")
-    return tasks
+        benchmarks[benchmark] = data
+    return benchmarks
 
 
 def _limit_by_time(data: Sections, changes: Mapping[str, Any], probes: int) -> None:
@@ -211,7 +266,7 @@ def _limit_by_time(data: Sections, changes: Mapping[str, Any], probes: int) -> N
 
     With a limit on steps, an entrant that waits a lot would get more time than one that does not.
     """
-    arm = Scenario.parse({"probe": {"every_s": 1}} | data | {"arms": ALONE}).arms["alone"]
+    arm = _alone({"probe": {"every_s": 1}} | data).arms["alone"]
     assert arm.until.gradient_steps is not None
     equal = arm.compute.model_copy(update={"stragglers": ()})
     step_s = mean_gradient_s(arm.model_copy(update={"compute": equal}), math.inf)
@@ -219,7 +274,8 @@ def _limit_by_time(data: Sections, changes: Mapping[str, Any], probes: int) -> N
     data["until"] |= {"time_s": time_s}
     if not (arm.until.time_s and "until.gradient_steps" in changes):
         del data["until"]["gradient_steps"]
-    data.setdefault("probe", {}).setdefault("every_s", round_significant(max(time_s / probes, step_s), 2))
+    every_s = round_significant(max(time_s / probes, step_s), 2)
+    data.setdefault("probe", {}).setdefault("every_s", every_s)
 
 
 def incompatibility(data: Sections) -> str | None:

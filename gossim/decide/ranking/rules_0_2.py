@@ -29,9 +29,13 @@ FACTORS = [2.0**power for power in range(-4, 5)]
 """The tuning grid, as multiples of the entrant's learning rate."""
 
 PROBES = 64
+"""The number of probes per run."""
+
 TIMEOUT_S = 1.0
+"""The timeout of entrants where workers fail."""
+
 MAX_S_PER_STEP = 1.0
-"""Probes per run, the timeout for failed workers, and the mean time per step above which a run is cut off as stuck."""
+"""The mean time per step above which a run is cut off as stuck."""
 
 FLAWS = "there are no controls, the final average is free, and the entrants do not have equal optimizers"
 
@@ -47,9 +51,12 @@ class Rules02(Rules):
         return cls(benchmark_scenarios(config, size, changes, []), config["sizes"][size]["trial_seeds"])
 
     def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
-        if tuned := [name for name, arm in (entrants or {}).items() if TUNE in arm]:
-            raise InputError(f"{tuned[0]}: a ranking of gossim 0.2 cannot have `{TUNE}`; start a new one with --out")
-        return dict(built_in() if entrants is None else entrants)
+        if entrants is None:
+            return dict(built_in())
+        for name, arm in entrants.items():
+            if TUNE in arm:
+                raise InputError(f"{name}: a ranking of gossim 0.2 cannot have `{TUNE}`; start a new one with --out")
+        return dict(entrants)
 
     def scenario(self, benchmark: str, name: str, arm: Sections) -> Sections:
         data = plain_copy(self.benchmarks[benchmark])
@@ -82,12 +89,10 @@ class Rules02(Rules):
         assert results.scenario.target is not None
         columns = ["time_s", results.scenario.target.measure]
         runs = results.manifest["runs"]
-        return Score(
-            data,
-            {column: spent_to_target(results, column)[name] for column in AT_TARGET},
-            [probes[columns].to_numpy().T.tolist() for _, probes in results.probes.groupby("seed")],
-            [*tuned.warnings, *runs[0].get("warnings", []), *(entry["error"] for entry in runs if "error" in entry)],
-        )
+        spent = {column: spent_to_target(results, column)[name] for column in AT_TARGET}
+        curves = [probes[columns].to_numpy().T.tolist() for _, probes in results.probes.groupby("seed")]
+        errors = [entry["error"] for entry in runs if "error" in entry]
+        return Score(data, spent, curves, [*tuned.warnings, *runs[0].get("warnings", []), *errors])
 
     def warnings(self) -> list[str]:
         return [f"this ranking continues under the rules of gossim 0.2: {FLAWS}; a new --out gets the current rules"]

@@ -16,9 +16,10 @@ from ...analysis.final_average import charge_among
 from ...analysis.summary import TIME_TO_MODEL
 from ...errors import InputError
 from ...formatting import round_significant
-from ...runner.tuning.early_stopping import UNBOUNDED, TrialBatch, run_batch_locally
+from ...runner.tuning.early_stopping import UNBOUNDED, TrialBatch, TrialProgress, run_batch_locally
 from ...runner.tuning.search import SortKey, trial_criteria
 from ...runner.tuning.widening import MAX_ROUNDS, beyond, edge
+from ...scenario.arm import Arm
 from ...scenario.overrides import LEARNING_RATE, Sections, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...scenario.warnings import scenario_warnings
@@ -28,6 +29,8 @@ TRIALS = 30
 """Every entrant's trials before any widening. One with fewer parameters has more learning rates at each point."""
 
 RATE_STEP = 1.5
+"""The factor by which a grid of learning rates is widened."""
+
 RATE_STEPS = 2.5
 """The learning rates at a point extend this many factors of `RATE_STEP` to either side of their centre."""
 
@@ -62,7 +65,8 @@ def with_values(arm: Sections, values: Mapping[str, Any]) -> Sections:
 def rejection(data: Sections, values: Mapping[str, Any]) -> InputError | None:
     """Return why the only arm of a scenario is invalid with these values, or None if it is valid."""
     try:
-        Scenario.parse(data | {"arms": {name: with_values(arm, values) for name, arm in data["arms"].items()}})
+        arms = {name: with_values(arm, values) for name, arm in data["arms"].items()}
+        Scenario.parse(data | {"arms": arms})
     except InputError as error:
         return error
     return None
@@ -77,7 +81,8 @@ def tuned_score(data: Sections, grid: Grid, trial_seeds: range, known: Score | N
         trial_seeds: The seeds of the trials.
         known: An earlier score of this scenario. Its runs are reused if the same values are chosen.
     """
-    ((name, arm),), tuning = data["arms"].items(), _Tuning(data, grid, trial_seeds)
+    ((name, arm),) = data["arms"].items()
+    tuning = _Tuning(data, grid, trial_seeds)
     chosen = tuning.run()
     if chosen is None:
         return Score(data, {}, [], [tuning.error or "It diverged with every value that was tried."], tuning.trials)
@@ -93,20 +98,26 @@ def evaluate(data: Sections) -> Score:
     scenario = Scenario.parse(data)
     ((name, arm),) = scenario.arms.items()
     assert scenario.target is not None
-    raced = run_batch_locally(scenario, TrialBatch([name], "train_loss", stops_losers=False))
-    courses = [raced.courses[name, seed] for seed in scenario.seeds]
-    rows = []
-    for seed, course in zip(scenario.seeds, courses, strict=True):
-        row = dict.fromkeys([*AT_TARGET, TIME_TO_MODEL, BYTES_TO_MODEL], math.nan)
-        if probe := course.at_target:
-            charge = charge_among(arm, scenario.target.measure, seed, probe, course.members)
-            row = {column: probe[column] for column in AT_TARGET}
-            row |= {TIME_TO_MODEL: row["time_s"] + charge.time_s, BYTES_TO_MODEL: row["bytes_sent"] + charge.bytes_sent}
-        rows.append(row)
+    result = run_batch_locally(scenario, TrialBatch([name], "train_loss", stops_losers=False))
+    trials = {seed: result.trials[name, seed] for seed in scenario.seeds}
+    rows = [_spent(arm, scenario.target.measure, seed, trial) for seed, trial in trials.items()]
     spent = {column: [row[column] for row in rows] for column in rows[0]}
-    errors = [f"Seed {seed}: {each.error}" for seed, each in zip(scenario.seeds, courses, strict=True) if each.error]
+    curves = [np.transpose(trial.curve).tolist() for trial in trials.values()]
+    errors = [f"Seed {seed}: {trial.error}" for seed, trial in trials.items() if trial.error]
     warnings = [str(warning) for warning in scenario_warnings(scenario) if warning.path[0] not in CLUSTER_SECTIONS]
-    return Score(data, spent, [np.transpose(course.curve).tolist() for course in courses], warnings + errors)
+    return Score(data, spent, curves, warnings + errors)
+
+
+def _spent(arm: Arm, measure: str, seed: int, trial: TrialProgress) -> dict[str, float]:
+    """Return what one run has spent at the target, and with the final average. All values are NaN if it missed."""
+    probe = trial.at_target
+    if not probe:
+        return dict.fromkeys([*AT_TARGET, TIME_TO_MODEL, BYTES_TO_MODEL], math.nan)
+    charge = charge_among(arm, measure, seed, probe, trial.members)
+    spent = {column: probe[column] for column in AT_TARGET}
+    spent[TIME_TO_MODEL] = probe["time_s"] + charge.time_s
+    spent[BYTES_TO_MODEL] = probe["bytes_sent"] + charge.bytes_sent
+    return spent
 
 
 def _factors(centre: float, count: int) -> list[float]:
@@ -146,13 +157,18 @@ class _Tuning:
         momenta = self._points(self.grid.momentum)
         middle = momenta.pop(len(momenta) // 2)
         count = TRIALS // (len(mains) + len(momenta))
-        self._search([main | middle for main in mains], _factors(1, count), next(iter(self.grid.main), None))
-        if self.best and momenta:
-            factors = _factors(self.best.factor, (TRIALS - count * len(mains)) // len(momenta))
+        main_key = next(iter(self.grid.main), None)
+        self._search([main | middle for main in mains], _factors(1, count), main_key)
+        if self.best is None:
+            return None
+        if momenta:
+            remaining = TRIALS - count * len(mains)
+            factors = _factors(self.best.factor, remaining // len(momenta))
             self._search([self.best.point | momentum for momentum in momenta], factors, None)
-        if self.best and self.best.key[0] == self.shared["repeats"]:
+        misses, _, _ = self.best.key
+        if misses == self.shared["repeats"]:
             self.notes.append(f"No trial reached the target, so the final {self.loss.replace('_', ' ')} decided.")
-        return self.best and self._values(self.best.point, self.best.factor)
+        return self._values(self.best.point, self.best.factor)
 
     def _points(self, axis: Mapping[str, Sequence[Any]]) -> list[Sections]:
         """Return the values of a parameter that the benchmark allows, or one empty point if there are none."""
@@ -160,7 +176,9 @@ class _Tuning:
         return [point for point in points if not rejection(self.data, point)] or [{}]
 
     def _values(self, point: Sections, factor: float) -> Sections:
-        shrink = 1 - sum(point.get(key, 0) for key in self.grid.momentum if self.grid.is_heavy_ball)
+        shrink = 1
+        if self.grid.is_heavy_ball:
+            shrink -= sum(point.get(key, 0) for key in self.grid.momentum)
         return point | {LEARNING_RATE: round_significant(self.grid.rate * factor * shrink, 3)}
 
     def _search(self, points: list[Sections], factors: list[float], key: str | None) -> None:
@@ -186,7 +204,9 @@ class _Tuning:
         if self.best is None or key is None or key not in self.best.point:
             return None
         value = beyond([point[key] for point in points], self.best.point[key])
-        return None if value is None or rejection(self.data, {key: value}) else self.best.point | {key: value}
+        if value is None or rejection(self.data, {key: value}):
+            return None
+        return self.best.point | {key: value}
 
     def _race(self, places: Sequence[tuple[Sections, float]]) -> None:
         """Run those of these points and factors that have not been tried, and update the best."""
@@ -194,10 +214,11 @@ class _Tuning:
         (arm,) = self.data["arms"].values()
         arms = {name: with_values(arm, self._values(*place)) for name, place in todo.items()}
         batch = TrialBatch(list(arms), self.loss, self.best.key if self.best else UNBOUNDED)
-        raced = run_batch_locally(Scenario.parse(self.shared | {"arms": arms}, "the trials"), batch)
+        result = run_batch_locally(Scenario.parse(self.shared | {"arms": arms}, "the trials"), batch)
         for name, place in todo.items():
             self.trials.append(self._values(*place))
-            key = raced.keys[name]
+            key = result.keys[name]
             if key and (self.best is None or key < self.best.key):
                 self.best = _Best(key, *place)
-        self.error = self.error or next((each.error for each in raced.courses.values() if each.has_failed), "")
+        if not self.error:
+            self.error = next((trial.error for trial in result.trials.values() if trial.has_failed), "")

@@ -102,12 +102,12 @@ class BatchResult(NamedTuple):
     Attributes:
         keys: For each variant, None if it cannot win. Otherwise its sort key, provided that its full trials complete.
             The final loss in a key is −∞ unless all trials missed the target, and so ran to their end.
-        courses: The course of each trial, by name and seed.
+        trials: How far each trial has run, by name and seed.
         raised: The exception that stopped the batch, if any.
     """
 
     keys: dict[str, SortKey | None]
-    courses: dict[tuple[str, int], TrialProgress]
+    trials: dict[tuple[str, int], TrialProgress]
     raised: BaseException | None = None
 
 
@@ -129,8 +129,10 @@ def run_batch(batch: TrialBatch, job: Job) -> BatchResult:
 
 def run_batch_locally(scenario: Scenario, batch: TrialBatch) -> BatchResult:
     """Race arms of a scenario in this process. Raises InputError like a run, and whatever stops the batch."""
-    store, _ = plan_run(scenario, None, force=False, limits=True, jobs=1).prepare(progress := NoProgress())
-    result = run_batch(batch, Job(Task(scenario, store.identity, batch.names[0], scenario.seed), Resources(), progress))
+    progress = NoProgress()
+    store, _ = plan_run(scenario, None, force=False, limits=True, jobs=1).prepare(progress)
+    task = Task(scenario, store.identity, batch.names[0], scenario.seed)
+    result = run_batch(batch, Job(task, Resources(), progress))
     if result.raised:
         raise result.raised
     return result
@@ -166,7 +168,7 @@ class _Trial:
         self.column = target.measure
         self.streak = Streak(target, higher)
         self.state = "running"
-        self.course = TrialProgress()
+        self.progress = TrialProgress()
         self.final_loss = math.nan
         self.first: dict[str, float] = {}  # the first probe of the streak
         self.evaluated: Any = None
@@ -184,7 +186,7 @@ class _Trial:
             probe = probe.model_copy(update={"running_average": None})
         scored = () if of_mean == self.column else probe.scored_workers(arm.workers, seed)
         self.streak.length = 0
-        self.course = TrialProgress()
+        self.progress = TrialProgress()
         self.evaluated = _OnePart(problem, part_of(of_mean) or "train")
         self.recorder = Recorder(self.evaluated, Observations(self.task.name, seed), probe, scored, arm.own_measures)
         return self.measure
@@ -193,8 +195,8 @@ class _Trial:
         if self.state != "running":
             return
         if not self.streak.length:
-            self.course.time_s = stats.time_s
-            self.course.steps = stats.gradient_steps
+            self.progress.time_s = stats.time_s
+            self.progress.steps = stats.gradient_steps
         try:
             measured = self.recorder.measured_alone(rows, stats)
             scored = self.evaluated.last  # the final loss is not that of the running average
@@ -204,22 +206,23 @@ class _Trial:
             return self.fail(error)
         value = math.nan if value is None else value
         self.streak.add(value)
-        self.course.curve.append((stats.time_s, value))
+        self.progress.curve.append((stats.time_s, value))
         if self.streak.length == 1:
-            self.course.members = stats.participants
+            self.progress.members = stats.participants
             self.first = {
                 "time_s": stats.time_s,
                 "gradient_steps": stats.gradient_steps,
                 "bytes_sent": stats.bytes_sent,
+                "consensus_max": max(measured.distances[worker] for worker in stats.participants),
             }
-            self.first["consensus_max"] = max(measured.distances[worker] for worker in stats.participants)
         if self.streak.is_held:
-            self.course.at_target = self.first
+            self.progress.at_target = self.first
             self.stop("reached")
 
     def fail(self, error: RunError) -> None:
         if self.state == "running":
-            self.course.error, self.course.has_failed = str(error), not isinstance(error, Diverged)
+            self.progress.error = str(error)
+            self.progress.has_failed = not isinstance(error, Diverged)
         self.stop("out")
 
     def miss(self) -> None:
@@ -248,11 +251,12 @@ class _Race:
         self.stops_losers = batch.stops_losers
         scenario = job.task.scenario
         assert scenario.target is not None
-        rules = scenario.target, is_higher_better(scenario, scenario.target.measure), batch.loss
-        self.trials = {
-            name: [_Trial(job.task._replace(name=name, seed=seed), *rules) for seed in scenario.seeds]
-            for name in batch.names
-        }
+        target = scenario.target
+        higher = is_higher_better(scenario, target.measure)
+        self.trials: dict[str, list[_Trial]] = {}
+        for name in batch.names:
+            tasks = [job.task._replace(name=name, seed=seed) for seed in scenario.seeds]
+            self.trials[name] = [_Trial(task, target, higher, batch.loss) for task in tasks]
         self.keys: dict[str, SortKey | None] = {}
 
     def run(self) -> BatchResult:
@@ -273,7 +277,7 @@ class _Race:
             if trial.state == "running":
                 self._take_turns([self._alone(trial)], 1)
         self._decide()
-        return BatchResult(self.keys, {(trial.task.name, trial.task.seed): trial.course for trial in trials})
+        return BatchResult(self.keys, {(trial.task.name, trial.task.seed): trial.progress for trial in trials})
 
     def _take_turns(self, simulations: Iterable[Iterator[World]], at_once: int) -> None:
         """Advance up to `at_once` simulations in turn, by one window each, until all have stopped."""
@@ -296,7 +300,8 @@ class _Race:
         undecided = {name: trials for name, trials in self.trials.items() if name not in self.keys}
         for name, trials in undecided.items():
             if all(trial.state in ("reached", "missed") for trial in trials):
-                self.keys[name] = key = _key(trials)
+                key = _key(trials)
+                self.keys[name] = key
                 self.bound = min(self.bound, key)
         for name, trials in undecided.items():
             if self.stops_losers and name not in self.keys and _is_beaten(trials, self.bound):
@@ -335,11 +340,16 @@ class _Race:
             for task, lanes in zip(tasks, clocks, strict=True)
         ]
         ahead = list(map(_windows, worlds, tasks))
-        while active := [clock for clock, lanes in enumerate(clocks) if any(t.state == "running" for t in lanes)]:
-            windows = {clock: window for clock in active if (window := next(ahead[clock], None)) is not None}
-            buffer.run((clock, window, rows_in_use(worlds[clock])) for clock, window in windows.items())
-            for trial in (trial for clock in active if clock not in windows for trial in clocks[clock]):
-                trial.miss()
+        while True:
+            active = [clock for clock, lanes in enumerate(clocks) if any(trial.state == "running" for trial in lanes)]
+            if not active:
+                return
+            windows = {clock: next(ahead[clock], None) for clock in active}
+            buffer.run((clock, ops, rows_in_use(worlds[clock])) for clock, ops in windows.items() if ops is not None)
+            for clock in active:
+                if windows[clock] is None:
+                    for trial in clocks[clock]:
+                        trial.miss()
             yield worlds[active[0]]
 
 
@@ -351,7 +361,9 @@ def _windows(world: World, task: Task) -> Iterator[list[Op]]:
 
 def _key(trials: Sequence[_Trial]) -> SortKey:
     """Return the sort key of a variant whose trials have all reached or missed the target."""
-    times = pd.Series([trial.course.time_s if trial.state == "reached" else math.nan for trial in trials], dtype=float)
+    times = pd.Series(
+        [trial.progress.time_s if trial.state == "reached" else math.nan for trial in trials], dtype=float
+    )
     missed, mean, loss = sort_key(times, pd.Series([trial.final_loss for trial in trials], dtype=float))
     return missed, mean, loss if missed == len(trials) else -math.inf
 
@@ -364,5 +376,8 @@ def _is_beaten(trials: Sequence[_Trial], bound: SortKey) -> bool:
     """
     if any(trial.state == "out" for trial in trials):
         return True
-    times = [trial.course.time_s for trial in trials if trial.state != "missed"]
-    return (len(trials) - len(times), math.fsum(times) / max(1, len(times))) > (bound[0], bound[1] * MARGIN)
+    times = [trial.progress.time_s for trial in trials if trial.state != "missed"]
+    missed = len(trials) - len(times)
+    mean_s = math.fsum(times) / max(1, len(times))
+    bound_missed, bound_s, _ = bound
+    return (missed, mean_s) > (bound_missed, bound_s * MARGIN)

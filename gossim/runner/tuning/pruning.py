@@ -95,7 +95,7 @@ class Screening:
         for name, seed in itertools.product(self.keys, scenario.seeds):
             progress.kept(name, seed)
         task = partial(Task, scenario, store.identity, seed=scenario.seed)
-        batches = self._heats(lambda name: batch_capacity(task(name)))
+        batches = self._batches(lambda name: batch_capacity(task(name)))
         with (
             self.folder.reserved() if self.folder else nullcontext(),
             open_backend(None, min(jobs, len(batches)), store.identity.device == "cuda") as backend,
@@ -105,9 +105,9 @@ class Screening:
                 for result in self._results(batches, task, backend, progress):
                     self.keys |= result.keys
                     self._save()
-                    for (name, seed), course in result.courses.items():
+                    for (name, seed), trial in result.trials.items():
                         announce(progress, name, seed, scenario.arms[name])
-                        progress.advance(course.time_s, course.steps)
+                        progress.advance(trial.time_s, trial.steps)
                         progress.done(None)
             except BaseException as error:
                 backend.cancel()
@@ -116,9 +116,10 @@ class Screening:
                 raise
 
     def _best(self, arm: str) -> SortKey:
-        return min([self.bounds.get(arm, UNBOUNDED), *filter(None, map(self.keys.get, self.arms[arm]))])
+        keys = [self.keys.get(name) for name in self.arms[arm]]
+        return min([self.bounds.get(arm, UNBOUNDED), *filter(None, keys)])
 
-    def _heats(self, size_of: Callable[[str], int]) -> list[tuple[str, list[str]]]:
+    def _batches(self, size_of: Callable[[str], int]) -> list[tuple[str, list[str]]]:
         """Divide the undecided variants into batches, and return the arm and the names of each.
 
         The middle of a grid comes first, because it is most likely to give a tight bound for the rest. The arms
@@ -150,7 +151,7 @@ class Screening:
                 with suppress(Empty):
                     future = done.get(timeout=POLL_S)
             result = future.result()
-            running = running - 1
+            running -= 1
             if result.raised:
                 raise result.raised
             yield result
@@ -169,7 +170,8 @@ class Screening:
             return
         identity = self.plan.identity
         scenario = self.plan.scenario
-        if changes := identity.changes(Identity.stored(folder, stored)) or stale_weights(folder.path, stored, scenario):
+        changes = identity.changes(Identity.stored(folder, stored)) or stale_weights(folder.path, stored, scenario)
+        if changes:
             raise InputError(
                 f"{folder.path}: holds the trials of another search; replace it with --force or choose another with "
                 f"--out; the requested run differs: {list_changes(changes)}"

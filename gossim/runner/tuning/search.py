@@ -78,7 +78,8 @@ class Search:
         for item in self.first:
             for key, value in item.values.items():
                 grid = self.values.setdefault(item.arm, {}).setdefault(key, [])
-                grid.extend([value] if value not in grid else [])
+                if value not in grid:
+                    grid.append(value)
 
         self._unsaved = _without_saved_models(scenario)
         self._first_trials = self._new_trial(self.first)  # kept, because validating many arms is slow
@@ -93,7 +94,8 @@ class Search:
         trial = self._first_trials
         for arm in self.values:
             names = [variant.name for variant in self.first if variant.arm == arm]
-            if mismatch := trial.unlike(self.loss if timed else self.metric, names):
+            mismatch = trial.unlike(self.loss if timed else self.metric, names)
+            if mismatch:
                 fallback = f"if no trial reaches the target, {self.loss} is used, which " if timed else ""
                 rule = f"{fallback}is not comparable across trials ({mismatch}); choose a metric that is"
                 raise InputError(f"metric = {self.metric}: {rule}")
@@ -145,7 +147,9 @@ class Search:
 
     def best_keys(self, trials: pd.DataFrame) -> dict[str, SortKey]:
         """Return the lowest sort key of each arm that has a variant whose trials all completed."""
-        ranked = {arm: sorted(self._ranked(trials[trials["arm"] == arm])) for arm in self.values if len(trials)}
+        if not len(trials):
+            return {}
+        ranked = {arm: sorted(self._ranked(trials[trials["arm"] == arm])) for arm in self.values}
         return {arm: entries[0][0] for arm, entries in ranked.items() if entries}
 
     def _ranked(self, trials: pd.DataFrame) -> Iterator[tuple[SortKey, int, str]]:
@@ -159,7 +163,8 @@ class Search:
         """Yield `(arm, key, value, "lowest" | "highest")` for each best value on the boundary of a numeric grid."""
         for arm, variant in best.items():
             for key, value in variant.values.items():
-                if side := edge(self.values[arm][key], value):
+                side = edge(self.values[arm][key], value)
+                if side:
                     yield arm, key, value, side
 
     def widened_grid(self, best: Mapping[str, Variant], keys: Collection[str]) -> list[Variant]:
@@ -204,18 +209,24 @@ class Search:
         for arm in best:
             if chosen[chosen["arm"] == arm][self.metric].isna().all():
                 messages.append(f"arm '{arm}': no value reached the target; selected by final {self.loss} instead")
-        shared = [key for key in self.keys if not key.startswith("arms.")]
-        for arm in self.scenario.arms if untuned else ():
-            tried = {key.removeprefix(f"arms.{arm}.") for key in self.values.get(arm, ())}
-            for key in (key for key in shared if key not in tried):
-                messages.append(f"arm '{arm}': overrides {key}; to tune it, rerun with the key arms.{arm}.{key}")
-            if not (shared or tried):
-                messages.append(f"arm '{arm}': was not tuned, because no key applies to it")
+        if untuned:
+            messages += self._untuned_warnings()
         problem = self.scenario.problem
         if part_of(self.measure) == "test" and problem and problem.data:
             remedy = "a validation metric" if problem.data.validates else "problem.data.validation = 0.1"
             messages.append(f"values were chosen on test data, so the results are optimistic; use {remedy} instead")
         return messages
+
+    def _untuned_warnings(self) -> Iterator[str]:
+        """Yield a warning for each shared key that an arm overrides, and for each arm to which no key applies."""
+        shared = [key for key in self.keys if not key.startswith("arms.")]
+        for arm in self.scenario.arms:
+            tried = {key.removeprefix(f"arms.{arm}.") for key in self.values.get(arm, ())}
+            for key in shared:
+                if key not in tried:
+                    yield f"arm '{arm}': overrides {key}; to tune it, rerun with the key arms.{arm}.{key}"
+            if not (shared or tried):
+                yield f"arm '{arm}': was not tuned, because no key applies to it"
 
     @property
     def _is_timed(self) -> bool:
@@ -229,11 +240,12 @@ class Search:
     @property
     def criterion(self) -> str:
         """A description of the selection criterion."""
-        words = self.measure.replace("_", " ")
         target = self._first_trials.target
-        if target and self._is_timed:
-            return f"time to {target.words}{', with the final average' * (self.metric == TIME_TO_MODEL)}"
-        return f"final {words}"
+        if not (target and self._is_timed):
+            return f"final {self.measure.replace('_', ' ')}"
+        if self.metric == TIME_TO_MODEL:
+            return f"time to {target.words}, with the final average"
+        return f"time to {target.words}"
 
 
 def _without_saved_models(scenario: Scenario) -> Scenario:
@@ -250,9 +262,12 @@ def _without_saved_models(scenario: Scenario) -> Scenario:
 def _metric(scenario: Scenario, metric: str) -> tuple[str, float]:
     """Return the column to compare and its sign: 1 if lower is better, −1 otherwise."""
     measured = {name: measure for name, measure in scenario.measured.items() if measure.better is not None}
-    known = [*measured, *([TIME_TO_TARGET, TIME_TO_MODEL] if scenario.target else [])]
+    known = list(measured)
+    if scenario.target:
+        known += [TIME_TO_TARGET, TIME_TO_MODEL]
     if metric in ("cost", "energy_kwh") and metric not in known:
         raise InputError(f"metric = {metric}: does not measure training progress; choose one of {', '.join(known)}")
     if metric not in known:
         raise InputError(f"metric = {metric}: is not measured in this scenario{nearest(metric, known)}")
-    return metric, -1.0 if metric in measured and measured[metric].better == "higher" else 1.0
+    is_maximized = metric in measured and measured[metric].better == "higher"
+    return metric, -1.0 if is_maximized else 1.0

@@ -35,8 +35,10 @@ RATE_SEEDS = 3
 """The number of trial seeds of `tune_rates`."""
 
 SCREENING = "screening_"
+"""The prefix of the numbered folders of the screenings, in a search with pruning."""
+
 LEADERS = "leaders_"
-"""The prefixes of the numbered folders of a search with pruning: for a screening, and for its leaders' full trials."""
+"""The prefix of the numbered folders in which the leaders of a screening run their full trials."""
 
 
 @dataclass

@@ -16,7 +16,11 @@ def edge(values: Sequence[Any], best: Any) -> Literal["lowest", "highest"] | Non
     """Return at which edge of the grid `best` lies. Only a grid of at least two numbers has edges."""
     if len(values) < 2 or not all(isinstance(value, int | float) and not isinstance(value, bool) for value in values):
         return None
-    return "lowest" if best == min(values) else "highest" if best == max(values) else None
+    if best == min(values):
+        return "lowest"
+    if best == max(values):
+        return "highest"
+    return None
 
 
 def beyond(values: Sequence[Any], best: Any) -> float | None:

@@ -1,4 +1,4 @@
-"""The network of a question, from values, matrices, and the output of ping, iperf3, nccl-tests and gossim.measure."""
+"""The network of a request, from values, matrices, and the output of ping, iperf3, nccl-tests and gossim.measure."""
 
 from __future__ import annotations
 
@@ -42,14 +42,14 @@ MAX_MISFIT = 0.1
 
 
 class AskedLinks:
-    """Sets the network of a question, and later matches its matrices with the workers.
+    """Sets the network of a request, and later matches its matrices with the workers.
 
     Attributes:
         matrices: The matrix of each key that has one.
     """
 
-    def __init__(self, question: AdviceRequest, options: Options):
-        self.question = question
+    def __init__(self, request: AdviceRequest, options: Options):
+        self.request = request
         self.options = options
         self.format_hint = options.format_hint
         self.matrices: dict[str, Matrix] = {}
@@ -61,9 +61,12 @@ class AskedLinks:
         """Set the latency and the bandwidth from the options, and from `files`, which map to their contents."""
         options = self.options
         name = self.format_hint.name
-        files = {**files, **{os.fspath(file): contents_of(os.fspath(file)) for file in as_list(options.network)}}
+        files = dict(files)
+        for file in map(os.fspath, as_list(options.network)):
+            files[file] = contents_of(file)
         tests = {file: found for file, found in files.items() if found & LINK_TESTS}
-        if fitted := [file for file in files if file not in tests]:
+        fitted = [file for file in files if file not in tests]
+        if fitted:
             others = [name(key) for key in ("latency", "bandwidth", "places") if as_list(getattr(options, key))]
             if others or tests:
                 raise InputError(
@@ -75,22 +78,21 @@ class AskedLinks:
             self._set(key, as_list(getattr(options, option)), [file for file in tests if program in tests[file]])
 
     def _calibrate(self, files: list[str]) -> None:
-        self._fit = fitted, times, accounts = measured_network(
-            files, RingCollective(), self.options.workers, self.format_hint
-        )
+        self._fit = measured_network(files, RingCollective(), self.options.workers, self.format_hint)
+        fitted, times, reports = self._fit
         for key, value in network_section(fitted).items():
-            self.question.set(f"network.{key}", value)
-        self.question.reduction_s_per_byte = fitted.reduction_s_per_byte or 0.0
-        self.question.understood.files += accounts
+            self.request.set(f"network.{key}", value)
+        self.request.reduction_s_per_byte = fitted.reduction_s_per_byte or 0.0
+        self.request.understood.files += reports
         error = abs(predicted_times(fitted, list(times), RingCollective()) / [*times.values()] - 1).max()
-        self.question.assumed.append(
+        self.request.assumed.append(
             f"All links behave like those in {listed(files)}; the fit deviates by up to {error:.0%}."
         )
 
     def _set(self, key: str, given: list[Any], tests: list[str]) -> None:
         """Set a key to the last of the `given` values, or to the tests among them and in `tests`."""
         option, program = OPTIONS[key]
-        question = self.question
+        request = self.request
         if any(map(is_frame, given)):
             raise InputError(
                 f"{self.format_hint.name(option)}: is a data frame; save it with to_csv, and give the file"
@@ -106,63 +108,72 @@ class AskedLinks:
                     f"{self.format_hint.name(option)} {file}: is the output of {min(found)}, which does not give the "
                     f"{option} alone; replace it by {self.format_hint(meant, file)}"
                 )
-        tests = [*dict.fromkeys([*tests, *(file for file, found in files.items() if found)])]
-        if given and not (_is_file(last := given[-1]) and files[os.fspath(last)]):
-            value = {"matrix": os.fspath(last)} if _is_file(last) else quantity(question, self.options, option, last)
-            question.set(f"network.{key}", value)
+        given_tests = [file for file, found in files.items() if found]
+        tests = list(dict.fromkeys(tests + given_tests))
+        last = given[-1] if given else None
+        ends_with_test = _is_file(last) and os.fspath(given[-1]) in given_tests
+        if given and not ends_with_test:
+            if _is_file(last):
+                value = {"matrix": os.fspath(given[-1])}
+            else:
+                value = quantity(request, self.options, option, last)
+            request.set(f"network.{key}", value)
             unused = [file for file in [*tests, *files] if file != str(last)]
         elif tests:
-            links, accounts = read_links(tests, key == "latency_s", self.format_hint)
-            question.set(f"network.{key}", links.slowest)
-            question.understood.files += accounts
+            links, reports = read_links(tests, key == "latency_s", self.format_hint)
+            request.set(f"network.{key}", links.slowest)
+            request.understood.files += reports
             self._tests[key] = links
             unused = [file for file in files if file not in tests]
         else:
             return
         if unused:
-            question.understood.general_warnings.append(
+            request.understood.general_warnings.append(
                 f"{listed(unused)}: is not used, as {self.format_hint.name(option)} replaces it"
             )
 
     def read_matrices(self) -> None:
         """Read the matrices that the sections name, now that all their keys are set."""
         for key in OPTIONS:
-            section = get_path(self.question.sections, f"network.{key}")
+            section = get_path(self.request.sections, f"network.{key}")
             format_hint = self.format_hint.within(f"network.{key}")
             if key in self._tests and section != self._tests[key].slowest:  # an override replaced it
                 del self._tests[key]
-            reading = matrix_of(self.question.sections, key, format_hint)
+            reading = matrix_of(self.request.sections, key, format_hint)
             if not reading:
                 continue
             is_mirrored = reading.content.is_triangle and key == "latency_s" and "mirror" not in section
             if is_mirrored:
                 section["mirror"] = True
-                reading = matrix_of(self.question.sections, key, format_hint) or reading
+                reading = matrix_of(self.request.sections, key, format_hint) or reading
             matrix, notes = reading
-            account = ReadReport(section["matrix"], f"{OPTIONS[key][0]} matrix", warnings=[*notes])
+            report = ReadReport(section["matrix"], f"{OPTIONS[key][0]} matrix", warnings=[*notes])
             if is_mirrored:
-                account.warn(
+                report.warn(
                     "has only zeros on one side of the diagonal, and is read as symmetric; "
                     f"{format_hint('mirror', False)} reads them as links without latency"
                 )
             if len({*matrix.machines}) < len(matrix.machines):
-                account.warn("has labels that differ only in spelling, or not at all, but each is read as a machine")
+                report.warn("has labels that differ only in spelling, or not at all, but each is read as a machine")
             zeros = sum(row.count(0) for row in matrix.values) - len(matrix.values)
             if 0 < zeros < len(matrix.values) * (len(matrix.values) - 1) and not matrix.is_triangle:
-                account.warn(f"has a latency of 0 for {counted(zeros, 'link')}; if 0 means unmeasured, fill in a value")
+                report.warn(f"has a latency of 0 for {counted(zeros, 'link')}; if 0 means unmeasured, fill in a value")
             if matrix.values:
-                names = f" ({listed(matrix.machines)})" * bool(matrix.machines)
+                names = f" ({listed(matrix.machines)})" if matrix.machines else ""
                 words = UNITS[matrix.unit or LINK_UNITS[key]].words
-                account.used.append(f"{len(matrix.values)} machines{names}, with senders in rows, in {words}")
+                report.used.append(f"{len(matrix.values)} machines{names}, with senders in rows, in {words}")
                 self.matrices[key] = matrix
-            self.question.understood.files.append(account)
+            self.request.understood.files.append(report)
 
     def workers(self) -> int | None:
         """Return the number of workers that the measurements of the network imply, or None."""
         ranks = {case.workers for case in self._fit.times if case.operation == "allreduce"} if self._fit else set()
         sizes = [len(matrix.values) for matrix in self.matrices.values()]
         sizes += [len(links.complete()) for links in self._tests.values()]
-        return next(filter(None, sizes), ranks.pop() if len(ranks) == 1 else None)
+        for size in sizes:
+            if size:
+                return size
+        return ranks.pop() if len(ranks) == 1 else None
 
     def use_tests(self, workers: Any) -> None:
         """Make a matrix of the tests that cover all pairs of the workers. Otherwise, the slowest stands for all."""
@@ -176,7 +187,7 @@ class AskedLinks:
             del self._tests[key]
             if links.differ:
                 fastest = f"{links.fastest * 1e3:.4g}ms" if links.are_latencies else f"{links.fastest * 8e-6:.4g}Mbit/s"
-                self.question.understood.general_warnings.append(
+                self.request.understood.general_warnings.append(
                     f"the tests do not name all pairs of workers, so the slowest {option}, "
                     f"{links.readable(links.slowest)}, is used for all links; "
                     f"{self.format_hint(option, fastest)} uses the "
@@ -196,13 +207,15 @@ class AskedLinks:
         host_names = [hosts.get(name) or name for name in names]
         shown = [name if host in name else f"{name} on {host}" for name, host in zip(names, host_names, strict=True)]
         are_words = np.isnan([number_or_nan(host_names[0]), number_or_nan(labels[0])]).all()
-        for normalize in [fold_name] if are_words else [fold_name, _digits]:
+        normalizations = [fold_name] if are_words else [fold_name, _digits]
+        for normalize in normalizations:
             order = [*map(normalize, labels)]
             for keys in ([*map(normalize, names)], [*map(normalize, host_names)]):
                 is_exact = normalize is fold_name or len(keys) == len(order)
                 if is_exact and are_distinct(keys) and {*keys} <= {*order} and are_distinct(order):
-                    self._cut(labels, sorted(map(order.index, keys)))
-                    return [name for _, name in sorted(zip(map(order.index, keys), names, strict=True))]
+                    rows = [order.index(one) for one in keys]
+                    self._cut(labels, sorted(rows))
+                    return [name for _, name in sorted(zip(rows, names, strict=True))]
         places = [*map(fold_name, host_names)]
         if are_distinct(labels) and {*places} <= {*labels}:
             self._place_on_hosts(labels, places, names, shown)
@@ -210,7 +223,7 @@ class AskedLinks:
         if are_words and key not in self._tests:
             raise InputError(f"{log}: has the machines {', '.join(shown)}, but the matrix has {', '.join(labels)}")
         pairs = [f"{name} is {label}" for name, label in zip(names, labels, strict=False)]
-        self.question.understood.facts["machines"] = [
+        self.request.understood.facts["machines"] = [
             f"the log and the links use different names, so they are matched by position: {listed(pairs)}"
         ]
         return names
@@ -223,7 +236,7 @@ class AskedLinks:
         for key, matrix in self.matrices.items():
             self.matrices[key] = matrix.reordered(self._rows_of(key, names, labels))._replace(machines=tuple(names))
         unused = listed([label for label in labels if label not in names])
-        self.question.understood.facts["machines"] = [f"the log has no steps of {unused}, whose links are left out"]
+        self.request.understood.facts["machines"] = [f"the log has no steps of {unused}, whose links are left out"]
 
     def _rows_of(self, key: str, names: Sequence[str], labels: Sequence[str]) -> list[int]:
         """Return the rows of these machines in a matrix: by its own labels, or else by the `labels` of the other."""
@@ -237,7 +250,7 @@ class AskedLinks:
     def _place_on_hosts(self, labels: Sequence[str], hosts: list[str], ranks: list[str], shown: list[str]) -> None:
         """Give each rank the links of its host. `shown` has the label of each rank in the new matrices."""
         self._is_cut = True
-        understood = self.question.understood
+        understood = self.request.understood
         understood.facts["machines"] = [f"each rank has the links of its host: {listed(shown)}"]
         for key, matrix in self.matrices.items():
             if {*map(fold_name, ranks)} <= {*matrix.machines}:
@@ -255,40 +268,41 @@ class AskedLinks:
                 f"the {OPTIONS[key][0]} between ranks on one host is taken to be "
                 f"{listed([readable(value) for value in within.values()])}; the diagonal of the matrix sets it"
             )
-        self.question.assumed.append("Ranks on one host do not share its bandwidth: each has the whole of it.")
+        self.request.assumed.append("Ranks on one host do not share its bandwidth: each has the whole of it.")
 
     def store_matrices(self) -> None:
-        """Give the question a copy of each matrix that was cut, or made from tests."""
+        """Give the request a copy of each matrix that was cut, or made from tests."""
         for key, matrix in self.matrices.items():
             if not (self._is_cut or key in self._tests):
                 continue
-            rows = csv.writer(text := io.StringIO(), lineterminator="\n")
+            text = io.StringIO()
+            rows = csv.writer(text, lineterminator="\n")
             rows.writerow(["machine", *matrix.machines])
             rows.writerows([name, *values] for name, values in zip(matrix.machines, matrix.values, strict=True))
-            section = get_path(self.question.sections, f"network.{key}")
-            copy = {"matrix": self.question.add_file(OPTIONS[key][0], text.getvalue()), "unit": LINK_UNITS[key]}
-            self.question.set(f"network.{key}", (section if isinstance(section, dict) else {}) | copy)
+            section = get_path(self.request.sections, f"network.{key}")
+            copy = {"matrix": self.request.add_file(OPTIONS[key][0], text.getvalue()), "unit": LINK_UNITS[key]}
+            self.request.set(f"network.{key}", (section if isinstance(section, dict) else {}) | copy)
 
     def check_fit(self, workers: int, size_bytes: int) -> None:
         """Warn if the fitted network may be wrong for all-reduces of this size among this number of workers."""
         if self._fit is None:
             return
-        fitted, times, (account, *_) = self._fit
+        fitted, times, (report, *_) = self._fit
         cases = [case for case in times if case.operation == "allreduce"] or list(times)
         case = min(cases, key=lambda case: (abs(case.workers - workers), abs(np.log(case.size_bytes / size_bytes))))
         size = with_prefix(case.size_bytes, "B")
         fitted_s = predicted_times(fitted, [case], RingCollective())[0]
         if case.operation == "allreduce" and case.workers != workers:
-            account.warn(f"was measured among {case.workers} ranks, and is extrapolated to {workers} workers as a ring")
+            report.warn(f"was measured among {case.workers} ranks, and is extrapolated to {workers} workers as a ring")
         if size_bytes > 10 * max(other.size_bytes for other in cases) and case.size_bytes < 2**26:
-            account.warn(f"has sizes of only up to {size}, so the model may be sent at another rate; measure its size")
+            report.warn(f"has sizes of only up to {size}, so the model may be sent at another rate; measure its size")
         if abs(fitted_s / times[case] - 1) > MAX_MISFIT:
             exact = through_largest(fitted, {case: times[case]}, RingCollective())
             hint = self.format_hint.within("network")("bandwidth_bytes_per_s", round(1 / exact.s_per_byte))
-            account.warn(
-                f"{size} took {readable_time(times[case])}, but the fit gives {readable_time(fitted_s)}"
-                + f"; {hint} matches that size" * (exact != fitted)
-            )
+            warning = f"{size} took {readable_time(times[case])}, but the fit gives {readable_time(fitted_s)}"
+            if exact != fitted:
+                warning += f"; {hint} matches that size"
+            report.warn(warning)
 
 
 def _within_host(matrix: Matrix, row: int, key: str) -> float:

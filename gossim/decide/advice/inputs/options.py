@@ -55,14 +55,20 @@ class Options:
     def log_choices(self) -> LogChoices:
         """Return the choices for reading logs of step times."""
         given = {key: getattr(self, key) for key in LogChoices._fields if key != "literal"}
-        given |= {key: f"{given[key]}s" for key in ("subtract", "drop_above") if type(given[key]) in (int, float)}
+        for key in ("subtract", "drop_above"):
+            if type(given[key]) in (int, float):
+                given[key] = f"{given[key]}s"
         return LogChoices(**given)
 
 
 def parsed(value: Any) -> Any:
     """Parse the text of an option as YAML. A path becomes a string, and other values stay as they are."""
+    if is_path(value):
+        return os.fspath(value)
+    if not isinstance(value, str):
+        return value
     try:
-        return yaml12.read(value) if isinstance(value, str) else os.fspath(value) if is_path(value) else value
+        return yaml12.read(value)
     except yaml.YAMLError:
         raise InputError(f"{value}: is not valid YAML") from None
 
@@ -73,4 +79,6 @@ def is_path(value: Any) -> bool:
 
 def as_list(value: Any) -> list[Any]:
     """Return the values of an option that may be repeated."""
-    return [] if value is None else list(value) if isinstance(value, list | tuple) else [value]
+    if value is None:
+        return []
+    return list(value) if isinstance(value, list | tuple) else [value]

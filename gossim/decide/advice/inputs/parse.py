@@ -1,4 +1,4 @@
-"""Convert the files and options of `gossim advise` to a question, with a record of how they were understood."""
+"""Convert the files and options of `gossim advise` to a request, with a record of how they were understood."""
 
 from __future__ import annotations
 
@@ -43,46 +43,48 @@ def ask(
 
     Args:
         options: The files and values.
-        out: The directory in which the question will be saved.
+        out: The directory in which the request will be saved.
         what_if: Changes that are checked too.
         seeds: The number of seeds that the user has asked for, which counts against the limits.
 
     Raises:
         InputError: If the input is invalid or incomplete, or has two readings of which neither is the usual one.
     """
-    question, files = _of_scenario(options.files, out)
+    request, files = _of_scenario(options.files, out)
     contents = {file: contents_of(file) for file in files}
     logs = {file: found for file, found in contents.items() if found <= {Content.PROFILE}}
     _check_log_options(options, [*logs])
-    links = AskedLinks(question, options)
+    links = AskedLinks(request, options)
     links.read({file: found for file, found in contents.items() if file not in logs})
-    set_values(question, options)
+    set_values(request, options)
     late = {key: value for key, value in options.overrides.items() if key.startswith("compute.stragglers.")}
     for key, value in options.overrides.items():
         if key not in late:
-            set_path(question.sections, key, value, "--set")
+            set_path(request.sections, key, value, "--set")
     links.read_matrices()
     if logs:
-        set_steps(question, options, logs, links)
+        set_steps(request, options, logs, links)
     else:
-        question.set("workers", question.sections.get("workers") or question.workers_in_places() or links.workers())
-        links.use_tests(question.sections.get("workers"))
+        request.set("workers", request.sections.get("workers") or request.workers_in_places() or links.workers())
+        links.use_tests(request.sections.get("workers"))
     links.store_matrices()
-    optimizer = question.sections.get("optimizer")
+    optimizer = request.sections.get("optimizer")
     if isinstance(optimizer, str):
-        optimizer = question.sections["optimizer"] = {"name": optimizer}
-    question.optimizer = {"name": "sgd", **optimizer} if isinstance(optimizer, dict) else None
-    question.complete()
+        optimizer = {"name": optimizer}
+        request.sections["optimizer"] = optimizer
+    request.optimizer = {"name": "sgd", **optimizer} if isinstance(optimizer, dict) else None
+    request.complete()
     for key, value in late.items():
-        question.set(key, value)
-    _check(question, options, links, what_if or {}, seeds or 1)
-    return question
+        request.set(key, value)
+    _check(request, options, links, what_if or {}, seeds or 1)
+    return request
 
 
 def _of_scenario(given: Sequence[Source], out: Path) -> tuple[AdviceRequest, list[str]]:
-    """Return a question based on the scenario among the arguments, if there is one, and the other files."""
+    """Return a request based on the scenario among the arguments, if there is one, and the other files."""
     paths = [os.fspath(item) for item in given if isinstance(item, str | os.PathLike)]
-    if twice := next((path for at, path in enumerate(paths) if path in paths[:at]), None):
+    twice = next((path for at, path in enumerate(paths) if path in paths[:at]), None)
+    if twice:
         raise InputError(f"{twice}: is given twice")
     scenarios: list[Source] = [
         path for path in paths if path.endswith((".yaml", ".yml")) or path in shipped_scenarios()
@@ -96,45 +98,47 @@ def _of_scenario(given: Sequence[Source], out: Path) -> tuple[AdviceRequest, lis
                 f"advise: an argument has the type {type(item).__name__}, but each must be the path of a file, "
                 "or a scenario as a Scenario or a dictionary"
             )
-    question = AdviceRequest({"title": "Which algorithm for this cluster?"}, out=out)
+    request = AdviceRequest({"title": "Which algorithm for this cluster?"}, out=out)
     if not scenarios:
-        return question, files
+        return request, files
     sections, name = content_of(scenarios[-1])
     if len(scenarios) > 1 or not isinstance(sections, dict):
         raise InputError(f"{name}: give at most one scenario, which must be a mapping of keys to values")
     is_file = isinstance(scenarios[0], str)
     if sections.pop("arms", None):
-        question.assumed.append(f"The arms of {name if is_file else 'the scenario'} are not used.")
-    question.sections |= sections
-    question.understood.facts["scenario"] = [name if is_file else "given in Python"]
-    return question, files
+        request.assumed.append(f"The arms of {name if is_file else 'the scenario'} are not used.")
+    request.sections |= sections
+    request.understood.facts["scenario"] = [name if is_file else "given in Python"]
+    return request, files
 
 
 def _check_log_options(options: Options, logs: list[str]) -> None:
     format_hint = options.format_hint
-    stated = options.log_choices().stated() + ["independent"] * options.independent
+    stated = list(options.log_choices().stated())
+    if options.independent:
+        stated.append("independent")
     if logs and options.step_time is not None:
         raise InputError(
             f"conflicting options: {logs[0]} is read as step times; give either it or {format_hint.name('step_time')}"
         )
     if stated and not logs:
-        of_matrix = f"; for a matrix, replace it by {format_hint.within('network.latency_s')('unit', options.unit)}"
-        rule = "applies to a log of step times, but none is given" + of_matrix * (stated == ["unit"])
+        rule = "applies to a log of step times, but none is given"
+        if stated == ["unit"]:
+            rule += f"; for a matrix, replace it by {format_hint.within('network.latency_s')('unit', options.unit)}"
         raise InputError(f"{format_hint.name(stated[0])}: {rule}")
 
 
-def _check(
-    question: AdviceRequest, options: Options, links: AskedLinks, what_if: Mapping[str, Any], seeds: int
-) -> None:
-    """Validate the question and the changes as scenarios, and record the values that will be simulated."""
-    sections = plain_copy(question.sections)
-    if "step times" in question.understood.facts:  # the log has been checked, and may be long
+def _check(request: AdviceRequest, options: Options, links: AskedLinks, what_if: Mapping[str, Any], seeds: int) -> None:
+    """Validate the request and the changes as scenarios, and record the values that will be simulated."""
+    sections = plain_copy(request.sections)
+    if "step times" in request.understood.facts:  # the log has been checked, and may be long
         sections["compute"]["time_s"] = 1.0
     with tempfile.TemporaryDirectory() as folder:
         for key in LINK_UNITS:
             file = get_path(sections, f"network.{key}.matrix")
-            if isinstance(file, str) and file in question.files:
-                (copy := Path(folder, Path(file).name)).write_text(question.files[file], encoding="utf-8")
+            if isinstance(file, str) and file in request.files:
+                copy = Path(folder, Path(file).name)
+                copy.write_text(request.files[file], encoding="utf-8")
                 sections["network"][key]["matrix"] = str(copy)
         cluster = _scenario(sections, "advise")
         _require_feasible(sections, cluster, seeds)
@@ -143,24 +147,24 @@ def _check(
             changed_cluster = _scenario(changed, "--what-if")
             _require_feasible(changed, changed_cluster, seeds)
             workers = changed_cluster.workers
-            if 0 < len(question.machines) < workers and "compute.time_s" not in what_if:
+            if 0 < len(request.machines) < workers and "compute.time_s" not in what_if:
                 raise InputError(
-                    f"--what-if: needs {workers} workers, but the log has {len(question.machines)}; "
+                    f"--what-if: needs {workers} workers, but the log has {len(request.machines)}; "
                     f"{options.format_hint('independent')} draws the steps of any number from the whole log"
                 )
         arm = cluster.arms["push"]
         replay = arm.compute.time_s
         if isinstance(replay, Replay):  # of the user's scenario
             logs = {str(worker): replay.of_worker(worker).seconds for worker in range(arm.workers)}
-            question.understood.facts["step times"] = described(logs, False, options)
-            question.understood.files.append(
+            request.understood.facts["step times"] = described(logs, False, options)
+            request.understood.files.append(
                 ReadReport(replay.file, "log of the scenario", warnings=[*replay.read().notes])
             )
-        _record(question, arm)
+        _record(request, arm)
     links.check_fit(arm.workers, message_bytes(arm))
     if what_if:
-        changes = (describe_change(question, *change) for change in what_if.items())
-        question.understood.facts["what if"] = [" ".join(change.removeprefix("The change: ") for change in changes)]
+        changes = (describe_change(request, *change) for change in what_if.items())
+        request.understood.facts["what if"] = [" ".join(change.removeprefix("The change: ") for change in changes)]
 
 
 def _scenario(sections: dict[str, Any], source: str) -> Scenario:
@@ -178,39 +182,42 @@ def _require_feasible(sections: dict[str, Any], cluster: Scenario, seeds: int) -
     require_feasible(shortest, gradients=False, has_override=False)
 
 
-def _record(question: AdviceRequest, arm: Arm) -> None:
+def _record(request: AdviceRequest, arm: Arm) -> None:
     """Add the facts that the resolved settings state."""
     if arm.workers < 2 or arm.network is None:
         raise InputError("workers = 1: comparing algorithms needs at least 2 workers")
     time_s = arm.compute.time_s
-    earlier = question.understood.facts
+    earlier = request.understood.facts
     size = message_bytes(arm)
-    steps = readable_time(time_s) if isinstance(time_s, float) else short(question.sections["compute"]["time_s"])
-    slowed = [rule for rule in question.sections["compute"].get("stragglers", []) if rule.get("factor") != 1]
+    steps = readable_time(time_s) if isinstance(time_s, float) else short(request.sections["compute"]["time_s"])
+    slowed = [rule for rule in request.sections["compute"].get("stragglers", []) if rule.get("factor") != 1]
     places = ", ".join(f"{count} in {place}" for place, count in arm.network.places or () if count)
     origin = "" if arm.network.message_bytes else ", from the model's parameters"
+    workers = f"{arm.workers:,}"
+    if places:
+        workers += f": {places}"
     facts = {
-        "workers": [f"{arm.workers:,}{f': {places}' * bool(places)}"],
+        "workers": [workers],
         "step times": [*earlier.pop("step times", [steps]), *(f"slowed by {short(rule)}" for rule in slowed)],
         **_links(arm),
         "model size": [f"{with_prefix(size, 'B')} ({size:,} bytes){origin}"],
     }
-    if question.message_bits:
+    if request.message_bits:
         facts["model size"][0] += (
-            f", that is, {8 * size // question.message_bits:,} numbers of {question.message_bits} bits"
+            f", that is, {8 * size // request.message_bits:,} numbers of {request.message_bits} bits"
         )
-    if question.reduction_s_per_byte:
-        facts["reduction"] = [f"{question.reduction_s_per_byte:.4g} s per byte, for adding up vectors"]
+    if request.reduction_s_per_byte:
+        facts["reduction"] = [f"{request.reduction_s_per_byte:.4g} s per byte, for adding up vectors"]
     if arm.problem:
-        problem = question.sections["problem"]
+        problem = request.sections["problem"]
         facts["problem"] = ["; ".join(f"{key} {short(value)}" for key, value in problem.items())]
         default = "plain SGD, because no optimizer is given"
-        facts["optimizer"] = [short(question.optimizer) if question.optimizer else default]
+        facts["optimizer"] = [short(request.optimizer) if request.optimizer else default]
     if arm.prices:
         facts["price"] = [
             f"{short(arm.prices.worker_per_hour)} {arm.prices.currency} per worker and hour".replace("  ", " ")
         ]
-    question.understood.facts = facts | earlier
+    request.understood.facts = facts | earlier
 
 
 def _links(arm: Arm) -> dict[str, list[str]]:
@@ -224,15 +231,22 @@ def _links(arm: Arm) -> dict[str, list[str]]:
     group = latency_groups(latency)
     by_group: dict[object, list[int]] = {}
     for worker in range(arm.workers):
-        key = group(worker), worker if isinstance(bandwidth, UpDown) else rates.group(worker)
+        bandwidth_group = worker if isinstance(bandwidth, UpDown) else rates.group(worker)
+        key = (group(worker), bandwidth_group)
         by_group.setdefault(key, []).append(worker)
     workers = [worker for members in [*by_group.values()][:MAX_GROUPS] for worker in members[:2]]
     pairs = [(sender, receiver) for sender in workers for receiver in workers if sender != receiver]
-    among = f", among the first {MAX_GROUPS} workers" * (len(by_group) > MAX_GROUPS)
+    among = f", among the first {MAX_GROUPS} workers" if len(by_group) > MAX_GROUPS else ""
     delays_s = [latency_s(latency, *pair, 0) for pair in pairs]
     speeds = [rates.one(*pair) for pair in pairs]
-    delay = " to ".join(dict.fromkeys(map(readable_time, (min(delays_s), max(delays_s)))))
-    speed = " to ".join(
-        dict.fromkeys(readable_rate(x) if x < 1e100 else "unlimited" for x in (min(speeds), max(speeds)))
-    )
+    delay = _range(readable_time(min(delays_s)), readable_time(max(delays_s)))
+    speed = _range(_readable_speed(min(speeds)), _readable_speed(max(speeds)))
     return {"latency": [f"{delay} one way{among}"], "bandwidth": [f"{speed} in each direction{among}"]}
+
+
+def _range(low: str, high: str) -> str:
+    return low if low == high else f"{low} to {high}"
+
+
+def _readable_speed(bytes_per_s: float) -> str:
+    return readable_rate(bytes_per_s) if bytes_per_s < 1e100 else "unlimited"

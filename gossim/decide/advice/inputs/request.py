@@ -1,4 +1,4 @@
-"""The question that `gossim advise` answers: a cluster and a training problem, as the sections of a scenario."""
+"""The request that `gossim advise` answers: a cluster and a training problem, as the sections of a scenario."""
 
 from __future__ import annotations
 
@@ -20,9 +20,13 @@ from ....schema.unit_names import UNITS, unit_key
 from .summary import InputSummary
 
 BATCH_SIZE = 32
+"""The default batch size."""
+
 VALIDATION = 0.2
+"""The default fraction of the training samples that is held out for tuning."""
+
 MAX_LISTED = 32
-"""The default batch size and validation fraction, and the maximum number of machines that are listed one by one."""
+"""The maximum number of machines that are listed one by one."""
 
 ADVICE_FILE = "advice.txt"
 """The advice as text. It is empty until the advice is complete, and identifies a directory that may be written to."""
@@ -44,7 +48,7 @@ class AdviceRequest:
         optimizer: The optimizer that the user runs today, as a scenario section, or None if it was not stated.
         message_bits: The bits per number in the stated model size, or None if they were not stated.
         understood: The record of how the input was read.
-        out: The directory in which the question is saved.
+        out: The directory in which the request is saved.
         files: The content of the files that the sections name and that `save` writes, by path.
     """
 
@@ -60,7 +64,7 @@ class AdviceRequest:
 
     def warnings_of(self, cluster: Scenario) -> list[str]:
         """Return the warnings of a scenario with these sections, except those about files that `understood` covers."""
-        files = [account.file for account in self.understood.files] + [*self.files]
+        files = [report.file for report in self.understood.files] + [*self.files]
         return [warning for warning in cluster.warnings if not any(f" {file}" in warning for file in files)]
 
     def set(self, key: str, value: Any) -> None:
@@ -75,7 +79,7 @@ class AdviceRequest:
         return path
 
     def save(self) -> None:
-        """Create the output directory with the files of the question. Raises InputError if it has other content."""
+        """Create the output directory with the files of the request. Raises InputError if it has other content."""
         out = self.out
         with path_errors(out):
             if not (out / ADVICE_FILE).exists():
@@ -95,28 +99,19 @@ class AdviceRequest:
     def complete(self) -> None:
         """Fill in defaults and record them as assumptions. Raises InputError, which lists all missing inputs."""
         sections = self.sections
-        places = get_path(self.sections, "network.places")
         self.set("workers", sections.get("workers") or self.workers_in_places())
         network = sections.get("network") or {}
         if not isinstance(network, dict):
             raise InputError(f"network = {network}: must be a mapping of keys to values")
-        needs = {
-            "the step times: a file, or --step-time 120ms with --workers 6": sections.get("workers")
-            and get_path(sections, "compute.time_s"),
-            "the latency: --latency 1ms, a matrix, the output of ping or nccl-tests, or --places": places
-            or "latency_s" in network,
-            "the bandwidth: --bandwidth 1Gbit/s, a matrix, or the output of iperf3": places
-            or "bandwidth_bytes_per_s" in network,
-            "the model: --model with --data, or only --model-size 500MB": get_path(sections, "problem.model")
-            or "message_bytes" in network,
-        }
-        if missing := [need for need, has in needs.items() if not has]:
+        missing = _missing_inputs(sections, network)
+        if missing:
             raise InputError("\n  ".join(["advise needs", *missing, *self.understood.warnings]))
         problem = sections.get("problem")
         if isinstance(problem, dict) and "model" not in problem:
             raise InputError("--batch-size and --data need --model; omit them for timing-only advice")
         network.setdefault("sharing", "fair")
-        if sections.setdefault("problem", "none") not in ("none", None) or self.optimizer:
+        sections.setdefault("problem", "none")
+        if sections["problem"] not in ("none", None) or self.optimizer:
             sections["optimizer"] = {"learning_rate": 0.1, **sections.get("optimizer", {})}
         if get_path(sections, "problem.data"):
             self._assume("problem.batch_size", BATCH_SIZE, f"The batch size is {BATCH_SIZE} per worker.")
@@ -134,6 +129,21 @@ class AdviceRequest:
         if get_path(self.sections, key) is None:
             self.set(key, value)
             self.assumed.append(sentence)
+
+
+def _missing_inputs(sections: dict[str, Any], network: dict[str, Any]) -> list[str]:
+    """Describe each input that an advice needs and these sections lack."""
+    places = get_path(sections, "network.places")
+    missing = []
+    if not (sections.get("workers") and get_path(sections, "compute.time_s")):
+        missing.append("the step times: a file, or --step-time 120ms with --workers 6")
+    if not places and "latency_s" not in network:
+        missing.append("the latency: --latency 1ms, a matrix, the output of ping or nccl-tests, or --places")
+    if not places and "bandwidth_bytes_per_s" not in network:
+        missing.append("the bandwidth: --bandwidth 1Gbit/s, a matrix, or the output of iperf3")
+    if not get_path(sections, "problem.model") and "message_bytes" not in network:
+        missing.append("the model: --model with --data, or only --model-size 500MB")
+    return missing
 
 
 def matrix_of(sections: dict[str, Any], key: str, format_hint: HintStyle = KEYS) -> Reading[Matrix] | None:

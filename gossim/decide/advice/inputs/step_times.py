@@ -1,4 +1,4 @@
-"""The step times of a question, from logs and profiler traces."""
+"""The step times of a request, from logs and profiler traces."""
 
 from __future__ import annotations
 
@@ -24,72 +24,75 @@ from .options import Options
 from .request import MAX_LISTED, AdviceRequest
 
 PREFIX_STEPS = 100
+"""The number of steps that count as the beginning of a log."""
+
 PREFIX_TOLERANCE = 0.1
-"""The mean of the first PREFIX_STEPS steps may differ from that of the whole log by the fraction PREFIX_TOLERANCE."""
+"""The fraction by which the mean of the beginning may differ from that of the whole log."""
 
 Logs = dict[str, np.ndarray]
 
 
-def set_steps(question: AdviceRequest, options: Options, files: Mapping[str, set[Content]], links: AskedLinks) -> None:
+def set_steps(request: AdviceRequest, options: Options, files: Mapping[str, set[Content]], links: AskedLinks) -> None:
     """Read the step times in `files`, which map to their contents, and assign their machines to the workers."""
-    logs, hosts = _read(question, options.log_choices(), files)
-    workers = _workers(question, options, len(logs), links)
+    logs, hosts = _read(request, options.log_choices(), files)
+    workers = _workers(request, options, len(logs), links)
     links.use_tests(workers)
     is_shared = options.independent or len(logs) == 1
     names = list(logs)
     if not is_shared:
-        names = links.in_matrix_order(_by_place(question, names), hosts, next(iter(files)))
-        question.machines = names
-    question.understood.facts["step times"] = described({name: logs[name] for name in names}, is_shared, options)
+        names = links.in_matrix_order(_by_place(request, names), hosts, next(iter(files)))
+        request.machines = names
+    request.understood.facts["step times"] = described({name: logs[name] for name in names}, is_shared, options)
     if options.independent:
         text = "seconds\n" + "".join(f"{time!r}\n" for name in names for time in logs[name].tolist())
-        section = {"distribution": "empirical", "file": question.add_file("steps", text), "column": "seconds"}
-        question.assumed.append("Each step time is drawn at random from the log, and contains no communication time.")
+        section = {"distribution": "empirical", "file": request.add_file("steps", text), "column": "seconds"}
+        request.assumed.append("Each step time is drawn at random from the log, and contains no communication time.")
     else:
-        logs = _representative(question, logs)
+        logs = _representative(request, logs)
         text = "rank,seconds\n" + "".join(f"{n},{t!r}\n" for n, name in enumerate(names) for t in logs[name].tolist())
-        section = {"replay": question.add_file("steps", text), "worker": "none" if is_shared else "rank"}
+        section = {"replay": request.add_file("steps", text), "worker": "none" if is_shared else "rank"}
         section["column"] = "seconds"
         if is_shared:
             means = f"Their mean is {logs[names[0]].mean():.3g} s."
         else:
             each = [f"{numbered(n, name)}: {logs[name].mean():.3g} s" for n, name in enumerate(names[:MAX_LISTED])]
             means = f"Their means by worker: {', '.join(each)}."
-        question.assumed.append(f"The step times are replayed cyclically and contain no communication time. {means}")
-    question.set("compute.time_s", section)
+        request.assumed.append(f"The step times are replayed cyclically and contain no communication time. {means}")
+    request.set("compute.time_s", section)
 
 
 def _read(
-    question: AdviceRequest, choices: LogChoices, files: Mapping[str, set[Content]]
+    request: AdviceRequest, choices: LogChoices, files: Mapping[str, set[Content]]
 ) -> tuple[Logs, dict[str, str]]:
     """Return the step times and the host of each machine."""
     if not any(Content.PROFILE in found for found in files.values()):
-        seconds, hosts, accounts, _ = read_machine_times([*files], choices)
-        question.understood.files += accounts
+        seconds, hosts, reports, _ = read_machine_times([*files], choices)
+        request.understood.files += reports
         return seconds, hosts
-    if unused := [key for key in choices.stated() if key not in ("warm_up", "drop_above")]:
+    unused = [key for key in choices.stated() if key not in ("warm_up", "drop_above")]
+    if unused:
         raise InputError(f"{choices.format_hint.name(unused[0])}: does not apply to traces of PyTorch's profiler")
     profiles = by_rank([read_kineto(file) for file in files])
-    account = ReadReport(listed([*files]), "traces of PyTorch's profiler")
-    account.used = [f"{counted(len(profile.steps), 'step')} of rank {profile.rank}" for profile in profiles]
-    account.warnings = [warning for profile in profiles for warning in profile.warnings]
+    report = ReadReport(listed([*files]), "traces of PyTorch's profiler")
+    report.used = [f"{counted(len(profile.steps), 'step')} of rank {profile.rank}" for profile in profiles]
+    report.warnings = [warning for profile in profiles for warning in profile.warnings]
     ranks = max(profile.world_size or 0 for profile in profiles)
     if 1 < len(profiles) < ranks:
-        account.warn(f"only {len(profiles)} of {ranks} ranks have a trace")
-    question.understood.files.append(account)
+        report.warn(f"only {len(profiles)} of {ranks} ranks have a trace")
+    request.understood.files.append(report)
     times = {str(profile.rank): np.array([step.seconds for step in profile.steps]) for profile in profiles}
-    return cleaned({name: Steps.consecutive(one) for name, one in times.items()}, choices, account), {}
+    return cleaned({name: Steps.consecutive(one) for name, one in times.items()}, choices, report), {}
 
 
-def _workers(question: AdviceRequest, options: Options, logged: int, links: AskedLinks) -> object:
+def _workers(request: AdviceRequest, options: Options, logged: int, links: AskedLinks) -> object:
     """Set and return the number of workers. Raises InputError if it does not fit the `logged` number."""
-    sections = question.sections
+    sections = request.sections
     format_hint = options.format_hint
-    in_places = question.workers_in_places()
+    in_places = request.workers_in_places()
     workers = sections.get("workers") or (logged if logged > 1 else in_places or links.workers())
     if workers is None:
         need = f"the log has the steps of one worker; state for how many it stands, as with {format_hint('workers', 8)}"
-        raise InputError("\n  ".join([need, *question.understood.warnings]))
+        raise InputError("\n  ".join([need, *request.understood.warnings]))
     is_allowed = type(workers) is not int or (workers < logged and sections.get("unused") == "warn")
     if logged not in (1, workers) and not options.independent and not is_allowed:
         raise InputError(
@@ -123,11 +126,11 @@ def described(logs: Logs, is_shared: bool, options: Options) -> list[str]:
     return lines
 
 
-def _representative(question: AdviceRequest, logs: Logs) -> Logs:
+def _representative(request: AdviceRequest, logs: Logs) -> Logs:
     """Reorder logs whose beginning is atypical, because a short run replays only that."""
     if all(abs(log[:PREFIX_STEPS].mean() / log.mean() - 1) <= PREFIX_TOLERANCE for log in logs.values()):
         return logs
-    question.assumed.append(
+    request.assumed.append(
         "The beginning of the log differs from the rest, so its steps are shuffled evenly: slow phases become "
         "isolated slow steps."
     )
@@ -135,13 +138,13 @@ def _representative(question: AdviceRequest, logs: Logs) -> Logs:
     return {name: log[(np.arange(len(log)) * golden % 1).argsort().argsort()] for name, log in logs.items()}
 
 
-def _by_place(question: AdviceRequest, names: list[str]) -> list[str]:
+def _by_place(request: AdviceRequest, names: list[str]) -> list[str]:
     """Assign the machines to the places in the order given, and return them in the worker order of `Places`."""
-    places = get_path(question.sections, "network.places")
+    places = get_path(request.sections, "network.places")
     order = list(Places.model_fields)
     if not isinstance(places, dict) or violations(Places, places) or sum(places.values()) != len(names):
         return names
     where = dict(zip(names, [place for place, count in places.items() for _ in range(int(count))], strict=True))
     names = sorted(names, key=lambda name: order.index(where[name]))
-    question.understood.facts["machines"] = [", ".join(f"{name} in {where[name]}" for name in names[:MAX_LISTED])]
+    request.understood.facts["machines"] = [", ".join(f"{name} in {where[name]}" for name in names[:MAX_LISTED])]
     return names

@@ -14,7 +14,7 @@ TITLE = "What was understood"
 
 @dataclass
 class InputSummary:
-    """The files and values of a question, as they were read.
+    """The files and values of a request, as they were read.
 
     Attributes:
         files: How each file was read.
@@ -30,9 +30,9 @@ class InputSummary:
     def warnings(self) -> list[str]:
         """The readings that may be wrong, each with the alternative and the option that chooses it."""
         files_of: dict[str, list[str]] = {}
-        for account in self.files:  # a warning that several files share is given once
-            for warning in account.warnings:
-                files_of.setdefault(warning.replace(f"{account.file}: ", "\0: ", 1), []).append(account.file)
+        for report in self.files:  # a warning that several files share is given once
+            for warning in report.warnings:
+                files_of.setdefault(warning.replace(f"{report.file}: ", "\0: ", 1), []).append(report.file)
         return [
             *(text.replace("\0", listed(files)) for text, files in files_of.items()),
             *dict.fromkeys(self.general_warnings),
@@ -43,15 +43,16 @@ class InputSummary:
         lines = [f"{TITLE}:"]
         for topic, summary, details in self._entries():
             lines += [f"  {topic}: {summary}", *(f"    {line}" for line in details)]
-        lines += [f"warning: {warning}" for warning in self.warnings if warnings]
+        if warnings:
+            lines += [f"warning: {warning}" for warning in self.warnings]
         return printable("\n".join(lines))
 
     def html(self) -> str:
         """Return the record and its warnings as an HTML fragment, with all text escaped."""
-        items = [
-            f"<li><b>{escape(topic)}</b>: {escape(summary)}{''.join(f'<br>{escape(line)}' for line in details)}</li>"
-            for topic, summary, details in self._entries()
-        ]
+        items = []
+        for topic, summary, details in self._entries():
+            lines = "<br>".join(map(escape, [summary, *details]))
+            items.append(f"<li><b>{escape(topic)}</b>: {lines}</li>")
         items += [f"<li><b>warning</b>: {escape(warning)}</li>" for warning in self.warnings]
         return f'<h3>{TITLE}</h3><ul style="overflow-wrap:anywhere">{"".join(items)}</ul>' if items else ""
 

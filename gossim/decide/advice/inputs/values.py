@@ -21,31 +21,31 @@ DATA_FILES = {".npz": "npz", ".csv": "csv", ".txt": "text"}
 PARAMETER_COUNTS = {"K": 1e3, "M": 1e6, "B": 1e9, "T": 1e12}
 
 
-def set_values(question: AdviceRequest, options: Options) -> None:
+def set_values(request: AdviceRequest, options: Options) -> None:
     """Set the keys that these options state, and warn about values that may have been meant differently."""
     places = options.places
-    question.set("workers", options.workers)
-    question.set("compute.time_s", quantity(question, options, "step_time", options.step_time))
-    question.set("network.places", parsed(f"{{{places.replace('=', ': ')}}}") if isinstance(places, str) else places)
-    question.set("network.message_bytes", _model_size(question, options))
-    question.set("problem.batch_size", options.batch_size)
+    request.set("workers", options.workers)
+    request.set("compute.time_s", quantity(request, options, "step_time", options.step_time))
+    request.set("network.places", parsed(f"{{{places.replace('=', ': ')}}}") if isinstance(places, str) else places)
+    request.set("network.message_bytes", _model_size(request, options))
+    request.set("problem.batch_size", options.batch_size)
     for key, value in (("model", parsed(options.model)), ("data", parsed(options.data))):
         if isinstance(value, str):
             kind = DATA_FILES.get(Path(value).suffix.lower())
             value = {"name": kind, "file": value} if kind else {"name": value}
-        question.set(f"problem.{key}", value)
+        request.set(f"problem.{key}", value)
     if options.message_bits not in (None, 16, 32):
         raise InputError(f"{options.format_hint.name('message_bits')} {options.message_bits}: must be 16 or 32")
-    question.message_bits = options.message_bits
+    request.message_bits = options.message_bits
     optimizer = parsed(options.optimizer)
     if optimizer is not None:
         optimizer = dict(optimizer) if hasattr(optimizer, "keys") else {"name": str(optimizer).lower()}
         is_adam = str(optimizer.get("name")).startswith("adam")
-        question.set("optimizer", {"learning_rate": ADAM_RATE if is_adam else 0.1} | optimizer)
-    _set_price(question, options)
+        request.set("optimizer", {"learning_rate": ADAM_RATE if is_adam else 0.1} | optimizer)
+    _set_price(request, options)
 
 
-def quantity(question: AdviceRequest, options: Options, key: str, given: Any) -> Any:
+def quantity(request: AdviceRequest, options: Options, key: str, given: Any) -> Any:
     """Parse a time or a rate. A bare number is in seconds or bytes per second, with a warning."""
     value = parsed(given)
     format_hint = options.format_hint
@@ -57,7 +57,7 @@ def quantity(question: AdviceRequest, options: Options, key: str, given: Any) ->
             reading = "seconds"
             others = ["ms"]
         hints = " or ".join(format_hint(key, f"{given.strip()}{unit}") for unit in others)
-        question.understood.general_warnings.append(
+        request.understood.general_warnings.append(
             f"{format_hint.name(key)} {given}: has no unit, and is read as {reading}; if you mean another, "
             "it needs a unit, "
             f"as in {hints}"
@@ -65,7 +65,7 @@ def quantity(question: AdviceRequest, options: Options, key: str, given: Any) ->
     return value
 
 
-def _model_size(question: AdviceRequest, options: Options) -> Any:
+def _model_size(request: AdviceRequest, options: Options) -> Any:
     given = options.model_size
     value = parsed(options.model_size)
     format_hint = options.format_hint
@@ -73,9 +73,11 @@ def _model_size(question: AdviceRequest, options: Options) -> Any:
         return value
     where = f"{format_hint.name('model_size')} {given}"
     match = re.match(WITH_UNIT, given)
+    unit = (size_unit_key(match[2].strip()) or "") if match else ""
 
     def of_parameters(count: float) -> str:
-        half, whole = (with_prefix(count * size, "B").replace(" ", "") for size in (2, 4))
+        half = with_prefix(count * 2, "B").replace(" ", "")
+        whole = with_prefix(count * 4, "B").replace(" ", "")
         return (
             f"{count:,.0f} parameters of 2 bytes are {half}, or {format_hint('model_size', half)}, "
             "and with 4 bytes each, "
@@ -89,17 +91,17 @@ def _model_size(question: AdviceRequest, options: Options) -> Any:
     if type(value) in (int, float) and 0 < value < 1e100:
         units = " or ".join(format_hint("model_size", f"{given.strip()}{unit}") for unit in ("MB", "GB"))
         other = of_parameters(value) if value >= 1e4 else f"for another unit, write {units}"
-        question.understood.general_warnings.append(f"{where}: has no unit, and is read as bytes; {other}")
-    elif match and (unit := size_unit_key(match[2].strip()) or "").endswith("bit") and "bit" not in match[2].lower():
+        request.understood.general_warnings.append(f"{where}: has no unit, and is read as bytes; {other}")
+    elif match and unit.endswith("bit") and "bit" not in match[2].lower():
         in_bytes = f"{match[1]}{unit.removesuffix('bit')}B"
-        question.understood.general_warnings.append(
+        request.understood.general_warnings.append(
             f"{where}: is read as {match[1]} {unit}, because a lower-case b means bits; for bytes, which are 8 times "
             f"as much, write {format_hint('model_size', in_bytes)}"
         )
     return value
 
 
-def _set_price(question: AdviceRequest, options: Options) -> None:
+def _set_price(request: AdviceRequest, options: Options) -> None:
     if options.price is None:
         return
     text = str(options.price)
@@ -108,13 +110,14 @@ def _set_price(question: AdviceRequest, options: Options) -> None:
         amount, currency = price_per_hour(text)
     except InputError as error:
         raise InputError(f"{where}: {error}") from None
-    question.set("prices.worker_per_hour", amount)
-    question.set("prices.currency", currency or None)
+    request.set("prices.worker_per_hour", amount)
+    request.set("prices.currency", currency or None)
     if text.startswith(".") and options.format_hint.style == "option":
-        question.understood.general_warnings.append(
+        request.understood.general_warnings.append(
             f"{where}: is read as {amount:g}; a shell removes $2 from $2{text}, unless the price is in single quotes"
         )
-    if per := re.search(r"gpu|node|machine|instance", text, re.I):
-        question.understood.general_warnings.append(
+    per = re.search(r"gpu|node|machine|instance", text, re.I)
+    if per:
+        request.understood.general_warnings.append(
             f"{where}: is charged once for each worker, as if that were one {per[0]}"
         )

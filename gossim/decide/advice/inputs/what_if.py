@@ -29,7 +29,7 @@ def changed_sections(sections: Sections, cluster: Scenario, changes: Mapping[str
     """Return a copy of `sections` with the changes. If a key ends in `*`, its value multiplies the current one.
 
     Args:
-        sections: The sections of the question.
+        sections: The sections of the request.
         cluster: The scenario that these sections describe, which supplies the defaults.
         changes: The new values or factors, by dotted key.
 
@@ -61,18 +61,20 @@ def changed_sections(sections: Sections, cluster: Scenario, changes: Mapping[str
         rules += [{"workers": list(range(changed["workers"])), "factor": factor} for factor in factors]
         removed = [{"workers": [n], "factor": 1} for n in range(changed["workers"], sections["workers"])]
         changed["compute"]["stragglers"] = [rule for rule in rules if rule not in removed]
-        changed |= {"unused": "warn"} if removed else {}
+        if removed:
+            changed["unused"] = "warn"
     _reject_renumbering(sections, changed)
     return changed
 
 
-def describe_change(question: AdviceRequest, key: str, value: Any) -> str:
+def describe_change(request: AdviceRequest, key: str, value: Any) -> str:
     """Return a sentence that states one change, and the machine that it concerns."""
     key = _full_key(key)
-    machines = question.machines
+    machines = request.machines
     note = f"The change: {key}={short(value)}"
-    if rule := re.match(r"compute\.stragglers\.\d+", key):
-        workers = get_path(question.sections, f"{rule[0]}.workers") or []
+    rule = re.match(r"compute\.stragglers\.\d+", key)
+    if rule:
+        workers = get_path(request.sections, f"{rule[0]}.workers") or []
         note += "".join(f", for machine {machines[n]} of the log" for n in workers if n < len(machines))
     if key.rstrip("*") == "workers" or key.startswith("network.places"):
         note += "; the global batch size changes with the number of workers"
@@ -81,7 +83,8 @@ def describe_change(question: AdviceRequest, key: str, value: Any) -> str:
 
 def _full_key(key: str) -> str:
     first, dot, rest = key.removesuffix("*").strip().partition(".")
-    return ALIASES.get(first.replace("-", "_"), first) + dot + rest + "*" * key.endswith("*")
+    path = ALIASES.get(first.replace("-", "_"), first) + dot + rest
+    return f"{path}*" if key.endswith("*") else path
 
 
 def _product(path: str, old: Any, factor: float) -> Any:
