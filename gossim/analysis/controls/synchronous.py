@@ -120,15 +120,24 @@ def fast_workers(cluster: Settings) -> list[int] | None:
     Raises:
         InputError: If the slow workers are drawn, and the workers are not interchangeable.
     """
-    times = relative_step_times(cluster)
     drawn = drawn_stragglers(cluster)
     if drawn and cluster.network and cluster.network.has_heterogeneous_links:
         raise InputError("the slow workers are drawn for each seed, and their links differ")
+    members = known_fast_workers(cluster)
+    count = len(members) - sum(rule.count(len(members)) for rule in drawn)
+    return sorted(members[:count]) if 1 < count < cluster.workers else None
+
+
+def known_fast_workers(cluster: Settings) -> list[int]:
+    """Return the workers with which a round computes most gradients per second, fastest first.
+
+    Only the speeds that are the same in every seed count, so these workers may include drawn stragglers.
+    """
+    times = relative_step_times(cluster)
     order = np.argsort(times, kind="stable")
     throughputs = np.arange(1, cluster.workers + 1) / times[order]
     count = cluster.workers - int(np.argmax(throughputs[::-1]))  # of equal throughputs, the one with most workers
-    count -= sum(rule.count(count) for rule in drawn)
-    return sorted(order[:count].tolist()) if 1 < count < cluster.workers else None
+    return [int(worker) for worker in order[:count]]
 
 
 def fastest_worker(cluster: Settings) -> int:
