@@ -140,6 +140,16 @@ def known_fast_workers(cluster: Settings) -> list[int]:
     return [int(worker) for worker in order[:count]]
 
 
+def gains_without_drawn(cluster: Settings, workers: int) -> bool:
+    """Return whether `workers` can leave out their drawn stragglers, and then compute more gradients per second."""
+    drawn = drawn_stragglers(cluster)
+    if not drawn or (cluster.network and cluster.network.has_heterogeneous_links):
+        return False
+    remaining = workers - sum(rule.count(workers) for rule in drawn)
+    slowdown = max(rule.factor for rule in drawn)
+    return remaining > max(1, workers / slowdown)
+
+
 def fastest_worker(cluster: Settings) -> int:
     """Return the fastest of the workers that the fewest faults name. In a tie, it has the fewest straggler rules."""
     faults = np.zeros(cluster.workers)

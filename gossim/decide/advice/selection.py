@@ -12,7 +12,6 @@ from ...algorithms import ALGORITHMS
 from ...analysis.controls import synchronous
 from ...analysis.controls.arms import NO_COMMUNICATION
 from ...analysis.controls.subcluster import (
-    drawn_stragglers,
     fast_subcluster,
     regions_of,
     relative_step_times,
@@ -237,7 +236,7 @@ class CandidateSelector:
     def _fast_workers(self, cluster: Arm) -> Part | None:
         """Leave out the workers that are slow in every seed, and the drawn stragglers unless keeping them is faster."""
         known = sorted(synchronous.known_fast_workers(cluster))
-        if 1 < len(known) < cluster.workers and not _gains_without_drawn(cluster, len(known)):
+        if 1 < len(known) < cluster.workers and not synchronous.gains_without_drawn(cluster, len(known)):
             slow = sorted(set(range(cluster.workers)) - set(known))
             return Part(known, f"DDP without {format_workers(slow, 'slowest')}", subcluster)
         members = synchronous.fast_workers(cluster)
@@ -297,16 +296,6 @@ class CandidateSelector:
 def algorithm_candidate(label: str, change: Change, name: str, **parameters: Any) -> Candidate:
     """Return a candidate whose arm has only the algorithm `name` with these parameters."""
     return Candidate({"algorithm": {"name": name, **parameters}}, label, change)
-
-
-def _gains_without_drawn(cluster: Arm, workers: int) -> bool:
-    """Return whether `workers` can leave out their drawn stragglers, and then compute more gradients per second."""
-    drawn = drawn_stragglers(cluster)
-    if not drawn or (cluster.network and cluster.network.has_heterogeneous_links):
-        return False
-    remaining = workers - sum(rule.count(workers) for rule in drawn)
-    slowdown = max(rule.factor for rule in drawn)
-    return remaining > max(1, workers / slowdown)
 
 
 class _UsualAllReduce(NamedTuple):

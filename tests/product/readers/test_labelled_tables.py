@@ -153,10 +153,12 @@ def test_objects_that_number_the_same_names_differently_cause_a_warning(caplog):
     assert "not by the numbers in their names" in caplog.text
 
 
-def test_advise_tells_a_frame_of_latencies_to_be_a_file():
-    frame = pd.DataFrame(1 - np.eye(3))
-    with pytest.raises(InputError, match="is a data frame; save it with to_csv"):
-        gossim.advise(step_time=1, workers=3, model_size=1, latency=frame, bandwidth=1, dry_run=True)
+def test_advise_reads_a_frame_of_latencies():
+    frame = pd.DataFrame(1 - np.eye(3)).rename_axis("ms") * 7
+    understood = str(gossim.advise(step_time=1, model_size="1MB", latency=frame, bandwidth="1Gbit/s", dry_run=True))
+    assert "workers: 3" in understood
+    assert "latency: 7 ms" in understood
+    assert "packed:" not in understood
 
 
 def test_files_that_number_the_same_names_differently_cause_a_warning(folder):

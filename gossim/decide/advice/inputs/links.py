@@ -18,9 +18,9 @@ from ....errors import InputError
 from ....formatting import counted, listed, readable_rate, readable_time, with_prefix
 from ....limits import LINK_MATRIX_CELLS
 from ....readers.formats import Content, contents_of
-from ....readers.matrices.frames import is_frame
+from ....readers.matrices.frames import frame_text, is_frame
 from ....readers.matrices.labels import are_distinct, misplaced_label
-from ....readers.matrices.matrix import Matrix
+from ....readers.matrices.matrix import Matrix, matrix_name, packed_matrix
 from ....readers.network.link_tests import Links, read_links
 from ....readers.read_report import ReadReport
 from ....readers.step_logs.workers import natural_order
@@ -93,10 +93,6 @@ class AskedLinks:
         """Set a key to the last of the `given` values, or to the tests among them and in `tests`."""
         option, program = OPTIONS[key]
         request = self.request
-        if any(map(is_frame, given)):
-            raise InputError(
-                f"{self.format_hint.name(option)}: is a data frame; save it with to_csv, and give the file"
-            )
         paths = [os.fspath(value) for value in given if _is_file(value)]
         for path in paths:
             require_table_size(path, LINK_MATRIX_CELLS)
@@ -115,6 +111,8 @@ class AskedLinks:
         if given and not ends_with_test:
             if _is_file(last):
                 value = {"matrix": os.fspath(given[-1])}
+            elif is_frame(last):
+                value = {"matrix": packed_matrix(frame_text(given[-1]), self.format_hint.name(option))}
             else:
                 value = quantity(request, self.options, option, last)
             request.set(f"network.{key}", value)
@@ -147,7 +145,8 @@ class AskedLinks:
                 section["mirror"] = True
                 reading = matrix_of(self.request.sections, key, format_hint) or reading
             matrix, notes = reading
-            report = ReadReport(section["matrix"], f"{OPTIONS[key][0]} matrix", warnings=[*notes])
+            source = matrix_name(section["matrix"], LINK_UNITS[key])
+            report = ReadReport(source, f"{OPTIONS[key][0]} matrix", warnings=[*notes])
             if is_mirrored:
                 report.warn(
                     "has only zeros on one side of the diagonal, and is read as symmetric; "
