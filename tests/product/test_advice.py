@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 
 import gossim
+from support.advice import keep_synchronous_candidates
 from support.browser import CHROMIUM, measured
 
 FAST = {"latency": 0, "bandwidth": "100Gbit/s", "model_size": "1kB"}
@@ -166,8 +167,9 @@ def drawn_cluster(number):
 
 @pytest.mark.sample(0)
 @pytest.mark.parametrize("number", range(20))
-def test_no_synchronous_control_is_clearly_faster_than_the_reference(advise, number):
+def test_no_synchronous_control_is_clearly_faster_than_the_reference(advise, number, monkeypatch):
     """Both run on the same step times, which the advice has not seen. It keeps its baseline unless 5% is gained."""
+    keep_synchronous_candidates(monkeypatch)
     cluster = drawn_cluster(number)
     Path("cluster.yaml").write_text(json.dumps(cluster))
     advice = advise("cluster.yaml", seeds=3)
