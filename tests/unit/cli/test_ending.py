@@ -19,8 +19,8 @@ from support.speed import LONGEST_S
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
 def test_a_command_ends_even_if_something_swallows_the_exception(number: int, tmp_path: Path) -> None:
     code = (
-        "import os, time; from gossim.cli import ending\n"
-        "ending.PATIENCE_S = 0.1; ending.handle_signals()\n"
+        "import os, time; from gossim.cli import shutdown\n"
+        "shutdown.PATIENCE_S = 0.1; shutdown.handle_signals()\n"
         f"try: os.kill(os.getpid(), {int(number)})\n"
         "except KeyboardInterrupt: time.sleep(60)"
     )
