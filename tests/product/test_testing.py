@@ -14,7 +14,7 @@ from support.algorithms import ALGORITHMS, PLAIN_ALONE
 from support.scenarios import only_arm, scenario
 
 
-@pytest.mark.sample("diloco", "slowmo")
+@pytest.mark.sample("diloco")
 @pytest.mark.parametrize("name", sorted(ALGORITHMS))
 def test_built_in_algorithms_pass(name: str) -> None:
     check_algorithm(ALGORITHMS[name], clusters=2, workers=3, alone_is_sgd=name not in PLAIN_ALONE)

@@ -66,6 +66,9 @@ STATES = {"momentum": 1, "adam with decay": 3}
 """Rows that an optimizer keeps for each worker."""
 
 
+@pytest.mark.sample(
+    "acid-momentum", "diloco-adam with decay", "extra-adam with decay", "hop-momentum", "swift-adam with decay"
+)
 @pytest.mark.parametrize(("name", "optimizer"), in_turn(sorted(ALGORITHMS), STATES))
 def test_rows_are_bounded_by_workers_and_messages(name: str, optimizer: str) -> None:
     """However long the run: for each worker and server parameters, gradient, the optimizer's state, a probe's copy and
@@ -88,7 +91,7 @@ def test_rows_are_bounded_by_workers_and_messages(name: str, optimizer: str) -> 
     assert most_in_flight < (150 if name == "swift" else 100)  # it sends to all, and never waits
 
 
-@pytest.mark.sample("hop-trajectory", "local_sgd-trajectory", "prague-trajectory")
+@pytest.mark.sample("local_sgd-trajectory")
 @pytest.mark.parametrize("run", [by_the_reference, trajectory])
 def test_a_probe_changes_nothing_else(algorithm: dict[str, Any], run) -> None:
     """To the bit, in single precision, where the company in which a gradient is computed may change its rounding."""
@@ -104,7 +107,7 @@ def test_a_probe_changes_nothing_else(algorithm: dict[str, Any], run) -> None:
     assert torch.equal(more_rows[-1], rows[-1])
 
 
-@pytest.mark.sample("decoupled_diloco", "eager_sgd", "gosgd_pull", "rennala", "slowmo")
+@pytest.mark.sample("decoupled_diloco", "gosgd_pull")
 def test_a_timeline_changes_nothing_else(algorithm: dict[str, Any]) -> None:
     arm = only_arm(algorithm=algorithm)
     (without, stats, rows), (with_it, same_stats, same_rows) = (
@@ -116,7 +119,7 @@ def test_a_timeline_changes_nothing_else(algorithm: dict[str, Any]) -> None:
     assert all(map(torch.equal, rows, same_rows))
 
 
-@pytest.mark.sample("decoupled_diloco", "gosgd_pull", "gossip_pga", "rennala")
+@pytest.mark.sample("decoupled_diloco", "rennala")
 def test_arms_are_paired(algorithm: dict[str, Any]) -> None:
     """A worker's k-th gradient takes the same time under every algorithm and network, but for those given up."""
     if algorithm["name"] in ("ringmaster", "rennala"):

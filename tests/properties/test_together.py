@@ -97,7 +97,7 @@ def test_results_do_not_depend_on_runs_batched_together(examples):
     check()
 
 
-@pytest.mark.sample("allreduce", "downpour", "sgp")
+@pytest.mark.sample("allreduce")
 @pytest.mark.parametrize("name", NAMES)
 def test_rates_share_a_clock_and_one_may_diverge(name):
     assert same_together(asked([name], (0.02, 1e200, 0.05))) == [(2, 3)]
@@ -115,6 +115,7 @@ def test_points_of_a_sweep_share_a_clock(pretend):
     assert shapes == [(2, 3)]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("optimizer", OPTIMIZERS[1:])
 def test_each_resumes_from_a_checkpoint_of_the_group(tmp_path, pretend, optimizer):
     described = asked(optimizer=optimizer, until={"time_s": 2})

@@ -199,7 +199,7 @@ def test_a_topology_with_the_same_period_still_uses_all_its_links(name):
     assert len(gossim.run(asked, gradients=False).exchanges) == 8 * 3
 
 
-@pytest.mark.sample("adpsgd", "extra", "gosgd_pull")
+@pytest.mark.sample("gosgd_pull")
 @pytest.mark.parametrize("name", [name for name, kind in registry.ALGORITHMS.items() if hasattr(kind, "exchanges_of")])
 def test_the_rules_of_every_algorithm_hold(name):
     algorithm = next(each for each in algorithms.ALGORITHMS.values() if each["name"] == name)

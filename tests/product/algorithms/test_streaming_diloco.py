@@ -88,6 +88,7 @@ def test_workers_wait_for_communication_longer_than_the_overlap() -> None:
     assert ("sending", 5.0, pytest.approx(5.2)) in own
 
 
+@pytest.mark.sample("fetched")
 @pytest.mark.parametrize("parameters", ["kept", "reset", "fetched"])
 def test_executors_agree_where_workers_of_streaming_diloco_fail(parameters: str) -> None:
     """The executors agree, the clock alone is that of the full run, and who comes back is in step with the others."""

@@ -61,7 +61,7 @@ def gpu(request, pretend):
         pretend.gpu()
 
 
-@pytest.mark.sample("stand-in-cnn", "stand-in-gpt", "cuda-cnn")
+@pytest.mark.sample("stand-in-cnn", "cuda-cnn")
 @pytest.mark.parametrize("model", MODELS)
 @pytest.mark.parametrize("device", ["stand-in", pytest.param("cuda", marks=NEEDS_CUDA)])
 def test_all_tables_equal_those_of_the_cpu_reference(device, model, pretend):

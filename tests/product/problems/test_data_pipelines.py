@@ -72,7 +72,7 @@ def described(problem, **more):
     return scenario(problem={"batch_size": 4} | problem, algorithm={"name": "allreduce"}, **sections | more)
 
 
-@pytest.mark.sample("random_dataset", "dictionaries", "cifar_recipe")
+@pytest.mark.sample("random_dataset", "cifar_recipe")
 @each_case
 def test_both_executors_match_a_plain_loop(case, tmp_path):
     problem, read = case(tmp_path)

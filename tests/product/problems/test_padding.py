@@ -69,6 +69,7 @@ MASKS = dict.fromkeys((ignoring, multiplied, with_z_loss, hardest), REAL)
 MASKS |= {weighted: ALL, without_prompt: ALL & (torch.arange(6) >= 2)}
 
 
+@pytest.mark.sample("ignoring-float32", "hardest-float32", "without_prompt-float32")
 @pytest.mark.parametrize("dtype", ["float32", pytest.param("float64", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("loss", MASKS)
 def test_token_metrics_skip_ignored_positions(loss, dtype):

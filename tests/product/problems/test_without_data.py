@@ -30,7 +30,7 @@ def test_averaging_is_the_powers_of_the_mixing_matrix(values):
     np.testing.assert_allclose(iterates(6, **averaging(values), **DPSGD), powers, **EXACT)
 
 
-@pytest.mark.sample("gosgd_push", "easgd", "allreduce", "downpour", "sgd")
+@pytest.mark.sample("sgd", "easgd")
 @pytest.mark.parametrize("name", ALGORITHMS)
 def test_every_algorithm_averages_or_is_rejected(name):
     sections = {**averaging([[value, 1] for value in VALUES]), "algorithm": ALGORITHMS[name], "probe": {"every_s": 300}}

@@ -74,6 +74,7 @@ def plain(kind):
     return described(kind, KINDS[kind][0])
 
 
+@pytest.mark.sample("replay", "trace", "measured", "edges")
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_table_means_the_same_however_it_is_saved(kind):
     for name, saved in SAVED.items():

@@ -190,7 +190,7 @@ class Interrupting(list):
         super().append(count)
 
 
-@pytest.mark.sample("gosgd_push", "downpour")
+@pytest.mark.sample("gosgd_push")
 @pytest.mark.parametrize("name", sorted(ALGORITHMS))
 def test_slow_gradients_have_checkpoints_inside_a_window(name, tmp_path, pretend):
     pretend.checkpoints_after(gradients=1000)

@@ -61,6 +61,7 @@ def test_a_finished_run_opens_and_is_not_run_again(caplog: pytest.LogCaptureFixt
     assert [message.startswith(warning) for message in caplog.messages].count(True) == 1
 
 
+@pytest.mark.sample("with a later key")
 @pytest.mark.usefixtures("later_key")
 def test_an_unfinished_run_resumes_and_keeps_its_finished_tasks() -> None:
     before = Results.open("unfinished").of_run("probes", "push", 0)
@@ -77,6 +78,7 @@ def test_an_unfinished_run_resumes_and_keeps_its_finished_tasks() -> None:
     assert (results.manifest["versions"]["gossim"], results.manifest["continued_by"]) == ("0.1.0", ["99.0"])
 
 
+@pytest.mark.sample("with a later key")
 @pytest.mark.usefixtures("later_key")
 def test_a_sweep_keeps_its_finished_points() -> None:
     before, watched = pd.read_parquet("sweep/sweep.parquet"), Watched()

@@ -41,6 +41,7 @@ def stored(folder, pretend):
         yield folder
 
 
+@pytest.mark.sample("finished", "real", "tuned", "unfinished")
 @pytest.mark.parametrize("run", RUNS)
 def test_every_stored_row_and_column_is_read(run: str, caplog: pytest.LogCaptureFixture) -> None:
     assert_read_completely(DATA / run)

@@ -226,9 +226,7 @@ def test_yaml_round_trips(value: Any) -> None:
     assert read_yaml(write_yaml({"key": value})) == {"key": value}
 
 
-@pytest.mark.sample(
-    "diloco_family.yaml", "families.yaml", "families_local_steps.yaml", "slow_link.yaml", "straggler.yaml"
-)
+@pytest.mark.sample("diloco_family.yaml", "straggler.yaml")
 @pytest.mark.parametrize("path", SHIPPED, ids=lambda path: path.name)
 def test_the_resolved_file_is_the_same_scenario(path: Path, tmp_path: Path) -> None:
     original = load(path)

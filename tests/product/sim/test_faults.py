@@ -62,6 +62,10 @@ def test_the_ledger_balances_at_every_event(name: str, cluster: dict[str, Any], 
         assert "every worker is down" in str(error)
 
 
+@pytest.mark.sample(
+    "acid", "adpsgd", "decentlam", "easgd", "el_oracle", "gossip_pga", "gossipgrad", "hierarchical", "hop", "noloco",
+    "osgp", "prague", "relay_sgd", "rennala", "sgp", "shatter", "slowmo"
+)  # fmt: skip
 @pytest.mark.parametrize("name", sorted(UNRELIABLE))
 def test_rows_do_not_leak_when_workers_crash(name: str) -> None:
     """Rows in use at the end are those of workers, optimizers and messages, after more than a hundred crashes."""
@@ -273,6 +277,7 @@ def test_a_synchronous_round_continues_after_its_timeout() -> None:
     assert steps_of(world) == [17, 17, 5 + 4, 17]
 
 
+@pytest.mark.sample("None-kept", "None-fetched", "0.25-fetched")
 @pytest.mark.parametrize("parameters", ["kept", "reset", "fetched"])
 @pytest.mark.parametrize("timeout_s", [None, 0.25])
 def test_synchronous_workers_stay_equal_under_failures(parameters: str, timeout_s: float | None) -> None:
@@ -515,6 +520,9 @@ def test_the_shared_parameters_are_lost_when_all_workers_are_down(parameters: st
     assert not torch.equal(by_time[1.5][0], expected)
 
 
+@pytest.mark.sample(
+    "adpsgd", "choco", "demo", "easgd", "gosgd_pull", "gradient_tracking", "moshpit", "prague", "ringmaster", "sparta"
+)
 @pytest.mark.parametrize("name", sorted(ALGORITHMS))
 def test_a_short_outage_causes_no_permanent_slowdown(name: str) -> None:
     """Worker 2 is down three times, for 5 s in all. Without a timeout, an algorithm either copes with that or is

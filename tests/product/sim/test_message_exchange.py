@@ -51,6 +51,11 @@ def run(collective, workers=4, compute_s=0.1, rounds=3, **sections):
     return world
 
 
+@pytest.mark.sample(
+    "direct-2", "direct-3", "direct-4", "direct-6", "hierarchical-2", "hierarchical-8", "parameter_server-3",
+    "parameter_server-6", "rabenseifner-3", "rabenseifner-6", "recursive_doubling-2", "recursive_doubling-6",
+    "ring-2", "ring-4", "tree-2", "tree-4", "tree-8"
+)  # fmt: skip
 @pytest.mark.parametrize(
     ("name", "workers"),
     [
@@ -76,6 +81,10 @@ def test_simulated_messages_match_the_formula_on_homogeneous_links(name: str, wo
     assert sent.clock.now_s == pytest.approx(plain.clock.now_s - earlier_s, rel=1e-9)
 
 
+@pytest.mark.sample(
+    "direct-none", "direct-fifo", "hierarchical-none", "parameter_server-none", "rabenseifner-none",
+    "rabenseifner-fair", "recursive_doubling-fifo", "ring-fifo", "tree-none", "tree-fair"
+)  # fmt: skip
 @pytest.mark.parametrize("sharing", ["none", "fifo", "fair"])
 @pytest.mark.parametrize("name", sorted(IN_ROUNDS))
 def test_formulas_depend_on_the_links_of_their_messages(name: str, sharing: str) -> None:

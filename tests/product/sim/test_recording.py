@@ -61,6 +61,7 @@ def test_local_steps_equal_an_explicit_loop_for_any_timeline(action):
         assert torch.equal(torch.stack(other_rows), torch.stack(rows))
 
 
+@pytest.mark.sample("wrap")
 @pytest.mark.parametrize("action", ["write", "wrap"])
 def test_results_depend_neither_on_seed_position_nor_on_probes(action):
     def final_loss(**sections):

@@ -40,6 +40,7 @@ def count_events(arm):
     return events
 
 
+@pytest.mark.sample("acid", "diloco", "extra", "hierarchical", "rennala", "swift")
 @pytest.mark.parametrize("name", REGISTRY)
 def test_a_copy_of_a_built_in_algorithm_has_the_same_capabilities_and_events(name, folder):
     original, copy = (only_arm(algorithm=a, until={"time_s": 2}) for a in (ALGORITHMS[name], copy_of(name, folder)))
@@ -49,6 +50,7 @@ def test_a_copy_of_a_built_in_algorithm_has_the_same_capabilities_and_events(nam
     assert count_events(copy) == count_events(original)
 
 
+@pytest.mark.sample("allreduce", "rennala")
 @pytest.mark.parametrize("name", ["gosgd_push", "allreduce", "local_sgd", "moshpit", "rennala"])
 def test_a_copy_of_a_built_in_algorithm_gives_the_same_tables(name, folder):
     original, copy = (

@@ -41,6 +41,7 @@ def test_executors_and_clock_agree(name: str) -> None:
         assert ledger(arm, 0, True, 50) == ledger(arm, 0, False, 50)
 
 
+@pytest.mark.sample("allreduce", "eager_sgd", "rennala", "ssp")
 @pytest.mark.parametrize("name", COMPRESSING)
 def test_without_compression_nothing_changes(name: str) -> None:
     plain, none = (

@@ -246,6 +246,7 @@ def test_a_mean_of_gradients_is_used_when_its_collective_is_over(momentum: float
     assert found.sums["a_sum"].iloc[-1] == 0
 
 
+@pytest.mark.sample(0, 7, 15, 30, 38, 46, 61, 69, 77, 80)
 @pytest.mark.parametrize("loss", [0.0, 0.3])
 @pytest.mark.parametrize(("name", "more"), [*((name, {}) for name in LINEAR), ("allreduce", {"backup": 1})])
 def test_as_many_gradients_are_used_as_steps_are_taken(name: str, more: dict[str, Any], loss: float) -> None:

@@ -64,6 +64,12 @@ def test_a_collective_of_one_worker_costs_nothing(name: str) -> None:
     assert cost(SPECS[name], 1) == (0.0, 0, 0)
 
 
+@pytest.mark.sample(
+    "direct-2", "direct-8", "direct-14", "gloo-2", "gloo-8", "gloo-14", "hierarchical-2", "hierarchical-8",
+    "hierarchical-15", "measured-3", "measured-9", "measured-15", "nccl-3", "nccl-15", "parameter_server-10",
+    "rabenseifner-4", "rabenseifner-16", "recursive_doubling-10", "ring-5", "ring-17", "ring_events-12", "tree-6",
+    "tree-19"
+)  # fmt: skip
 @pytest.mark.parametrize("workers", range(2, 20))
 @pytest.mark.parametrize("name", sorted(SPECS))
 def test_collective_cost_respects_lower_bound(name: str, workers: int) -> None:
@@ -76,6 +82,7 @@ def test_collective_cost_respects_lower_bound(name: str, workers: int) -> None:
     assert messages >= workers
 
 
+@pytest.mark.sample("direct", "hierarchical", "parameter_server", "tree")
 @pytest.mark.parametrize("name", sorted(SPECS))
 def test_the_collective_affects_only_the_round_duration(name: str) -> None:
     arm = only_arm(

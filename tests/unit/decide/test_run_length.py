@@ -15,6 +15,7 @@ def rounds(folder, logs, draws=False):
     return rounds_for_log(cluster, 321, seeds=3)
 
 
+@pytest.mark.sample("0-50", "40-200", "-1-50", "-1-2000")
 @pytest.mark.parametrize("length", [50, 200, 333, 2000])
 @pytest.mark.parametrize("position", [0, 40, -1])
 def test_a_stall_has_the_weight_that_it_has_in_the_log(tmp_path, length, position):

@@ -42,6 +42,7 @@ def part(amounts, name):
     return amount
 
 
+@pytest.mark.sample("even", "straggler", "heavy_tail")
 @pytest.mark.parametrize("cluster", CLUSTERS)
 def test_steps_of_workers_that_never_wait_are_estimated_within_a_factor_of_two(cluster):
     described = scenario(**{**SOME_TIME, **CLUSTERS[cluster]})
@@ -80,6 +81,7 @@ def test_parameters_of_a_custom_algorithm_are_not_interpreted() -> None:
     )
 
 
+@pytest.mark.sample("0.5", "20.0")
 @pytest.mark.parametrize("factor", [0.02, 0.5, 20.0])
 def test_slow_intervals_change_the_step_count_by_their_duration(factor: float) -> None:
     """Workers are faster, or slower, for a third of the time."""

@@ -80,6 +80,7 @@ def test_any_program_gives_the_rows_of_the_reference(windows):
             torch.testing.assert_close(rows, expected, rtol=1e-12, atol=1e-12)
 
 
+@pytest.mark.sample("sgd", "downpour", "gosgd_pull", "async_local_sgd", "decoupled_diloco")
 @pytest.mark.parametrize("name", ALGORITHMS)
 def test_every_algorithm_gives_the_rows_of_the_reference(name):
     workers = 1 if name == "sgd" else 4
@@ -88,6 +89,10 @@ def test_every_algorithm_gives_the_rows_of_the_reference(name):
     torch.testing.assert_close(rows, expected, rtol=1e-9, atol=1e-11)
 
 
+@pytest.mark.sample(
+    "sgd-gosgd_push", "sgd-allreduce", "sgd with decay-allreduce", "nesterov-gosgd_push", "adam-allreduce",
+    "adam with decay-allreduce", "adamw-allreduce"
+)  # fmt: skip
 @pytest.mark.parametrize("algorithm", ["gosgd_push", "allreduce"])
 @pytest.mark.parametrize("optimizer", OPTIMIZERS)
 def test_every_optimizer_gives_the_rows_of_the_reference(optimizer, algorithm):
@@ -175,6 +180,7 @@ def test_a_coefficient_that_overflows_float32_is_divergence():
         gossim.run(scenario(problem=DENSE, dtype="float32", optimizer={"learning_rate": 1e50}))
 
 
+@pytest.mark.sample("diloco")
 @pytest.mark.parametrize("name", ["allreduce", "diloco", "gosgd_push"])
 def test_a_resumed_run_has_the_bytes_of_an_uninterrupted_one(name, pretend, tmp_path):
     pretend.checkpoints_after(6)

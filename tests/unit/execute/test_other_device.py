@@ -66,6 +66,10 @@ def run_on(gpu, arm):
     return len(probed)
 
 
+@pytest.mark.sample(
+    "sgd", "dpsgd", "adpsgd", "gradient_tracking", "hierarchical", "extra", "slowmo", "async_local_sgd", "prague",
+    "el_oracle", "decoupled_diloco"
+)  # fmt: skip
 @pytest.mark.parametrize("name", ALGORITHMS)
 def test_every_algorithm_stays_on_its_device_and_never_synchronizes(name, gpu):
     alone = {"workers": 1} if name == "sgd" else {}

@@ -14,6 +14,10 @@ from support.processes import ran
 from support.registry import DATA
 
 
+@pytest.mark.sample(
+    "0.2-50-3", "0.2-101-3", "0.2-1797-3", "0.37-50-3", "0.37-101-3", "0.37-1797-3", "0.5-50-3", "0.5-101-3",
+    "0.5-1797-4"
+)  # fmt: skip
 @pytest.mark.parametrize("seed", range(5))
 @pytest.mark.parametrize("samples", [50, 101, 1797])
 @pytest.mark.parametrize("share", [0.2, 0.37, 0.5])

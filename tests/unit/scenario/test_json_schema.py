@@ -40,6 +40,10 @@ def test_the_schema_is_a_valid_json_schema() -> None:
     Draft202012Validator.check_schema(SCHEMA)
 
 
+@pytest.mark.sample(
+    "averaging", "consensus_noise", "diloco_gpt", "gpu_groups", "lora_finetuning", "regression", "straggler_batch_20",
+    "when_synchronous_wins"
+)  # fmt: skip
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
 def test_every_scenario_of_the_project_is_valid(path: Path) -> None:
     VALIDATOR.validate(read_yaml(path.read_text(encoding="utf-8")))

@@ -461,6 +461,7 @@ def test_a_graph_that_is_not_connected_is_not_run(monkeypatch: pytest.MonkeyPatc
         gossim.run(Scenario.parse({**BASE, "arms": arms}))
 
 
+@pytest.mark.sample("base_k", "equi_static", "hypercube", "mixing_matrix", "torus")
 def test_the_resolved_topology_is_read_back(written: dict[str, Any]) -> None:
     sgd: dict[str, Any] = {"algorithm": {"name": "sgd"}}
     for shared in ("complete", "torus", written):
