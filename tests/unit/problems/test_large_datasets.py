@@ -8,7 +8,7 @@ from torch.utils.data import Dataset
 
 import gossim
 from gossim import InputError
-from gossim.problems.data import _survey
+from gossim.problems.data import _generators, _survey
 from support.engine import gradients_of
 from support.scenarios import scenario
 
@@ -20,6 +20,7 @@ DIGEST_IN_0_2_0 = "321a203ed8f87c9e1c1d65c3d55ce6d9e4b3ce19bbc0bedebcbd5ef3d683b
 def low_limits(monkeypatch):
     monkeypatch.setattr(_survey, "MAX_READ", 100)
     monkeypatch.setattr(_survey, "INSPECTED", 30)
+    monkeypatch.setattr(_generators, "MAX_VISITED", 1000)
 
 
 class Ratings(Dataset):

@@ -38,6 +38,8 @@ class Samples(Dataset):
 
 @pytest.fixture
 def load(monkeypatch):
+    monkeypatch.setattr("gossim.problems.data._generators.MAX_VISITED", 1000)  # the search takes most of the time
+
     def loaded(*parts, **keys):
         monkeypatch.setitem(globals(), "factory", lambda: parts)
         return DataFactory.model_validate({"name": f"{__name__}:factory", **keys}).load()
@@ -50,7 +52,6 @@ def reads(data, index, keys):
     return data.train_x.reader.read(np.full(len(keys), index), np.array(keys))[0][:, 0]
 
 
-@pytest.mark.sample("torch", "numpy", "python", "Random")
 @pytest.mark.parametrize("draw", STATEFUL.values(), ids=STATEFUL)
 def test_a_single_random_sample_is_drawn_from_its_key(load, draw):
     data = load(ConcatDataset([Samples(70), Samples(1, lambda _: draw()), Samples(9)]), Samples(4))
@@ -62,7 +63,6 @@ def test_a_single_random_sample_is_drawn_from_its_key(load, draw):
     assert np.array_equal(reads(data, 69, [1, 2]), [69, 69])
 
 
-@pytest.mark.sample("torch", "global variable", "torch.Generator", "RandomState")
 @pytest.mark.parametrize("draw", STATEFUL.values(), ids=STATEFUL)
 def test_a_transform_too_rare_to_observe_is_not_frozen(load, draw):
     assert load(ConcatDataset([Samples(30), Samples(1, lambda _: float(draw() < 1e-12))]), Samples(4)).in_files
