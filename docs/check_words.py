@@ -19,11 +19,20 @@ READ = (
 PROSE = {tokenize.COMMENT, tokenize.STRING, getattr(tokenize, "FSTRING_MIDDLE", tokenize.STRING)}
 
 
-def avoided(text: str) -> dict[re.Pattern[str], str]:
-    """Return a pattern for each line `words -> better` of a list, with what is better."""
+def avoided(text: str) -> dict[str, str]:
+    """Return the words of each line `words -> better` of a list, with what is better."""
     lines = [line.partition(" -> ") for line in text.splitlines() if line and not line.startswith("#")]
+    return {words: better for words, _, better in lines}
+
+
+def pattern_of(words: str) -> re.Pattern[str]:
     gap = r"\s+(?:# )?"  # also from one line to the next
-    return {re.compile(rf"\b{words.replace(' ', gap)}\b", re.IGNORECASE): better for words, _, better in lines}
+    return re.compile(rf"\b{words.replace(' ', gap)}\b", re.IGNORECASE)
+
+
+def only_words(text: str) -> str:
+    """Return the words of a text in lower case, each between spaces."""
+    return " ".join(["", *re.findall(r"\w+", text.lower()), ""])
 
 
 def prose(path: Path) -> Iterator[tuple[int, str]]:
@@ -38,10 +47,14 @@ def prose(path: Path) -> Iterator[tuple[int, str]]:
             yield token.start[0], re.sub(r"\{[^{}\n]*\}", "{}", token.string)
 
 
-def findings(path: Path, words: dict[re.Pattern[str], str]) -> Iterator[str]:
+def findings(path: Path, words: dict[str, str]) -> Iterator[str]:
     """Yield `file:line: 'words': rather ...` for each place in `path`."""
+    whole = only_words(path.read_text(encoding="utf-8"))
+    suspects = {pattern_of(phrase): better for phrase, better in words.items() if only_words(phrase) in whole}
+    if not suspects:  # as in most files, which then need not be tokenized
+        return
     for start, text in prose(path):
-        for pattern, better in words.items():
+        for pattern, better in suspects.items():
             for found in pattern.finditer(text):
                 line = start + text.count("\n", 0, found.start())
                 yield f"{path}:{line}: '{' '.join(found[0].split())}': rather {better}"

@@ -92,6 +92,9 @@ def _dct_basis(side: int, dtype: torch.dtype, device: torch.device) -> torch.Ten
     return (waves / torch.linalg.vector_norm(waves, dim=1, keepdim=True)).to(dtype)
 
 
+__all__ = ["FUNCTIONS", "columns"]
+
+
 def apply(functions: Sequence[Any], *rows: torch.Tensor) -> torch.Tensor:
     """Apply one function per row. All must have the same type; each argument and the result are `(count, dim)`."""
     return FUNCTIONS[type(functions[0])](functions, *rows)

@@ -180,9 +180,10 @@ class Scenario(Compared):
 
     def _conflicting_metric(self) -> Violation | None:
         """Return a violation for a metric whose unit or `better` direction differs between arms, or None."""
+        measured = self.measured
         for name, arm in self.arms.items():
             for index, metric in enumerate(arm.problem.measured_metrics if arm.problem else ()):
-                if metric.measure != self.measured[metric.column]:
+                if metric.measure != measured[metric.column]:
                     rule = f"{metric.column} has a different unit or `better` direction in another arm"
                     return Violation(("arms", name, "problem", "metrics", str(index)), metric.name, rule)
         return None
