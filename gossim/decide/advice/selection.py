@@ -39,7 +39,7 @@ from .candidates import (
     timing_scenario,
 )
 from .remedies import balanced_batches
-from .short_runs import accumulation_of
+from .short_runs import accumulation_of, is_periodic
 
 MIN_PERIOD = 4
 """The lower bound on the shorter period of local SGD."""
@@ -209,6 +209,8 @@ class CandidateSelector:
 
     def _backup(self, cluster: Arm) -> Named:
         """Yield all-reduce with the best number of backup workers. Of two workers, one is a backup only if it helps."""
+        if cluster.workers == 2 and is_periodic(cluster, self.algorithms[ALLREDUCE].arm):
+            return  # the same worker would be first in every round, which is the candidate `alone`
         backup = synchronous.best_backup(cluster, reduction_s_per_byte=self.reduction_s_per_byte)
         if cluster.workers > 2 or backup.gain > 1:
             dropped = "slowest gradient" if backup.workers == 1 else f"{backup.workers} slowest gradients"
