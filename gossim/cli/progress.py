@@ -1,4 +1,4 @@
-"""Former location of `gossim.runner.progress_bars`, which the scripts of gossim 0.2.0 import."""
+"""An import path for `gossim.runner.progress_bars` that the scripts of gossim 0.2.0 use."""
 
 from ..runner.progress_bars import LiveProgress, SweepBar
 

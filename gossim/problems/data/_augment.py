@@ -1,4 +1,4 @@
-"""The settings of image augmentation. `problems.views` applies them."""
+"""The settings of image augmentation. `problems.sampling.views` applies them."""
 
 from __future__ import annotations
 

@@ -61,7 +61,7 @@ METRICS: dict[str, BuiltInMetric] = {
     "rmse": BuiltInMetric(Measure("", "lower"), ("regression",)),
     "r2": BuiltInMetric(Measure("", "higher"), ("regression",)),
 }
-"""The built-in metrics, by the name used in scenarios. `problems.meters` computes them."""
+"""The built-in metrics, by the name used in scenarios. `problems.scoring.meters` computes them."""
 
 DEFAULT_METRICS: dict[Task, tuple[str, ...]] = {
     "classification": ("accuracy",),
