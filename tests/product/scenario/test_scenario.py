@@ -233,7 +233,7 @@ def test_the_resolved_file_is_the_same_scenario(path: Path, tmp_path: Path) -> N
     again = tmp_path / "scenario.yaml"
     again.write_text(original.to_yaml())
     assert load(again) == original
-    assert yaml.safe_load(again.read_text())["dtype"] == "float32"
+    assert yaml.safe_load(again.read_text())["dtype"] == original.dtype  # defaults are written too
 
 
 SECTIONS = st.fixed_dictionaries(
