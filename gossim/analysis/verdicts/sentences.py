@@ -189,7 +189,9 @@ class _Pair:
             if len(charges) < self.seeds:
                 notes.append(self._reached(name, "it"))
         every_s = self.comparison.resolution_s(*self.names)
-        return notes + [f"resolution {every_s:g} s"] * (every_s > COARSE_RESOLUTION * min(self.medians.values()))
+        if every_s > COARSE_RESOLUTION * min(self.medians.values()):
+            notes.append(f"resolution {every_s:g} s")
+        return notes
 
     def _interval(self, one: float, other: float, formatter: Callable[[float], str]) -> str:
         if math.isnan(one):
