@@ -27,7 +27,7 @@ from ...analysis.final_average import average_over_links
 from ...analysis.significance import by_median, median
 from ...analysis.summary import TIME_TO_MODEL
 from ...analysis.verdicts.paired import RunComparison
-from ...errors import InputError, RunError, ScenarioError
+from ...errors import InputError, RunError, ScenarioError, error_summary
 from ...estimates.cost import mean_gradient_s
 from ...estimates.limits import require_feasible
 from ...files.atomic import delete, delete_drafts, write_text
@@ -253,7 +253,7 @@ def _entrants(scenario: Scenario, cell: Cell, seeds: int) -> Entrants:
             try:
                 _with(data, {name: {"algorithm": algorithm}}, source)
             except ScenarioError as error:
-                controls.notes.append(f"{algorithm['name']} is left out: {'; '.join(error.problems)}")
+                controls.notes.append(f"{algorithm['name']} is left out: {error_summary(error)}")
             else:
                 arms[name] = {"algorithm": algorithm}
                 families.setdefault(family, []).append(name)
