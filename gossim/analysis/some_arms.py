@@ -9,6 +9,7 @@ from typing import Self
 import pandas as pd
 
 from ..errors import InputError, nearest
+from ..scenario.scenario import Scenario
 from ..tables.columns import TABLES
 from ..tables.run_data import Origin, RunData, origins_of_one
 
@@ -20,14 +21,18 @@ class SomeArms(RunData):
     In figures, each arm keeps the colour that it has in the full run.
 
     Attributes:
-        every: The origins of all arms of the full run, by name. They determine the colours.
+        whole: The full run, whose arms determine the colours.
     """
 
-    every: dict[str, Origin]
+    whole: RunData
 
     @property
     def origins(self) -> dict[str, Origin]:
-        return self.every
+        return self.whole.origins
+
+    @property
+    def whole_scenario(self) -> Scenario:
+        return self.whole.whole_scenario
 
     @classmethod
     def of(cls, results: RunData, names: Sequence[str]) -> Self:
@@ -46,7 +51,7 @@ class SomeArms(RunData):
             scenario=results.scenario.model_copy(update={"arms": kept}),
             manifest={**results.manifest, "runs": [e for e in results.manifest["runs"] if e["arm"] in kept]},
             **{name: frame[frame["arm"].isin(list(kept))] for name, frame in tables.items()},
-            every=results.origins,
+            whole=results,
         )
 
 

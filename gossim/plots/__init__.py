@@ -1,6 +1,6 @@
 """The figures of a run, with one kind of figure per module.
 
-`Results.plot` draws them. The only public name here is `style`, which gives a custom figure the same appearance.
+`Results.plot` draws them. The public names here, `style` and `arm_colours`, give a custom figure the same appearance.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from .consensus import consensus, gradient_gap, mean_error
 from .contraction import contraction
 from .custom import logs, measures
 from .distance_maps import pairwise_distances, worker_distances
+from .drawing.arm_styles import arm_colours
 from .drawing.downsampling import thin_probes
 from .eigenmodes import eigenmodes
 from .gradient_weights import weight_map, weight_sums
@@ -32,7 +33,7 @@ from .time_shares import time_shares
 from .timeline import timeline
 from .worker_values import worker_values
 
-__all__ = ["style"]
+__all__ = ["arm_colours", "style"]
 
 FIGURES: dict[str, Callable[[RunData], Figure | None]] = {
     "values": worker_values,

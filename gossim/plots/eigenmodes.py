@@ -9,7 +9,7 @@ from matplotlib.figure import Figure
 
 from ..analysis.contraction import rounding_floor
 from ..tables.run_data import RunData
-from .drawing.arm_styles import COLOURS
+from .drawing.arm_styles import PALETTE
 from .drawing.axes import log_scale
 from .drawing.layout import finish_figure
 from .drawing.panels import panels
@@ -82,7 +82,7 @@ def _draw_curves(axes: Axes, curves: pd.DataFrame) -> None:
         size="mode",
         units="stretch",
         estimator=None,
-        palette={ALL: "0.82", OTHERS: "0.3", **dict(zip(modes, COLOURS, strict=False))},
+        palette={ALL: "0.82", OTHERS: "0.3", **dict(zip(modes, PALETTE.values(), strict=False))},
         sizes={label: points(9 if label == ALL else 2.5) for label in curves},
         marker="o",
         markersize=points(5),

@@ -115,6 +115,11 @@ class RunData:
         """For each arm, the run that it comes from and its name in that run."""
         return origins_of_one(self.scenario)
 
+    @property
+    def whole_scenario(self) -> Scenario:
+        """The scenario with all arms of `origins`, also those that a view of the run leaves out."""
+        return self.scenario
+
 
 class Table:
     """A descriptor for a table attribute of `RunData`. A table on disk is loaded on first access."""

@@ -36,3 +36,8 @@ class SweepData:
     def origins(self) -> dict[str, Origin]:
         """The origin of each arm. All arms come from run 0 and keep their names."""
         return origins_of_one(self.scenario)
+
+    @property
+    def whole_scenario(self) -> Scenario:
+        """The scenario with all arms of `origins`."""
+        return self.scenario

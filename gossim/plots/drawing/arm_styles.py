@@ -2,19 +2,56 @@
 
 from __future__ import annotations
 
+import colorsys
+import itertools
+from collections.abc import Iterator
 from typing import Any
 
 from matplotlib.colors import to_rgb
 
+from ...scenario.arm import Arm
 from ...tables.run_data import RunData
 from ...tables.sweep_data import SweepData
 from ..style import points
 
-COLOURS = ("#0173b2", "#de8f05", "#029e73", "#d55e00", "#cc78bc", "#ca9161", "#fbafe4", "#949494")
-"""seaborn's `colorblind` palette."""
+Colour = tuple[float, ...]
 
-PALETTE_SIZE = len(COLOURS)
-"""The number of distinct colours. With more arms, the colours repeat with the next dash pattern."""
+PALETTE = {
+    "amber": "#e6a000",
+    "violet": "#7a52c7",
+    "green": "#029e73",
+    "wine": "#a3245c",
+    "olive": "#8f9a1b",
+    "pink": "#e58ac8",
+    "sky": "#56b4e9",
+    "teal": "#1c6e73",
+    "brown": "#8c5a3c",
+    "mint": "#7fd6a4",
+    "tan": "#d1ab80",
+    "lavender": "#b3a7ee",
+    "grey": "#949494",
+    "vermilion": "#d9480f",
+    "blue": "#0173b2",
+}
+"""The colours, in the order in which arms without a usual colour get them. All show on white and on black."""
+
+ONE_WORKER = "sgd on one worker"
+
+USUAL_COLOURS = {
+    "gosgd_push": "blue",
+    "gosgd_pull": "sky",
+    "allreduce": "vermilion",
+    "dpsgd": "green",
+    "adpsgd": "teal",
+    "local_sgd": "pink",
+    "diloco": "violet",
+    "sgd": "grey",
+    ONE_WORKER: "brown",
+}
+"""The colours of the algorithms that are compared most often."""
+
+GOLDEN_RATIO = 1.618034
+"""Multiples of it, modulo 1, are spread evenly for any number of them."""
 
 DASHES = ("", (4, 1.5), (1, 1), (6, 1.5, 1, 1.5), (9, 2))
 
@@ -27,39 +64,69 @@ DARKER = 0.6
 """The brightness of the second run's colours relative to the first, so that overlapping lines stay visible."""
 
 
-def _palette_positions(results: RunData | SweepData) -> dict[str, tuple[int, int]]:
-    """Return for each arm the number of completed cycles through the palette and the index of its colour."""
-    names = list(dict.fromkeys(origin.arm for origin in results.origins.values()))
-    return {arm: divmod(names.index(origin.arm), PALETTE_SIZE) for arm, origin in results.origins.items()}
+def arm_colours(results: RunData | SweepData) -> dict[str, Colour]:
+    """Return the colour that each arm has in gossim's figures.
 
+    No two arms of a run share a colour. Common algorithms, such as `allreduce` and `gosgd_push`, have the same colour
+    in every run. If several arms use one of them, the arm with the algorithm's name gets it, or else the first. In a
+    comparison of two runs, arms with the same name share a hue, which is darker in the second run.
 
-def arm_colours(results: RunData | SweepData) -> dict[str, tuple[float, ...]]:
-    """Return the colour of each arm.
+    Args:
+        results: The results of a run or a sweep.
 
-    In a comparison of two runs, arms with the same name share a hue, which is darker in the second run.
+    Returns:
+        Red, green and blue between 0 and 1, by the name of the arm.
     """
-    hues = [to_rgb(colour) for colour in COLOURS]
     origins = results.origins
-    return {
-        arm: tuple(part * DARKER ** origins[arm].place for part in hues[index])
-        for arm, (_, index) in _palette_positions(results).items()
-    }
+    arms: dict[str, Arm] = {}
+    for name, origin in origins.items():
+        arms.setdefault(origin.arm, results.whole_scenario.arms[name])
+    hues = _usual_hues(arms)
+    taken = set(hues.values())
+    free = (hue for hue in _all_hues() if hue not in taken)
+    hues |= {name: next(free) for name in arms if name not in hues}
+    return {name: tuple(part * DARKER**origin.place for part in hues[origin.arm]) for name, origin in origins.items()}
+
+
+def _usual_hues(arms: dict[str, Arm]) -> dict[str, Colour]:
+    """Return the usual colour of each algorithm that has one, by the name of the arm that gets it."""
+    owners: dict[str, str] = {}
+    for name, arm in arms.items():
+        algorithm = arm.algorithm.name
+        kind = ONE_WORKER if algorithm == "sgd" and arm.workers == 1 else algorithm
+        if kind not in owners or name == algorithm:
+            owners[kind] = name
+    return {name: to_rgb(PALETTE[USUAL_COLOURS[kind]]) for kind, name in owners.items() if kind in USUAL_COLOURS}
+
+
+def _all_hues() -> Iterator[Colour]:
+    """Yield the palette, and then any number of further colours."""
+    yield from map(to_rgb, PALETTE.values())
+    for index in itertools.count():
+        lightness = 0.6 if index % 2 else 0.4
+        yield colorsys.hls_to_rgb(index * GOLDEN_RATIO % 1, lightness, 0.7)
+
+
+def _positions(results: RunData | SweepData) -> dict[str, tuple[int, int]]:
+    """Return for each arm the number of completed cycles through the markers, and its place in the cycle."""
+    names = list(dict.fromkeys(origin.arm for origin in results.origins.values()))
+    return {arm: divmod(names.index(origin.arm), len(MARKERS)) for arm, origin in results.origins.items()}
 
 
 def arm_dashes(results: RunData | SweepData) -> dict[str, Any]:
     """Return the dash pattern of each arm.
 
-    In a comparison of two runs, the arms of the second run are dashed. In a single run with more arms than colours,
-    arms that share a colour have different patterns.
+    In a comparison of two runs, the arms of the second run are dashed. In a single run with more arms than markers,
+    arms that share a marker have different patterns.
     """
     if any(origin.place for origin in results.origins.values()):
         return {arm: ("", SECOND_RUN)[origin.place] for arm, origin in results.origins.items()}
-    return {arm: DASHES[cycle % len(DASHES)] for arm, (cycle, _) in _palette_positions(results).items()}
+    return {arm: DASHES[cycle % len(DASHES)] for arm, (cycle, _) in _positions(results).items()}
 
 
 def arm_markers(results: RunData | SweepData) -> dict[str, str]:
     """Return the marker of each arm. Marker and dash pattern together identify an arm without colour."""
-    return {arm: MARKERS[(cycle + index) % len(MARKERS)] for arm, (cycle, index) in _palette_positions(results).items()}
+    return {arm: MARKERS[(cycle + index) % len(MARKERS)] for arm, (cycle, index) in _positions(results).items()}
 
 
 def arm_look(results: RunData | SweepData, arm: str) -> dict[str, Any]:

@@ -144,7 +144,7 @@ def test_forty_arms_look_different_without_colour(recorded: Results) -> None:
         for arm in recorded.scenario.arms
     ]
     assert len({look[1:] for look in looks}) == 40
-    assert len({look[0] for look in looks}) == 8
+    assert len({look[0] for look in looks}) == 40
     (axes,) = drawn(recorded, ["loss"])["loss"].axes
     curves = [line for line in axes.get_lines() if np.size(line.get_xdata()) > 2]
     assert [(line.get_color(), line.get_marker()) for line in curves] == [(look[0], look[2]) for look in looks]
