@@ -9,12 +9,28 @@ import typer
 
 from ..errors import printable
 from ..process.console import new_console, show_warnings
-from .log_options import Clock, Column, DropAbove, Pattern, StepsPerRow, Subtract, Unit, WarmUp, Where, WorkerColumn
+from .log_options import (
+    LOG,
+    Clock,
+    Column,
+    DropAbove,
+    Pattern,
+    StepsPerRow,
+    Subtract,
+    Unit,
+    WarmUp,
+    Where,
+    WorkerColumn,
+)
 from .options import Changes, Jobs, Quiet, parse_set_option, permit_imports
 
+STEPS = "Step times (required: a log or a trace as FILE, or both of these)"
+LINKS = "Links (required: --latency and --bandwidth, --network, or --places)"
+MODEL = "Model (required: --model-size, or --model and --data)"
 
-def _option(metavar: str, text: str, **kwargs: Any) -> Any:
-    return typer.Option(metavar=metavar, help=text, **kwargs)
+
+def _option(metavar: str, text: str, group: str | None = None, **kwargs: Any) -> Any:
+    return typer.Option(metavar=metavar, help=text, rich_help_panel=group, **kwargs)
 
 
 Files = Annotated[
@@ -29,14 +45,15 @@ Files = Annotated[
 def advise_command(
     files: Files = None,
     step_time: Annotated[
-        str | None, _option("TIME", "Time per step, e.g. 120ms or 3.5it/s, instead of a file.")
+        str | None, _option("TIME", "Time per step, e.g. 120ms or 3.5it/s, instead of a file.", STEPS)
     ] = None,
-    workers: Annotated[int | None, _option("M", "Number of workers, if no file states it.", min=2)] = None,
+    workers: Annotated[int | None, _option("M", "Number of workers, if no file states it.", STEPS, min=2)] = None,
     latency: Annotated[
         list[str] | None,
         _option(
             "TIME|FILE",
             "One-way latency, e.g. 1ms, a matrix, or the output of ping. With --places: within=5us,between=40ms.",
+            LINKS,
         ),
     ] = None,
     bandwidth: Annotated[
@@ -45,25 +62,32 @@ def advise_command(
             "RATE|FILE",
             "Bandwidth, e.g. 1Gbit/s, a matrix, or the output of iperf3. With --places: "
             "within=400Gbit/s,between=10Gbit/s.",
+            LINKS,
         ),
     ] = None,
     network: Annotated[
-        list[Path] | None, _option("FILE", "Fit latency and bandwidth to the output of nccl-tests or gossim.measure.")
+        list[Path] | None,
+        _option("FILE", "Fit latency and bandwidth to the output of nccl-tests or gossim.measure.", LINKS),
     ] = None,
     places: Annotated[
-        str | None, _option("P=N,…", "Workers per location, e.g. us=4,europe=4. Links default to those of a cloud.")
+        str | None,
+        _option("P=N,…", "Workers per location, e.g. us=4,europe=4. Links default to those of a cloud.", LINKS),
     ] = None,
     model: Annotated[
-        str | None, _option("NAME", "Model to train, e.g. logistic, module:Net, '{name: mlp, hidden: [64]}'.")
+        str | None, _option("NAME", "Model to train, e.g. logistic, module:Net, '{name: mlp, hidden: [64]}'.", MODEL)
     ] = None,
-    data: Annotated[str | None, _option("NAME|FILE", "Training data, e.g. digits, mine.npz, module:function.")] = None,
-    batch_size: Annotated[int | None, _option("N", "Batch size per worker  [default: 32]")] = None,
-    model_size: Annotated[str | None, _option("SIZE", "Size of the real model's parameters, e.g. 500MB.")] = None,
+    data: Annotated[
+        str | None, _option("NAME|FILE", "Training data, e.g. digits, mine.npz, module:function.", MODEL)
+    ] = None,
+    batch_size: Annotated[int | None, _option("N", "Batch size per worker  [default: 32]", MODEL)] = None,
+    model_size: Annotated[
+        str | None, _option("SIZE", "Size of the real model's parameters, e.g. 500MB.", MODEL)
+    ] = None,
     message_bits: Annotated[
-        int | None, _option("16|32", "Bits per number in --model-size; with 16, no 16-bit saving is offered.")
+        int | None, _option("16|32", "Bits per number in --model-size; with 16, no 16-bit saving is offered.", MODEL)
     ] = None,
     optimizer: Annotated[
-        str | None, _option("NAME", "Your optimizer, e.g. adamw, '{name: sgd, momentum: 0.9}'  [default: sgd]")
+        str | None, _option("NAME", "Your optimizer, e.g. adamw, '{name: sgd, momentum: 0.9}'  [default: sgd]", MODEL)
     ] = None,
     price: Annotated[str | None, _option("AMOUNT", "Price per worker and hour, e.g. 2.5EUR or '$2.49/hr'.")] = None,
     column: Column = None,
@@ -77,7 +101,10 @@ def advise_command(
     warm_up: WarmUp = None,
     drop_above: DropAbove = None,
     independent: Annotated[
-        bool, typer.Option("--independent", help="Draw each worker's step times from the whole log at random.")
+        bool,
+        typer.Option(
+            "--independent", help="Draw each worker's step times from the whole log at random.", rich_help_panel=LOG
+        ),
     ] = False,
     changes: Changes = [],  # noqa: B006 (typer reads it and never changes it)
     what_if: Annotated[list[str], _option("KEY=VALUE", "Also evaluate this change; *= multiplies.")] = [],  # noqa: B006
@@ -94,7 +121,17 @@ def advise_command(
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Show how the input is understood, and stop.")] = False,
     quiet: Quiet = False,
 ) -> None:
-    """Compare algorithms by training time and cost on your cluster."""
+    r"""Compare algorithms by training time and cost on your cluster.
+
+    Three inputs are required: the step times, the links and the model. Give each as a file, with the options of its
+    group, or in a scenario.
+
+    Examples:
+        gossim advise --step-time 120ms --workers 4 --latency 0.1ms \
+            --bandwidth 10Gbit/s --model-size 100MB
+        gossim advise steps.csv --latency 1ms --bandwidth 1Gbit/s \
+            --model logistic --data digits --dry-run
+    """
     arguments = dict(locals())
     from ..decide.advice.inputs.options import Options
     from ..decide.advice.inputs.parse import ask

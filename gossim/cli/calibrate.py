@@ -44,6 +44,9 @@ def calibrate_command(
     """Fit the `network:` section to measured message times.
 
     Prints the fitted latency, bandwidth and overhead, and the residuals of the fit.
+
+    Examples:
+        gossim calibrate times.csv --bandwidth 1Gbit/s
     """
     import yaml
 

@@ -13,10 +13,13 @@ from ..process.console import new_console
 def doctor_command(
     device: Annotated[str, typer.Option(metavar="D", help="The device to test: auto, cpu or cuda.")] = "auto",
 ) -> None:
-    """Show the device, cores and memory that gossim will use, and test them.
+    """Show and test the device, cores and memory that gossim uses.
 
     Short runs of an MLP, a CNN and a transformer are compared with the reference executor on the CPU, and timed. The
     exit status is 1 if one of them fails or disagrees.
+
+    Examples:
+        gossim doctor --device cpu
     """
     from rich import box
     from rich.table import Table

@@ -57,6 +57,10 @@ def import_command(
     """Convert the step times of a profiler or a log to a CSV file.
 
     A scenario can replay it with `compute.time_s: {replay: CSV, …}`.
+
+    Examples:
+        gossim import log train.csv --column step_ms --out steps.csv
+        gossim import kineto rank0.json rank1.json --out steps.csv
     """
     from ..files.guards import require_suffix
     from ..readers.hints import OPTIONS

@@ -22,9 +22,13 @@ def lab_command(
     no_open: Annotated[bool, typer.Option("--no-open", help="Do not open a browser.")] = False,
     quiet: Quiet = False,
 ) -> None:
-    """Watch a scenario in the browser, event by event, and change it by hand.
+    """Watch a scenario in the browser, and change it by hand.
 
     The default scenario is plain averaging. The page also has five lessons. It is served only to this machine.
+
+    Examples:
+        gossim lab
+        gossim lab straggler
     """
     permit_imports()
     from ..interactive.server import LabServer

@@ -42,7 +42,13 @@ def list_command(
         ),
     ] = None,
 ) -> None:
-    """List the names that a scenario can use, or explain one."""
+    """List the names that a scenario can use, or explain one.
+
+    Examples:
+        gossim list algorithms
+        gossim list gosgd_push
+        gossim list topologies --workers 32
+    """
     from .catalogue import catalogue, explain_name, needs, overview
 
     if workers is not None and topic not in (None, Topic.TOPOLOGIES):

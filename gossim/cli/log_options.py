@@ -2,35 +2,40 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 
+LOG = "How to read a log (optional)"
+
+
+def _option(*names: str, **kwargs: Any) -> Any:
+    return typer.Option(*names, rich_help_panel=LOG, **kwargs)
+
+
 Column = Annotated[
-    str | None, typer.Option(metavar="NAME", help="The column of step times, or one for each worker, as in a_ms,b_ms.")
+    str | None, _option(metavar="NAME", help="The column of step times, or one for each worker, as in a_ms,b_ms.")
 ]
 Clock = Annotated[
-    str | None, typer.Option(metavar="NAME", help="A column of timestamps, whose differences are the step times.")
+    str | None, _option(metavar="NAME", help="A column of timestamps, whose differences are the step times.")
 ]
 WorkerColumn = Annotated[
     str | None,
-    typer.Option(metavar="NAME", help="The columns that identify a worker, e.g. rank, host,gpu, file or none."),
+    _option(metavar="NAME", help="The columns that identify a worker, e.g. rank, host,gpu, file or none."),
 ]
-Unit = Annotated[
-    str | None, typer.Option("--unit", metavar="UNIT", help="The unit of the step times, e.g. ms or it/s.")
-]
+Unit = Annotated[str | None, _option("--unit", metavar="UNIT", help="The unit of the step times, e.g. ms or it/s.")]
 Pattern = Annotated[
     str | None,
-    typer.Option(metavar="REGEX", help="For a text log: megatron, torchtitan, or a regular expression for the time."),
+    _option(metavar="REGEX", help="For a text log: megatron, torchtitan, or a regular expression for the time."),
 ]
-Where = Annotated[str | None, typer.Option(metavar="NAME=VALUE", help="Use only these rows, e.g. mode=train.")]
+Where = Annotated[str | None, _option(metavar="NAME=VALUE", help="Use only these rows, e.g. mode=train.")]
 StepsPerRow = Annotated[
-    int | None, typer.Option(metavar="N", min=1, help="The number of steps that the time in a row covers.")
+    int | None, _option(metavar="N", min=1, help="The number of steps that the time in a row covers.")
 ]
 Subtract = Annotated[
-    str | None, typer.Option(metavar="TIME|NAME", help="The communication in each logged step: a time or a column.")
+    str | None, _option(metavar="TIME|NAME", help="The communication in each logged step: a time or a column.")
 ]
 WarmUp = Annotated[
-    int | None, typer.Option(metavar="N", min=0, help="Drop the first N times of each worker  [default: detected]")
+    int | None, _option(metavar="N", min=0, help="Drop the first N times of each worker  [default: detected]")
 ]
-DropAbove = Annotated[str | None, typer.Option(metavar="TIME", help="Drop the steps that take longer, e.g. 10s.")]
+DropAbove = Annotated[str | None, _option(metavar="TIME", help="Drop the steps that take longer, e.g. 10s.")]

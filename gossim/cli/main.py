@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Callable
 from typing import Annotated, Any
 
 import typer
-from typer.core import TyperGroup
 
 from .._version import __version__
 from ..errors import InputError, RunError, printable
@@ -18,6 +18,7 @@ from .advise import advise_command
 from .backend_choice import follow_rank_0
 from .calibrate import calibrate_command
 from .doctor import doctor_command
+from .help_pages import CommandHelp, MainHelp
 from .import_ import import_command
 from .lab import lab_command
 from .list_ import list_command
@@ -38,7 +39,7 @@ from .validate import validate_command
 from .weights import weights_command
 
 
-class _Commands(TyperGroup):
+class _Commands(MainHelp):
     def invoke(self, ctx: Any) -> Any:
         try:
             return super().invoke(ctx)
@@ -54,28 +55,25 @@ app = typer.Typer(
     rich_markup_mode=None,
     pretty_exceptions_enable=False,
 )
-for command in (
-    run_command,
-    new_command,
-    reproduce_command,
-    advise_command,
-    rank_command,
-    map_command,
-    sweep_command,
-    merge_command,
-    tune_command,
-    validate_command,
-    list_command,
-    plot_command,
-    report_command,
-    lab_command,
-    trace_command,
-    weights_command,
-    import_command,
-    calibrate_command,
-    doctor_command,
-):
-    app.command(command.__name__.removesuffix("_command"))(command)
+COMMANDS: dict[str, list[Callable[..., None]]] = {
+    "Start": [run_command, new_command, list_command, validate_command, lab_command],
+    "Compare": [
+        tune_command,
+        map_command,
+        rank_command,
+        advise_command,
+        sweep_command,
+        merge_command,
+        reproduce_command,
+    ],
+    "Inspect": [plot_command, report_command, trace_command, weights_command],
+    "Measure": [import_command, calibrate_command, doctor_command],
+}
+"""The commands, in the groups and the order of `gossim --help`."""
+
+for group, commands in COMMANDS.items():
+    for command in commands:
+        app.command(command.__name__.removesuffix("_command"), cls=CommandHelp, rich_help_panel=group)(command)
 
 
 def _show_version(requested: bool) -> None:

@@ -36,6 +36,9 @@ def map_command(
     """Map which of gossip, local SGD and synchronous SGD is soonest.
 
     The map covers straggler severity and link speed, for persistent and for random stragglers. Every cell is tuned.
+
+    Examples:
+        gossim map straggler --factors 1,2,5
     """
     permit_imports()
     slowdowns = _numbers("--factors", factors, None)

@@ -23,6 +23,9 @@ def merge_command(
     """Merge the parts of a sweep.
 
     The table and figures are the same as those of a single sweep over all points.
+
+    Examples:
+        gossim merge runs/part1 runs/part2 --out runs/merged
     """
     if imports:
         permit_imports()

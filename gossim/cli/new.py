@@ -35,6 +35,10 @@ def new_command(
 
     The JSON schema is written next to a scenario, so that an editor can complete and validate its keys. `course` is the
     scenario of the exercises in the manual.
+
+    Examples:
+        gossim new straggler --out mine.yaml
+        gossim new notebooks
     """
     if name == NOTEBOOKS:
         _copy_notebooks(Path(NOTEBOOKS if out is None else out))

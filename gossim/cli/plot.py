@@ -112,6 +112,9 @@ def plot_command(
     """Draw the figures of a run, of two runs, or of a sweep.
 
     For a sweep, the curves of all points are drawn in the same figures.
+
+    Examples:
+        gossim plot runs/straggler --style paper --format pdf --out figures
     """
     from ..results import Results
     from ..tables.run_directory import RunDirectory

@@ -41,6 +41,9 @@ def rank_command(
 
     Every entrant gets the same number of trials over its learning rate, momentum and main parameter. Entrants can be
     added to a stored ranking.
+
+    Examples:
+        gossim rank --small gosgd_push dpsgd
     """
     from ..decide.ranking.directory import PAGE, Ranking, rules_in
     from ..decide.ranking.findings import format_time, summary

@@ -21,6 +21,9 @@ def report_command(
     """Write an HTML report with the table, curves and an animation.
 
     The report is a single self-contained file that works offline.
+
+    Examples:
+        gossim report runs/straggler
     """
     from ..results import Results
     from ..tables.run_directory import RunDirectory

@@ -35,9 +35,13 @@ def reproduce_command(
     finished: Annotated[Path | None, typer.Option("--from", metavar="DIR", help=FROM)] = None,
     jobs: Jobs = None,
 ) -> None:
-    """Run published experiments, and compare the results with their sources.
+    """Run published experiments, and compare with their sources.
 
     Each is an ordinary scenario, which `gossim new NAME` copies. A difference from the source is not an error.
+
+    Examples:
+        gossim reproduce
+        gossim reproduce fastest_weights
     """
     from ..published.catalogue import RESULTS
     from ..published.comparison import LEGEND, TOO_NOISY, compare

@@ -85,6 +85,11 @@ def run_command(
     """Run a scenario, print its table, and write tables and figures.
 
     Every arm runs with every seed. Then the arms are compared.
+
+    Examples:
+        gossim run straggler
+        gossim run straggler --controls
+        gossim run straggler --set until.time_s=20 --vary workers=8,16
     """
     permit_imports()
     if real and split:

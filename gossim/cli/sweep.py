@@ -50,6 +50,10 @@ def sweep_command(
     """Run a scenario at every point of its `sweep:`.
 
     Points that are already finished are not run again.
+
+    Examples:
+        gossim sweep straggler_sweep
+        gossim sweep straggler_sweep --part 1/2 --out runs/part1
     """
     permit_imports()
     announce_reading(scenario, quiet)

@@ -22,6 +22,9 @@ def trace_command(
     """Export the workers' timelines as a Chrome trace.
 
     Open the file with ui.perfetto.dev or chrome://tracing.
+
+    Examples:
+        gossim trace runs/straggler --arm gosgd_push
     """
     from ..analysis.export.chrome_trace import write_trace
     from ..tables.run_directory import RunDirectory

@@ -62,9 +62,13 @@ def tune_command(
     quiet: Quiet = False,
     no_limits: NoLimits = False,
 ) -> None:
-    """Find the best learning rate, or another hyperparameter, for each arm.
+    """Choose each arm's learning rate, or another hyperparameter.
 
     Each arm is tried with every value on trial seeds. Then it runs with its best value on the scenario's seeds.
+
+    Examples:
+        gossim tune lossy_network --over optimizer.learning_rate=0.1,0.3,1,3
+        gossim tune straggler --controls
     """
     permit_imports()
     if not (over or controls):

@@ -17,6 +17,9 @@ def validate_command(scenario: ScenarioFile, imports: Imports = False) -> None:
 
     Custom algorithms and models are checked only with --import, which runs their code. Errors in loading data or
     building models may appear only when the scenario runs.
+
+    Examples:
+        gossim validate mine.yaml
     """
     from ..files.trust import Trust, trusting
     from ..scenario.yaml_file import read_scenario

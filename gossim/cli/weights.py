@@ -32,6 +32,9 @@ def weights_command(
     """Compute the weight of each gradient in the final model.
 
     Repeats the run as a timing-only simulation, then prints and plots the sums of the weights.
+
+    Examples:
+        gossim weights runs/straggler --arm gosgd_push
     """
     from ..results import Results
     from ..tables.run_directory import RunDirectory
