@@ -191,13 +191,9 @@ def test_every_column_is_explained(table: str) -> None:
         assert column.meaning
 
 
-def test_the_commands_have_the_options_that_the_page_lists() -> None:
-    synopsis = page("commands").partition("## Synopsis")[2].partition("\n## ")[0]
-    listed = {
-        command: set(re.findall(r"--[a-z-]+", options))
-        for command, options in re.findall(r"^    gossim (\w+)(.*(?:\n     .*)*)", synopsis, re.MULTILINE)
-    }
-    assert listed == {name: options - {"--help"} for name, options in options_by_command().items()}
+def test_the_page_of_the_commands_begins_with_a_link_for_each() -> None:
+    table = page("commands").partition("\n## ")[0]
+    assert re.findall(r"\| \[`(\w+)[^`]*`\]\(", table) == list(options_by_command())
 
 
 def test_the_sweep_that_is_shown_is_one() -> None:

@@ -116,3 +116,9 @@ def options_by_command():
         }
         for name, command in typer.main.get_command(app).commands.items()
     }
+
+
+def parse_command_line(arguments):
+    """Parse the arguments of `gossim` without running the command. Raises typer's error if they are invalid."""
+    name, *rest = arguments
+    typer.main.get_command(app).commands[name].make_context(name, rest)
