@@ -35,74 +35,77 @@ extra: {generator: false, polyfills: [javascripts/iframe-worker.js]}
 extra_css: [stylesheets/site.css]
 
 nav:
-  - Start: index.md
-  - Installation: install.md
-  - First run: first_run.md
-  - Gallery: gallery.md
-  - Which algorithm: algorithms.md
-  - Coming from …: coming_from.md
-  - Glossary: glossary.md
-  - Describe your cluster:
-      - Overview: your_cluster.md
-      - Advice: advice.md
+  - Start:
+      - Overview: index.md
+      - Installation: install.md
+      - First run: first_run.md
+      - Gallery: gallery.md
+      - Glossary: glossary.md
+      - FAQ and limits: faq.md
+  - For students:
+      - Playground and exercises: teaching.md
+      - Notebooks:
+          - 1. Averaging by gossip: notebooks/1_averaging_by_gossip.md
+          - 2. GoSGD on two parameters: notebooks/2_gosgd_on_two_parameters.md
+          - 3. Stragglers: notebooks/3_stragglers.md
+          - 4. Consensus distance: notebooks/4_consensus_distance.md
+          - 5. Choosing an algorithm for your cluster: notebooks/5_choosing_for_a_cluster.md
+          - 6. Writing a custom algorithm: notebooks/6_your_own_algorithm.md
+          - 7. A small language model: notebooks/7_a_small_language_model.md
+      - Consensus experiments: consensus.md
+      - Graphs and weights: graphs.md
+  - For researchers:
+      - Write an algorithm:
+          - Tutorial: write_your_own_algorithm.md
+          - Examples: algorithm_examples.md
+          - Worker methods: worker_methods.md
+          - Low-level reference: low_level.md
+      - Compare fairly: comparing.md
+      - Algorithms: algorithms.md
+      - Train your model:
+          - A complete example: your_own_problem.md
+          - Data: custom_data.md
+          - Models, losses and metrics: custom_models.md
+          - Pretrained models: pretrained_models.md
+          - Optimizers: optimizers.md
+      - Reproduce a paper:
+          - Published results: published.md
+          - Published recipes: recipes.md
+      - Coming from another tool: coming_from.md
+  - For engineers:
+      - Your cluster: your_cluster.md
+      - Getting advice: advice.md
       - Step times: step_times.md
       - Links: links.md
-      - Graphs and weights: graphs.md
-      - Input files: input_files.md
-  - Train your model:
-      - Tutorial: your_own_problem.md
-      - Data: custom_data.md
-      - Models: custom_models.md
-      - Pretrained models: pretrained_models.md
-      - Losses and metrics: custom_losses.md
-      - Optimizers: optimizers.md
-      - Published recipes: recipes.md
-      - Trained models: trained_models.md
-  - Consensus experiments: consensus.md
-  - Published results: published.md
-  - Write an algorithm:
-      - Tutorial: write_your_own_algorithm.md
-      - Worker methods: worker_methods.md
-      - Examples: algorithm_examples.md
-      - Low-level reference: low_level.md
-  - Run:
+      - Real machines: real.md
+  - Reference:
       - Commands: commands.md
+      - Scenario file: scenario.md
+      - Results: recorded.md
+      - Input files: input_files.md
+      - How the advice is made: advice_reference.md
       - Stop, resume, scale out: reliability.md
       - GPUs: gpu.md
-      - Real machines: real.md
-  - Look up:
-      - Scenario reference: scenario.md
-      - Results: recorded.md
-      - Comparing and plotting: comparing.md
-  - Evaluate gossim:
-      - FAQ and limits: faq.md
-      - Validation: validation.md
-      - Performance: performance.md
-      - How it works: architecture.md
-      - Compatibility: stable.md
-      - Changes: changes.md
-  - Teach:
-      - Teaching: teaching.md
-      - 1. Averaging by gossip: notebooks/1_averaging_by_gossip.md
-      - 2. GoSGD on two parameters: notebooks/2_gosgd_on_two_parameters.md
-      - 3. Stragglers: notebooks/3_stragglers.md
-      - 4. Consensus distance: notebooks/4_consensus_distance.md
-      - 5. Choosing an algorithm for your cluster: notebooks/5_choosing_for_a_cluster.md
-      - 6. Writing a custom algorithm: notebooks/6_your_own_algorithm.md
-      - 7. A small language model: notebooks/7_a_small_language_model.md
-  - Reference:
-      - Run, load, results: api/index.md
-      - Scenario: api/scenario.md
-      - Algorithms: api/algorithms.md
-      - Times and faults: api/times.md
-      - Network and collectives: api/network.md
-      - Topologies: api/topologies.md
-      - Problems: api/problems.md
-      - Optimizers and schedules: api/optimizers.md
-      - Worker and base classes: api/worker.md
-      - Testing an algorithm: api/testing.md
-      - Custom analyses and figures: api/analysis.md
-      - Theory: api/theory.md
+      - Python API:
+          - Run, load, results: api/index.md
+          - Scenario: api/scenario.md
+          - Algorithms: api/algorithms.md
+          - Times and faults: api/times.md
+          - Network and collectives: api/network.md
+          - Topologies: api/topologies.md
+          - Problems: api/problems.md
+          - Optimizers and schedules: api/optimizers.md
+          - Worker and base classes: api/worker.md
+          - Testing an algorithm: api/testing.md
+          - Custom analyses and figures: api/analysis.md
+          - Theory: api/theory.md
+      - About gossim:
+          - Validation: validation.md
+          - Evidence for the algorithms: evidence.md
+          - Performance: performance.md
+          - How it works: architecture.md
+          - Compatibility: stable.md
+          - Changes: changes.md
 
 validation:
   nav: {omitted_files: warn, not_found: warn, absolute_links: warn}

@@ -131,7 +131,7 @@ def table() -> str:
     for row in rows():
         name = f"seconds per step, `{row.case}`" if row.within is None else "gain of the first choice"
         lines.append(f"| {name} | {row.simulated:.3f} | {row.measured:.3f} | {row.ratio:.3f} |")
-    machine = f"Measured with torch {stored['torch']} on {stored['cores']} cores, at a load of {stored['load']}."
+    machine = f"Measured with torch {stored['torch']} on {stored['cores']} cores."
     return "\n".join([*lines, "", machine, ""])
 
 

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import csv
-import math
 import os
 import platform
 from collections.abc import Sequence
 from pathlib import Path
+from statistics import median
 
 from gossim.files.atomic import write_text
 
-from .row import Row
+from .row import TOTAL, WAITING, Row
 
 PAGE = Path(__file__).parents[2] / "docs" / "validation.md"
+REAL_PROCESSES = ("recorded processes", "processes on this machine")
 COLUMNS = ("part", "case", "quantity", "measured", "simulated", "ratio", "goal", "met")
 BEGIN, END = "<!-- table: make validation writes what follows -->\n", "<!-- end of the table -->\n"
 
@@ -22,22 +23,35 @@ def written(rows: Sequence[Row]) -> None:
     """Write the summary between the page's two markers, and all rows beside the page."""
     before, _, rest = PAGE.read_text(encoding="utf-8").partition(BEGIN)
     _, _, after = rest.partition(END)
-    load = f"load {os.getloadavg()[1]:.1f} in the last 5 minutes"
-    machine = f"Python {platform.python_version()}, {os.cpu_count()} cores, {load}"
-    text = f"{before}{BEGIN}\nMade by `make validation` on {machine}.\n\n{summary(rows)}\n{END}{after}"
+    machine = f"Python {platform.python_version()} and {os.cpu_count()} cores"
+    text = f"{before}{BEGIN}\n{headline(rows)}\n\n{summary(rows)}\nMeasured with {machine}.\n\n{END}{after}"
     write_text(PAGE, text)
     with PAGE.with_suffix(".csv").open("w", encoding="utf-8", newline="") as file:
         csv.writer(file, lineterminator="\n").writerows([COLUMNS, *map(cells, rows)])
 
 
+def headline(rows: Sequence[Row]) -> str:
+    """Return the sentences that say how well the runs of real processes are predicted."""
+    real = [row for row in rows if row.part in REAL_PROCESSES and row.ratio is not None]
+    totals = [row for row in real if row.within == TOTAL]
+    waits = [row for row in real if row.within == WAITING]
+    return (
+        f"**In these runs of real processes, gossim predicts totals such as steps, messages and run times within "
+        f"{max(_errors(totals)):.1%}**, and {_met(totals)} of {len(totals)} within {TOTAL:.0%}.\n"
+        f"Waiting times and staleness are less accurate: {_met(waits)} of {len(waits)} are within {WAITING:.0%}."
+    )
+
+
 def summary(rows: Sequence[Row]) -> str:
-    """Return a table with the number of comparisons in each part, and how many meet their goal."""
-    lines = ["| part | comparisons | with a goal | met | worst ratio |", "|---|---|---|---|---|"]
-    for part in dict.fromkeys(row.part for row in rows):
-        own = [row for row in rows if row.part == part]
-        judged = [row for row in own if row.met is not None]
-        met = sum(row.met is True for row in judged)
-        lines.append(f"| {part} | {len(own)} | {len(judged)} | {met} | {_shown(_worst(own))} |")
+    """Return a table with the errors of the comparisons that have the same part and goal."""
+    lines = ["| part | goal | comparisons | met | median error | largest error |", "|---|--:|--:|--:|--:|--:|"]
+    for part, within in dict.fromkeys((row.part, row.within) for row in rows):
+        own = [row for row in rows if (row.part, row.within) == (part, within)]
+        errors = _errors(own)
+        goal = "–" if within is None else f"{100 * within:g}%"
+        met = "–" if within is None else _met(own)
+        spread = f"{median(errors):.1%} | {max(errors):.1%}" if errors else "– | –"
+        lines.append(f"| {part} | {goal} | {len(own)} | {met} | {spread} |")
     return "\n".join(lines) + "\n"
 
 
@@ -53,6 +67,9 @@ def _shown(ratio: float | None) -> str:
     return "" if ratio is None else f"{ratio:.3f}"
 
 
-def _worst(rows: Sequence[Row]) -> float | None:
-    ratios = [row.ratio for row in rows if row.ratio is not None]
-    return max(ratios, key=lambda ratio: abs(math.log(ratio)) if 0 < ratio < math.inf else math.inf, default=None)
+def _errors(rows: Sequence[Row]) -> list[float]:
+    return [abs(row.ratio - 1) for row in rows if row.ratio is not None]
+
+
+def _met(rows: Sequence[Row]) -> int:
+    return sum(row.met is True for row in rows)

@@ -1,4 +1,4 @@
-"""Every algorithm states how it was checked, and the validation page shows it."""
+"""Every algorithm states how it was checked, and docs/evidence.md shows it."""
 
 import re
 import runpy
@@ -13,8 +13,8 @@ GENERATOR = runpy.run_path(str(ROOT / "docs" / "hooks" / "evidence.py"))
 
 def test_the_evidence_table_is_current_and_complete():
     page = GENERATOR["PAGE"].read_text(encoding="utf-8")
-    assert page == GENERATOR["with_tables"](page), "run: python docs/hooks/evidence.py"
-    assert re.findall(r"^\| `(\w+)` \|(?:[^|\n]+\|){3}$", page, re.MULTILINE) == list(ALGORITHMS)
+    assert page == GENERATOR["with_table"](page), "run: python docs/hooks/evidence.py"
+    assert sorted(re.findall(r"\[`(\w+)`\]\(api/algorithms", page)) == sorted(ALGORITHMS)
 
 
 @pytest.mark.parametrize(

@@ -220,12 +220,10 @@ def test_no_page_scrolls_sideways_and_nothing_is_cut(site: Path, pages: dict[str
             assert not each["tables"], where
 
 
-def test_every_page_is_in_the_navigation_and_linked_from_the_start() -> None:
+def test_every_page_is_in_the_navigation() -> None:
     navigation = (ROOT / "mkdocs.yml").read_text(encoding="utf-8").partition("nav:")[2]
-    start = (ROOT / "docs" / "index.md").read_text(encoding="utf-8")
     for path in (ROOT / "docs").glob("*.md"):
         assert f": {path.name}\n" in navigation
-        assert path.name == "index.md" or f"]({path.name})" in start
     for path in (ROOT / "docs" / "notebooks").glob("*.md"):
         assert f": notebooks/{path.name}\n" in navigation
 

@@ -22,7 +22,10 @@ def test_a_row_meets_its_goal_within_the_tolerance() -> None:
     absent = Row("a", "b", "c", 1.0, None, 0.05, "why")
     assert (absent.ratio, absent.met) == (None, None)
     assert page.cells(absent) == ("a", "b", "c", "1", "why", "", "0.05", "")
-    assert page.summary([absent, Row("a", "b", "c", 2.0, 1.0, 0.1)]).splitlines()[-1] == "| a | 2 | 1 | 0 | 0.500 |"
+    assert page.summary([absent, Row("a", "b", "c", 2.0, 1.0, 0.1)]).splitlines()[2:] == [
+        "| a | 5% | 1 | 0 | – | – |",
+        "| a | 10% | 1 | 0 | 50.0% | 50.0% |",
+    ]
 
 
 def test_synchronous_rounds_agree_with_hand_arithmetic() -> None:

@@ -3,7 +3,7 @@
 The pseudo-code uses the gradients of the run, after checking the points at which they were taken.
 
 The rules in all test_published*.py files were restated within this project, some from memory, so they are not
-independent evidence. docs/validation.md lists what each algorithm was compared with.
+independent evidence. Each algorithm's docstring says what it was compared with.
 """
 
 from __future__ import annotations
