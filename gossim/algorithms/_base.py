@@ -128,6 +128,10 @@ class Algorithm(Frozen):
         """Return whether the topology has an effect with these hyperparameters. By default, this is `uses_topology`."""
         return self.uses_topology
 
+    def agrees_after_rounds(self) -> bool:
+        """Return whether all workers take the same parameters after every few local steps. Figures then say so."""
+        return False
+
     def reads_values(self) -> bool:
         """Return whether values may decide what happens, so that the timing cannot be simulated without gradients.
 

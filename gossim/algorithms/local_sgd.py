@@ -64,6 +64,9 @@ class LocalSGD(WithErrorFeedback, FederatedRounds):
             reasons["proximal_mu"] = "because the only step of a period starts at the average"
         return reasons
 
+    def agrees_after_rounds(self) -> bool:
+        return self.clients_per_round is None and self.timeout_s is None
+
     def worker(self, w: Worker) -> Process:
         if self.samples_clients(w.workers):
             yield from self.train_as_client(w, self.period, self.compresses, self.reset_optimizer, self.proximal_mu)

@@ -13,7 +13,7 @@ from .drawing.axes import log_scale
 from .drawing.layout import entries_of, finish_figure
 from .drawing.lines import band, by_time, lines
 from .drawing.panels import single_panel
-from .names import as_label
+from .names import as_label, as_text
 from .style import points, title
 
 
@@ -112,6 +112,9 @@ def _plot_disagreement(
     lines(results, curves if positive is None else positive, axes, "time_s", measure)
     axes.set(xlabel="; ".join(filter(None, [f"{results.time_words} [s]", band(curves)])), title=title(results))
     axes.set(ylabel=label)
+    if measure == "consensus_distance" and (hidden := _hidden_sawteeth(results, curves)):
+        note = f"{', '.join(hidden)}: 0 after each average, which falls between probes or differs between seeds"
+        axes.set_xlabel(f"{axes.get_xlabel()}\n{as_text(note)}")
     if all_curves["time_s"].max() > 0:
         axes.set_xlim(0, all_curves["time_s"].max())
     if positive is not None:
@@ -132,6 +135,14 @@ def _plot_disagreement(
             axes.plot([], [], **arm_look(results, arm), label=as_label(f"{arm}: exactly 0 throughout"))
     entries = entries_of([axes])
     return finish_figure(figure, entries)
+
+
+def _hidden_sawteeth(results: RunData, curves: pd.DataFrame) -> list[str]:
+    """Return the arms whose workers agree after each round, although their mean curve never returns to 0."""
+    means = curves[curves["time_s"] > 0].groupby(["arm", "time_s"])["consensus_distance"].mean()
+    lowest = means.groupby(level="arm").min()
+    arms = results.scenario.arms
+    return [name for name, arm in arms.items() if lowest.get(name, 0) > 0 and arm.algorithm.agrees_after_rounds()]
 
 
 def _draw_predictions(results: RunData, axes: Axes, excluded: list[str]) -> None:

@@ -17,6 +17,7 @@ from ..tables.sweep_data import SweepData
 from .drawing.arm_styles import arm_colours, arm_look
 from .drawing.axes import log_scale
 from .drawing.layout import entries_of, finish_figure
+from .key_labels import key_label
 from .names import as_label, as_text
 from .style import Look, points, style, title
 from .sweep_panels import (
@@ -85,7 +86,7 @@ def _draw_figure(results: SweepData, completed: pd.DataFrame, measure: str, key:
         axes.set_title(as_text(f"{other.rpartition('.')[2]} = {name}") if other else title(results))
         axes.set(xlabel="", ylabel="")
     _configure_axes(grid[0], results.table[key], completed, measure)
-    figure.supxlabel(as_text(key) + _error_bar_caption(results), fontsize="medium")
+    figure.supxlabel(as_text(key_label(key)) + _error_bar_caption(results), fontsize="medium")
     figure.supylabel(_measure_label(results, measure), fontsize="medium", multialignment="center")
     if other:
         figure.suptitle(title(results) + values_left_out(results, other))

@@ -16,6 +16,7 @@ from ..analysis.verdicts.sweeps import median_speedups, time_column
 from ..tables.sweep_data import SweepData
 from .drawing.axes import log_scale
 from .drawing.layout import entries_of, finish_figure
+from .key_labels import key_label
 from .names import as_label, as_text
 from .style import points, title
 from .sweep_panels import (
@@ -89,13 +90,13 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
     number_axis(grid[0], results.table[key])
     repeats = results.scenario.repeats
     seeds = f"   (bars: lowest to highest of {repeats} seeds)" if repeats > 1 else ""
-    figure.supxlabel(as_text(key) + seeds, fontsize="medium")
+    figure.supxlabel(as_text(key_label(key)) + seeds, fontsize="medium")
     average = "with" if time_column(results.table) == TIME_TO_MODEL else "without"
     measure = f"speedup in median time (below 1: slower),\n{average} the final average"
     figure.supylabel(measure, fontsize="medium", multialignment="center")
     subset_note = f"\n{len(arms)} of {len(others)} arms" if len(arms) < len(others) else ""
     figure.suptitle(title(results) + values_left_out(results, other) + subset_note)
-    return finish_figure(figure, entries_of(grid), heading=as_text(other.rpartition(".")[2]) if other else None)
+    return finish_figure(figure, entries_of(grid), heading=as_text(key_label(other)) if other else None)
 
 
 def _draw_panel(

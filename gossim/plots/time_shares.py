@@ -16,9 +16,15 @@ from .names import as_text
 from .style import SHOWN_WORKERS, points, title
 from .timeline import ACTIVITIES
 
+ALIKE = 0.02
+"""Workers share one bar if no activity's fraction of the time differs by more than this between any two of them."""
+
 
 def time_shares(results: RunData) -> Figure | None:
-    """Draw each worker's time breakdown over all seeds. Above SHOWN_WORKERS workers, draw only the total."""
+    """Draw each worker's time breakdown over all seeds.
+
+    If an arm's workers are ALIKE, or more than SHOWN_WORKERS, only their total is drawn.
+    """
     shares = {
         arm: _time_fractions(results.activities[results.activities["arm"] == arm]) for arm in results.scenario.arms
     }
@@ -30,9 +36,8 @@ def time_shares(results: RunData) -> Figure | None:
     )
     for axes, (arm, fractions) in zip(grid, shares.items(), strict=True):
         _draw_stacked_bars(axes, fractions)
-        axes.set(
-            title=as_text(arm), ylabel="worker", xlim=(0, 1), yticks=range(len(fractions)), yticklabels=fractions.index
-        )
+        axes.set(title=as_text(arm + _goodput_note(results, arm)), ylabel="worker", xlim=(0, 1))
+        axes.set(yticks=range(len(fractions)), yticklabels=fractions.index)
         axes.set_ylim(len(fractions) - 0.4, -0.6)
         axes.grid(axis="y", visible=False)
     grid[-1].xaxis.set_major_formatter(PercentFormatter(1))
@@ -53,10 +58,25 @@ def _time_fractions(activities: pd.DataFrame) -> pd.DataFrame:
     """
     spent = activities.groupby("worker")[[f"{kind}_s" for kind in ACTIVITIES]].sum()
     spent.columns = pd.Index(ACTIVITIES)
-    if len(spent) > SHOWN_WORKERS:
-        spent = spent.sum().to_frame(f"all {len(spent)}").T
-    spent = spent[spent.sum(axis=1) > 0]
-    return spent.div(spent.sum(axis=1), axis=0)
+    fractions = _normalised(spent)
+    are_alike = len(fractions) == len(spent) > 1 and (fractions.max() - fractions.min()).max() <= ALIKE
+    if are_alike or len(spent) > SHOWN_WORKERS:
+        return _normalised(spent.sum().to_frame(f"all {len(spent)}").T)
+    return fractions
+
+
+def _normalised(spent: pd.DataFrame) -> pd.DataFrame:
+    totals = spent.sum(axis=1)
+    return spent[totals > 0].div(totals[totals > 0], axis=0)
+
+
+def _goodput_note(results: RunData, arm: str) -> str:
+    """Return a note for the title of an arm that restarts: work that a restart discards still counts as computing."""
+    probes = results.probes
+    if results.scenario.arms[arm].restart is None or "goodput" not in probes:
+        return ""
+    goodput = probes[probes["arm"] == arm].groupby("seed")["goodput"].last().mean()
+    return f": goodput {goodput:.1%}; computing includes discarded work"
 
 
 def _draw_stacked_bars(axes: Axes, fractions: pd.DataFrame) -> None:

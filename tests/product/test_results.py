@@ -364,8 +364,8 @@ def test_figures_show_the_recorded_data(run: tuple[Results, Path]) -> None:
     assert [axes.get_title() for axes in figures["timeline"].axes] == list(SMALL["arms"])
     shares = figures["time_shares"].axes
     assert [axes.get_title() for axes in shares] == list(SMALL["arms"])
-    for axes, arm in zip(shares, results.scenario.arms.values(), strict=True):
-        for place in range(arm.workers):
+    for axes in shares:
+        for place in axes.get_yticks():
             bars: Any = axes.patches
             widths = [bar.get_width() for bar in bars if bar.get_y() == place - 0.375]
             assert sum(widths) == pytest.approx(1)

@@ -69,3 +69,9 @@ def test_a_single_probe_is_drawn_as_a_marker() -> None:
     assert drawn == [[0, 4]]
     assert axes.get_lines()[0].get_marker() == "o"
     assert on_page(results, "once")[1] == [[0, 4]]
+
+
+@pytest.mark.parametrize(("distances", "is_noted"), [([0, 2, 1, 4], True), ([0, 2, 0, 4], False)])
+def test_a_sawtooth_that_the_probes_miss_is_noted(distances: list[float], is_noted: bool) -> None:
+    axes, _ = curve(probed({"rounds": [distances] * 2}), "rounds")
+    assert ("rounds: 0 after each average" in axes.get_xlabel()) == is_noted

@@ -15,6 +15,7 @@ from matplotlib.figure import Figure
 
 import gossim
 from gossim.analysis.verdicts.sweeps import median_speedups
+from gossim.plots.key_labels import key_label
 from gossim.plots.sweep import draw_sweep
 from gossim.plots.sweep_panels import MAX_SHOWN
 from gossim.plots.sweep_speedup import speedups
@@ -327,3 +328,17 @@ def test_sweep_figure_labels_do_not_overlap_and_are_not_clipped(arms: int, width
     for name in ("sweep", "speedup") if arms == 2 else ("sweep",):
         check(figures[name])
     assert legend_labels(figures["sweep"])[:arms] == list(named_arms)
+
+
+@pytest.mark.parametrize(
+    ("key", "label"),
+    [
+        ("workers", "workers"),
+        ("compute.stragglers.0.factor", "slowdown of the straggler [×]"),
+        ("network.bandwidth_bytes_per_s", "bandwidth [bytes/s]"),
+        ("faults.1.at_s", "faults: at [s]"),
+        ("arms.p_0.1.algorithm.outer.learning_rate", "outer: learning rate, in p_0.1"),
+    ],
+)
+def test_an_axis_describes_its_key_in_words(key: str, label: str) -> None:
+    assert key_label(key) == label

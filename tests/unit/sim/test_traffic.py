@@ -219,6 +219,14 @@ def test_many_workers_are_aggregated_in_figures() -> None:
     assert [label.get_text() for label in axes.get_yticklabels()] == ["all 40"]
 
 
+@pytest.mark.parametrize(("factor", "bars"), [(1, ["all 3"]), (2, ["0", "1", "2"])])
+def test_workers_that_spend_their_time_alike_share_a_bar(factor: int, bars: list[str]) -> None:
+    compute = {"time_s": 0.1, "stragglers": [{"workers": [0], "factor": factor}]}
+    results = gossim.run(scenario(workers=3, compute=compute, algorithm={"name": "allreduce"}), gradients=False)
+    (axes,) = figure_of(results, "time_shares").axes
+    assert [label.get_text() for label in axes.get_yticklabels()] == bars
+
+
 @pytest.mark.sample("0.002-gosgd_push", "0.3-adpsgd", "0.3-gosgd_pull", "0.3-dpsgd", "0.3-easgd")
 @pytest.mark.parametrize(
     "own",
