@@ -21,6 +21,11 @@ class ACiD(Compressing):
     """A²CiD²: asynchronous pairwise gossip with continuous-time momentum, which accelerates averaging on poorly
     connected graphs.
 
+        algorithm: {name: acid, exchanges_per_gradient: 1}
+
+    Use it to study accelerated asynchronous gossip on a sparse graph, such as a ring; it needs a fixed undirected
+    graph.
+
     Each worker holds parameters x and an auxiliary vector x̃, initially equal. Before each event at a worker, the two
     are mixed over the time s since its previous event, measured in units of its mean gradient time:
 

@@ -18,6 +18,10 @@ from ._families import BetweenExchanges, unfit_in_pairs
 class ADPSGD(BetweenExchanges, Compressing):
     """AD-PSGD: in every step, a worker averages with one random neighbour while it computes its gradient.
 
+        algorithm: {name: adpsgd}
+
+    Use it when workers differ in speed and should not wait for each other's gradients; it needs an undirected graph.
+
     For worker i and a random neighbour j:
 
         g ← ∇L^i(x_i)

@@ -16,6 +16,13 @@ from ._families import Overlapping
 class AllReduce(WithErrorFeedback, Overlapping):
     """Synchronous SGD: in every round, all workers apply the mean of their gradients.
 
+        algorithm: {name: allreduce, collective: ring}
+
+    Use it as the synchronous baseline, which is what DistributedDataParallel computes; without `backup` or `timeout_s`,
+    every round waits for the slowest worker.
+
+    Each round is:
+
         x ← x − η (1/M) Σ_m ∇L^m(x)
 
     With `problem.weighting: samples`, the mean is Σ_m n_m ∇L^m / Σ_m n_m over the gradients that arrive in time, where

@@ -17,6 +17,10 @@ class AsyncLocalSGD(WithErrorFeedback, LocalStepsWithServer):
     """Asynchronous local SGD: workers send the update from several local steps to a server with delayed Nesterov
     momentum.
 
+        algorithm: {name: async_local_sgd, local_steps: 10, server_rate: 0.1}
+
+    Use it for DiLoCo-style training with workers of unequal speed; it needs a server.
+
     A worker takes H = `local_steps` optimizer steps from the server's x to reach y, sends g = x − y, and receives the
     server's new x. The server applies every g, but updates its momentum m only after every N of them. For the t-th g,
     counting from 0:

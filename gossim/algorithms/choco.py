@@ -16,6 +16,11 @@ class Choco(BetweenExchanges, InRounds):
     """CHOCO-SGD: neighbours keep public copies x̂ of each other's parameters, and update them with compressed
     differences.
 
+        algorithm: {name: choco, compression: {name: top_k, fraction: 0.1}, consensus_step: 0.2}
+
+    Use it for gossip with strongly compressed messages; it needs a fixed graph, and tolerates neither failures nor lost
+    messages.
+
     With the compression Q, γ = `consensus_step`, and all x̂ initially 0:
 
         x_i ← x_i − η ∇L^i(x_i)

@@ -37,6 +37,11 @@ def _is_checked_at_start(settings: Settings) -> bool:
 class D2(BiasCorrected):
     """D²: D-PSGD with a correction from the previous step, which removes the bias caused by non-IID data.
 
+        algorithm: {name: d2}
+
+    Use it for gossip when the workers' data differ; it needs a fixed undirected graph with λ_min(W) > −1/3, and
+    tolerates neither failures nor lost messages.
+
     With gradients g, and ⁻ and ⁺ marking the previous and the next step:
 
         x¹ = W (x⁰ − η g⁰)

@@ -14,6 +14,11 @@ from ._families import BetweenExchanges, InRounds
 class DecentLaM(BetweenExchanges, InRounds):
     """DecentLaM: D-PSGD with momentum on the combined gradient and averaging step, so that momentum adds no bias.
 
+        algorithm: {name: decentlam, beta: 0.9}
+
+    Use it for gossip with momentum, where the bias of ordinary momentum matters, as with large batches; it has its own
+    momentum, so give the optimizer none.
+
     With β = `beta`, and m = 0 initially:
 
         g̃ = (x − W (x − ηg))/η

@@ -23,6 +23,11 @@ from ._fragments import Fragment, InFragments
 class DecoupledDiLoCo(InFragments):
     """Decoupled DiLoCo: workers never wait, and a server takes an outer step when a quorum of them has sent updates.
 
+        algorithm: {name: decoupled_diloco, period: 10, quorum: 2}
+
+    Use it for DiLoCo-style training that continues while some workers are slow or down; it needs a server and at least
+    `quorum` running workers.
+
     The parameters are split into P = `fragments` fragments, each of which is sent once every H = `period` steps.
 
     Worker: every H/P steps, send Δ_m = θ̂ − θ_m for the next fragment, and the number n of steps since that fragment

@@ -24,6 +24,12 @@ from ._families import WithCollective
 class DeMo(WithCollective):
     """DeMo: workers keep local momenta and exchange only their largest frequency components.
 
+        algorithm: {name: demo, top_k: 32}
+        optimizer: {learning_rate: 0.003}
+
+    Use it for synchronous training over links that cannot carry whole gradients; it needs `sgd` without momentum, and a
+    learning rate typical of Adam.
+
     With β = `beta`, k = `top_k`, the learning rate schedule's factor f, and the discrete cosine transform DCT:
 
         e_m ← β e_m + f · DCT(∇L^m(x))

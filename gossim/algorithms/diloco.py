@@ -21,6 +21,10 @@ from ._fragments import Fragment, InFragments
 class DiLoCo(InFragments, FederatedRounds):
     """DiLoCo: workers take H local optimizer steps, then an outer optimizer applies their mean update.
 
+        algorithm: {name: diloco, period: 10, outer: {learning_rate: 0.7, momentum: 0.9, nesterov: true}}
+
+    Use it when communication must be rare, as between data centres; every outer step waits for all workers.
+
     With H = `period`:
 
         θ_m ← H steps of the inner optimizer from θ

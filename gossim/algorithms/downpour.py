@@ -20,6 +20,11 @@ from ._families import OPTIMIZER_ON_SERVER, WithServer
 class Downpour(WithErrorFeedback, WithServer):
     """Downpour SGD: workers send every gradient to a parameter server and receive its current parameters.
 
+        algorithm: {name: downpour, staleness_aware: true}
+
+    Use it as the asynchronous baseline, in which no worker waits for another; it needs a server, whose link carries all
+    traffic.
+
     Worker: send g = ∇L^m(x_m) to the server, and replace x_m with the reply x̃.
     Server: x̃ ← x̃ − η s g for every gradient that arrives.
 

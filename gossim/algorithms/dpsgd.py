@@ -20,6 +20,11 @@ class DPSGD(BetweenExchanges, InRounds):
     """D-PSGD (decentralized SGD): in every round, each worker averages with its neighbours, weighted by a mixing matrix
     W.
 
+        algorithm: {name: dpsgd}
+
+    Use it as the baseline of synchronous gossip on the graph that `topology` gives; every round waits for the
+    neighbours.
+
     - `order: combine_then_adapt`, as published: x_i ← Σ_j W_ij x_j − η ∇L^i(x_i). The parameters are sent while the
       gradient is computed.
     - `order: adapt_then_combine`: x_i ← Σ_j W_ij (x_j − η ∇L^j(x_j)).

@@ -19,6 +19,11 @@ SMALLEST_NORM = 1e-30
 class DynamicAveraging(WithCollective):
     """Federated dynamic averaging (FDA): workers average when a bound on their variance exceeds a threshold.
 
+        algorithm: {name: dynamic_averaging, threshold: 0.5}
+
+    Use it to save bytes without choosing a fixed period of averaging; it needs a `problem`, and a threshold on the
+    scale of its squared parameter distances.
+
     With x the last average and Θ = `threshold`, each step is:
 
         x_m ← x_m − η ∇L^m(x_m)

@@ -14,6 +14,10 @@ from ._families import WithCollective
 class EagerSGD(WithErrorFeedback, WithCollective):
     """Eager-SGD: synchronous SGD with a partial all-reduce that does not wait for all workers.
 
+        algorithm: {name: eager_sgd, trigger: majority}
+
+    Use it when step times vary from round to round and all workers should keep the same parameters; no worker may fail.
+
     In each round, all workers apply x ← x − η G, where G is the sum of the gradients that have arrived since the
     previous round, divided by M.
 

@@ -20,6 +20,11 @@ class EASGD(Compressing, WithServer):
     """Asynchronous elastic averaging SGD: every τ steps, a worker and a central model on a server move towards each
     other.
 
+        algorithm: {name: easgd, period: 10, moving_rate: 0.1}
+
+    Use it to let workers explore around a central model, with which they communicate only every τ steps; it needs a
+    server.
+
     With the central model x̃, τ = `period`, ρ = `moving_rate` and `order: published`, each step is:
 
         x ← x_m

@@ -16,6 +16,13 @@ from ._families import BetweenExchanges, InRounds
 class ELOracle(BetweenExchanges, InRounds):
     """EL-Oracle: synchronous epidemic learning on a new random s-regular graph in every round.
 
+        algorithm: {name: el_oracle, degree: 2}
+
+    Use it to compare a graph that changes in every round with a fixed one; any two workers must be able to communicate,
+    and every round waits for the neighbours.
+
+    Each step is:
+
         x_i ← x_i − η ∇L^i(x_i)
         send x_i to the s neighbours
         x_i ← (x_i + Σ_j x_j)/(s + 1)

@@ -17,6 +17,11 @@ class Epidemic(BetweenExchanges, Compressing):
     """Epidemic learning: after each step, a worker sends its parameters to k random peers and averages those it has
     received.
 
+        algorithm: {name: epidemic, peers: 2}
+
+    Use it for gossip without waiting, mixing weights or coordination, if the mean of the parameters need not be
+    preserved exactly.
+
     With k = `peers`:
 
         x_i ← x_i − η ∇L^i(x_i)

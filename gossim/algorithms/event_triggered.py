@@ -21,6 +21,11 @@ from ._families import BetweenExchanges, unfit_to_store_copies
 class EventTriggered(BetweenExchanges):
     """Event-triggered gossip: a worker broadcasts its parameters only when they have moved far enough.
 
+        algorithm: {name: event_triggered, threshold: 0.5, consensus_step: 0.5}
+
+    Use it to send only when the parameters have changed; it needs a fixed graph, and a threshold on the scale of the
+    problem's parameter distances.
+
     Each worker starts by sending x̂_i = x_i to its neighbours, and never waits. With θ = `threshold`,
     d = `threshold_decay` and γ = `consensus_step`, its k-th step is:
 

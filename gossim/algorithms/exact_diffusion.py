@@ -11,6 +11,11 @@ from .d2 import D2
 class ExactDiffusion(D2):
     """Exact diffusion: `d2` with (I + W)/2 in place of W, which allows any symmetric mixing matrix.
 
+        algorithm: {name: exact_diffusion}
+
+    Use it for gossip when the workers' data differ and W does not meet the condition of `d2`; it needs a fixed
+    undirected graph, and tolerates neither failures nor lost messages.
+
     With ψ = x⁰ initially:
 
         ψ⁺ = x − ηg         (adapt)

@@ -14,6 +14,11 @@ class EXTRA(BiasCorrected):
     """EXTRA: D-PSGD (combine then adapt) with a correction from the previous step, which removes the bias caused by
     non-IID data.
 
+        algorithm: {name: extra}
+
+    Use it for gossip when the workers' data differ, with messages that travel during the computation; it needs a fixed
+    undirected graph, and tolerates neither failures nor lost messages.
+
     For three successive iterates x, x⁺ and x⁺⁺:
 
         x¹ = W x⁰ − η g⁰

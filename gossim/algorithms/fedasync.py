@@ -16,6 +16,10 @@ class FedAsync(Compressing, ConcurrentClients):
     """FedAsync: a server mixes in each worker's parameters on arrival, with a weight that decreases with their
     staleness.
 
+        algorithm: {name: fedasync, local_steps: 10}
+
+    Use it for federated learning in which every client's result is applied on arrival; it needs a server.
+
     Worker: take `local_steps` optimizer steps from the server's x to reach y, send y, and receive the server's new x.
     Server: x ← (1 − α_τ) x + α_τ y, where α_τ = α s(τ) and α = `mixing_rate`. The staleness τ is the number of server
     updates since the worker's x was sent.

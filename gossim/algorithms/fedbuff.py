@@ -16,6 +16,10 @@ class FedBuff(WithErrorFeedback, ConcurrentClients):
     """FedBuff: workers send the update from several local steps to a server, which buffers K updates before it applies
     them.
 
+        algorithm: {name: fedbuff, local_steps: 10, buffer: 4}
+
+    Use it for federated learning with clients of unequal speed, whose updates are applied in groups; it needs a server.
+
     Worker: take Q = `local_steps` optimizer steps from the server's x to reach y, send Δ = x − y, and receive the
     server's new x.
     Server: buffer ← buffer + s(τ) Δ, where the staleness τ is the number of server steps since the worker's x was sent.

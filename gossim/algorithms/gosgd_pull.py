@@ -19,6 +19,11 @@ class GoSGDPull(BetweenExchanges, Compressing):
     """GoSGD, pull variant: with probability p, a worker requests a random peer's parameters and half of its mixing
     weight.
 
+        algorithm: {name: gosgd_pull, pull_probability: 0.05}
+
+    Use it for asynchronous gossip in which the receiver starts each exchange; the receiver waits for a round trip, so
+    set `timeout_s` if replies can be lost.
+
     After each step, with probability p = `pull_probability`, worker i chooses a peer j:
 
         α_j ← α_j/2

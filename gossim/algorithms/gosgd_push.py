@@ -15,6 +15,11 @@ from ._families import BetweenExchanges
 class GoSGDPush(BetweenExchanges, Compressing):
     """GoSGD: with probability p, a worker sends its parameters and half of its mixing weight to a random peer.
 
+        algorithm: {name: gosgd_push, push_probability: 0.05}
+
+    Use it when no worker should ever wait, as with stragglers; it needs no server, and p trades traffic against the
+    consensus distance.
+
     After each step, with probability p = `push_probability`, worker s halves α_s and sends (x_s, α_s) to a peer r,
     which merges the message before its next gradient:
 

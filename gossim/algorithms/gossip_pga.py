@@ -15,6 +15,13 @@ from ._families import InRounds, WithCollective, WithGlobalAverage
 class GossipPGA(WithGlobalAverage):
     """Gossip-PGA: D-PSGD in which every H-th round averages over all workers instead of the neighbours.
 
+        algorithm: {name: gossip_pga, period: 10}
+
+    Use it when gossip on a sparse graph mixes too slowly and an occasional all-reduce is affordable; that all-reduce
+    waits for all workers.
+
+    Each step is:
+
         x_i ← Σ_j W_ij (x_j − η ∇L^j(x_j))
 
     In every H-th round, where H = `period`, W_ij is replaced by 1/M. A round consists of `local_steps` steps.

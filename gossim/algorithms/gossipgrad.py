@@ -19,6 +19,12 @@ class GossipGraD(BetweenExchanges, InRounds):
     """GossipGraD: each worker sends one message per step to a rotating partner, so information reaches all workers in
     ⌈log₂ M⌉ steps.
 
+        algorithm: {name: gossipgrad}
+
+    Use it for synchronous gossip with one message per worker and step; any two workers must be able to communicate.
+
+    Each step is:
+
         x_i ← x_i − η ∇L^i(x_i)
         send x_i to one worker, and receive x_j from another
         x_i ← ½ (x_i + x_j)

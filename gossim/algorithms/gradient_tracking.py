@@ -14,6 +14,11 @@ class GradientTracking(BetweenExchanges, InRounds):
     """Gradient tracking (DIGing): neighbours average their parameters and their estimates y of the global gradient,
     which removes the bias caused by non-IID data.
 
+        algorithm: {name: gradient_tracking}
+
+    Use it for gossip when the workers' data differ, also on a graph that changes; it sends twice as much as `dpsgd`,
+    and tolerates neither failures nor lost messages.
+
     With y_i = ∇L^i(x_i) initially:
 
         x_i ← Σ_j W_ij x_j − η y_i

@@ -14,6 +14,11 @@ from ._families import BetweenExchanges, WithCollective
 class Hierarchical(BetweenExchanges, WithCollective):
     """All-reduce within groups and gossip between groups, for clusters with fast links inside each group.
 
+        algorithm: {name: hierarchical, group_size: 4, push_probability: 0.05}
+
+    Use it for machines with several GPUs, or for several sites; the workers that share fast links must have consecutive
+    numbers.
+
     A group has g = `group_size` consecutive workers (0 to g − 1, g to 2g − 1, …). After each step, its members take the
     α-weighted mean of their x and the mean of their mixing weights α. Then, with probability p = `push_probability`,
     each worker halves its α and sends (x, α) to a random worker in another group, which merges the message as in

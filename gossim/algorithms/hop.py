@@ -17,6 +17,11 @@ class Hop(BetweenExchanges, InRounds):
     """Hop: D-PSGD in which a worker skips its `backup` slowest neighbours, but stays within a bounded number of rounds
     of each.
 
+        algorithm: {name: hop, backup: 1, gap: 4}
+
+    Use it for gossip in rounds when workers are slow only at times, because a worker that is always slow still sets the
+    pace; it needs a fixed undirected graph.
+
     In round r, worker i sends x_i and computes g = ∇L^i(x_i). Once at most `backup` of its neighbours' messages are
     missing, it averages over itself and the received x_j:
 

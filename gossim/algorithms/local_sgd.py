@@ -17,6 +17,11 @@ from ._federated import FederatedRounds
 class LocalSGD(WithErrorFeedback, FederatedRounds):
     """Local SGD (PerSyn, FedAvg): workers train independently and average their parameters every τ steps.
 
+        algorithm: {name: local_sgd, period: 10}
+
+    Use it as the baseline for communicating less often, and for federated averaging; without `timeout_s`, every average
+    waits for all workers that take part.
+
     With τ = `period`:
 
         x_m ← x_m − η ∇L^m(x_m)    (τ times)

@@ -21,6 +21,11 @@ from ._families import WithCollective
 class Moshpit(WithCollective):
     """Moshpit SGD: every τ steps, each worker averages within a small group that changes in every round.
 
+        algorithm: {name: moshpit, group_size: 2}
+
+    Use it when there are too many or too unreliable workers for one all-reduce; it needs `timeout_s` to continue
+    without a failed member.
+
     The workers occupy cells of the smallest grid with side g = `group_size` that has room for them. The coordinates of
     a cell are the d digits of its number in base g. In round r, after τ = `period` steps, workers that differ only in
     digit r mod d average their parameters. If M = g^d, d rounds of averaging alone compute the exact mean. `timeout_s`

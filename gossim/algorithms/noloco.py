@@ -20,6 +20,10 @@ class NoLoCo(InRounds):
     """NoLoCo: DiLoCo without an all-reduce, in which random pairs of workers take the outer step and move towards each
     other.
 
+        algorithm: {name: noloco, period: 10}
+
+    Use it for DiLoCo-style training in which no step involves all workers; any two workers must be able to communicate.
+
     With H = `period`, α = `outer_momentum`, β = `outer_rate`, γ = `consensus_rate`, and means over the pair:
 
         θ_i ← H optimizer steps from φ_i

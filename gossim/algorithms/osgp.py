@@ -16,6 +16,12 @@ from ._families import BetweenExchanges, InRounds
 class OSGP(BetweenExchanges, InRounds):
     """Overlap stochastic gradient push: `sgp` in which workers compute while their messages are in flight.
 
+        algorithm: {name: osgp, overlap: 1}
+        topology: one_peer_exponential
+
+    Use it in place of `sgp` to hide the time of communication behind computation; on a dense graph, most of the
+    weight is in flight, which enlarges the steps and needs a smaller learning rate.
+
     As in `sgp`, the numerator u_i and the weight w_i are sent together, so x_i = u_i/w_i is valid under any delay. Here
     w_i = M α_i excludes the weight in flight, and the step size is η/w_i. `outstanding` sets how many exchanges a
     worker can have in flight:

@@ -17,6 +17,11 @@ from ._families import WithCollective
 class Prague(WithCollective):
     """Prague: workers average in small random groups that are formed on demand, so a straggler delays only its group.
 
+        algorithm: {name: prague, group_size: 2}
+
+    Use it to limit a straggler's delay to a few workers at a time; any group of workers must be able to run a
+    collective.
+
     After `period` steps, a worker requests a group. If it has not been assigned one, all unassigned workers are
     randomly partitioned into groups of `group_size` (the last may be smaller). Each member joins when it has finished
     its steps. When all have joined, they average their parameters and the group is dissolved.

@@ -15,6 +15,10 @@ class QGDSGDm(BetweenExchanges, InRounds):
     """Quasi-global momentum: D-PSGD whose momentum accumulates the changes of the averaged parameters instead of local
     gradients.
 
+        algorithm: {name: qg_dsgdm, beta: 0.9}
+
+    Use it for gossip with momentum when the workers' data differ; it has its own momentum, so give the optimizer none.
+
     With β = `beta`, and m = 0 initially:
 
         x⁺ = W (x − η(g + βm))

@@ -25,6 +25,11 @@ class Relayed(NamedTuple):
 class RelaySGD(BetweenExchanges, InRounds):
     """RelaySGD: sums are relayed along a spanning tree, so each worker averages delayed parameters from all workers.
 
+        algorithm: {name: relay_sgd}
+
+    Use it when the workers' data differ and each can have only a few neighbours; it needs a fixed, connected,
+    undirected graph.
+
     Worker i sends each tree neighbour j a sum m_ij and a count c_ij:
 
         x_i ← x_i − η ∇L^i(x_i)

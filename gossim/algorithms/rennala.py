@@ -20,6 +20,11 @@ from ._families import OPTIMIZER_ON_SERVER, WithServer
 class Rennala(WithErrorFeedback, WithServer):
     """Rennala SGD: a server averages the first B gradients computed at its current parameters, and discards stale ones.
 
+        algorithm: {name: rennala, batch_gradients: 8}
+
+    Use it when workers differ greatly in speed and no gradient may be stale; it needs a server, and is designed for IID
+    data, because fast workers contribute more.
+
     Worker: send a gradient computed at the server's x^k, and receive the server's current x.
     Server: after B = `batch_gradients` gradients at x^k, from any workers, x^{k+1} ← x^k − (η/B) Σ g.
 

@@ -19,6 +19,10 @@ from ._families import OPTIMIZER_ON_SERVER, WithServer
 class Ringleader(WithErrorFeedback, WithServer):
     """Ringleader ASGD: asynchronous SGD that weights all workers equally regardless of speed, and discards no gradient.
 
+        algorithm: {name: ringleader, gradient_scale: 0.125}
+
+    Use it when workers differ both in speed and in their data; it needs a server, and no worker may fail.
+
     The server keeps a table with the mean gradient ḡ_m of each worker. In each round, it first collects gradients until
     every worker has contributed. It then takes one step per worker, and sends the result only to that worker:
 

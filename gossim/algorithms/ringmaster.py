@@ -18,6 +18,11 @@ class Ringmaster(WithErrorFeedback, WithServer):
     """Ringmaster ASGD: asynchronous SGD in which the server discards gradients that are R = `delay_bound` or more steps
     old.
 
+        algorithm: {name: ringmaster, delay_bound: 16, gradient_scale: 0.25}
+
+    Use it for asynchronous SGD when some gradients would be very stale; it needs a server, and is designed for IID
+    data, because slow workers may never contribute.
+
     When the gradient g of worker j arrives, the server applies x ← x − η s g, and j continues from the new x. Here
     s = `gradient_scale`, as in `downpour`.
 

@@ -19,6 +19,11 @@ from ._clients import SamplesClients
 class Scaffold(SamplesClients):
     """SCAFFOLD: federated averaging with control variates, which correct the drift of clients with non-IID data.
 
+        algorithm: {name: scaffold, period: 10}
+
+    Use it for federated learning with local steps when the clients' data differ; it needs a server, and sends two
+    vectors where FedAvg sends one.
+
     In each round, a server sends its x and c to `clients_per_round` random workers, by default to all. With
     K = `period`, client i starts at y = x and computes:
 

@@ -11,6 +11,11 @@ from ._base import Algorithm, Process
 class SGD(Algorithm):
     """Plain SGD without communication: x ← x − η ∇L(x). With one worker, it is the baseline for all other algorithms.
 
+        algorithm: {name: sgd}
+        workers: 1
+
+    Use it to see what more workers gain; synchronous SGD on several workers is `allreduce`.
+
     M > 1 workers perform M independent runs from the same initial parameters.
 
     Cost: nothing is sent.

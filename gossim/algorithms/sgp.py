@@ -15,6 +15,11 @@ from ._families import BetweenExchanges, InRounds
 class SGP(BetweenExchanges, InRounds):
     """Stochastic gradient push: D-PSGD with push-sum averaging, for directed and time-varying graphs.
 
+        algorithm: {name: sgp}
+
+    Use it for gossip in rounds on a directed or changing graph, where W need not be doubly stochastic; every round
+    waits for the in-neighbours.
+
     Each worker holds a numerator u_i and a weight w_i (recorded as α_i = w_i/M). Its parameters are x_i:
 
         u_i ← u_i − η ∇L^i(x_i)

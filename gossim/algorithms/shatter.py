@@ -22,6 +22,11 @@ class Shatter(BetweenExchanges, InRounds):
     """Shatter: a worker splits its parameters into k fragments, and sends each to different random peers in every
     round.
 
+        algorithm: {name: shatter, virtual_nodes: 2, degree: 2}
+
+    Use it to study the cost of a privacy scheme that sends fragments instead of whole models; gossim does not measure
+    privacy.
+
     Each worker has k = `virtual_nodes` virtual nodes, one per fragment. Every round uses a new random r-regular graph
     on all Mk virtual nodes, where r = `degree`:
 

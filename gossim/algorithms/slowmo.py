@@ -16,6 +16,10 @@ from ._families import InRounds, WithCollective, WithGlobalAverage
 class SlowMo(WithGlobalAverage):
     """SlowMo: τ steps of a base algorithm, then a global average with a slow outer momentum.
 
+        algorithm: {name: slowmo, period: 10, slow_momentum: 0.5}
+
+    Use it to add an outer momentum to gossip or to local SGD; every global average waits for all workers.
+
     From the shared x, the workers take τ = `period` steps of `base` and compute their mean x̄ by all-reduce. With
     α = `slow_rate`, β = `slow_momentum`, and u = 0 initially:
 

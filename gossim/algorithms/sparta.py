@@ -16,6 +16,12 @@ from ._families import WithCollective
 class SPARTA(WithCollective):
     """SPARTA: after every step, all workers average a small random subset of their parameters.
 
+        algorithm: {name: sparta, fraction: 0.05}
+
+    Use it when bandwidth is scarce but latency is low, because every step still has a collective of all workers.
+
+    Each step is:
+
         x_m ← x_m − η ∇L^m(x_m)
         x_m ← (1/M) Σ_j x_j    (on the selected coordinates only)
 

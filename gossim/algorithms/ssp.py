@@ -19,6 +19,11 @@ class SSP(WithErrorFeedback, WithServer):
     """Stale synchronous parallel: Downpour SGD in which no worker gets more than `staleness` gradients ahead of the
     slowest.
 
+        algorithm: {name: ssp, staleness: 3, gradient_scale: 0.25}
+
+    Use it to move between synchronous and asynchronous SGD with one parameter; it needs a server, and tolerates no lost
+    message.
+
     The update is that of `downpour`, but the server replies to a worker's c-th gradient only when every worker has sent
     at least c − `staleness` gradients.
 

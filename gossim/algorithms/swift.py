@@ -16,6 +16,13 @@ from ._families import BetweenExchanges, unfit_to_store_copies
 class SWIFT(BetweenExchanges, Compressing):
     """SWIFT: wait-free gossip in which a worker averages with the latest parameters received from each neighbour.
 
+        algorithm: {name: swift}
+
+    Use it for gossip on a graph without waiting, if a worker can store a copy of each neighbour's parameters; it needs
+    a fixed graph.
+
+    Each step is:
+
         g = ∇L^i(x_i)
         send x_i to the neighbours
         x_i ← W_ii x_i + Σ_j W_ij x̂_j − η g
