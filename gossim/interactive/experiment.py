@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ..algorithms import Algorithm
@@ -76,6 +77,21 @@ def experiment_of(
         return Experiment(Scenario.parse(data, SOURCE), notes)
 
 
+def can_change(base: Scenario, name: str, control: Control) -> bool:
+    """Return whether any other option of a control gives a valid scenario for the arm `name`.
+
+    For example, the number of workers cannot change if the scenario lists a bandwidth for each of them.
+    """
+    for option in control.options:
+        if option.value == control.default:
+            continue
+        request = Request(lesson="", values={control.key: option.value})
+        with suppress(InputError):
+            experiment_of(base, name, [control], request)
+            return True
+    return False
+
+
 def _alone(base: Scenario, name: str) -> Sections:
     """Return the sections of one arm as those of a scenario with one seed. Its algorithm is the section `algorithm`."""
     arm = base.arms[name]
@@ -89,6 +105,8 @@ def _alone(base: Scenario, name: str) -> Sections:
         data["unused"] = "warn"  # shared settings may name workers that only other arms have
     if not isinstance(data["algorithm"], dict):
         data["algorithm"] = {"name": arm.algorithm.name}
+    if not isinstance(data.get("topology"), dict) and arm.algorithm.sends_along_topology():
+        data["topology"] = {"name": arm.topology.name}
     if isinstance(data.get("byzantine"), dict):
         data["byzantine"] = [data["byzantine"]]
     data["workers"] = arm.workers

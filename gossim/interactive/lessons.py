@@ -9,6 +9,7 @@ from typing import Any
 from ..files import yaml12
 from ..scenario.scenario import Scenario
 from .controls import Control, Option, controls_of
+from .experiment import can_change
 from .plane import runs_in_numpy
 from .request import Request
 
@@ -33,6 +34,7 @@ class Lesson:
         self.definition = definition
         self.name: str = definition["name"]
         self._scenario = scenario
+        self._changeable: dict[tuple[str, str], bool] = {}
 
     @classmethod
     def of(cls, scenario: Scenario) -> Lesson:
@@ -46,13 +48,25 @@ class Lesson:
         return self._scenario or Scenario.parse(self.definition["scenario"], self.name)
 
     def controls(self, arm: str) -> list[Control]:
-        """Return the controls of an arm: the standard ones that the lesson lists, and then its own menus."""
+        """Return the controls of an arm: the standard ones that the lesson lists, and then its own menus.
+
+        A lesson without such a list has all the controls that its scenario allows.
+        """
         listed = self.definition.get("controls")
-        controls = [each for each in controls_of(self.scenario.arms[arm]) if listed is None or each.key in listed]
+        standard = controls_of(self.scenario.arms[arm])
+        if listed is None:
+            controls = [each for each in standard if self._can_change(arm, each)]
+        else:
+            controls = [each for each in standard if each.key in listed]
         for menu in self.definition.get("menus", ()):
             options = [Option(each["value"], each["label"], each.get("changes", {})) for each in menu["options"]]
             controls.append(Control(menu["key"], menu["label"], options, options[0].value))
         return controls
+
+    def _can_change(self, arm: str, control: Control) -> bool:
+        if (arm, control.key) not in self._changeable:
+            self._changeable[arm, control.key] = can_change(self.scenario, arm, control)
+        return self._changeable[arm, control.key]
 
     def first_request(self) -> Request:
         """Return the request with which the first question starts."""

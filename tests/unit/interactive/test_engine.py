@@ -12,6 +12,7 @@ import gossim
 from gossim.files import yaml12
 from gossim.interactive import trace as tracing
 from gossim.interactive.engine import answer, to_json
+from gossim.interactive.experiment import experiment_of
 from gossim.interactive.lessons import Lesson
 from gossim.interactive.request import Request
 from support.commands import ROOT
@@ -163,6 +164,34 @@ def test_a_large_cluster_is_reduced_with_a_note() -> None:
     result = in_lab(gossim.load("averaging").override({"workers": 1000, "until.time_s": 1}), arm="push_sum")
     assert result["trace"]["workers"] == 256
     assert result["notes"] == ["This run has 256 of the scenario's 1,000 workers."]
+
+
+@pytest.mark.sample("continents", "stuck_worker")
+@pytest.mark.parametrize("name", ["continents", "slow_link", "two_regions", "regression", "own_models", "stuck_worker"])
+def test_every_control_of_a_shipped_scenario_can_be_moved_to_both_ends(name: str) -> None:
+    lesson = Lesson.of(gossim.load(name))
+    for arm in lesson.scenario.arms:
+        controls = lesson.controls(arm)
+        assert controls
+        for control in controls:
+            for option in (control.options[0], control.options[-1]):
+                request = Request(lesson="scenario", values={control.key: option.value})
+                experiment_of(lesson.scenario, arm, controls, request)
+
+
+@pytest.mark.parametrize("topology", ["ring", {"name": "ring"}, None])
+def test_the_weights_can_be_chosen_however_the_topology_is_written(topology: str | dict | None) -> None:
+    written = LESSONS["rounds"].scenario.written()
+    del written["topology"]
+    scenario = gossim.Scenario.parse(written if topology is None else written | {"topology": topology})
+    result = in_lab(scenario, values={"weights": "0.1", **SHORT})
+    assert yaml12.read(result["scenario"])["topology"]["mixing"] == 0.1
+
+
+def test_workers_are_fixed_only_in_arms_that_list_a_bandwidth_for_each() -> None:
+    lesson = Lesson.of(gossim.load("slow_link"))
+    assert "workers" not in {control.key for control in lesson.controls("gosgd_push")}
+    assert "workers" in {control.key for control in lesson.controls("push_fast_link")}
 
 
 @pytest.mark.slow
