@@ -147,7 +147,8 @@ class Overlapping(WithCollective):
     `buckets` is the number of buckets (an integer) or their size in bytes (a float). `ddp` follows torch's
     DistributedDataParallel: it fills each bucket with whole tensors until it has 25 MiB, or 1 MiB for the first.
     A bucket is reduced once all workers have computed it and the previous one has finished. The backward pass is the
-    last `backward_share` of the compute time. Overlap changes only the timing, not the parameters.
+    last `backward_share` of the compute time. Overlap changes only the timing, not the parameters. A round that loses a
+    worker, by a failure or by `timeout_s`, discards its buckets and averages the whole vector after it has closed.
     """
 
     buckets: Buckets | None = None
@@ -155,6 +156,8 @@ class Overlapping(WithCollective):
 
     def check_size(self, settings: Settings, size_bytes: int) -> None:
         if self.overlap is not None and settings.workers > 1:
+            if self.goes_on_without(settings):
+                super().check_size(settings, size_bytes)
             size_bytes = max(part.size_bytes for part in self.overlap.parts(size_bytes, settings.tensor_bytes))
         super().check_size(settings, size_bytes)
 
@@ -190,8 +193,9 @@ class Overlapping(WithCollective):
         if self.buckets is not None and self.compresses:
             rule = "cannot be combined with compression, which needs the whole vector at once"
             return f"buckets = {short(self.buckets)}: {rule}"
-        if self.buckets is not None and self.goes_on_without(settings):
-            return f"buckets = {short(self.buckets)}: {WAITS_FOR_ALL}"
+        if self.buckets is not None and getattr(self, "backup", 0):
+            rule = "starts before the participants are known, so it cannot be combined with backup"
+            return f"buckets = {short(self.buckets)}: {rule}"
         return super().unfit(settings)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 import simpy
 
@@ -14,6 +14,14 @@ from .barrier import AllReduceMean, AllReduceRound
 from .base import Contribution
 
 
+class _Closing(NamedTuple):
+    """The arguments of `AllReduceMean._run`, which are known once a round has closed."""
+
+    members: list[int]
+    then_s: Callable[[], float]
+    mean: int
+
+
 class OverlappedMean(AllReduceMean):
     """An all-reduce that splits its vector into buckets, as PyTorch's DistributedDataParallel does.
 
@@ -21,26 +29,42 @@ class OverlappedMean(AllReduceMean):
     several concurrent buckets, it starts as soon as a slot is free. The last bucket is ready only when the whole
     gradient is, so workers wait only for that bucket and for what remains of earlier ones.
 
+    A sum cannot be taken apart. If a round closes without the gradient of a member, which has failed or is late, the
+    finished buckets are therefore void: once the running ones have finished, the whole vector is averaged without
+    overlap. Later rounds overlap again, among the members that remain.
+
     Source: Li et al. 2020, PyTorch Distributed, arXiv:2006.15704, 3.2.3.
     """
 
     def __init__(self, *args: Any, overlap: Overlap, **kwargs: Any):
         super().__init__(*args, **kwargs)
         self.parts = overlap.parts(self.context.message_bytes, self.context.settings.tensor_bytes)
-        self._spans: dict[Member, tuple[int, int]] = {}
+        self._spans: dict[Member, tuple[int, int]] = {}  # when each member computes its last gradient of this round
+        self._has_started = False  # whether a process runs the buckets of this round
+        self._is_void = False
+        self._closing: _Closing | None = None
         self._running: dict[int, int] = {}  # the start tick of each running bucket, by index
         self._done: simpy.Event = self.context.clock.event()  # occurs when the next bucket is done
-        self._mean_row = -1
 
     def computes(self, worker: Member) -> None:
         """Record that `worker` has started the last gradient before it arrives."""
+        is_late = self.round.closed.triggered or worker not in self.round.entered
+        if is_late or self._has_started:
+            return
         self._spans[worker] = worker.compute_span
-        if len(self._spans) == len(self.awaited):
-            spans = self._spans
-            self._spans = {}
-            self.context.clock.process(self._run_buckets(self.round, list(spans.values())))
+        if len(self._spans) + len(self.joining) == len(self.awaited):
+            self._has_started = True
+            self.context.clock.process(self._run_buckets(self.round, list(self._spans.values())))
+
+    def crashed(self, worker: Member) -> None:
+        was_computing = self._spans.pop(worker, None) is not None
+        if was_computing and self._has_started and not self.round.closed.triggered:
+            self._is_void = True
+        super().crashed(worker)
 
     def bring(self, round_: AllReduceRound, worker: Member, contribution: Contribution) -> simpy.Event:
+        if round_.closed.triggered:
+            return super().bring(round_, worker, contribution)
         for number in self._running:
             self._record_bucket_overlap(worker, number)
         done = super().bring(round_, worker, contribution)
@@ -51,28 +75,46 @@ class OverlappedMean(AllReduceMean):
     def _run_buckets(self, round_: AllReduceRound, spans: list[tuple[int, int]]) -> Generator[simpy.Event, Any, None]:
         clock = self.context.clock
         last = len(self.parts) - 1
-        members = sorted(worker.index for worker in self.awaited)
+        may_close_early = self.timeout_s is not None or bool(self.context.settings.faults)
         for number, part in enumerate(self.parts):
             ready = max(begin + round((end - begin) * part.ready_at) for begin, end in spans)
             if number == last:
                 yield round_.closed
             elif ready > clock.now:
-                yield clock.until(ready)
+                yield clock.until(ready) | round_.closed if may_close_early else clock.until(ready)
             while len(self._running) == self.collective.collective.at_once:
                 yield self._done
-            self._running[number] = clock.now
-            for worker in round_.arrived:
-                worker.activity.enter("sending")
-            over = partial(self._finish_bucket, round_, number)
-            self.collective.begin(members, over, part.size_bytes, len(self._running))
+            if self._is_void:
+                yield round_.closed
+                break
+            self._begin_bucket(round_, number)
         while self._running:
             yield self._done
-        self._finish(self._mean_row)
+        assert self._closing is not None
+        if self._is_void:
+            super()._run(*self._closing)
+        else:
+            self._finish(self._closing.mean)
+
+    def _begin_bucket(self, round_: AllReduceRound, number: int) -> None:
+        """Start a bucket. Recovering workers receive their parameters after the last one."""
+        self._running[number] = self.context.clock.now
+        for worker in round_.arrived:
+            worker.activity.enter("sending")
+        members = self._closing.members if self._closing else sorted(worker.index for worker in self.awaited)
+        over = partial(self._finish_bucket, round_, number)
+        begin = partial(self.collective.begin, members, over, self.parts[number].size_bytes, len(self._running))
+        if self._closing and number == len(self.parts) - 1:
+            begin(self._closing.then_s)
+        else:
+            begin()
 
     def _finish_bucket(self, round_: AllReduceRound, number: int) -> None:
         """Finish a bucket."""
         if not round_.closed.triggered:
             for worker in self.awaited:
+                if worker not in self._spans:  # it is down, or waits to join
+                    continue
                 if worker not in round_.arrived:
                     self._record_bucket_overlap(worker, number)
                 elif len(self._running) == 1:
@@ -89,4 +131,16 @@ class OverlappedMean(AllReduceMean):
         self.context.timeline.add(worker.index, "message", since, self.context.clock.now, size_bytes=size_bytes)
 
     def _run(self, members: list[int], then_s: Callable[[], float], mean: int) -> None:
-        self._mean_row = mean  # used by the last bucket
+        if not self._has_started:
+            super()._run(members, then_s, mean)
+            return
+        self._closing = _Closing(members, then_s, mean)
+        if self.round.arrived.keys() != self._spans.keys():
+            self._is_void = True
+
+    def _finish(self, mean: int) -> None:
+        self._spans = {}
+        self._has_started = False
+        self._is_void = False
+        self._closing = None
+        super()._finish(mean)

@@ -16,12 +16,13 @@ NETWORK = {"latency_s": 0.0, "bandwidth_bytes_per_s": 1e3, "sharing": "fair", "m
 """A ring among 4 takes 2 · 3/4 · 400 bytes at 1,000 a second, 0.6 s; and 1.5 ms for each byte of a bucket."""
 
 
-def run(algorithm, rounds=1, stragglers=(), workers=4, **network):
+def run(algorithm, rounds=1, stragglers=(), workers=4, faults=(), **network):
     arm = only_arm(
         algorithm={"name": "allreduce", **algorithm},
         workers=workers,
         compute={"time_s": 1.0, "stragglers": list(stragglers)},
-        until={"gradient_steps": rounds * workers},
+        until={"gradient_steps": round(rounds * workers)},
+        faults=list(faults),
         network=NETWORK | network,
         probe={"every_s": 1e6},
         problem="none",
@@ -122,6 +123,63 @@ def test_overlap_and_barrier_change_only_the_timing(algorithm: dict[str, Any], b
     assert ledger(arm, 0, True, 50) == ledger(arm, 0, False, 50)
 
 
+@pytest.mark.parametrize(
+    ("crash_s", "first_round_s"),
+    [
+        (0.1, 1 + 0.2 + 1.6 / 3),  # before its first bucket: the timeout, and then a ring among three
+        (0.99, 1 + 0.2 + 1.6 / 3),  # three buckets are done by 1.075 s, and are void
+        (1.01, 0.625 + 0.6),  # the round has closed, so it finishes
+    ],
+)
+def test_a_failure_voids_the_buckets_of_one_round_only(crash_s: float, first_round_s: float) -> None:
+    """Three workers average 400 bytes in 2 · 2/3 · 0.4 s. With overlap, their round takes 0.625 s plus that."""
+    algorithm = {"buckets": 4, "backward_share": 0.5, "timeout_s": 0.2}
+    world = run(algorithm, rounds=4, faults=[{"name": "crash", "workers": [3], "at_s": crash_s}])
+    starts = [i.start_s for i in world.timeline.intervals if i.worker == 0 and i.activity == "computing"]
+    assert starts[1] == pytest.approx(first_round_s)
+    assert starts[3] - starts[2] == pytest.approx(0.625 + 1.6 / 3)
+
+
+def test_a_timeout_waits_for_the_running_bucket_before_it_averages_again() -> None:
+    """Worker 3 takes 2 s, so its first bucket runs from 1.25 to 1.4 s. The round closes without it at 1.3 s."""
+    slow = [{"workers": [3], "factor": 2}]
+    world = run({"buckets": 4, "backward_share": 0.5, "timeout_s": 0.3}, rounds=3 / 4, stragglers=slow)
+    assert world.clock.now_s == pytest.approx(1.4 + 0.6)
+    assert world.network.bytes_sent == 2 * 3 * (100 + 400)
+
+
+FAILING = {
+    "compute": {"time_s": {"distribution": "lognorm", "s": 0.4, "scale": 0.1}},
+    "network": {"latency_s": 0.001, "bandwidth_bytes_per_s": 2e3, "sharing": "fair"},
+    "faults": [{"name": "failures", "mean_time_to_failure_s": 1.0, "repair_s": 0.3}],
+    "until": {"time_s": 6},
+}
+RESTART = {"checkpoint_every_s": 0.5, "save_s": 0.01, "load_s": 0.01}
+
+
+@pytest.mark.sample("0.1-algorithm0")
+@pytest.mark.parametrize(
+    "algorithm",
+    [
+        {"name": "allreduce"},
+        {"name": "local_sgd", "period": 2, "collective": {"name": "ring", "events": True}},
+        {"name": "diloco", "period": 2, "outer": {"learning_rate": 0.7, "momentum": 0.9}},
+    ],
+)
+@pytest.mark.parametrize("timeout_s", [0.02, 0.1, 1.0, None, "restart"])
+def test_with_failures_one_bucket_is_no_overlap_and_more_buckets_run(algorithm: Any, timeout_s: Any) -> None:
+    sections = FAILING | ({"restart": RESTART} if timeout_s == "restart" else {})
+    algorithm = algorithm | {"timeout_s": None if timeout_s == "restart" else timeout_s}
+    plain, rows = trajectory(only_arm(algorithm=algorithm, **sections))[::2]
+    single, same = trajectory(only_arm(algorithm=algorithm | {"buckets": 1}, **sections))[::2]
+    assert single.gradient_steps == plain.gradient_steps > 0
+    assert single.network.bytes_sent == plain.network.bytes_sent
+    assert torch.equal(torch.stack(rows).nan_to_num(), torch.stack(same).nan_to_num())
+    arm = only_arm(algorithm=algorithm | {"buckets": 4}, **sections)
+    check_executors(arm)
+    assert ledger(arm, 0, True, 50) == ledger(arm, 0, False, 50)
+
+
 def test_without_a_barrier_early_workers_start_forwarding() -> None:
     """Two workers, done after 1 and 2 s; chunks of 200 bytes, 0.2 s each, and a latency of 0.1 s.
 
@@ -170,12 +228,6 @@ def test_every_collective_runs_without_a_barrier(name: str) -> None:
         ({"buckets": 0.0}, {}, "buckets = 0.0: must be a bucket count .an integer from 1"),
         ({"buckets": 4, "backward_share": 0.0}, {}, "backward_share = 0.0: must be in \\(0, 1\\]"),
         ({"buckets": 4, "backup": 1}, {}, "buckets = 4: starts before the participants are known"),
-        ({"buckets": 4, "timeout_s": 1.0}, {}, "buckets = 4: starts before the participants are known"),
-        (
-            {"buckets": 4},
-            {"faults": [{"name": "crash", "workers": [1], "at_s": 1.0}]},
-            "buckets = 4",
-        ),
         (
             {"collective": {"name": "ring", "events": True, "barrier": False}, "backup": 1},
             {},
