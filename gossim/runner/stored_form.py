@@ -7,6 +7,7 @@ that form replace the current one. No code that the directory names is imported.
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 from ..errors import InputError
@@ -48,6 +49,14 @@ def form_of_sweep(source: Source, out: str | Path | None, build: Callable[[Sourc
         return [point.scenario for point in stored.points] == [point.scenario for point in build(form).points]
 
     return _stored_form(source, out, is_stored)
+
+
+def first_stored_scenario(out: Path, screening: str) -> Scenario | None:
+    """Return the scenario of the first trials in `out`, full or in the folder `screening`, or else that of its run."""
+    for path in (out / TRIALS / screening, out / TRIALS / "1", out):
+        with suppress(InputError):  # the command reports what is wrong with the directory
+            return _stored_scenario(path)
+    return None
 
 
 def _stored_scenario(path: Path) -> Scenario:

@@ -127,7 +127,7 @@ def tune(
         require_feasible(base, stored=out is not None)
     if controls:
         arms = base.arms
-        base, notes = with_feasible_controls(base.trusted(), limits, gradients=True)
+        base, notes = with_feasible_controls(base.trusted(), None if force else out, limits, gradients=True)
         rates = rate_grids(base, [name for name in base.arms if name not in arms or not over], over)
     search = Search(base, over | rates, seeds, metric)
     if limits:

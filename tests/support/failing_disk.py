@@ -84,7 +84,7 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
         "runner.sweep.WRITE_PAUSE_FACTOR": 1e9,
         "runner.tuning.stages.MAX_ROUNDS": 0,
         "runner.tuning.stages.RATE_SEEDS": 1,
-        "analysis.controls.synchronous.BACKUP_STEPS": 8,
+        "analysis.controls.synchronous.SAMPLE_STEPS": 8,
         "analysis.controls.synchronous.BUCKET_COUNTS": (4,),
         "decide.map.cells._entrants": entrants,
         "decide.ranking.rules.read_scenario": benchmarks,

@@ -11,27 +11,33 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from ...cluster.faults import Crash, Fault
 from ...errors import InputError, RunError, error_summary
 from ...files.trust import trusting
 from ...formatting import round_significant
 from ...scenario.arm import Arm
 from ...scenario.compared import unlike
-from ...scenario.overrides import LEARNING_RATE, Sections, plain_copy
+from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
 from ...settings import Settings
-from .subcluster import fast_subcluster
-from .synchronous import best_allreduce, best_backup, fast_workers, fastest_worker
+from .subcluster import drawn_stragglers, fast_subcluster
+from .synchronous import best_allreduce, best_backup, best_timeout_s, fast_workers, fastest_worker, sampled_steps_per_s
 
 NO_COMMUNICATION = "no_communication"
 ONE_WORKER = "one_worker"
 SYNC_BEST = "sync_best"
 SYNC_BACKUP = "sync_backup"
 SYNC_WITHOUT_SLOW = "sync_without_slow"
+SYNC_NESTEROV = "sync_nesterov"
 
 WITHOUT_COMMUNICATION = (NO_COMMUNICATION, ONE_WORKER)
-SYNCHRONOUS = (SYNC_BEST, SYNC_BACKUP, SYNC_WITHOUT_SLOW)
+SYNCHRONOUS = (SYNC_BEST, SYNC_BACKUP, SYNC_WITHOUT_SLOW, SYNC_NESTEROV)
 CONTROLS = (*WITHOUT_COMMUNICATION, *SYNCHRONOUS)
 
+ALONE: Sections = {"algorithm": {"name": "sgd"}}
+
+NESTEROV: Sections = {"momentum": 0.9, "nesterov": True}
+"""The momentum that synchronous SGD gets if it is compared with an algorithm that brings its own, such as DiLoCo."""
 
 RATE_FACTORS = (0.5, 0.7, 1.0, 1.4, 2.0)
 """The first grid of learning rates, relative to an arm's own. It is twice as high for the synchronous controls."""
@@ -56,48 +62,126 @@ def control_arms(scenario: Scenario) -> Controls:
     Raises:
         InputError: If the scenario has a single worker, or a model without gradients.
     """
-    if scenario.workers == 1:
-        raise InputError("workers = 1: the controls need at least 2 workers in the shared sections")
-    if scenario.problem and not scenario.problem.model.learns:
-        raise InputError(f"problem.model = {scenario.problem.model.name}: the controls need a model with gradients")
-    controls = Controls({}, list(_fairness_notes(scenario)))
-    alone: Sections = {"algorithm": {"name": "sgd"}}
-    cluster = _parsed(scenario, alone)
-    sound: Sections = {"byzantine": []} if cluster.byzantine else {}  # one worker sends nothing
-    reduction = max(getattr(arm.algorithm, "reduction_s_per_byte", 0) for arm in scenario.arms.values())
-    fixed: Sections = {"reduction_s_per_byte": reduction} if reduction else {}
+    return ControlRules(scenario).controls()
 
-    def with_backups() -> Sections | None:
-        backup = best_backup(cluster, **fixed)
-        if not cluster.compute.stragglers and backup.gain < WORTH_BACKUPS:
+
+class ControlRules:
+    """The rules that derive the controls of a scenario. Each method for a control returns None if it does not apply.
+
+    Raises:
+        InputError: If the scenario has a single worker, or a model without gradients.
+    """
+
+    def __init__(self, scenario: Scenario):
+        if scenario.workers == 1:
+            raise InputError("workers = 1: the controls need at least 2 workers in the shared sections")
+        if scenario.problem and not scenario.problem.model.learns:
+            name = scenario.problem.model.name
+            raise InputError(f"problem.model = {name}: the controls need a model with gradients")
+        self.scenario = scenario
+        self.cluster = _parsed(scenario, ALONE)
+        reduction = max(getattr(arm.algorithm, "reduction_s_per_byte", 0) for arm in scenario.arms.values())
+        self.fixed: Sections = {"reduction_s_per_byte": reduction} if reduction else {}
+        self.arms: dict[str, Sections] = {}
+        self.notes = list(_fairness_notes(scenario))
+
+    def controls(self) -> Controls:
+        builders: dict[str, Callable[[], Sections | None]] = {
+            NO_COMMUNICATION: lambda: plain_copy(ALONE),
+            ONE_WORKER: self.one_worker,
+            SYNC_BEST: lambda: {"algorithm": self.allreduce(self.cluster)},
+            SYNC_BACKUP: self.with_backups,
+            SYNC_WITHOUT_SLOW: self.without_slow,
+            SYNC_NESTEROV: self.with_nesterov,
+        }
+        for name, build in builders.items():
+            try:
+                sections = build()
+                if sections:
+                    sections = sections | _one_rate(self.cluster, sections)
+                    with trusting(self.scenario.trust):
+                        require_same_objective(self.cluster, _parsed(self.scenario, sections))
+                    self.arms[name] = sections
+            except (InputError, RunError) as error:
+                self.notes.append(f"the control {name} is left out: {error_summary(error)}")
+        if not _is_iid(self.cluster):
+            fewer = [name for name, sections in self.arms.items() if "workers" in sections]
+            self.notes += [f"the data are not IID, but the control {name} still gets all of them" for name in fewer]
+        return Controls(self.arms, self.notes)
+
+    def allreduce(self, cluster: Arm, **fixed: Any) -> Sections:
+        """Return the section `algorithm` of a synchronous control."""
+        return best_allreduce(cluster, **fixed, **self.fixed)
+
+    def one_worker(self) -> Sections:
+        sound: Sections = {"byzantine": []} if self.cluster.byzantine else {}  # one worker sends nothing
+        return _one_fast_worker(self.cluster, self.notes) | plain_copy(ALONE) | sound
+
+    def with_backups(self) -> Sections | None:
+        backup = best_backup(self.cluster, **self.fixed)
+        if not self.cluster.compute.stragglers and backup.gain < WORTH_BACKUPS:
             return None
-        return {"algorithm": best_allreduce(cluster, backup=backup.workers, **fixed)}
+        return {"algorithm": self.allreduce(self.cluster, backup=backup.workers)}
 
-    def without_slow() -> Sections | None:
-        members = fast_workers(cluster)
+    def without_slow(self) -> Sections | None:
+        """Leave out the slow workers. If their data differ from the others', these data are left out with them."""
+        sections = self.on_fast_workers()
+        if sections is None or _is_iid(self.cluster):
+            return sections
+        if drawn_stragglers(self.cluster):
+            raise InputError("the slow workers are drawn for each seed, and hold data that the others lack")
+        if self.cluster.restart:
+            raise InputError("the slow workers hold data that the others lack, and a restart needs all workers")
+        algorithm = sections["algorithm"]
+        if "timeout_s" not in algorithm:
+            algorithm["timeout_s"] = best_timeout_s(_parsed(self.scenario, sections), algorithm)
+        slow = sorted(set(range(self.cluster.workers)) - set(fast_workers(self.cluster) or ()))
+        faults = self.cluster.model_dump(mode="json", exclude_none=True)["faults"]
+        return {"algorithm": algorithm, "faults": [*faults, {"name": "crash", "workers": slow, "at_s": 0.0}]}
+
+    def on_fast_workers(self) -> Sections | None:
+        """Return all-reduce on a cluster of the fast workers, among which all the data are divided."""
+        members = fast_workers(self.cluster)
         if members is None:
             return None
-        fast = fast_subcluster(cluster, members, None)
-        return fast | {"algorithm": best_allreduce(_parsed(scenario, fast | alone), **fixed)}
+        fast = fast_subcluster(self.cluster, members, None)
+        return fast | {"algorithm": self.allreduce(_parsed(self.scenario, fast | ALONE))}
 
-    builders: dict[str, Callable[[], Sections | None]] = {
-        NO_COMMUNICATION: lambda: alone,
-        ONE_WORKER: lambda: _one_fast_worker(cluster, controls.notes) | alone | sound,
-        SYNC_BEST: lambda: {"algorithm": best_allreduce(cluster, **fixed)},
-        SYNC_BACKUP: with_backups,
-        SYNC_WITHOUT_SLOW: without_slow,
-    }
-    for name, build in builders.items():
-        try:
-            sections = build()
-            if sections:
-                sections = sections | _one_rate(cluster)
-                with trusting(scenario.trust):
-                    require_same_objective(cluster, _parsed(scenario, sections))
-                controls.arms[name] = sections
-        except (InputError, RunError) as error:
-            controls.notes.append(f"the control {name} is left out: {error_summary(error)}")
-    return controls
+    def with_nesterov(self) -> Sections | None:
+        """If an arm has a momentum that the shared SGD lacks, give Nesterov momentum to a synchronous control.
+
+        This is the control that uses most gradients per second or, with non-IID data, the one that uses all workers.
+        """
+        optimizer = self.cluster.optimizer
+        if optimizer is None or optimizer.name != "sgd" or optimizer.nesterov:
+            return None
+        if not any(_has_more_momentum(arm, optimizer.momentum) for arm in self.scenario.arms.values()):
+            return None
+        names = SYNCHRONOUS if _is_iid(self.cluster) else (SYNC_BEST,)
+        candidates = [self.arms[name] for name in names if name in self.arms]
+        if not candidates:
+            return None
+        fastest = max(candidates, key=lambda each: sampled_steps_per_s(_parsed(self.scenario, each), each["algorithm"]))
+        # A momentum β lengthens the steps by 1/(1 − β). Nesterov's tolerates about twice that length.
+        factor = 2 * (1 - NESTEROV["momentum"]) / (1 - optimizer.momentum)
+        rate = round_significant(factor * float(np.mean(optimizer.learning_rate)), 2)
+        return plain_copy(fastest) | {"optimizer": NESTEROV | {"learning_rate": rate}}
+
+
+def _is_iid(cluster: Settings) -> bool:
+    data = cluster.problem and cluster.problem.data
+    return not data or data.partition.is_iid
+
+
+def _has_more_momentum(arm: Arm, shared: float) -> bool:
+    """Return whether an arm has a momentum in its algorithm, or another one than `shared` in its optimizer."""
+    optimizer = arm.optimizer
+    if optimizer and (optimizer.name != "sgd" or optimizer.nesterov or optimizer.momentum > shared):
+        return True
+    parameters = arm.algorithm.model_dump(mode="json")
+    if isinstance(parameters.get("outer"), dict):
+        parameters |= parameters["outer"]
+    return any(value and ("momentum" in key or key == "beta") for key, value in parameters.items())
 
 
 def require_same_objective(cluster: Settings, control: Settings) -> None:
@@ -107,11 +191,13 @@ def require_same_objective(cluster: Settings, control: Settings) -> None:
         raise InputError(f"it would minimize another loss ({mismatch})")
 
 
-def with_controls(scenario: Scenario) -> tuple[Scenario, list[str]]:
+def with_controls(scenario: Scenario, rules: type[ControlRules] = ControlRules) -> tuple[Scenario, list[str]]:
     """Return the scenario with its controls as further arms, and the notes on them. Raises InputError."""
-    if taken := [name for name in scenario.arms if name in CONTROLS]:
+    if taken := [name for name in scenario.arms if name in CONTROLS and name != SYNC_NESTEROV]:
         raise InputError(f"arms.{taken[0]}: is the name of a control; rename the arm, or run without --controls")
-    arms, notes = control_arms(scenario)
+    arms, notes = rules(scenario).controls()
+    if SYNC_NESTEROV in scenario.arms:  # earlier versions allowed this name, and the user's arm is kept
+        arms.pop(SYNC_NESTEROV, None)
     data = scenario.written()
     with trusting(scenario.trust):
         return Scenario.parse(data | {"arms": data["arms"] | arms}, "the scenario with its controls"), notes
@@ -159,10 +245,18 @@ def describe_control(arm: Arm, with_rate: bool = True) -> str:
     parameters = arm.algorithm.model_dump(mode="json", exclude_defaults=True)
     if collective := getattr(arm.algorithm, "collective", None):
         parameters["collective"] = collective.name
-    parameters["workers"] = arm.workers
+    absent = [fault.workers or () for fault in arm.faults if _is_absence(fault)]
+    parameters["workers"] = arm.workers - len({worker for workers in absent for worker in workers})
+    if arm.optimizer and arm.optimizer.nesterov:
+        parameters["momentum"] = f"{arm.optimizer.momentum} (Nesterov)"
     if with_rate and arm.optimizer:
         parameters["learning_rate"] = arm.optimizer.learning_rate
     return ", ".join([arm.algorithm.name, *(f"{key} = {value}" for key, value in parameters.items())])
+
+
+def _is_absence(fault: Fault) -> bool:
+    """Return whether the workers of a fault never take part."""
+    return isinstance(fault, Crash) and fault.at_s == 0 and fault.back_after_s is None
 
 
 def unequal_sections(arm: Settings, other: Settings) -> list[str]:
@@ -181,8 +275,10 @@ def _parsed(scenario: Scenario, sections: Sections) -> Arm:
         return Scenario.parse(data, "the controls", alone=False).arms["control"]
 
 
-def _one_rate(cluster: Settings) -> Sections:
-    """Return the section that replaces a learning rate for each worker by their mean."""
+def _one_rate(cluster: Settings, control: Sections) -> Sections:
+    """Return the section that replaces a learning rate for each worker by their mean, unless the control has one."""
+    if isinstance(get_path(control, LEARNING_RATE), float):
+        return {}
     rates = cluster.optimizer.learning_rate if cluster.optimizer else None
     return {"optimizer": {"learning_rate": float(np.mean(rates))}} if isinstance(rates, tuple) else {}
 
@@ -193,9 +289,6 @@ def _fairness_notes(scenario: Scenario) -> Iterable[str]:
     for section in CONDITIONS:
         if others := [name for name, sections in unequal.items() if section in sections]:
             yield f"the controls use the shared `{section}`, which differs in {', '.join(others)}"
-    data = scenario.problem and scenario.problem.data
-    if data and data.partition.name != "iid":
-        yield f"the data are not IID, but the controls with fewer workers, such as {ONE_WORKER}, still get all of them"
 
 
 def _one_fast_worker(cluster: Settings, notes: list[str]) -> Sections:

@@ -34,21 +34,24 @@ BUCKET_COUNTS = (4, 16, 32)
 ROUNDS = 4
 """The rounds that compare collectives."""
 
-BACKUP_STEPS = 1600
-"""The gradient steps that compare numbers of backup workers, whose gain depends on luck."""
+SAMPLE_STEPS = 1600
+"""The gradient steps that compare numbers of backup workers and timeouts, whose effects depend on luck."""
 
 CLEAR_GAIN = 1.01
 """A less common configuration is chosen only if it is faster by this factor."""
 
 TIMEOUT_ROUNDS = 3
-"""If workers can fail, a round times out after this many mean round times."""
+"""A timeout that is not tuned lasts this many mean round times."""
+
+SHORTER_TIMEOUTS = (0.25, 0.5, 0.75, 1.0, 1.25, 1.5, 2.0)
+"""The other timeouts that are tried for all-reduce, in mean round times."""
 
 
 def best_allreduce(arm: Arm, overlap: bool = True, **fixed: Any) -> dict[str, Any]:
     """Return the section `algorithm` of the `allreduce` with the shortest rounds on an arm's cluster.
 
-    It chooses the collective and the buckets. If workers can fail, there are no buckets, and there is a timeout unless
-    the scenario has `restart`.
+    It chooses the collective and the buckets. If workers can fail, it also chooses a timeout, unless the scenario has
+    `restart`.
 
     Args:
         arm: The cluster, of at least two workers. Its algorithm is ignored.
@@ -62,7 +65,7 @@ def best_allreduce(arm: Arm, overlap: bool = True, **fixed: Any) -> dict[str, An
     if arm.network.share_lost == 1:
         raise InputError("the network loses every message")
     size_bytes = message_bytes(arm)
-    can_overlap = overlap and not arm.faults and not fixed.get("backup")
+    can_overlap = overlap and not fixed.get("backup")
     bucket_choices = _bucket_choices(size_bytes) if can_overlap else []
     collectives = [_fastest_collective(arm, size_bytes)]
     if bucket_choices:  # a bucket is smaller, which may favour another collective
@@ -75,9 +78,32 @@ def best_allreduce(arm: Arm, overlap: bool = True, **fixed: Any) -> dict[str, An
     speeds = [allreduce_steps_per_s(arm, algorithm, ROUNDS * arm.workers) for algorithm in candidates]
     best = next(each for each, speed in zip(candidates, speeds, strict=True) if CLEAR_GAIN * speed >= max(speeds))
     if arm.faults and not arm.restart:
-        round_s = (arm.workers - fixed.get("backup", 0)) / max(speeds)
-        best["timeout_s"] = round_timeout_s(round_s)
+        best["timeout_s"] = best_timeout_s(arm, best)
     return best
+
+
+def best_timeout_s(arm: Arm, algorithm: dict[str, Any]) -> float:
+    """Return the shortest timeout that costs an `allreduce` no gradient of a working machine in a short simulation.
+
+    A shorter one would leave out slow workers and their data, which is the job of the backup workers.
+    """
+    steps = _sample_steps(arm)
+    plain = algorithm | {"buckets": None}  # the buckets do not change who is late
+    speed = allreduce_steps_per_s(arm, plain, steps)
+    round_s = (arm.workers - algorithm.get("backup", 0)) / speed
+    for rounds in SHORTER_TIMEOUTS:
+        timeout_s = round_significant(rounds * round_s, 2)
+        if math.isclose(allreduce_steps_per_s(arm, plain, steps, timeout_s), speed):
+            return timeout_s
+    return round_timeout_s(round_s)
+
+
+def _sample_steps(arm: Arm) -> int:
+    """Return the number of gradient steps for a comparison that depends on the spread of the step times."""
+    steps = SAMPLE_STEPS
+    if arm.network and arm.network.has_jitter_or_loss:  # every message is simulated
+        steps //= arm.workers
+    return max(steps, ROUNDS * arm.workers)
 
 
 def round_timeout_s(round_s: float) -> float:
@@ -99,14 +125,11 @@ class Backup(NamedTuple):
 
 def best_backup(arm: Arm, **fixed: Any) -> Backup:
     """Choose the number of backup workers of `allreduce` on an arm's cluster. `fixed` is as in `best_allreduce`."""
-    algorithm = best_allreduce(arm, overlap=False, **fixed)
+    algorithm = best_allreduce(_undisturbed(arm), overlap=False, **fixed)
     workers = arm.workers
     counts = {0, 1, 2, 3, workers // 16, workers // 8, workers // 4, workers // 2}
     counts |= {rule.count(workers) for rule in arm.compute.stragglers}
-    steps = max(BACKUP_STEPS, ROUNDS * workers)
-    if arm.network and arm.network.has_jitter_or_loss:  # every message is simulated
-        steps = max(steps // workers, ROUNDS * workers)
-    speeds = {k: allreduce_steps_per_s(arm, algorithm | {"backup": k}, steps) for k in sorted(counts) if k < workers}
+    speeds = {k: sampled_steps_per_s(arm, algorithm | {"backup": k}) for k in sorted(counts) if k < workers}
     without = speeds.pop(0)
     best = max(speeds, key=speeds.__getitem__)
     return Backup(best, speeds[best] / without)
@@ -159,15 +182,20 @@ def fastest_worker(cluster: Settings) -> int:
     return int(np.lexsort((rules, relative_step_times(cluster), faults))[0])
 
 
-def allreduce_steps_per_s(arm: Arm, algorithm: dict[str, Any], steps: int) -> float:
+def allreduce_steps_per_s(arm: Arm, algorithm: dict[str, Any], steps: int, timeout_s: float | None = None) -> float:
     """Return the gradients that an `allreduce` uses per second in its first `steps`, without faults or partitions."""
     quiet = _undisturbed(arm).model_copy(
         update={"until": Until(gradient_steps=steps), "probe": ProbeSettings(every_s=1e9)}
     )
-    parsed = AllReduce.model_validate(algorithm | {"timeout_s": None})
+    parsed = AllReduce.model_validate(algorithm | {"timeout_s": timeout_s})
     world = World(quiet, parsed, 0, message_bytes(arm), steps, with_gradients=False)
     deque(world.windows(*window_size(arm.workers, 1)), maxlen=0)
     return world.gradient_steps / world.clock.now_s
+
+
+def sampled_steps_per_s(arm: Arm, algorithm: dict[str, Any]) -> float:
+    """Like `allreduce_steps_per_s`, over enough steps to average over random step times."""
+    return allreduce_steps_per_s(arm, algorithm, _sample_steps(arm))
 
 
 def _bucket_choices(size_bytes: int) -> list[int | str]:

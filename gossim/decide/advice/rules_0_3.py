@@ -11,19 +11,27 @@ from ...formatting import format_workers
 from ...scenario.arm import Arm
 from ...scenario.overrides import Sections
 from .advisor import Advisor
-from .candidates import MIN_GAIN, Candidates, Change
+from .candidates import BASELINE, MIN_GAIN, Candidates, Change
 from .selection import BACKUP, CandidateSelector, Named, Part, algorithm_candidate
 
 
 class Selector03(CandidateSelector):
     """Has exactly one backup worker, and overlooks slow workers that are drawn or cost less than 5%.
 
-    It has no PowerSGD, no DiLoCo with overlap, and no momentum for synchronous SGD.
+    It has no PowerSGD, no DiLoCo with overlap, no momentum for synchronous SGD, and no overlap if workers can fail.
     """
 
     def _algorithms(self, usual: Any) -> Named:
         yield from super()._algorithms(usual)
         yield from self._one_backup(self._best(self.cluster, overlap=False)["collective"])
+
+    def _best(self, cluster: Arm, overlap: bool = True, **fixed: Any) -> Sections:
+        return super()._best(cluster, overlap and not cluster.faults, **fixed)
+
+    def _baseline_note(self, baseline: Sections) -> str:
+        if self.cluster.faults:
+            return f"The baseline, {BASELINE}, has no overlap, because gossim 0.3.0 did not simulate it with failures."
+        return super()._baseline_note(baseline)
 
     def _one_backup(self, collective: Any) -> Named:
         if self.is_iid and self.cluster.workers > 2:

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from ...algorithms import ALGORITHMS
 from ...analysis.controls import synchronous
-from ...analysis.controls.arms import NO_COMMUNICATION
+from ...analysis.controls.arms import NESTEROV, NO_COMMUNICATION
 from ...analysis.controls.subcluster import (
     drawn_stragglers,
     fast_subcluster,
@@ -60,9 +60,6 @@ SHORT_PERIOD = 32
 
 OUTER = {"name": "sgd", "learning_rate": 0.7, "momentum": 0.9, "nesterov": True}
 """The outer optimizer of DiLoCo, as in arXiv:2311.08105."""
-
-NESTEROV = {"momentum": 0.9, "nesterov": True}
-"""The momentum that some candidates also get if the user's optimizer has none, because DiLoCo brings its own."""
 
 COMPARED_ROUNDS = 20
 """The steps per worker that choose the synchronous candidate for this momentum."""
@@ -170,9 +167,6 @@ class CandidateSelector:
         period = diloco["period"]
         if self.averaging_s < (MIN_GAIN - 1) * period * self.step_s:
             return
-        if self.cluster.faults:
-            self.notes.append(f"{OVERLAPPED} is left out: with failures, DDP is simulated without overlap too.")
-            return
         steps = overlap_steps(self.cluster, allreduce, self.step_s, period)
         streaming = diloco | {"outer": dict(OUTER), "fragments": FRAGMENTS, "overlap_steps": steps, "mix": MIX}
         label = f"DiLoCo every {period} steps with {counted(steps, 'step')} of overlap"
@@ -227,8 +221,7 @@ class CandidateSelector:
         """Yield the baseline, the same with smaller buckets if those help, and with gradient accumulation."""
         best = self._best(self.cluster)
         baseline, gain = _with_default_buckets(self.cluster, best)
-        described = f"The baseline, {BASELINE}, uses {_describe(baseline, bool(self.cluster.faults))}."
-        self.notes.append(described if self.cluster.faults else Note(described))
+        self.notes.append(self._baseline_note(baseline))
         yield BASELINE, Candidate({"algorithm": dict(baseline)}, "DDP")
         if gain >= MIN_GAIN:
             yield TUNED, Candidate({"algorithm": dict(best)}, f"DDP with {best['buckets']} buckets")
@@ -244,6 +237,9 @@ class CandidateSelector:
             optimizer["learning_rate"] = 0.1
         arm = {"algorithm": best if gain >= MIN_GAIN else baseline, "optimizer": optimizer}
         yield f"accumulate_{accumulated}", Candidate(arm, f"DDP accumulating {accumulated} gradients", change)
+
+    def _baseline_note(self, baseline: Sections) -> str:
+        return Note(f"The baseline, {BASELINE}, uses {_describe(baseline)}.")
 
     def _remedies(self, sections: Sections, cluster: Arm, folder: Path, trains: bool) -> Named:
         """Yield the ways to keep synchronous SGD and avoid slow machines or links, where they can help."""
@@ -362,9 +358,9 @@ class CandidateSelector:
         cluster = self.cluster
         assert cluster.network is not None
         algorithm = arm["algorithm"]
-        can_stall = cluster.faults or cluster.network.can_lose_messages
+        can_stall = cluster.faults or (cluster.network.can_lose_messages and not algorithm.get("buckets"))
         restarts = cluster.restart and "collective" in algorithm
-        if can_stall and not restarts and not algorithm.get("buckets"):
+        if can_stall and not restarts:
             steps = algorithm.get("period") or algorithm.get("local_steps") or accumulation_of(arm)
             arm["algorithm"] = with_timeout(algorithm, round_timeout_s(self.round_s + steps * self.step_s))
 
@@ -415,12 +411,11 @@ def _with_default_buckets(cluster: Arm, best: Sections) -> tuple[Sections, float
     return best, 1.0
 
 
-def _describe(allreduce: Sections, has_faults: bool) -> str:
+def _describe(allreduce: Sections) -> str:
     collective = allreduce["collective"]
     buckets = allreduce.get("buckets")
     start = f"the collective {collective if isinstance(collective, str) else collective['name']} and"
     if buckets is None:
-        reason = "is not simulated with failures" if has_faults else f"would gain at most {CLEAR_GAIN - 1:.0%} here"
-        return f"{start} no overlap, because overlap {reason}"
+        return f"{start} no overlap, because overlap would gain at most {CLEAR_GAIN - 1:.0%} here"
     sizes = "PyTorch's default" if buckets == "ddp" else buckets
     return f"{start} {sizes} buckets, which overlap with the last two thirds of a step"

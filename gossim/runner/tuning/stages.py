@@ -10,7 +10,8 @@ from typing import Any
 
 import pandas as pd
 
-from ...analysis.controls.arms import rate_grids, with_controls
+from ...analysis.controls.arms import CONTROLS, rate_grids, with_controls
+from ...analysis.controls.rules_0_3 import CAVEAT, ControlRules03
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible, require_feasible_cluster
 from ...estimates.recorded_values import values_budget_of
@@ -24,6 +25,7 @@ from ..manifest import finished_results, has_all_tasks, reject_overwrite, stored
 from ..plan import plan_run, usable_directory
 from ..progress import NoProgress, Progress
 from ..scheduler import AnyCluster, check_backend
+from ..stored_form import first_stored_scenario
 from ..task import Identity
 from .pruning import Screening
 from .search import Search, SortKey
@@ -193,7 +195,7 @@ def tune_controls(
         InputError: If the controls cannot be added, or `out` holds another run.
     """
     check_backend(None, jobs)
-    controlled, notes = with_feasible_controls(scenario, limits, gradients)
+    controlled, notes = with_feasible_controls(scenario, None if force else out, limits, gradients)
     if not (gradients and scenario.problem):
         return controlled, notes
     added = [name for name in controlled.arms if name not in scenario.arms]
@@ -201,10 +203,26 @@ def tune_controls(
     return tuned, [*notes, *warnings]
 
 
-def with_feasible_controls(scenario: Scenario, limits: bool, gradients: bool) -> tuple[Scenario, list[str]]:
+def with_feasible_controls(
+    scenario: Scenario, out: str | Path | None, limits: bool, gradients: bool
+) -> tuple[Scenario, list[str]]:
+    """Return the scenario with its controls, and warnings. They are those of gossim 0.3 if `out` holds such."""
     if limits:
         require_feasible_cluster(scenario, gradients)
-    return with_controls(scenario)
+    controlled, notes = with_controls(scenario)
+    stored = None if out is None else first_stored_scenario(Path(out), f"{SCREENING}1")
+    if stored is None or _controls_in(stored) == _controls_in(controlled):
+        return controlled, notes
+    earlier, earlier_notes = with_controls(scenario, ControlRules03)
+    if _controls_in(stored) == _controls_in(earlier):
+        return earlier, [*earlier_notes, CAVEAT]
+    return controlled, notes
+
+
+def _controls_in(scenario: Scenario) -> dict[str, tuple[object, int]]:
+    """Return the algorithm and the workers of each control. The name of a trial begins with that of its arm."""
+    arms = {name.partition(" ")[0]: arm for name, arm in scenario.arms.items()}
+    return {name: (arm.algorithm, arm.workers) for name, arm in arms.items() if name in CONTROLS}
 
 
 def require_feasible_trials(search: Search) -> None:

@@ -46,7 +46,7 @@ def fewer_runs(monkeypatch):
         return config | {"tasks": {name: config["tasks"][name] for name in ("slow_worker", "failures", "transformer")}}
 
     monkeypatch.setattr("gossim.decide.ranking.rules.read_scenario", read)
-    monkeypatch.setattr("gossim.analysis.controls.synchronous.BACKUP_STEPS", 32)
+    monkeypatch.setattr("gossim.analysis.controls.synchronous.SAMPLE_STEPS", 32)
     monkeypatch.setattr("gossim.analysis.controls.synchronous.BUCKET_COUNTS", (4,))
     monkeypatch.setattr("gossim.decide.ranking.search.TRIALS", 5)
     monkeypatch.setattr("gossim.decide.ranking.search.MAX_ROUNDS", 0)

@@ -7,6 +7,7 @@ import yaml
 
 import gossim
 from gossim.analysis.controls.arms import with_controls
+from gossim.analysis.controls.rules_0_3 import ControlRules03
 from support.commands import gossim_command
 from support.scenarios import BASE
 
@@ -120,3 +121,58 @@ def test_controls_with_fewer_workers_are_left_out_if_each_worker_has_its_own_obj
     scenario, notes = with_controls(gossim.Scenario.parse(TASK | {"problem": problem}))
     assert list(scenario.arms) == ["arm", "no_communication", "sync_best", "sync_backup"]
     assert [note.split()[2] for note in notes if "another loss" in note] == ["one_worker", "sync_without_slow"]
+
+
+LATE_CRASH = [{"name": "crash", "workers": [1], "at_s": 19.9}]
+SLOW_LINKS = {"latency_s": 1e-4, "bandwidth_bytes_per_s": 1e9, "sharing": "fair", "message_bytes": 40_000_000}
+NON_IID = {"model": {"name": "logistic"}, "data": {"name": "digits", "partition": {"name": "shards", "per_worker": 1}}}
+DILOCO = {"algorithm": {"name": "diloco", "period": 2, "outer": {"learning_rate": 0.7, "momentum": 0.9}}}
+
+
+@pytest.mark.slow
+def test_a_crash_at_the_end_costs_the_synchronous_control_no_steps():
+    cluster = {"compute": {"time_s": {"distribution": "lognorm", "s": 0.25, "scale": 0.1}}, "network": SLOW_LINKS}
+    sound = timed(**cluster).summary()["gradient_steps"]
+    crashed = timed(faults=LATE_CRASH, **cluster)
+    assert crashed.summary()["gradient_steps"]["sync_best"] == pytest.approx(sound["sync_best"], abs=8)
+    assert 0.05 < crashed.scenario.arms["sync_best"].algorithm.timeout_s < 0.25  # a round takes about 0.14 s
+
+
+def test_a_slow_worker_that_is_left_out_takes_its_data_with_it():
+    scenario, notes = with_controls(gossim.load(TASK | {"problem": NON_IID | {"batch_size": 4}}))
+    arm = scenario.arms["sync_without_slow"]
+    assert arm.workers == 4  # so the partition is that of the other arms
+    assert [(fault.workers, fault.at_s) for fault in arm.faults] == [((0,), 0)]
+    assert notes == ["the data are not IID, but the control one_worker still gets all of them"]
+
+
+@pytest.mark.sample("arm0-True")
+@pytest.mark.parametrize(
+    ("arm", "is_added"),
+    [
+        (DILOCO, True),
+        ({"algorithm": {"name": "slowmo", "period": 2}, "topology": "ring"}, True),
+        ({"algorithm": {"name": "adpsgd"}, "optimizer": {"momentum": 0.5}}, True),
+        ({"algorithm": {"name": "local_sgd", "period": 2}}, False),
+    ],
+)
+def test_synchronous_sgd_gets_nesterov_momentum_if_an_arm_has_momentum(arm, is_added):
+    arms = with_controls(gossim.load(TASK | {"arms": {"arm": arm}}))[0].arms
+    assert ("sync_nesterov" in arms) == is_added
+    if is_added:
+        assert arms["sync_nesterov"].optimizer.nesterov
+        assert arms["sync_nesterov"].workers - arms["sync_nesterov"].algorithm.backup == 3  # not the slow worker
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("gradients", [False, True])
+def test_a_comparison_of_gossim_0_3_keeps_its_controls(gradients, tmp_path, monkeypatch, caplog):
+    task = TASK | {"faults": [{"name": "crash", "workers": [1], "at_s": 1}]}
+    task["arms"] = {"arm": {"algorithm": DILOCO["algorithm"] | {"timeout_s": 1}}}
+    options = {"controls": True, "gradients": gradients, "figures": False}
+    with monkeypatch.context() as patch:
+        patch.setattr(with_controls, "__defaults__", (ControlRules03,))
+        first = gossim.run(task, tmp_path, quiet=True, **options)
+    assert gossim.run(task, tmp_path, **options).scenario == first.scenario
+    assert "gossim 0.3.0 began this comparison" in caplog.text
+    assert "sync_nesterov" in gossim.run(task, tmp_path, force=True, quiet=True, **options).scenario.arms
