@@ -3,7 +3,8 @@
     gossim reproduce all --out runs/published
     python docs/hooks/published.py runs/published/*
 
-An argument is a directory that is named after its result, or NAME=DIRECTORY. Other results keep their sections.
+An argument is a directory that is named after its result, or NAME=DIRECTORY. Other results keep their tables. The
+sources and notes of all results are rewritten from the catalogue, also without an argument.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import re
 import sys
 import textwrap
 from pathlib import Path
+from typing import NamedTuple
 
 from gossim.cli.reproduce import open_finished
 from gossim.errors import InputError
@@ -22,27 +24,48 @@ PAGE = Path(__file__).resolve().parent.parent / "published.md"
 MARK = "<!-- docs/hooks/published.py writes the rest of this page -->\n"
 
 
-def section(name: str, rows: list[Row], seeds: int = 0) -> str:
-    """Return the section of one result. Without rows, it has only the source's values."""
-    result = RESULTS[name]
-    unrun = [(v.arm, v.measure.label, v.printed, v.kind, "not run", "–", "–") for v in result.values]
+class Measured(NamedTuple):
+    """The part of a section that comes from a run."""
+
+    table: str
+    seeds: int
+
+
+def table_of(name: str, rows: list[Row]) -> str:
+    """Return the table of one result. Without rows, it has only the source's values."""
+    unrun = [(v.arm, v.measure.label, v.printed, v.kind, "not run", "–", "–") for v in RESULTS[name].values]
     lines = [HEADINGS, ["---"] * len(HEADINGS), *([row.cells() for row in rows] or unrun)]
-    table = "\n".join(f"| {' | '.join(cells)} |" for cells in lines)
-    facts = [
-        f"{result.title}.",
-        *[f"Seeds: {seeds}."] * bool(seeds),
-        *[f"It takes {result.slow}."] * bool(result.slow),
-    ]
+    return "\n".join(f"| {' | '.join(cells)} |" for cells in lines)
+
+
+def on_page(written: str) -> dict[str, Measured]:
+    """Return the table and the number of seeds of each section that the page has."""
+    found = {}
+    for name, text in re.findall(r"(?ms)^## (\w+)\n(.*?)(?=^## |\Z)", written):
+        seeds = re.search(r"Seeds:\s(\d+)", text)
+        table = "\n".join(line for line in text.splitlines() if line.startswith("|"))
+        found[name] = Measured(table, int(seeds[1]) if seeds else 0)
+    return found
+
+
+def section(name: str, measured: Measured) -> str:
+    """Return the section of one result."""
+    result = RESULTS[name]
+    facts = [f"{result.title}."]
+    if measured.seeds:
+        facts.append(f"Seeds: {measured.seeds}.")
+    if result.slow:
+        facts.append(f"It takes {result.slow}.")
     about = textwrap.fill(f"{' '.join(facts)} Source: {result.source}", 140, break_on_hyphens=False)
     caveats = [
         textwrap.fill(f"- {text}", 140, subsequent_indent="  ", break_on_hyphens=False) for text in result.caveats
     ]
-    return "\n\n".join([f"## {name}", about, table, "\n".join(caveats)]) + "\n"
+    return "\n\n".join([f"## {name}", about, measured.table, "\n".join(caveats)]) + "\n"
 
 
 def main(arguments: list[str]) -> None:
     introduction, _, written = PAGE.read_text(encoding="utf-8").partition(MARK)
-    sections = {found[1]: found[0].strip() + "\n" for found in re.finditer(r"(?ms)^## (\w+)\n.*?(?=^## |\Z)", written)}
+    measured = on_page(written)
     for argument in arguments:
         name, _, directory = argument.partition("=")
         name, directory = (name, directory) if name in RESULTS and directory else (Path(argument).name, argument)
@@ -52,8 +75,8 @@ def main(arguments: list[str]) -> None:
         rows = compare(name, RESULTS[name], results)
         if tuple(row.value for row in rows) != RESULTS[name].values:
             raise InputError(f"{directory}: is not a run of the shipped scenario {name}")
-        sections[name] = section(name, rows, results.scenario.repeats)
-    ordered = [sections.get(name) or section(name, []) for name in RESULTS]
+        measured[name] = Measured(table_of(name, rows), results.scenario.repeats)
+    ordered = [section(name, measured.get(name) or Measured(table_of(name, []), 0)) for name in RESULTS]
     PAGE.write_text("\n".join([introduction + MARK, *ordered]), encoding="utf-8")
 
 

@@ -51,9 +51,9 @@ RELAYSUM = Published(
     ),
     (
         "The stored outputs fit the gradient 2Aᵀ(Ax − b) of the stated loss, but the committed code lacks the factor "
-        "of 2. The heterogeneity ζ² is measured without it, as in that code. Both conventions were found by trial; "
+        "of 2. The heterogeneity ζ² is measured without it, as in that code. Both conventions were chosen to match; "
         "with the 2 also in ζ², `d2_ring` takes 29 steps and `tracking_ring` 293.",
-        "Nothing is random once the task is drawn, and seed 0 draws the authors' task, so one seed is exact.",
+        "Nothing is random once the problem is drawn, and seed 0 draws the authors' problem, so one seed is exact.",
         "Above about 100 steps, the source tests only steps that are 1% apart, so its counts can be that much higher.",
     ),
     exact=True,
@@ -62,9 +62,10 @@ RELAYSUM = Published(
 _TIMES = [first_below(f"seconds to a gap of {gap}", loss, gap, seconds) for gap in (0.1, 0.05, 0.02)]
 _GAPS = {at: value_at(f"gap at {at:,} s", loss, at, seconds) for at in (200, 1000)}
 _replicated = partial(Value, kind="replication", seeds=5)
+# The README of the replication has the title "Replication: Ringmaster ASGD".
 _RINGMASTER_SOURCE = (
-    "Maranjyan, Tyurin, Richtárik 2025, arXiv:2501.16168, figure 2. The README of an independent replication, titled "
-    '"Replication: Ringmaster ASGD": medians of 5 seeds.'
+    "Maranjyan, Tyurin, Richtárik 2025, arXiv:2501.16168, figure 2. Medians of 5 seeds from an independent "
+    "replication, whose repository is unknown, so its numbers cannot be looked up."
 )
 
 RINGMASTER = Published(
@@ -117,7 +118,7 @@ _PER_CYCLE = factor("variance factor, cycles 1 to 10", resolved_variance, 1, 10,
 PAIRWISE = Published(
     "Factor of the variance when workers average in pairs",
     "Jelasity, Montresor, Babaoglu 2005, doi:10.1145/1082469.1082470. The two constants are derived below. The "
-    "variances are the output of PeerSim's first example, in a Chinese translation of its tutorial.",
+    "variances are the output of PeerSim's first example, as a translation of its tutorial prints it.",
     (
         Value("random_times", _PER_CYCLE, "0.3679", "formula"),
         Value("cycles", _PER_CYCLE, "0.3033", "formula"),
