@@ -12,6 +12,7 @@ from __future__ import annotations
 import re
 import sys
 import textwrap
+from collections import Counter
 from pathlib import Path
 from typing import NamedTuple
 
@@ -63,6 +64,14 @@ def section(name: str, measured: Measured) -> str:
     return "\n\n".join([f"## {name}", about, measured.table, "\n".join(caveats)]) + "\n"
 
 
+def tally(page: str) -> str:
+    """Return a sentence with the number of values that have each verdict."""
+    cells = re.findall(r"(?m)^\|.*\| ([^|:]+?)(?::[^|]*)? \|$", page)
+    counts = Counter(cell for cell in cells if cell not in (HEADINGS[-1], "---"))
+    listed = ", ".join(f"*{verdict}* for {count}" for verdict, count in counts.most_common())
+    return f"Of the {counts.total()} values below, the verdict is {listed}.\n"
+
+
 def main(arguments: list[str]) -> None:
     introduction, _, written = PAGE.read_text(encoding="utf-8").partition(MARK)
     measured = on_page(written)
@@ -77,7 +86,7 @@ def main(arguments: list[str]) -> None:
             raise InputError(f"{directory}: is not a run of the shipped scenario {name}")
         measured[name] = Measured(table_of(name, rows), results.scenario.repeats)
     ordered = [section(name, measured.get(name) or Measured(table_of(name, []), 0)) for name in RESULTS]
-    PAGE.write_text("\n".join([introduction + MARK, *ordered]), encoding="utf-8")
+    PAGE.write_text("\n".join([introduction + MARK, tally("".join(ordered)), *ordered]), encoding="utf-8")
 
 
 if __name__ == "__main__":
