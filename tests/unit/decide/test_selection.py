@@ -76,3 +76,14 @@ def test_powersgd_has_the_highest_rank_that_fits_and_plain_sgd_gets_momentum(tmp
     numbers = 4 * (128 + 64) + 4 * (10 + 128) + 128 + 10
     assert 4 / steps_per_s(sections, {"arm": arm})["arm"] == pytest.approx(1 + 1.5 * 4 * numbers / 40_000, rel=0.001)
     assert sum(candidate.is_copy for candidate in candidates.values()) == copies
+
+
+@pytest.mark.slow
+def test_both_ddp_and_diloco_overlap_if_workers_can_fail():
+    failures = {"name": "failures", "mean_time_to_failure_s": 1000, "repair_s": 10}
+    algorithms = CandidateSelector(slow_links(message_bytes=4_000_000) | {"faults": [failures]}).algorithms
+    ddp = algorithms["ddp"].arm["algorithm"]
+    diloco = algorithms["diloco_overlap"].arm["algorithm"]
+    assert ddp["buckets"]
+    assert diloco["overlap_steps"]
+    assert 0 < ddp["timeout_s"] < diloco["timeout_s"]
