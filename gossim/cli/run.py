@@ -16,6 +16,7 @@ from ..process.console import new_console, show_warnings
 from ..process.signals import Terminated
 from ..profiling import NullStopwatch, Stopwatch
 from .backend_choice import join_cluster, require_memory_for_ranks, world_size
+from .next_command import controls_command
 from .options import (
     INTERRUPTED,
     Changes,
@@ -32,7 +33,7 @@ from .options import (
 )
 from .overrides import default_name, load_with_changes
 from .real import Patience, Real, TimesOf, Verify, preface, real_processes
-from .show_results import show_arms, write_files
+from .show_results import show_arms, show_overview, write_files
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -94,10 +95,13 @@ def run_command(
     permit_imports()
     if real and split:
         raise InputError("--real: starts one process per worker, so it does not accept --split")
+    against_controls = {"vary": vary, "real": real, "times_of": times_of, "cluster": cluster or world_size() > 1}
     if controls:
         from ..analysis.controls.arms import reject_with_controls
 
-        reject_with_controls(vary=vary, real=real, times_of=times_of, cluster=cluster or world_size() > 1)
+        reject_with_controls(**against_controls)
+    repeated: dict[str, Any] = {"--set": changes, "--out": out, "--device": device, "--jobs": jobs}
+    repeated |= {"--no-gradients": no_gradients, "--no-limits": no_limits}
     processes = real_processes(context, verify, patience) if real else None
     announce_reading(scenario, quiet)
     stopwatch = Stopwatch() if profile else None
@@ -150,7 +154,11 @@ def run_command(
     assert store is not None
     with _errors_prefixed_with_path(scenario):
         results, failure = _run_with_bars(plan, store, notes)
-    _show_and_exit(results, failure, partial(write_files, results, store, jobs, report, log), store, stopwatch, quiet)
+    offers_controls = not (failure or controls or any(against_controls.values()))
+    console = new_console(quiet=quiet)
+    show_arms(console, results, controls_command(loaded, scenario, repeated) if offers_controls else None)
+    write = partial(write_files, results, store, jobs, report, log)
+    _write_and_exit(results, failure, write, store, stopwatch, console)
 
 
 def _in_stored_form(path: Path, load: Callable[..., Scenario], out: Path, times_of: Path | None) -> Scenario:
@@ -226,20 +234,18 @@ def _run_with_bars(plan: RunPlan, store: RunDirectory, notes: Console) -> tuple[
     return results, failure
 
 
-def _show_and_exit(
+def _write_and_exit(
     results: Results,
     failure: BaseException | None,
     write: Callable[[], str],
     store: RunDirectory,
     stopwatch: Stopwatch | None,
-    quiet: bool,
+    console: Console,
 ) -> None:
-    """Print the table, `write` the figures, and exit with the run's status."""
+    """Call `write`, which draws the figures, say where everything is, and exit with the run's status."""
     from .tables import show, wall_time
 
-    console = new_console(quiet=quiet)
     written = ""
-    show_arms(console, results)
     if isinstance(failure, Terminated):  # exit promptly; `gossim plot` can draw the figures later
         raise typer.Exit(INTERRUPTED)
     try:
@@ -253,5 +259,7 @@ def _show_and_exit(
         show(console, wall_time(stopwatch.read()))
     if results.manifest.get("recorded", 1):
         console.print(f"{written}tables in {store.path}", highlight=False, markup=False)
+    if written:
+        show_overview(console, store)
     if failure:
         raise typer.Exit(INTERRUPTED) if isinstance(failure, KeyboardInterrupt) else failure

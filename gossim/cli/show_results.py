@@ -13,14 +13,17 @@ if TYPE_CHECKING:
     from ..tables.run_directory import RunDirectory
 
 
-def show_arms(console: Console, results: Results) -> None:
-    """Print the table of the arms, and the comparison in sentences."""
+def show_arms(console: Console, results: Results, with_controls: str | None) -> None:
+    """Print the table of the arms, their comparison, the command `with_controls`, and the notes on consensus."""
+    from ..analysis.consensus_notes import distance_note, weight_notes
+    from ..analysis.shown_table import shown_table
     from ..schema.violations import short
-    from .tables import comparison, show
+    from .tables import show, terminal_table
 
     if results.is_empty:
         return
-    show(console, comparison(results))
+    summary = results.summary()
+    show(console, terminal_table(shown_table(summary, results.scenario), results.scenario.title))
     for names in dict.fromkeys(map(short, results.manifest.get("classes", {}).values())):
         console.print(f"classes, numbered from 0: {names}", highlight=False, markup=False)
     rate = _shared_rate(results)
@@ -28,6 +31,11 @@ def show_arms(console: Console, results: Results) -> None:
         advice = "which may favor some of them; `gossim tune` finds the best for each"
         console.print(f"All arms have the learning rate {short(rate)}, {advice}.", highlight=False, markup=False)
     show_verdicts(console, results)
+    if with_controls:
+        console.print("To try stronger baselines, such as well-run synchronous SGD:", highlight=False)
+        console.print(f"  {with_controls}", highlight=False, markup=False, soft_wrap=True)
+    if notes := list(filter(None, [*weight_notes(results), distance_note(results, summary)])):
+        console.print("\n".join(["", *notes, ""]), highlight=False, markup=False)
     if checks := [entry["verified"] for entry in results.manifest["runs"] if "verified" in entry]:
         snapshots, sums, errors = ([check[key] for check in checks] for key in ("snapshots", "sums", "sum_error"))
         within = f", and {sum(sums):,} all-reduces are within {max(errors):.1g} of it" if any(sums) else ""
@@ -36,8 +44,17 @@ def show_arms(console: Console, results: Results) -> None:
 
 def show_verdicts(console: Console, results: Results) -> None:
     """Print the sentences that compare the arms."""
-    for sentence in results.sentences():
-        console.print(sentence, highlight=False, markup=False)
+    from ..analysis.verdicts.sentences import paragraphs
+
+    for paragraph in paragraphs(results):
+        console.print(paragraph, highlight=False, markup=False)
+
+
+def show_overview(console: Console, store: RunDirectory) -> None:
+    """Name the figure to open first, if it was drawn."""
+    path = store.figures / "overview.png"
+    if path.is_file():
+        console.print(f"Open {path} first.", highlight=False, markup=False, soft_wrap=True)
 
 
 def _shared_rate(results: Results) -> object:

@@ -26,11 +26,13 @@ from .eigenmodes import eigenmodes
 from .gradient_weights import weight_map, weight_sums
 from .losses import loss, loss_by_cost, loss_by_steps
 from .metrics import metrics
+from .overview import overview
 from .own_models import own_models
 from .running_average import running_average
 from .style import Look, style
 from .time_shares import time_shares
 from .timeline import timeline
+from .uniform import uniform_figures
 from .worker_values import worker_values
 
 __all__ = ["arm_colours", "style"]
@@ -56,6 +58,7 @@ FIGURES: dict[str, Callable[[RunData], Figure | None]] = {
     "contraction": contraction,
     "measures": measures,
     "logs": logs,
+    "overview": overview,
 }
 """The figures of a run, by name."""
 
@@ -92,31 +95,12 @@ def draw(
         The figures by name. A figure for which the run has no data, or that would show nothing, is omitted.
     """
     results = thin_probes(results)
-    wanted = set(names) - _say_nothing(results)
+    wanted = set(names) - uniform_figures(results)
     with style(width_inches, look):
         figures = {name: make(results) for name, make in FIGURES.items() if name in wanted}
         if theory:
             figures["consensus_distance"] = consensus(results, theory=True)
     return {name: figure for name, figure in figures.items() if figure is not None}
-
-
-def _say_nothing(results: RunData) -> set[str]:
-    """Return the figures that would be uniform, in a run of plain averaging."""
-    if not all(arm.measures("mean_error") for arm in results.scenario.arms.values()):
-        return set()
-    omitted = set()
-    if not results.activities[["waiting_s", "sending_s", "down_s"]].to_numpy().any():
-        omitted.add("time_shares")
-    timeline = results.timeline
-    lengths_s = (timeline["end_s"] - timeline["start_s"]).round(9)
-    is_whole = timeline["end_s"] < timeline["end_s"].max()  # the end of the run may cut a step short
-    if (timeline["activity"] == "computing").all() and lengths_s[is_whole].nunique() <= 1:
-        omitted.add("timeline")
-    seed = results.scenario.seed
-    pieces = (piece for arm in results.scenario.arms for piece in results.pieces_of_run("workers", arm, seed))
-    if not any(piece["alpha"].round(12).nunique() > 1 for piece in pieces):
-        omitted.add("alpha")
-    return omitted
 
 
 def draw_pair(pair: SideBySide, width_inches: float | None = None, look: Look | None = None) -> dict[str, Figure]:

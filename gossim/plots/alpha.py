@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pandas as pd
 from matplotlib import colormaps
+from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.patches import Patch
 
 from ..cluster.compute.stragglers import Persistent
 from ..tables.run_data import RunData
@@ -13,42 +18,71 @@ from .drawing.panels import bottom_panels, panels
 from .names import HIDDEN, as_text
 from .style import SHOWN_WORKERS, of_first_seed, points, title
 
+NOT_HELD = {"alpha_in_flight": ("in flight", "#f2b701"), "alpha_lost": ("lost", "#d9d9d9")}
+"""The label and colour of the weight that no worker holds, by column of `probes`."""
+
+SUM = r"$\Sigma\alpha$"
+
 
 def alpha(results: RunData) -> Figure | None:
     """Draw a stacked area chart of the weight α in the first seed.
 
     There is one band per worker, one for messages in flight and, on top, one for lost weight. A line shows Σα.
     """
-    arms = [arm for arm in results.scenario.arms if of_first_seed(results, "probes", arm)["alpha_sum"].notna().any()]
+    arms = weighted_arms(results)
     if not arms:
         return None
     figure, grid = panels(len(arms), width=11, height=4.2)
     for axes, arm in zip(grid, arms, strict=True):
-        probes = of_first_seed(results, "probes", arm)
-        held = _worker_weights(results, arm, probes["time_s"])
-        rest = probes[["alpha_in_flight", "alpha_lost"]].to_numpy().T
-        bands = [*held.to_numpy().T, *rest]
-        # Bands that are always zero are omitted from the legend.
-        names = [name if band.any() else HIDDEN + name for name, band in zip(("in flight", "lost"), rest, strict=True)]
-        axes.stackplot(
-            held.index,
-            bands,
-            colors=[*_band_colours(results, arm, list(held.columns)), "#f2b701", "#d9d9d9"],
-            labels=[*(_band_name(results, arm, column) for column in held.columns), *names],
-            linewidth=points(0.4),
-            edgecolor="white",
-            step="post",
-        )
-        axes.plot(probes["time_s"], probes["alpha_sum"], color="black", linewidth=points(3), label=r"$\Sigma\alpha$")
-        axes.set(title=as_text(arm), xlabel="", ylabel=r"weight $\alpha$", ylim=(0, 1.1))
-        if probes["time_s"].max() > 0:
-            axes.set_xlim(0, probes["time_s"].max())
-    figure.suptitle(title(results))
+        draw_weights_of_arm(results, arm, axes)
+    figure.suptitle(title(results, "Mixing weights α"))
     for axes in bottom_panels(grid):
         axes.set_xlabel(f"{results.time_words} [s]")
     # The arm with the most bands comes first, so that it determines the order of the legend.
     entries = entries_of(sorted(grid, key=lambda axes: -len(axes.collections)))
     return finish_figure(figure, entries)
+
+
+def weighted_arms(results: RunData) -> list[str]:
+    """Return the arms that recorded weights in the first seed."""
+    return [arm for arm in results.scenario.arms if of_first_seed(results, "probes", arm)["alpha_sum"].notna().any()]
+
+
+def draw_weights_of_arm(results: RunData, arm: str, axes: Axes) -> None:
+    """Draw the bands of one arm, and the line of Σα."""
+    probes = of_first_seed(results, "probes", arm)
+    held = _worker_weights(results, arm, probes["time_s"])
+    rest = probes[list(NOT_HELD)].to_numpy().T
+    # Bands that are always zero are omitted from the legend.
+    names = [name if band.any() else HIDDEN + name for (name, _), band in zip(NOT_HELD.values(), rest, strict=True)]
+    axes.stackplot(
+        held.index,
+        [*held.to_numpy().T, *rest],
+        colors=[*_band_colours(results, arm, list(held.columns)), *(colour for _, colour in NOT_HELD.values())],
+        labels=[*(_band_name(results, arm, column) for column in held.columns), *names],
+        linewidth=points(0.4),
+        edgecolor="white",
+        step="post",
+    )
+    axes.plot(probes["time_s"], probes["alpha_sum"], color="black", linewidth=points(3), label=SUM)
+    axes.set(title=as_text(arm), ylabel=r"weight $\alpha$", ylim=(0, 1.1))
+    if probes["time_s"].max() > 0:
+        axes.set_xlim(0, probes["time_s"].max())
+
+
+def weight_entries(results: RunData, arms: list[str]) -> dict[str, Any]:
+    """Return a short legend for the panels of these arms, with an entry for each kind of band."""
+    entries: dict[str, Any] = {}
+    for arm in arms:
+        is_by_worker = results.scenario.arms[arm].workers <= SHOWN_WORKERS
+        entries["a worker" if is_by_worker else "all workers"] = Patch(color=colormaps["Blues"](0.5))
+        if is_by_worker and _stragglers(results, arm):
+            entries["a slow worker"] = Patch(color=colormaps["Reds"](0.9))
+    for column, (name, colour) in NOT_HELD.items():
+        if any(of_first_seed(results, "probes", arm)[column].any() for arm in arms):
+            entries[name] = Patch(color=colour)
+    entries[SUM] = Line2D([], [], color="black", linewidth=points(3))
+    return entries
 
 
 def _worker_weights(results: RunData, arm: str, times: pd.Series) -> pd.DataFrame:

@@ -33,7 +33,7 @@ def class_counts(results: RunData) -> Figure | None:
         axes.set(title=as_text(", ".join(arms)), ylabel="class", xlim=(-0.5, counts["worker"].max() + 0.5))
     for axes in bottom_panels(grid):
         axes.set_xlabel(f"worker; seed {seed}")
-    figure.suptitle(title(results))
+    figure.suptitle(title(results, "Samples by class and worker"))
     return finish_figure(figure, {})
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import numpy as np
 import pandas as pd
 from matplotlib.axes import Axes
@@ -94,50 +96,79 @@ def until_agreement(curves: pd.DataFrame, measure: str) -> tuple[pd.DataFrame | 
     return pd.concat([positive, before]), agreed_s
 
 
-def _plot_disagreement(
-    results: RunData, frame: pd.DataFrame, measure: str, label: str, theory: bool = False
-) -> Figure | None:
-    """Plot `measure`, which is 0 if all workers agree. Arms for which it is always 0 appear only in the legend.
+class Disagreement(NamedTuple):
+    """The curves of a measure that is 0 if all workers agree.
 
-    The y-axis is logarithmic if `log_scale_rows` allows it.
+    Attributes:
+        measure: The column of `curves` to draw.
+        curves: The aligned curves of the arms whose workers differ.
+        logarithmic: Those of their rows that suit a logarithmic axis, or None if the axis must be linear.
+        agreeing: The arms in which the measure is 0 throughout.
+        agreed_s: For each arm whose curve ends early, the time at which the measure reaches 0.
+        end_s: The time of the last probe of any arm.
     """
+
+    measure: str
+    curves: pd.DataFrame
+    logarithmic: pd.DataFrame | None
+    agreeing: list[str]
+    agreed_s: dict[str, float]
+    end_s: float
+
+
+def disagreement(results: RunData, frame: pd.DataFrame, measure: str) -> Disagreement | None:
+    """Return the curves of a column of `frame`, or None if it was not measured or is 0 throughout in every arm."""
     largest = frame.groupby("arm")[measure].max().dropna()
-    agreeing = [arm for arm in results.scenario.arms if largest.get(arm, 0.0) == 0.0]
     all_curves = by_time(results, frame, measure)
+    measured = set(all_curves["arm"].unique())
+    agreeing = [arm for arm in results.scenario.arms if arm in measured and largest[arm] == 0.0]
     curves = all_curves[~all_curves["arm"].isin(agreeing)]
     if curves.empty:
         return None
-    positive, agreed_s = until_agreement(curves, measure)
-    figure, axes = single_panel()
-    lines(results, curves if positive is None else positive, axes, "time_s", measure)
-    axes.set(xlabel="; ".join(filter(None, [f"{results.time_words} [s]", band(curves)])), title=title(results))
-    axes.set(ylabel=label)
-    if measure == "consensus_distance" and (hidden := _hidden_sawteeth(results, curves)):
-        note = f"{', '.join(hidden)}: 0 after each average, which falls between probes or differs between seeds"
-        axes.set_xlabel(f"{axes.get_xlabel()}\n{as_text(note)}")
-    if all_curves["time_s"].max() > 0:
-        axes.set_xlim(0, all_curves["time_s"].max())
-    if positive is not None:
+    logarithmic, agreed_s = until_agreement(curves, measure)
+    return Disagreement(measure, curves, logarithmic, agreeing, agreed_s, all_curves["time_s"].max())
+
+
+def draw_disagreement(results: RunData, apart: Disagreement, axes: Axes) -> None:
+    """Draw the curves, and the target if it refers to their measure."""
+    lines(results, apart.curves if apart.logarithmic is None else apart.logarithmic, axes, "time_s", apart.measure)
+    if apart.end_s > 0:
+        axes.set_xlim(0, apart.end_s)
+    if apart.logarithmic is not None:
         log_scale(axes)
     target = results.scenario.target
-    if target and target.measure == measure:
+    if target and target.measure == apart.measure:
         axes.axhline(target.goal, color="0.35", linestyle=":", linewidth=points(2.5), label=f"target {target.goal:g}")
+
+
+def _plot_disagreement(
+    results: RunData, frame: pd.DataFrame, measure: str, label: str, theory: bool = False
+) -> Figure | None:
+    """Plot `measure`, which is 0 if all workers agree. Arms for which it is always 0 appear only in the legend."""
+    apart = disagreement(results, frame, measure)
+    if apart is None:
+        return None
+    figure, axes = single_panel()
+    draw_disagreement(results, apart, axes)
+    axes.set(xlabel="; ".join(filter(None, [f"{results.time_words} [s]", band(apart.curves)])), ylabel=label)
+    axes.set_title(title(results, measure.replace("_", " ").capitalize()))
+    if measure == "consensus_distance" and (hidden := hidden_sawteeth(results, apart.curves)):
+        note = f"{', '.join(hidden)}: 0 after each average, which falls between probes or differs between seeds"
+        axes.set_xlabel(f"{axes.get_xlabel()}\n{as_text(note)}")
     if theory:
-        _draw_predictions(results, axes, agreeing)
+        _draw_predictions(results, axes, set(frame.loc[frame[measure] > 0, "arm"].unique()))
     subject = "a seed " if results.scenario.repeats > 1 else ""
     for line in axes.get_lines():
-        for arm, time_s in agreed_s.items():
+        for arm, time_s in apart.agreed_s.items():
             if line.get_label() == as_label(arm):
                 line.set_label(as_label(f"{arm}: {subject}reaches 0 at {time_s:g} s"))
                 break
-    for arm in agreeing:
-        if arm in set(all_curves["arm"]):
-            axes.plot([], [], **arm_look(results, arm), label=as_label(f"{arm}: exactly 0 throughout"))
-    entries = entries_of([axes])
-    return finish_figure(figure, entries)
+    for arm in apart.agreeing:
+        axes.plot([], [], **arm_look(results, arm), label=as_label(f"{arm}: exactly 0 throughout"))
+    return finish_figure(figure, entries_of([axes]))
 
 
-def _hidden_sawteeth(results: RunData, curves: pd.DataFrame) -> list[str]:
+def hidden_sawteeth(results: RunData, curves: pd.DataFrame) -> list[str]:
     """Return the arms whose workers agree after each round, although their mean curve never returns to 0."""
     means = curves[curves["time_s"] > 0].groupby(["arm", "time_s"])["consensus_distance"].mean()
     lowest = means.groupby(level="arm").min()
@@ -145,11 +176,11 @@ def _hidden_sawteeth(results: RunData, curves: pd.DataFrame) -> list[str]:
     return [name for name, arm in arms.items() if lowest.get(name, 0) > 0 and arm.algorithm.agrees_after_rounds()]
 
 
-def _draw_predictions(results: RunData, axes: Axes, excluded: list[str]) -> None:
+def _draw_predictions(results: RunData, axes: Axes, arms: set[str]) -> None:
     from .predicted import predictions
 
     for arm, prediction in predictions(results)[0].items():
-        if arm in excluded:
+        if arm not in arms:
             continue
         shown = (prediction.distance > 0) | (axes.get_yscale() == "linear")
         assumptions = f",\nfor {prediction.assumed}" if prediction.assumed else ""

@@ -56,7 +56,8 @@ def contraction(results: RunData) -> Figure | None:
         notes.append("one line per seed")
     if any(arms[name].optimizer for name in measured):
         notes.append("the prediction ignores gradients")
-    axes.set(xlabel="; ".join(notes), ylabel=r"factor per step of the RMS of $\|x_m - \bar{x}\|$", title=title(results))
+    axes.set(xlabel="; ".join(notes), ylabel=r"factor per step of the RMS of $\|x_m - \bar{x}\|$")
+    axes.set_title(title(results, "Rate of consensus"))
     axes.set_xlim(left=0)
     low, high = axes.get_ylim()
     axes.set_ylim(min(low, high - 0.01), max(high, low + 0.01))  # so that rounding errors do not fill the axis

@@ -22,14 +22,14 @@ LATEST_MEAN = "mean over the nodes of their latest values"
 
 def measures(results: RunData) -> Figure | None:
     """Draw one panel for each measure of `probe.measures`, as a mean over seeds with an error band."""
-    return _draw_panels(results, measure_curves(results), [])
+    return _draw_panels(results, measure_curves(results), [], "Custom measures")
 
 
 def logs(results: RunData) -> Figure | None:
     """Draw one panel for each name of `w.log`: the mean of the nodes' latest values, over seeds with an error band."""
     count = len(logged_names(results))
     omitted = [f"{MAX_SHOWN_LOGS} of {count:,} names"] if count > MAX_SHOWN_LOGS else []
-    return _draw_panels(results, log_curves(results), [LATEST_MEAN, *omitted])
+    return _draw_panels(results, log_curves(results), [LATEST_MEAN, *omitted], "Logged values")
 
 
 def measure_curves(results: RunData) -> dict[str, pd.DataFrame]:
@@ -56,7 +56,7 @@ def _aligned(results: RunData, frames: dict[str, pd.DataFrame]) -> dict[str, pd.
     return {name: rows for name, rows in curves.items() if not rows.empty}
 
 
-def _draw_panels(results: RunData, shown: dict[str, pd.DataFrame], notes: list[str]) -> Figure | None:
+def _draw_panels(results: RunData, shown: dict[str, pd.DataFrame], notes: list[str], subject: str) -> Figure | None:
     if not shown:
         return None
     figure, grid = panels(len(shown), 12, 5.5 if len(shown) == 1 else 3.6)
@@ -69,7 +69,7 @@ def _draw_panels(results: RunData, shown: dict[str, pd.DataFrame], notes: list[s
     end_s = max(curves["time_s"].max() for curves in shown.values())
     if end_s > 0:
         grid[0].set_xlim(0, end_s)
-    figure.suptitle(title(results))
+    figure.suptitle(title(results, subject))
     bands = dict.fromkeys(filter(None, map(band, shown.values())))
     figure.supxlabel("; ".join([f"{results.time_words} [s]", *notes, *bands]), fontsize="medium")
     return finish_figure(figure, entries_of(grid))

@@ -55,7 +55,7 @@ def worker_distances(results: RunData) -> Figure | None:
         _heat_map(axes, cells.clip(lower=bottom), (Normalize if is_linear else LogNorm)(bottom, top), colour_bar)
         block = math.ceil(results.scenario.arms[name].workers / MAX_ROWS)
         axes.set(title=as_text(name), xlabel="", ylabel=f"worker, largest of {block}" if block > 1 else "worker")
-    figure.suptitle(title(results))
+    figure.suptitle(title(results, "Each worker's distance from the mean"))
     notes = [f"{results.time_words} [s]"]
     if len(maps) > 1:
         notes.append("scaled per panel")
@@ -99,7 +99,7 @@ def pairwise_distances(results: RunData) -> Figure | None:
             axes.set(title=as_text(f"{name}, {time_s:g} s"), xlabel="", ylabel="worker" if axes is row[0] else "")
         for axes in row[len(maps) :]:
             axes.remove()
-    figure.suptitle(title(results))
+    figure.suptitle(title(results, "Distances between workers"))
     absent = _absent_note(cells for maps in shown.values() for cells in maps.values())
     notes = ["worker", r"colour: $\|x_m - x_n\|$, scaled per panel", f"seed {results.scenario.seed}"]
     figure.supxlabel("; ".join([*notes, *absent]), fontsize="medium")

@@ -46,7 +46,11 @@ def weight_sums(results: RunData, weights: Mapping[str, GradientWeights]) -> Fig
         look = {**arm_look(results, arm), "linewidth": points(width), "markevery": 0.1}
         axes.plot(used["step"], used["a_sum"], label=as_label(arm), **look)
     label = r"$\Sigma_m\,a_m^\tau$ in the final model"
-    axes.set(title=title(results), xlabel=r"$\tau$, the worker's own step", ylabel=label)
+    axes.set(
+        title=title(results, "Total weight of each step's gradients"),
+        xlabel=r"$\tau$, the worker's own step",
+        ylabel=label,
+    )
     lowest = min(0.0, *(float(tables.sums["a_sum"].min()) for tables in weights.values()))
     axes.set_ylim(bottom=None if lowest < 0 else 0)
     axes.set_xlim(left=0)
@@ -80,6 +84,6 @@ def weight_map(results: RunData, weights: Mapping[str, GradientWeights]) -> Figu
     axes[-1].set_xlim(-0.5, max(int(grid.columns.max()) for grid in grids.values()) + 0.5)
     for panel in bottom_panels(axes):
         panel.set_xlabel(r"$\tau$, the worker's own step")
-    figure.suptitle(title(results))
+    figure.suptitle(title(results, "Weight of each gradient"))
     figure.colorbar(image, ax=axes, label=r"$a_m^\tau$ in the final model", extend="both" if low < 0 else "max")
     return finish_figure(figure, {})

@@ -35,7 +35,8 @@ def loss(results: RunData) -> Figure | None:
     figure, axes = single_panel()
     lines(results, curves, axes, "time_s", measure)
     _format_loss_axis(results, axes, measure)
-    axes.set(xlabel="; ".join(filter(None, [f"{results.time_words} [s]", band(curves)])), title=title(results))
+    axes.set_xlabel("; ".join(filter(None, [f"{results.time_words} [s]", band(curves)])))
+    axes.set_title(title(results, "Loss against time"))
     return finish_figure(figure, entries_of([axes]))
 
 
@@ -45,7 +46,7 @@ def _beside_validation(results: RunData, curves: dict[str, pd.DataFrame]) -> Fig
         lines(results, aligned, axes, "time_s", measure)
     for axes, measure in zip(panels, curves, strict=True):
         _format_loss_axis(results, axes, measure)
-    figure.suptitle(title(results))
+    figure.suptitle(title(results, "Loss against time"))
     figure.supxlabel("; ".join(filter(None, [f"{results.time_words} [s]", band(aligned)])), fontsize="medium")
     return finish_figure(figure, entries_of(panels))
 
@@ -73,7 +74,7 @@ def loss_by_steps(results: RunData) -> Figure | None:
     lines(results, curves, axes, "steps_per_worker", measure)
     _format_loss_axis(results, axes, measure)
     label = PER_WORKER if M > 1 else "gradient steps"
-    axes.set(xlabel="\n".join(filter(None, [label, band(curves)])), title=title(results))
+    axes.set(xlabel="\n".join(filter(None, [label, band(curves)])), title=title(results, "Loss against gradient steps"))
     if M > 1:
         above = axes.secondary_xaxis("top", functions=(partial(np.multiply, M), lambda steps: np.divide(steps, M)))
         above.set_xlabel(ALL_WORKERS.replace("all", f"all {M}"))
@@ -98,7 +99,8 @@ def loss_by_cost(results: RunData) -> Figure | None:
         lines(results, aligned, axes, name, measure)
         _format_loss_axis(results, axes, measure)
         axes.set_xlabel("\n".join(filter(None, [labels[name], band(aligned)])))
-    figure.suptitle(title(results))
+    spent = " and ".join(name.removesuffix("_kwh") for name in curves)
+    figure.suptitle(title(results, f"Loss against {spent}"))
     return finish_figure(figure, entries_of(figure.axes))
 
 
@@ -120,7 +122,7 @@ def _two_panels(results: RunData, curves: pd.DataFrame, measure: str) -> Figure:
         axes.set_xlabel(label)
     if panels[1].get_subplotspec().colspan.start:  # type: ignore[union-attr]
         panels[1].set_ylabel("")
-    figure.suptitle(title(results))
+    figure.suptitle(title(results, "Loss against gradient steps"))
     figure.supxlabel(band(curves), fontsize="small")
     return finish_figure(figure, entries_of(panels))
 

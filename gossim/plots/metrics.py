@@ -31,7 +31,7 @@ def metrics(results: RunData) -> Figure | None:
         lines(results, curves, axes, "time_s", measure)
         label_measure(results, axes, measure, f"{measure.replace('_', ' ')} of the mean model")
         axes.set_xlabel("")
-    figure.suptitle(title(results))
+    figure.suptitle(title(results, "Metrics against time"))
     bands = dict.fromkeys(filter(None, map(band, shown.values())))
     figure.supxlabel("; ".join([f"{results.time_words} [s]", *bands]), fontsize="medium")
     return finish_figure(figure, entries_of(grid))

@@ -48,7 +48,7 @@ def own_models(results: RunData) -> Figure | None:
     arms = results.scenario.arms.values()
     sampled = {count for arm in arms if (count := arm.probe.own_models_sample) and count < arm.workers}
     population = f"a sample of {' or '.join(map(str, sorted(sampled)))} workers" if sampled else "the workers"
-    figure.suptitle(title(results))
+    figure.suptitle(title(results, "Each worker's own model"))
     figure.supxlabel(
         f"{results.time_words} [s]; band: from the mean of {population} to their worst tenth", fontsize="medium"
     )

@@ -160,9 +160,11 @@ def inches(width: float, height: float) -> tuple[float, float]:
     return fixed_width() or width, height * scale()
 
 
-def title(results: RunData | SweepData) -> str:
-    """Return the scenario's title, escaped for matplotlib, or an empty string if titles are disabled."""
-    return as_text(results.scenario.title) if _look.get().titled else ""
+def title(results: RunData | SweepData, subject: str = "") -> str:
+    """Return the `subject` of a figure above the scenario's title, or an empty string if titles are disabled."""
+    if not _look.get().titled:
+        return ""
+    return "\n".join(filter(None, [subject, as_text(results.scenario.title)]))
 
 
 def of_first_seed(results: RunData, table: str, arm: str, columns: Sequence[str] | None = None) -> pd.DataFrame:

@@ -45,7 +45,7 @@ def time_shares(results: RunData) -> Figure | None:
     seeds = f", all {format_counts(counts)} seeds together" if counts.max() > 1 else ""
     for axes in bottom_panels(grid):
         axes.set_xlabel(f"share of the {results.time_words}{seeds}; bold numbers: share spent computing")
-    figure.suptitle(title(results))
+    figure.suptitle(title(results, "How the workers spend their time"))
     seen = {kind for fractions in shares.values() for kind in fractions.columns[fractions.any()]}
     patches = {kind: mpl.patches.Patch(color=colour) for kind, colour in ACTIVITIES.items() if kind in seen}
     return finish_figure(figure, patches)

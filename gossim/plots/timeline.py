@@ -28,36 +28,46 @@ def timeline(results: RunData) -> Figure | None:
     if results.timeline.empty:
         return None
     arms = [arm for arm in results.scenario.arms if (results.timeline["arm"] == arm).any()]
-    end_s = shown_end_s(results)
+    end_s = shown_end_s(results.timeline)
     rows = [min(results.scenario.arms[arm].workers, SHOWN_WORKERS) for arm in arms]
     figure, grid = panels(len(arms), width=14, height=None, ratios=[max(count, 2) + 1.5 for count in rows])
     for axes, arm in zip(grid, arms, strict=True):
-        intervals = of_first_seed(results, "timeline", arm)
-        shown = shown_workers(intervals, results.scenario.arms[arm].workers)
-        _draw_intervals(axes, intervals[intervals["start_s"] < end_s], shown)
-        axes.set(title=as_text(arm), ylabel="worker", xlim=(0, end_s), yticks=range(len(shown)), yticklabels=shown)
-        axes.set_ylim(len(shown) - 0.4, -0.6)
-        axes.grid(axis="y", visible=False)
+        draw_timeline_of_arm(results, arm, end_s, axes)
     for axes in bottom_panels(grid):
         axes.set_xlabel(f"{results.time_words} [s]")
-    figure.suptitle(title(results))
-    seen = set(results.timeline.loc[results.timeline["start_s"] < end_s, "activity"])
+    figure.suptitle(title(results, "Timeline"))
+    return finish_figure(figure, activity_entries(results.timeline, end_s))
+
+
+def draw_timeline_of_arm(results: RunData, arm: str, end_s: float, axes: Axes) -> None:
+    """Draw the activities of an arm's workers in the first seed, until `end_s`."""
+    intervals = of_first_seed(results, "timeline", arm)
+    shown = shown_workers(intervals, results.scenario.arms[arm].workers)
+    _draw_intervals(axes, intervals[intervals["start_s"] < end_s], shown)
+    axes.set(title=as_text(arm), ylabel="worker", xlim=(0, end_s), yticks=range(len(shown)), yticklabels=shown)
+    axes.set_ylim(len(shown) - 0.4, -0.6)
+    axes.grid(axis="y", visible=False)
+
+
+def activity_entries(intervals: pd.DataFrame, end_s: float) -> dict[str, Any]:
+    """Return the legend entries of the activities that begin before `end_s`."""
+    seen = set(intervals.loc[intervals["start_s"] < end_s, "activity"])
     entries: dict[str, Any] = {
         name: mpl.patches.Patch(color=colour) for name, colour in ACTIVITIES.items() if name in seen
     }
     if "message" in seen:
         entries["message under way"] = mpl.lines.Line2D([], [], color=MESSAGE, linewidth=points(4))
-    return finish_figure(figure, entries)
+    return entries
 
 
-def shown_end_s(results: RunData) -> float:
+def shown_end_s(intervals: pd.DataFrame) -> float:
     """Return the time at which the plotted timeline ends.
 
     The timeline covers four steps of the slowest worker plus two collectives. If workers fail, it covers that long
     after the last failure or recovery. It never extends beyond the recording of any arm. If no worker computes, the
     whole recording is shown.
     """
-    intervals = results.timeline.assign(length_s=results.timeline["end_s"] - results.timeline["start_s"])
+    intervals = intervals.assign(length_s=intervals["end_s"] - intervals["start_s"])
     longest_s = intervals.groupby("activity")["length_s"].max()
     recorded_s = intervals.groupby("arm")["end_s"].max().min()
     if "computing" not in longest_s:

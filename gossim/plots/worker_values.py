@@ -34,7 +34,7 @@ def worker_values(results: RunData) -> Figure | None:
     for axes, (name, first) in zip(grid, shown.items(), strict=True):
         _draw_panel(axes, first, most)
         axes.set(title=as_text(name), ylabel="value" if is_scalar else "first coordinate")
-    figure.suptitle(title(results))
+    figure.suptitle(title(results, "Each worker's value"))
     notes = [f"{results.time_words} [s]", f"seed {results.scenario.seed}"]
     if most > MAX_NAMED:
         notes.append("one line per worker" if most <= MAX_LINES else f"lines: {MAX_LINES} workers; grey: range of all")

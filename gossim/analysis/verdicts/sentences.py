@@ -14,6 +14,7 @@ from ..controls.arms import CONTROLS, NO_COMMUNICATION, unequal_sections
 from ..shown_table import VISIBLE_CHARGE
 from ..significance import ROUNDING, Verdict, median
 from ..summary import TIME_TO_TARGET
+from .baselines import remarks, synchronous_baseline
 from .paired import RunComparison
 
 COARSE_RESOLUTION = 0.05
@@ -28,12 +29,39 @@ def sentences(results: RunData) -> list[str]:
     Further sentences say why a final average is not charged, and what the controls show.
     """
     comparison = RunComparison(results)
+    return [*_verdicts(comparison).values(), *_further_sentences(comparison)]
+
+
+def paragraphs(results: RunData) -> list[str]:
+    """Return the `sentences` as a command prints them.
+
+    The verdict against the synchronous baseline comes first, and each verdict is followed by the remarks on its arms.
+    """
+    comparison = RunComparison(results)
+    verdicts = _verdicts(comparison)
     first = next(iter(results.scenario.arms))
+    baseline = synchronous_baseline(results.scenario)
+    unsaid = remarks(results)
+    shown = []
+    for arm in sorted(verdicts, key=lambda name: name != baseline):
+        about_arms = [unsaid.pop(name) for name in (first, arm) if name in unsaid]
+        shown.append(" ".join([verdicts[arm], *about_arms]))
+    return [*shown, *unsaid.values(), *_further_sentences(comparison)]
+
+
+def _verdicts(comparison: RunComparison) -> dict[str, str]:
+    """Return the sentence that compares the first arm with each other arm, by that arm, in the order of the medians."""
+    first = next(iter(comparison.scenario.arms))
     comparable_arms = comparison.comparable_arms(first)
-    lines = [
-        _Pair(comparison, first, arm, measure, len(comparable_arms)).sentence()
+    return {
+        arm: _Pair(comparison, first, arm, measure, len(comparable_arms)).sentence()
         for arm, measure in comparable_arms.items()
-    ]
+    }
+
+
+def _further_sentences(comparison: RunComparison) -> list[str]:
+    """Say why a final average is not charged, and what the controls show."""
+    lines = []
     for reason in dict.fromkeys(comparison.unknown.values()):
         arms = ", ".join(arm for arm, why in comparison.unknown.items() if why == reason)
         lines.append(f"These times omit the final average, which is unknown for {arms}: {reason}.")

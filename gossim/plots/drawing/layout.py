@@ -14,7 +14,7 @@ import matplotlib as mpl
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.colors import to_rgb
-from matplotlib.figure import Figure
+from matplotlib.figure import Figure, SubFigure
 from matplotlib.layout_engine import ConstrainedLayoutEngine
 from matplotlib.legend import Legend
 from matplotlib.lines import Line2D
@@ -32,6 +32,9 @@ _named: WeakKeyDictionary[Figure, tuple[str, list[str]]] = WeakKeyDictionary()
 
 MARGIN = 8.0
 """The distance between a legend or a line of text and the edge of the figure, in points at slide size."""
+
+BOLD_WIDTH = 1.15
+"""The width of bold text relative to regular text."""
 
 PANEL_HEIGHT_FRACTION = 0.7
 """The approximate fraction of a figure's height that a single panel occupies."""
@@ -63,6 +66,39 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
             legend.set_visible(False)
         else:
             legend_height = legend.get_window_extent().y1 / figure.dpi
+    _freeze_layout(figure, legend_height)
+    if entries:
+        legend.set_in_layout(True)  # or `bbox_inches="tight"`, which notebooks use, would crop it
+    return figure
+
+
+def finish_sections(figure: Figure, sections: Mapping[SubFigure, Mapping[str, Any]]) -> Figure:
+    """Finish a figure like `finish_figure`, with a legend below each of its subfigures.
+
+    Args:
+        figure: The figure, whose subfigures are the rows of one grid.
+        sections: The entries of each subfigure's legend, from the top.
+    """
+    _prepare_layout(figure, {label: handle for entries in sections.values() for label, handle in entries.items()})
+    grid = next(iter(sections))._subplotspec.get_gridspec()  # type: ignore[attr-defined]
+    ratios = np.array(grid.get_height_ratios())
+    heights = figure.get_figheight() * ratios / ratios.sum()
+    room = 72 * figure.get_figwidth() - 2 * points(MARGIN)
+    for index, (section, entries) in enumerate(sections.items()):
+        heights[index] += _wrap_label(section._suptitle, room / BOLD_WIDTH) / 72  # type: ignore[attr-defined]
+        if entries:
+            labels, columns = _legend_columns(figure, entries)
+            place: dict[str, Any] = {"loc": "outside lower center", "borderaxespad": 0, "columnspacing": 1}
+            legend = section.legend(list(entries.values()), labels, ncols=columns, frameon=False, **place)
+            heights[index] += legend.get_window_extent().height / figure.dpi
+    grid.set_height_ratios(heights)
+    figure.set_figheight(heights.sum())
+    _freeze_layout(figure, 0.0)
+    return figure
+
+
+def _freeze_layout(figure: Figure, legend_height: float) -> None:
+    """Wrap long labels, hide overlapping ones, and fix the panels above a legend of this height, in inches."""
     _arrange_panels(figure, legend_height, legend_height + _wrap_long_labels(figure) / 72)
     added_height = _wrap_long_labels(figure) / 72  # the panels have moved
     hidden = [_hide_overlapping_ticks(axis) for axes in _with_children(figure) for axis in (axes.xaxis, axes.yaxis)]
@@ -72,9 +108,6 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
         label.set_y(label.get_position()[1] + legend_height / figure.get_figheight())
     with mpl.rc_context(NO_LAYOUT):
         figure.set_layout_engine(None)  # the layout is final and need not be computed for each file
-    if entries:
-        legend.set_in_layout(True)  # or `bbox_inches="tight"`, which notebooks use, would crop it
-    return figure
 
 
 def _prepare_layout(figure: Figure, entries: Mapping[str, Any]) -> None:
@@ -200,16 +233,8 @@ def _separate_heights(heights: np.ndarray, gap: float) -> np.ndarray:
 
 
 def legend_below(figure: Figure, owner: Axes | Figure, entries: Mapping[str, Any], heading: str | None) -> Legend:
-    """Add a legend at the bottom, with as many columns as fit. Labels are numbered if shortening makes any equal."""
-    labels = [shorten_text(from_label(label)) for label in entries]
-    if len(set(labels)) < len(labels):
-        labels = [f"{number}: {label}" for number, label in enumerate(labels, 1)]
-    size = mpl.rcParams["legend.fontsize"]
-    room = 72 * figure.get_figwidth() - 2 * points(MARGIN)
-    handle = 4 * size  # the width of a legend handle and its padding
-    labels = [wrap_text(label, room - handle, size) for label in labels]
-    widest = max(text_width(line, size) for label in labels for line in label.split("\n"))
-    columns = max(1, int(room / (widest + handle)))
+    """Add a legend at the bottom, with as many columns as fit."""
+    labels, columns = _legend_columns(figure, entries)
     handles = list(entries.values())
     legend = owner.legend(
         handles, labels, loc="lower center", ncols=columns, title=heading, frameon=False, columnspacing=1
@@ -218,3 +243,18 @@ def legend_below(figure: Figure, owner: Axes | Figure, entries: Mapping[str, Any
     legend.set_bbox_to_anchor((0.5, 0), figure.transFigure)
     legend.set_in_layout(False)
     return legend
+
+
+def _legend_columns(figure: Figure, entries: Mapping[str, Any]) -> tuple[list[str], int]:
+    """Return the labels of a legend, and how many columns fit. Labels are numbered if shortening makes any equal."""
+    labels = [shorten_text(from_label(label)) for label in entries]
+    if len(set(labels)) < len(labels):
+        labels = [f"{number}: {label}" for number, label in enumerate(labels, 1)]
+    size = mpl.rcParams["legend.fontsize"]
+    room = 72 * figure.get_figwidth() - 2 * points(MARGIN)
+    handle = 4 * size  # the width of a legend handle and its padding
+    labels = [wrap_text(label, room - handle, size) for label in labels]
+    widths = [max(text_width(line, size) for line in label.split("\n")) + handle for label in labels]
+    if sum(widths) <= room:
+        return labels, len(labels)
+    return labels, max(1, int(room / max(widths)))

@@ -1,0 +1,94 @@
+"""The sentences about consensus below the table of a run: what became of Σα, and what the consensus distance is."""
+
+from __future__ import annotations
+
+import math
+
+import pandas as pd
+
+from ..formatting import listed
+from ..scenario.arm import Arm
+from ..tables.run_data import RunData
+
+ROUNDING_ERROR = 1e-9
+"""A sum of weights that is further from 1 is not explained by rounding."""
+
+
+def weight_notes(results: RunData) -> list[str]:
+    """Say in which arms Σα stayed 1 at every probe, and in which it did not. Arms without weights are not mentioned."""
+    tasks = _weight_totals(results)
+    by_arm = tasks.groupby("arm").agg({"error": "max", "alpha_lost": "mean", "alpha_sum": "mean"})
+    by_arm = by_arm.loc[[arm for arm in results.scenario.arms if arm in by_arm.index]]
+    inexact = by_arm[by_arm["error"] > ROUNDING_ERROR]
+    exact = by_arm.drop(inexact.index)
+    kept = exact[exact["alpha_lost"] == 0]
+    lossy = exact.drop(kept.index)
+    notes = []
+    if len(kept):
+        notes.append(
+            f"Σα, the sum of the mixing weights including those in flight, stayed 1 at every probe of "
+            f"{listed(list(kept.index))} (largest error {kept['error'].max():.2g})."
+        )
+    if len(lossy):
+        ends = [f"{_format_sum(row['alpha_sum'], row['alpha_lost'])} in {arm}" for arm, row in lossy.iterrows()]
+        mean = "mean over seeds; " if results.scenario.repeats > 1 else ""
+        notes.append(
+            f"Mixing weight was lost with messages or crashed workers: Σα, including weight in flight, fell from 1 to "
+            f"{listed(ends)} ({mean}largest error of Σα + lost weight {lossy['error'].max():.2g})."
+        )
+    if len(inexact):
+        errors = [f"{error:.2g} in {arm}" for arm, error in inexact["error"].items()]
+        notes.append(f"Σα, including weight in flight and lost weight, differed from 1 by up to {listed(errors)}.")
+    return notes
+
+
+def _weight_totals(results: RunData) -> pd.DataFrame:
+    """Return for each task with weights the largest `error` of Σα + lost weight, and both at its last probe."""
+    totals = {"error": "max", "alpha_lost": "last", "alpha_sum": "last"}
+    parts = []
+    for piece in results.pieces("probes", ["arm", "seed", "alpha_sum", "alpha_lost"]):
+        weighted = piece.dropna(subset="alpha_sum").fillna({"alpha_lost": 0.0})
+        errors = (weighted["alpha_sum"] + weighted["alpha_lost"] - 1).abs()
+        parts.append(weighted.assign(error=errors).groupby(["arm", "seed"]).agg(totals))
+    return pd.concat(parts).groupby(["arm", "seed"]).agg(totals)
+
+
+def _format_sum(remaining: float, lost: float) -> str:
+    """Format a sum of weights below 1, without rounding it to 1."""
+    return f"1 − {lost:.2g}" if lost < 0.001 else f"{remaining:.3g}"
+
+
+def distance_note(results: RunData, summary: pd.DataFrame) -> str | None:
+    """Define the consensus distance of the `summary`. Returns None unless it was measured for several workers."""
+    distances = summary["consensus_distance"].dropna()
+    arms = {str(name): results.scenario.arms[str(name)] for name in distances.index}
+    clusters = [arm for arm in arms.values() if arm.workers > 1]
+    if not clusters:
+        return None
+    mean = "their mean"
+    if any(map(_weights_by_samples, clusters)):
+        where = "" if all(map(_weights_by_samples, clusters)) else " with `weighting: samples`"
+        mean = f"their mean, weighted by samples{where}"
+    exclusions = {
+        "are down": any(arm.faults for arm in clusters),
+        "are faulty": any(arm.byzantine for arm in clusters),
+        "sit out": any(arm.algorithm.training_at_once(arm.workers) < arm.workers for arm in clusters),
+    }
+    excluded = " or ".join(words for words, applies in exclusions.items() if applies)
+    workers = f"the workers, except those that {excluded}" if excluded else "the workers"
+    definition = (
+        f"The consensus distance is the mean of ‖x_m − x̄‖₂ over {workers}, "
+        f"where x_m are a worker's parameters and x̄ is {mean}"
+    )
+    first = next((name for name in arms if 0 < distances[name] < math.inf), None)
+    problem = arms[first].problem if first else None
+    parameters = problem.parameters() if problem else None
+    if first is None or parameters is None or parameters == 1:
+        return f"{definition}."
+    distance = distances[first]
+    each = distance / math.sqrt(parameters)
+    return f"{definition}; {distance:.3g} is an RMS difference of {each:.2g} over {parameters:,} parameters."
+
+
+def _weights_by_samples(arm: Arm) -> bool:
+    return arm.problem is not None and arm.problem.weighting == "samples"

@@ -1,0 +1,24 @@
+"""Determine which figures of plain averaging would be uniform, and are therefore omitted."""
+
+from __future__ import annotations
+
+from ..tables.run_data import RunData
+
+
+def uniform_figures(results: RunData) -> set[str]:
+    """Return the figures that would be uniform, in a run of plain averaging."""
+    if not all(arm.measures("mean_error") for arm in results.scenario.arms.values()):
+        return set()
+    omitted = set()
+    if not results.activities[["waiting_s", "sending_s", "down_s"]].to_numpy().any():
+        omitted.add("time_shares")
+    timeline = results.timeline
+    lengths_s = (timeline["end_s"] - timeline["start_s"]).round(9)
+    is_whole = timeline["end_s"] < timeline["end_s"].max()  # the end of the run may cut a step short
+    if (timeline["activity"] == "computing").all() and lengths_s[is_whole].nunique() <= 1:
+        omitted.add("timeline")
+    seed = results.scenario.seed
+    pieces = (piece for arm in results.scenario.arms for piece in results.pieces_of_run("workers", arm, seed))
+    if not any(piece["alpha"].round(12).nunique() > 1 for piece in pieces):
+        omitted.add("alpha")
+    return omitted
