@@ -7,7 +7,6 @@ import math
 import pandas as pd
 
 from ..formatting import listed
-from ..scenario.arm import Arm
 from ..tables.run_data import RunData
 
 ROUNDING_ERROR = 1e-9
@@ -66,11 +65,11 @@ def distance_note(results: RunData, summary: pd.DataFrame) -> str | None:
     if not clusters:
         return None
     mean = "their mean"
-    if any(map(_weights_by_samples, clusters)):
-        where = "" if all(map(_weights_by_samples, clusters)) else " with `weighting: samples`"
+    if by_samples := [name for name, arm in arms.items() if arm.problem and arm.problem.weighting == "samples"]:
+        where = "" if len(by_samples) == len(arms) else f" in {listed(by_samples)}"
         mean = f"their mean, weighted by samples{where}"
     exclusions = {
-        "are down": any(arm.faults for arm in clusters),
+        "are down": results.is_real or any(arm.faults for arm in clusters),
         "are faulty": any(arm.byzantine for arm in clusters),
         "sit out": any(arm.algorithm.training_at_once(arm.workers) < arm.workers for arm in clusters),
     }
@@ -87,8 +86,4 @@ def distance_note(results: RunData, summary: pd.DataFrame) -> str | None:
         return f"{definition}."
     distance = distances[first]
     each = distance / math.sqrt(parameters)
-    return f"{definition}; {distance:.3g} is an RMS difference of {each:.2g} over {parameters:,} parameters."
-
-
-def _weights_by_samples(arm: Arm) -> bool:
-    return arm.problem is not None and arm.problem.weighting == "samples"
+    return f"{definition}; {distance:.3g} is about {each:.2g} per parameter (RMS over {parameters:,})."

@@ -1,4 +1,4 @@
-"""The command that repeats a run with controls, in a form that can be pasted into a shell."""
+"""The commands that a run suggests, in a form that can be pasted into a shell."""
 
 from __future__ import annotations
 
@@ -37,5 +37,9 @@ def controls_command(scenario: Scenario, path: Path, options: dict[str, Any]) ->
         elif given:
             for value in given if isinstance(given, list) else [given]:
                 words += [flag, str(value)]
-    words.append("--controls")
+    return shell_line([*words, "--controls"])
+
+
+def shell_line(words: list[str]) -> str:
+    """Join the words of a command, quoted for the shell of this platform."""
     return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)

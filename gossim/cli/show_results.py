@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..errors import InputError, RunError
+from .next_command import shell_line
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -51,10 +52,13 @@ def show_verdicts(console: Console, results: Results) -> None:
 
 
 def show_overview(console: Console, store: RunDirectory) -> None:
-    """Name the figure to open first, if it was drawn."""
+    """Name the figure to open first, or the command that adds it to the figures of an earlier version."""
     path = store.figures / "overview.png"
     if path.is_file():
         console.print(f"Open {path} first.", highlight=False, markup=False, soft_wrap=True)
+    elif any(store.figures.glob("*.png")):
+        command = shell_line(["gossim", "plot", str(store.path)])
+        console.print(f"To add figures/overview.png: {command}", highlight=False, markup=False, soft_wrap=True)
 
 
 def _shared_rate(results: Results) -> object:

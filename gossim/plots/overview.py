@@ -47,12 +47,14 @@ class _Section(NamedTuple):
         height: The height of a panel, in inches at slide size.
         panels: For each panel, the function that draws it.
         entries: Returns the legend, given the panels that were drawn.
+        note: A remark above the legend.
     """
 
     heading: str
     height: float
     panels: Sequence[Callable[[Axes], None]]
     entries: Callable[[list[Axes]], dict[str, Any]]
+    note: str = ""
 
 
 def overview(results: RunData) -> Figure | None:
@@ -72,7 +74,7 @@ def overview(results: RunData) -> Figure | None:
     if not sections:
         return None
     fonts = {key: FONT_SCALE * points(size) for key, size in SIZES.items() if key.endswith(("labelsize", "fontsize"))}
-    pads = {key: points(5) for key in SIZES if key.endswith(".pad")}
+    pads = {key: points(9 if key.startswith("x") else 5) for key in SIZES if key.endswith(".pad")}
     with mpl.rc_context({**fonts, **pads, "axes.titlesize": fonts["axes.labelsize"]}):
         return _draw_sections(results, sections)
 
@@ -92,7 +94,7 @@ def _draw_sections(results: RunData, sections: list[_Section]) -> Figure:
         for draw, axes in zip(section.panels, panels, strict=True):
             axes.set_xlabel(f"{results.time_words} [s]")
             draw(axes)
-        legends[part] = section.entries(panels)
+        legends[part] = (section.entries(panels), section.note)
     return finish_sections(figure, legends)
 
 
@@ -143,17 +145,20 @@ def _curves(results: RunData, arms: list[str]) -> _Section | None:
         return None
     panels: list[Callable[[Axes], None]] = []
     subjects = []
-    if measure != "gradient_steps" or not (probes["consensus_distance"] > 0).any():
+    apart = disagreement(results, probes, "consensus_distance")
+    if measure != "gradient_steps" or not apart:
         panels.append(partial(_draw_progress, results, curves, measure))
         subjects.append(as_text(measure.replace("_", " ")))
-    if apart := disagreement(results, probes, "consensus_distance"):
+    drawn = set(curves["arm"])
+    note = ""
+    if apart:
+        drawn |= set(apart.curves["arm"])
+        note = _about_zeros(results, apart)
         panels.append(partial(_draw_distance, results, apart))
         subjects.append("consensus distance")
-    if not panels:
-        return None
     subject = " and ".join(subjects)
     heading = _heading(subject[0].upper() + subject[1:], band(curves), _some_of(shown, arms))
-    return _Section(heading, 3.9, panels, partial(_arm_entries, results, shown, set(curves["arm"])))
+    return _Section(heading, 3.9, panels, partial(_arm_entries, results, shown, drawn), note)
 
 
 def _progress_measure(results: RunData) -> str:
@@ -169,7 +174,7 @@ def _draw_progress(results: RunData, curves: pd.DataFrame, measure: str, axes: A
     """Draw one measure of the arms, with the target. An error of averaging is drawn like a distance."""
     words = as_text(measure.replace("_", " "))
     if measure in ("mean_error", "consensus_variance") and (errors := disagreement(results, curves, measure)):
-        _draw_distance(results, errors, axes)
+        draw_disagreement(results, errors, axes)
         axes.set_ylabel(words)
         return
     lines(results, curves, axes, "time_s", measure)
@@ -177,12 +182,16 @@ def _draw_progress(results: RunData, curves: pd.DataFrame, measure: str, axes: A
 
 
 def _draw_distance(results: RunData, apart: Disagreement, axes: Axes) -> None:
-    """Draw a measure of disagreement, and name the arms whose curves are missing or end because it is 0."""
     draw_disagreement(results, apart, axes)
-    subject = "a seed " if results.scenario.repeats > 1 else ""
-    notes = {"0 throughout": apart.agreeing, f"{subject}reaches 0": list(apart.agreed_s)}
-    axes.set_title("; ".join(f"{words}: {as_text(listed(arms))}" for words, arms in notes.items() if arms))
-    axes.set_ylabel(r"mean of $\|x_m - \bar{x}\|$")
+    axes.set_ylabel(r"distance, mean of $\|x_m - \bar{x}\|$")
+
+
+def _about_zeros(results: RunData, apart: Disagreement) -> str:
+    """Name the arms whose curves of the consensus distance are missing, or end early, because it is 0."""
+    seed = " a seed of" if results.scenario.repeats > 1 else ""
+    cases = {"is 0 throughout in": apart.agreeing, f"reaches 0 in{seed}": list(apart.agreed_s)}
+    clauses = [f"{words} {as_text(listed(arms))}" for words, arms in cases.items() if arms]
+    return f"The consensus distance {'; it '.join(clauses)}." if clauses else ""
 
 
 def _arm_entries(results: RunData, shown: list[str], drawn: set[str], panels: list[Axes]) -> dict[str, Any]:

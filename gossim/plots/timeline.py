@@ -22,6 +22,9 @@ ACTIVITIES = {"computing": "#b3cde3", "waiting": "#8c2d4e", "sending": "#f2b701"
 
 MESSAGE = "#9a7400"
 
+MAX_SEPARATED = 100
+"""With more intervals in a row, the white lines between them get thinner, because they would hide the colours."""
+
 
 def timeline(results: RunData) -> Figure | None:
     """Draw the activity of each worker during the first few steps of the slowest worker."""
@@ -94,9 +97,11 @@ def shown_workers(intervals: pd.DataFrame, workers: int) -> list[int]:
 def _draw_intervals(axes: Axes, intervals: pd.DataFrame, shown: list[int]) -> None:
     """Draw one row of intervals per worker, using one collection per activity because separate artists are slow."""
     rows = intervals["worker"].map({worker: index for index, worker in enumerate(shown)})
+    in_a_row = max(rows[intervals["activity"] != "message"].value_counts(), default=1)
+    gap = 0.8 * min(1.0, MAX_SEPARATED / in_a_row) ** 2
     for activity, colour in [*ACTIVITIES.items(), ("message", MESSAGE)]:
         selected = (intervals["activity"] == activity) & rows.notna()
-        low, high, edge, width = (0.25, 0.45, MESSAGE, 1.5) if activity == "message" else (-0.4, 0.22, "white", 0.8)
+        low, high, edge, width = (0.25, 0.45, MESSAGE, 1.5) if activity == "message" else (-0.4, 0.22, "white", gap)
         left, right, row = (column[selected].to_numpy() for column in (intervals["start_s"], intervals["end_s"], rows))
         corners = [(left, row + low), (left, row + high), (right, row + high), (right, row + low)]
         boxes = np.stack([np.stack(corner, axis=1) for corner in corners], axis=1)

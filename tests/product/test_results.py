@@ -354,7 +354,7 @@ def test_figures_show_the_recorded_data(run: tuple[Results, Path]) -> None:
     assert set(figures) == USUAL
     loss = figures["loss"].axes[0]
     assert loss.get_xlabel().startswith("simulated time [s]")
-    assert loss.get_title() == "A small run"
+    assert loss.get_title() == "Loss against time\nA small run"
     assert [text.get_text() for text in present(loss.get_legend()).get_texts()] == [*SMALL["arms"], "target 2.1"]
     consensus = present(figures["consensus_distance"].axes[0].get_legend()).get_texts()
     assert [text.get_text() for text in consensus] == [
@@ -374,7 +374,7 @@ def test_figures_show_the_recorded_data(run: tuple[Results, Path]) -> None:
 @pytest.mark.system
 def test_figures_without_data_are_left_out() -> None:
     alone = scenario(algorithm={"name": "sgd"}, workers=1, problem={"model": {"name": "noise", "dim": 3}})
-    assert set(gossim.run(alone).plot()) == {"timeline", "time_shares"}
+    assert set(gossim.run(alone).plot()) == {"timeline", "time_shares", "overview"}
     many = scenario(workers=40, until={"time_s": 1.0}, compute={"time_s": 0.1})
     assert set(gossim.run(many).plot()) == USUAL
 
@@ -402,7 +402,7 @@ def test_a_seed_that_diverges_at_once_is_counted(tmp_path: Path) -> None:
     summary = kept.summary()
     assert (summary[["seeds", "finished", "diverged", "reached"]] == [2, 0, 2, 0]).all(axis=None)
     assert summary["test_loss"].isna().all()
-    with only(*USUAL - {"timeline", "time_shares"}):
+    with only(*USUAL - {"timeline", "time_shares", "overview"}):
         assert kept.plot() == {}
 
 

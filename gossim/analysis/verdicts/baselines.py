@@ -31,7 +31,7 @@ def remarks(results: RunData) -> dict[str, str]:
     found = {}
     for name, arm in arms.items():
         if arm.workers == 1 and has_clusters and name != ONE_WORKER:
-            found[name] = f"{name} is a single worker, not a cluster."
+            found[name] = f"{name} runs on one worker alone."
         elif arm.workers > 1 and (waiting := _waiting(results, name, arm)):
             found[name] = f"{name} waits for {waiting}."
     return found

@@ -72,24 +72,26 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
     return figure
 
 
-def finish_sections(figure: Figure, sections: Mapping[SubFigure, Mapping[str, Any]]) -> Figure:
+def finish_sections(figure: Figure, sections: Mapping[SubFigure, tuple[Mapping[str, Any], str]]) -> Figure:
     """Finish a figure like `finish_figure`, with a legend below each of its subfigures.
 
     Args:
         figure: The figure, whose subfigures are the rows of one grid.
-        sections: The entries of each subfigure's legend, from the top.
+        sections: The entries and the title of each subfigure's legend, from the top.
     """
-    _prepare_layout(figure, {label: handle for entries in sections.values() for label, handle in entries.items()})
+    _prepare_layout(figure, {label: None for entries, _ in sections.values() for label in entries})
     grid = next(iter(sections))._subplotspec.get_gridspec()  # type: ignore[attr-defined]
     ratios = np.array(grid.get_height_ratios())
     heights = figure.get_figheight() * ratios / ratios.sum()
     room = 72 * figure.get_figwidth() - 2 * points(MARGIN)
-    for index, (section, entries) in enumerate(sections.items()):
+    for index, (section, (entries, note)) in enumerate(sections.items()):
         heights[index] += _wrap_label(section._suptitle, room / BOLD_WIDTH) / 72  # type: ignore[attr-defined]
         if entries:
             labels, columns = _legend_columns(figure, entries)
             place: dict[str, Any] = {"loc": "outside lower center", "borderaxespad": 0, "columnspacing": 1}
             legend = section.legend(list(entries.values()), labels, ncols=columns, frameon=False, **place)
+            legend.set_title(note)
+            _wrap_label(legend.get_title(), room - 2 * points(MARGIN))
             heights[index] += legend.get_window_extent().height / figure.dpi
     grid.set_height_ratios(heights)
     figure.set_figheight(heights.sum())
