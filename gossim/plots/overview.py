@@ -15,7 +15,7 @@ from ..analysis.verdicts.baselines import synchronous_baseline
 from ..formatting import listed
 from ..tables.run_data import RunData
 from .alpha import draw_weights_of_arm, weight_entries, weighted_arms
-from .consensus import Disagreement, disagreement, draw_disagreement
+from .consensus import Disagreement, disagreement, draw_disagreement, hidden_sawteeth
 from .drawing.arm_styles import arm_look
 from .drawing.layout import entries_of, finish_sections
 from .drawing.lines import band, by_time, diverged_arms, lines
@@ -187,9 +187,13 @@ def _draw_distance(results: RunData, apart: Disagreement, axes: Axes) -> None:
 
 
 def _about_zeros(results: RunData, apart: Disagreement) -> str:
-    """Name the arms whose curves of the consensus distance are missing, or end early, because it is 0."""
+    """Name the arms whose consensus distance is 0 at times that their curves do not show."""
     seed = " a seed of" if results.scenario.repeats > 1 else ""
-    cases = {"is 0 throughout in": apart.agreeing, f"reaches 0 in{seed}": list(apart.agreed_s)}
+    cases = {
+        "is 0 throughout in": apart.agreeing,
+        f"reaches 0 in{seed}": list(apart.agreed_s),
+        "is 0 after each average, which the curve misses, in": hidden_sawteeth(results, apart.curves),
+    }
     clauses = [f"{words} {as_text(listed(arms))}" for words, arms in cases.items() if arms]
     return f"The consensus distance {'; it '.join(clauses)}." if clauses else ""
 

@@ -168,7 +168,9 @@ def test_the_figures_need_no_torch_and_start_with_the_values():
     command = [sys.executable, "-c", WITHOUT_TORCH, "draw"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=LONGEST_S, check=False)
     assert done.returncode == 0, done.stderr
-    assert done.stdout.split() == ["values", "consensus_distance", "mean_error", "worker_distances", "contraction"]
+    assert done.stdout.split() == [
+        "values", "consensus_distance", "mean_error", "worker_distances", "contraction", "overview",
+    ]  # fmt: skip
 
 
 @pytest.mark.slow

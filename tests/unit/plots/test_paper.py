@@ -73,7 +73,7 @@ def test_a_paper_has_no_title_and_the_width_that_is_asked_for(results: Results) 
     for name, figure in draw(results, width_inches=3.3, look=Look(titled=False)).items():
         assert figure.get_size_inches()[0] == pytest.approx(3.3), name
         texts = [figure.get_suptitle(), *(axes.get_title() for axes in figure.axes)]
-        assert "A title" not in texts, name
+        assert "A title" not in "".join(texts), name
 
 
 def test_the_command_writes_what_is_asked_for(run_dir: Path, tmp_path: Path) -> None:

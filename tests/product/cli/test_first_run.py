@@ -1,0 +1,163 @@
+"""What `gossim run` says below its table is true of the run, and its overview has the panels that have data."""
+
+from __future__ import annotations
+
+import math
+import re
+import shlex
+
+import numpy as np
+import pytest
+
+import gossim
+from gossim import Results
+from support.commands import gossim_command
+from support.drawing import figure_of, layout, only
+from support.layout import COLUMN, check
+from support.scenarios import scenario
+
+PUSH = {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}
+ALLREDUCE = {"algorithm": {"name": "allreduce"}}
+ARMS = {"push": PUSH, "alone": {"algorithm": {"name": "sgd"}, "workers": 1}, "together": ALLREDUCE}
+SLOW = {"time_s": 0.1, "stragglers": [{"workers": [3], "factor": 5}]}
+SECTIONS = {
+    "arms": ARMS,
+    "workers": 4,
+    "compute": SLOW,
+    "network": {"latency_s": 0, "bandwidth_bytes_per_s": None},
+    "until": {"time_s": 2},
+    "probe": {"every_s": 0.5},
+    "problem": {"model": {"name": "quadratic", "dim": 4}},
+}
+
+
+def printed(folder, *options, **sections):
+    """Run the command on a small scenario, and return its output and its results."""
+    (folder / "my run.yaml").write_text(scenario(**SECTIONS | sections).to_yaml())
+    done = gossim_command("run", "my run.yaml", "--out", "out", *options, cwd=folder)
+    assert done.returncode == 0, done.stderr
+    return done.stdout, Results.open(folder / "out")
+
+
+def in_one_line(text):
+    return " ".join(text.split())
+
+
+def test_the_output_explains_the_baselines_the_weights_and_the_distance(tmp_path):
+    output, results = printed(tmp_path, "--set", "title=it's $HOME; *", "--set", "probe.values=true")
+    text = in_one_line(output)
+    by_arm = {arm: next(s for s in results.sentences() if arm in s) for arm in ("together", "alone")}
+    # A fast worker computes for 0.1 s of each round of 0.5 s.
+    lead = f"{by_arm['together']} together waits for the slow worker 3: the others spend 80% of their time waiting."
+    assert f"{lead} {by_arm['alone']} alone runs on one worker alone." in text
+    error = (results.probes["alpha_sum"] - 1).abs().max()
+    assert f"stayed 1 at every probe of push (largest error {error:.2g})." in text
+    x = results.values("push")[-1].astype(float)
+    distance = np.linalg.norm(x - x.mean(axis=0), axis=1).mean()
+    assert f"x̄ is their mean; {distance:.3g} is about {distance / math.sqrt(4):.2g} per parameter" in text
+    (command,) = re.findall(r"^ +(gossim run .*)$", output, re.MULTILINE)
+    changes = ["--set", "title=it's $HOME; *", "--set", "probe.values=true"]
+    assert shlex.split(command) == ["gossim", "run", "my run.yaml", *changes, "--out", "out,controls", "--controls"]
+
+
+def test_waiting_is_claimed_only_where_it_happens_and_lost_weight_is_reported(tmp_path):
+    arms = {
+        "lossy": PUSH | {"network": {"loss": 0.5}},
+        "backup": {"algorithm": {"name": "allreduce", "backup": 1}},
+        "timeout": {"algorithm": {"name": "allreduce", "timeout_s": 0.2}},
+        "equal": ALLREDUCE | {"compute": {"stragglers": []}},
+        "bursts": ALLREDUCE
+        | {"compute": {"stragglers": [{"name": "random_slowdown", "probability": 0.2, "factor": 3}]}},
+    }
+    output, results = printed(tmp_path, "--no-gradients", arms=arms, until={"time_s": 20}, repeats=2)
+    text = in_one_line(output)
+    assert re.findall(r"(\w+) waits for the (\w+)", text) == [("bursts", "slowest")]
+    last = results.probes.query("arm == 'lossy' and time_s == 20")["alpha_sum"]
+    assert f"fell from 1 to {last.mean():.3g} in lossy (mean over seeds;" in text
+    assert "stayed 1" not in text
+    assert "consensus distance" not in text
+
+
+@pytest.mark.parametrize(
+    ("options", "sections"),
+    [
+        (["--vary", "workers=4,5"], {"arms": {"together": ALLREDUCE}}),
+        pytest.param([], {"arms": {"together": ALLREDUCE}}, marks=pytest.mark.slow),
+        pytest.param([], {"arms": {"a": ALLREDUCE, "sync_best": ALLREDUCE}}, marks=pytest.mark.slow),
+        pytest.param(["--controls", "--no-gradients"], {"arms": {"a": ALLREDUCE}}, marks=pytest.mark.slow),
+    ],
+)
+def test_controls_and_weights_are_not_mentioned_where_they_do_not_apply(tmp_path, options, sections):
+    output, _ = printed(tmp_path, *options, **sections)
+    assert "gossim run" not in output
+    assert "Σα" not in output
+
+
+@pytest.mark.slow
+def test_the_suggested_command_runs_and_the_overview_is_named(tmp_path):
+    with only("overview"):
+        output, _ = printed(tmp_path, "--no-gradients", "--set", "title=a 'b'")
+    assert output.splitlines()[-1] == "Open out/figures/overview.png first."
+    (command,) = re.findall(r"^ +gossim (run .*)$", output, re.MULTILINE)
+    assert gossim_command(*shlex.split(command), cwd=tmp_path).returncode == 0
+    controlled = Results.open(tmp_path / "out,controls").scenario
+    assert controlled.title == "a 'b'"
+    assert "sync_backup" in controlled.arms
+
+
+@pytest.mark.slow
+def test_the_table_is_printed_before_the_figures_are_drawn(tmp_path):
+    (tmp_path / "s.yaml").write_text(scenario(**SECTIONS).to_yaml())
+    with only("overview"), pytest.MonkeyPatch.context() as patch:
+        patch.setitem(gossim.plots.FIGURES, "overview", lambda _: print("drawing now"))
+        output = gossim_command("run", "s.yaml", cwd=tmp_path).stdout
+    assert output.index("together") < output.index("The consensus distance") < output.index("drawing now")
+
+
+@pytest.mark.slow
+def test_the_overview_shows_the_recorded_data():
+    results = gossim.run(scenario(**SECTIONS, target={"test_loss": 0.1}))
+    gossip, synchronous, loss, distance, weights = figure_of(results, "overview").axes
+    assert [axes.get_title() for axes in (gossip, synchronous, weights)] == ["push", "together", "push"]
+    push = results.probes.query("arm == 'push'")
+    assert loss.get_lines()[0].get_ydata() == pytest.approx(push["test_loss"])
+    assert loss.get_lines()[-1].get_ydata() == [0.1, 0.1]
+    assert distance.get_lines()[0].get_ydata() == pytest.approx(push["consensus_distance"][1:])
+    assert weights.get_lines()[0].get_ydata() == pytest.approx(push["alpha_sum"])
+
+
+MANY = {f"arm {n} with a long name": PUSH for n in range(20)}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("width", [None, COLUMN])
+@pytest.mark.parametrize(
+    ("sections", "headings"),
+    [
+        ({}, ["Timeline (2 of 3 arms)", "Test loss and consensus distance", "Mixing weights α"]),
+        ({"problem": "none", "workers": 40}, ["Timeline (2 of 3 arms)", "Gradient steps", "Mixing weights α"]),
+        ({"arms": {"a": ALLREDUCE}, "workers": 1, "compute": {"time_s": 0.1}}, ["Timeline", "Test loss"]),
+        (
+            {"arms": MANY},
+            [
+                "Timeline (2 of 20 arms)",
+                "Test loss and consensus distance (16 of 20 arms)",
+                "Mixing weights α (2 of 20 arms)",
+            ],
+        ),
+    ],
+)
+def test_the_overview_has_the_sections_with_data_and_nothing_overlaps(sections, headings, width):
+    results = gossim.run(scenario(**SECTIONS | sections))
+    with only("overview"), layout():
+        figure = results.plot(width=width)["overview"]
+    assert [in_one_line(part.get_suptitle()) for part in figure.subfigs] == headings
+    check(figure)
+
+
+@pytest.mark.slow
+def test_the_titles_tell_the_figures_apart():
+    results = gossim.run(scenario(**SECTIONS, title="A title"))
+    titles = [figure.get_suptitle() or figure.axes[0].get_title() for figure in results.plot().values()]
+    assert len(set(titles)) == len(titles)
+    assert all(title.endswith("A title") for title in titles)
