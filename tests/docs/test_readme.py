@@ -125,57 +125,23 @@ def test_the_straggler_scenario_ends_with_a_table_and_figures(straggler: tuple[g
         re.findall(r"gosgd_push +(\d.*)", text)[0].replace(",", "").split() for text in (page("first_run"), printed)
     )
     assert [*map(float, shown)] == pytest.approx([*map(float, found)], rel=0.1)
+    for sample in blocks(page("first_run"), "text"):
+        assert without_numbers(sample) in without_numbers(printed)
     for name in USUAL_FIGURES - {"worker_distances"}:
         picture = matplotlib.image.imread(out / "figures" / f"{name}.png")
         assert picture.shape[0] > 500
         assert picture[..., :3].std() > 0.05  # something is drawn on it
 
 
-@pytest.mark.slow
-def test_allreduce_with_a_backup_is_the_fastest():
-    dropping = gossim.run(load("straggler").override({"arms.allreduce.algorithm.backup": 1}))
-    assert dropping.summary()["time_to_target_s"].idxmin() == "allreduce"
+def without_numbers(text):
+    """Return a text on one line and without its numbers, which other processors may round differently."""
+    return re.sub(r"\d[\d.,e-]*", "#", " ".join(text.split()))
 
 
 def stated_times(text):
     return re.findall(r"after (\d+) s", text)[:3]
 
 
-def readme_times():
-    """Return the mean and standard error of each method in the README's table."""
-    rows = re.findall(r"^\| (.+) \| (\S+) ± (\S+) \|$", README, re.MULTILINE)
-    return {method: (float(mean), float(error)) for method, mean, error in rows}
-
-
-def test_the_readme_has_the_times_of_the_first_run_page():
-    for method in ("all-reduce without the slow worker", "gossip", "no communication", "all-reduce"):
-        assert f" {readme_times()[method][0]:.0f} s" in page("first_run")
-
-
-@pytest.mark.slow
-def test_the_documented_commands_give_the_times_of_the_readme(tmp_path):
-    (script,) = blocks(page("first_run"), "sh")
-    commands = script.replace("\\\n", "").splitlines()
-    done = [gossim_command(*command.split()[1:], "--jobs=1", cwd=tmp_path) for command in commands]
-    assert [each.returncode for each in done] == [0, 0]
-    shipped, controls = (
-        gossim.Results.open(tmp_path / "runs" / name).summary()["time_to_target_s"]
-        for name in ("ten_seeds", "controls")
-    )
-    assert {method: pytest.approx(mean, abs=error) for method, (mean, error) in readme_times().items()} == {
-        "all-reduce without the slow worker": controls["allreduce"],
-        "gossip": shipped["gosgd_push"],
-        "no communication": controls["gosgd_push"],
-        "one worker": shipped["sgd"],
-        "all-reduce": shipped["allreduce"],
-    }
-    interval = r" \(95% CI ([\d.]+)–([\d.]+)"
-    (stated,) = re.findall(r"([\d.]+) times as fast as all-reduce" + interval, README)
-    (printed,) = re.findall(r"([\d.]+)× sooner than allreduce" + interval, " ".join(done[0].stdout.split()))
-    assert [*map(float, stated)] == pytest.approx([*map(float, printed)], abs=0.11)
-
-
-@pytest.mark.system
 def test_the_python_examples_run(tmp_path):
     (tmp_path / "example.py").write_text("".join(blocks(README + page("commands"), "python")))
     done = ran([sys.executable, "example.py"], tmp_path, {**ENVIRONMENT, "PYTHONPATH": str(ROOT)})

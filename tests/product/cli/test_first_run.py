@@ -126,6 +126,7 @@ def test_the_overview_shows_the_recorded_data():
     assert weights.get_lines()[0].get_ydata() == pytest.approx(push["alpha_sum"])
 
 
+TIMING_ONLY = {"problem": "none", "workers": 40, "network": SECTIONS["network"] | {"message_bytes": 1000}}
 MANY = {f"arm {n} with a long name": PUSH for n in range(20)}
 
 
@@ -135,7 +136,7 @@ MANY = {f"arm {n} with a long name": PUSH for n in range(20)}
     ("sections", "headings"),
     [
         ({}, ["Timeline (2 of 3 arms)", "Test loss and consensus distance", "Mixing weights α"]),
-        ({"problem": "none", "workers": 40}, ["Timeline (2 of 3 arms)", "Gradient steps", "Mixing weights α"]),
+        (TIMING_ONLY, ["Timeline (2 of 3 arms)", "Gradient steps", "Mixing weights α"]),
         ({"arms": {"a": ALLREDUCE}, "workers": 1, "compute": {"time_s": 0.1}}, ["Timeline", "Test loss"]),
         (
             {"arms": MANY},
