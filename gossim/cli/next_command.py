@@ -9,6 +9,8 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from ..errors import InputError
+
 if TYPE_CHECKING:
     from ..scenario.scenario import Scenario
 
@@ -22,10 +24,13 @@ def controls_command(scenario: Scenario, path: Path, options: dict[str, Any]) ->
         options: The user's options by flag: a value, a list of values, True for a switch, or None or False if it was
             not given. `--out` gets a suffix, because its directory already holds another run.
     """
-    from ..analysis.controls.arms import CONTROLS
+    from ..analysis.controls.arms import CONTROLS, ControlRules
 
-    learns = scenario.problem is None or scenario.problem.model.learns
-    if len(scenario.arms) == 1 or scenario.workers == 1 or not learns or set(CONTROLS) & set(scenario.arms):
+    if len(scenario.arms) == 1 or set(CONTROLS) & set(scenario.arms):
+        return None
+    try:
+        ControlRules(scenario)
+    except InputError:
         return None
     words = ["gossim", "run", f"./{path}" if str(path).startswith("-") else str(path)]
     for flag, given in options.items():

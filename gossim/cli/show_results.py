@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import textwrap
 from typing import TYPE_CHECKING
 
 from ..errors import InputError, RunError
@@ -36,7 +37,8 @@ def show_arms(console: Console, results: Results, with_controls: str | None) -> 
         console.print("To try stronger baselines, such as well-run synchronous SGD:", highlight=False)
         console.print(f"  {with_controls}", highlight=False, markup=False, soft_wrap=True)
     if notes := list(filter(None, [*weight_notes(results), distance_note(results, summary)])):
-        console.print("\n".join(["", *notes, ""]), highlight=False, markup=False)
+        wrapped = [textwrap.fill(note, console.width, break_on_hyphens=False) for note in notes]
+        console.print("\n".join(["", *wrapped, ""]), highlight=False, markup=False)
     if checks := [entry["verified"] for entry in results.manifest["runs"] if "verified" in entry]:
         snapshots, sums, errors = ([check[key] for check in checks] for key in ("snapshots", "sums", "sum_error"))
         within = f", and {sum(sums):,} all-reduces are within {max(errors):.1g} of it" if any(sums) else ""
