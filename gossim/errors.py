@@ -159,8 +159,24 @@ SYNONYMS = {
     "multistep": "milestones",
     "max_grad_norm": "clip_norm",
     "gradient_accumulation_steps": "accumulate",
+    "dataset": "data",
+    "mnist": "mnist5k",
+    "name": "title",
+    "packet_loss": "loss",
+    "non_iid": "dirichlet",
+    **dict.fromkeys(("nodes", "num_nodes", "num_workers", "world_size"), "workers"),
+    **dict.fromkeys(("steps", "max_steps", "iterations"), "gradient_steps"),
+    **dict.fromkeys(("fully_connected", "all_to_all"), "complete"),
+    **dict.fromkeys(("gossip", "gossip_sgd", "push_gossip"), "gosgd_push"),
+    **dict.fromkeys(("push_sum", "gradient_push", "stochastic_gradient_push"), "sgp"),
+    **dict.fromkeys(("dsgd", "dgd", "decentralized", "decentralized_sgd"), "dpsgd"),
+    **dict.fromkeys(("fedavg", "fedprox", "federated", "federated_averaging", "persyn"), "local_sgd"),
+    **dict.fromkeys(("ddp", "sync", "sync_sgd", "synchronous", "synchronous_sgd", "bsp", "horovod"), "allreduce"),
+    **dict.fromkeys(("hogwild", "async", "async_sgd", "asynchronous", "asynchronous_sgd", "asgd"), "downpour"),
+    "parameter_server": "downpour",
+    "diging": "gradient_tracking",
 }
-"""Names that other tools use, mapped to their gossim equivalents."""
+"""Names that papers and other tools use, mapped to their nearest equivalents in gossim."""
 
 OPPOSITES = (
     {"x", "y"}, {"train", "test", "val", "valid", "validation"}, {"push", "pull"}, {"min", "max"}, {"good", "bad"},
@@ -170,6 +186,15 @@ OPPOSITES = (
 """Groups of words that give similar-looking names different meanings, such as `upload` and `download`."""
 
 
+def synonym(name: str) -> str | None:
+    """Return gossim's name for one of SYNONYMS, however it is capitalized or hyphenated, or None."""
+    return next((ours for theirs, ours in SYNONYMS.items() if _letters(theirs) == _letters(name)), None)
+
+
+def _letters(name: str) -> str:
+    return re.sub("[-_ !]", "", name.lower())
+
+
 def closest(name: object, valid: Iterable[str]) -> str | None:
     """Return the valid name that was most likely meant, or None.
 
@@ -177,8 +202,11 @@ def closest(name: object, valid: Iterable[str]) -> str | None:
     """
     text = str(name)[:100]
     names = sorted(valid)
-    if SYNONYMS.get(text.lower()) in names:
-        return SYNONYMS[text.lower()]
+    same = next((other for other in names if _letters(other) == _letters(text)), None)
+    if same is not None:
+        return same
+    if synonym(text) in names:
+        return synonym(text)
     words = _name_tokens(text)
     candidates = [other for other in names if not _are_contradictory(words, _name_tokens(other))]
     return next(iter(difflib.get_close_matches(text, candidates, n=1, cutoff=0.6)), None)
@@ -194,16 +222,16 @@ def _are_contradictory(one: set[str], other: set[str]) -> bool:
     return any(kind & (one - other) and kind & (other - one) for kind in (digits, *OPPOSITES))
 
 
-def nearest(name: object, valid: Iterable[str]) -> str:
+def nearest(name: object, valid: Iterable[str], most: int = MANY) -> str:
     """Return a hint to append to an error about an unknown name.
 
     The hint is `; did you mean 'x'?` if a valid name is close, otherwise `; valid: a, b, c`. If there are more than
-    MANY valid names, it refers to `gossim list` instead.
+    `most` valid names, it refers to `gossim list` instead.
     """
     names = sorted(valid)
     if close := closest(name, names):
         return f"; did you mean '{close}'?"
-    if len(names) > MANY:
+    if len(names) > most:
         return f"; `gossim list` shows the {len(names)} valid ones"
     return f"; valid: {', '.join(names)}" if names else ""
 

@@ -74,6 +74,8 @@ def check_algorithm(
         ScenarioError: If the scenario rejects the algorithm.
         RunError: If the run fails.
     """
+    if isinstance(algorithm, Scenario | Arm):
+        raise InputError("algorithm: must be the algorithm of one arm, as in `scenario.arms[name].algorithm`")
     for number in range(clusters):
         cluster = random_cluster(np.random.default_rng([seed, number]), faults) | sections
         try:

@@ -112,7 +112,7 @@ AGGREGATES: dict[str, type[Aggregate]] = {
 }
 """The aggregation rules, by the name used in scenarios."""
 
-AnyAggregate = Annotated[Aggregate, ChosenBy("name", AGGREGATES, alone=True)]
+AnyAggregate = Annotated[Aggregate, ChosenBy("name", AGGREGATES)]
 
 
 class RobustReduction:

@@ -94,6 +94,9 @@ class Algorithm(Frozen):
             reject_keys_for_epochs(cls, data)
         return data
 
+    def _why_frozen(self, name: str) -> str:
+        return f"{super()._why_frozen(name)}. All workers share the algorithm, so keep their state in local variables"
+
     def unfit(self, settings: Settings) -> str | None:
         """Return why the algorithm is incompatible with these settings, or None if it is compatible.
 

@@ -286,4 +286,4 @@ COMPRESSIONS: dict[str, type[Compression]] = {
 }
 """Every compression by the name that scenarios use."""
 
-AnyCompression = Annotated[Compression, ChosenBy("name", COMPRESSIONS, alone=True)]
+AnyCompression = Annotated[Compression, ChosenBy("name", COMPRESSIONS)]

@@ -10,7 +10,9 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
+from ..errors import InputError
 from ..scenario.scenario import Scenario
+from ..scenario.sources import reject_as_results
 from ..settings import Target
 from ..tables.run_data import RunData
 from .final_average import Charge, UnknownCharge, stored_charge
@@ -112,6 +114,8 @@ def staleness(exchanges: pd.DataFrame, by: Sequence[str] = ("arm", "seed", "rece
         One row per group, indexed by `by`, with the number of `merged` messages and their mean staleness in steps
             (`staleness_steps`) and in seconds (`staleness_s`). Groups without merged messages are omitted.
     """
+    if not isinstance(exchanges, pd.DataFrame):
+        raise InputError(f"exchanges: has the type {type(exchanges).__name__}, but must be `results.exchanges`")
     ages = ["staleness_steps", "staleness_s"]
     merged = exchanges[exchanges["merged"] > 0]
     summed = merged.assign(**{age: merged[age] * merged["merged"] for age in ages})
@@ -141,6 +145,7 @@ def per_seed(results: RunData) -> pd.DataFrame:
             not determine that average, and `Results.sentences` then says why.
         - `logged_<name>_last` for each name of `w.log`: the mean, over the nodes that logged it, of their last values.
     """
+    reject_as_results(results)
     return per_seed_with_notes(results)[0]
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import re
 from collections.abc import Mapping
 from pathlib import Path
 from textwrap import indent
@@ -14,7 +15,7 @@ from rich.table import Table
 
 from ..errors import InputError, RunError, nearest
 from ..files import yaml12
-from ..files.shipped import shipped_scenarios
+from ..files.shipped import named_scenarios, scenario_groups
 from ..schema.describe import parameters
 
 
@@ -23,17 +24,15 @@ def catalogue(topic: str, workers: int = 16) -> Table:
 
     For topologies, the table includes the spectral gap for `workers` workers.
     """
+    if topic == "scenarios":
+        return scenarios()
     table = Table(title=topic, title_justify="left", box=box.HORIZONTALS, pad_edge=False, show_lines=True)
     if topic == "algorithms":
-        table.caption = "or a custom class, `package.module:Class`: see docs/write_your_own_algorithm.md"
+        table.caption = (
+            "`gossim list NAME` shows how to write one in a scenario, and when to use it. For a custom class, "
+            "`package.module:Class`, see docs/write_your_own_algorithm.md"
+        )
     table.add_column("name", no_wrap=True)
-    if topic == "scenarios":
-        table.add_column("title", overflow="fold")
-        table.show_lines = False
-        table.caption = "`gossim run NAME` runs one, and `gossim new NAME` copies it"
-        for name, path in shipped_scenarios().items():
-            table.add_row(name, escape(yaml12.read(path.read_text(encoding="utf-8"))["title"]))
-        return table
     table.add_column("parameters", overflow="fold")
     table.add_column("description", overflow="fold")
     if topic == "topologies":
@@ -49,6 +48,28 @@ def catalogue(topic: str, workers: int = 16) -> Table:
             name, escape("\n".join(_parameters(entry))), _docstring_summary(entry), *extra_cells.get(topic, list)()
         )
     return table
+
+
+def scenarios() -> Table:
+    """Return a table of the scenarios that commands accept by name, by group, with a description of each."""
+    caption = "`gossim run NAME` runs one, and `gossim new NAME` copies it"
+    table = Table(box=None, show_header=False, pad_edge=False, caption=caption, caption_justify="left")
+    table.add_column(no_wrap=True)
+    table.add_column(overflow="fold")
+    for heading, files in scenario_groups().items():
+        table.add_row(f"[bold]{heading}[/]")
+        for name, path in files.items():
+            table.add_row(f"  {name}", escape(_scenario_description(path)))
+        table.add_row()
+    return table
+
+
+def _scenario_description(path: Path) -> str:
+    """Return the title of a scenario, or else the first clause of its opening comment."""
+    text = path.read_text(encoding="utf-8")
+    content = yaml12.read(text)
+    description = content.get("title") or re.split("[:.\n]", text.removeprefix("# "))[0]
+    return f"{description} (for `gossim sweep`)" if "sweep" in content else str(description)
 
 
 def overview(topics: list[str]) -> Table:
@@ -143,7 +164,7 @@ def _topic_entries(topic: str) -> Mapping[str, Any]:
     if topic == "distributions":  # scipy is slow to import
         return {**DISTRIBUTIONS, **dict(sorted(continuous_distributions().items()))}
     registries: dict[str, Mapping[str, Any]] = {
-        "scenarios": shipped_scenarios(),
+        "scenarios": named_scenarios(),
         "algorithms": ALGORITHMS,
         "models": {**MODELS, "package.module:factory": Factory},
         "data": {**DATA, "package.module:factory": DataFactory},

@@ -49,7 +49,7 @@ def list_command(
         gossim list gosgd_push
         gossim list topologies --workers 32
     """
-    from .catalogue import catalogue, explain_name, needs, overview
+    from .catalogue import catalogue, explain_name, needs, overview, scenarios
 
     if workers is not None and topic not in (None, Topic.TOPOLOGIES):
         raise InputError(
@@ -60,7 +60,9 @@ def list_command(
     if topic in topics or workers:
         console.print(catalogue(topic or Topic.TOPOLOGIES, workers or 16))
     elif topic is None:
-        console.print(overview(topics))
+        console.print(scenarios())
+        console.print()
+        console.print(overview([other for other in topics if other != Topic.SCENARIOS]))
     else:
         print(explain_name(topic, topics))
     if topic == Topic.ALGORITHMS:

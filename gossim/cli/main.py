@@ -18,12 +18,13 @@ from .advise import advise_command
 from .backend_choice import follow_rank_0
 from .calibrate import calibrate_command
 from .doctor import doctor_command
-from .help_pages import CommandHelp, MainHelp
+from .help_pages import MainHelp
 from .import_ import import_command
 from .lab import lab_command
 from .list_ import list_command
 from .map_ import map_command
 from .merge import merge_command
+from .mistakes import Command, reject_as_command
 from .new import new_command
 from .options import INTERRUPTED
 from .plot import plot_command
@@ -40,6 +41,11 @@ from .weights import weights_command
 
 
 class _Commands(MainHelp):
+    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        if args[0] not in self.commands and not ctx.resilient_parsing:
+            reject_as_command(args[0])
+        return super().resolve_command(ctx, args)
+
     def invoke(self, ctx: Any) -> Any:
         try:
             return super().invoke(ctx)
@@ -73,7 +79,7 @@ COMMANDS: dict[str, list[Callable[..., None]]] = {
 
 for group, commands in COMMANDS.items():
     for command in commands:
-        app.command(command.__name__.removesuffix("_command"), cls=CommandHelp, rich_help_panel=group)(command)
+        app.command(command.__name__.removesuffix("_command"), cls=Command, rich_help_panel=group)(command)
 
 
 def _show_version(requested: bool) -> None:

@@ -13,6 +13,7 @@ import typer
 
 from ..errors import InputError, closest
 from ..files.shipped import named_scenarios, shipped_notebooks
+from ..process.console import new_console
 
 SCHEMA = "gossim.schema.json"
 
@@ -21,11 +22,8 @@ NOTEBOOKS = "notebooks"
 
 def new_command(
     name: Annotated[
-        str,
-        typer.Argument(
-            metavar="NAME", help="`course`, `notebooks`, or a name from `gossim list scenarios` or `gossim reproduce`."
-        ),
-    ],
+        str | None, typer.Argument(metavar="NAME", help="A scenario, or `notebooks`. Without a name, list them.")
+    ] = None,
     out: Annotated[
         str | None,
         typer.Option(metavar="PATH", help="Destination file or directory  [default: NAME.yaml, or notebooks/]"),
@@ -37,13 +35,26 @@ def new_command(
     scenario of the exercises in the manual.
 
     Examples:
+        gossim new
         gossim new straggler --out mine.yaml
         gossim new notebooks
     """
-    if name == NOTEBOOKS:
+    if name is None and out is not None:
+        raise InputError(f"--out {out}: needs the name of a scenario; `gossim new` lists them")
+    if name is None:
+        _show_choices()
+    elif name == NOTEBOOKS:
         _copy_notebooks(Path(NOTEBOOKS if out is None else out))
     else:
         _copy_scenario(name, "." if out is None else out)
+
+
+def _show_choices() -> None:
+    from .catalogue import scenarios
+
+    table = scenarios()
+    table.caption = f"`gossim new NAME` copies one, and `gossim new {NOTEBOOKS}` copies the notebooks"
+    new_console(highlight=False).print(table)
 
 
 def _copy_notebooks(folder: Path) -> None:
@@ -69,7 +80,7 @@ def _copy_scenario(name: str, out: str) -> None:
 
     if name not in named_scenarios():
         likely = closest(name, [*named_scenarios(), NOTEBOOKS])
-        hint = f"did you mean '{likely}'?" if likely else "see `gossim list scenarios` and `gossim reproduce`"
+        hint = f"did you mean '{likely}'?" if likely else "`gossim new` lists them"
         raise InputError(f"{name}: unknown scenario; {hint}")
     text = named_scenarios()[name].read_text(encoding="utf-8")
     file = Path(out)

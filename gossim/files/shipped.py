@@ -14,7 +14,16 @@ def named_scenarios() -> dict[str, Path]:
     """Return the file of each scenario that commands accept by name: the examples, and those of published results
     and of the course.
     """
-    return shipped_scenarios() | _scenarios_in("published") | _scenarios_in("teaching")
+    return {name: path for group in scenario_groups().values() for name, path in group.items()}
+
+
+def scenario_groups() -> dict[str, dict[str, Path]]:
+    """Return the files of `named_scenarios` by name, under the heading of their group."""
+    return {
+        "examples": shipped_scenarios(),
+        "published results": _scenarios_in("published"),
+        "teaching": _scenarios_in("teaching"),
+    }
 
 
 def shipped_notebooks() -> list[Path]:

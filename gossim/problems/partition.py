@@ -360,4 +360,4 @@ PARTITIONS: dict[str, type[Partition]] = {
 }
 
 
-AnyPartition = Annotated[Partition, ChosenBy("name", PARTITIONS, alone=True)]
+AnyPartition = Annotated[Partition, ChosenBy("name", PARTITIONS)]

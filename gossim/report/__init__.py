@@ -30,8 +30,10 @@ def animation_page(results: RunData, arms: Sequence[str] | None = None) -> str:
         InputError: If the run has no arm with one of these names.
     """
     from ..analysis.some_arms import SomeArms, chosen_arms
+    from ..scenario.sources import reject_as_results
     from . import page  # imports matplotlib and plotly, which load slowly
 
+    reject_as_results(results)
     if arms is not None:
         results = SomeArms.of(results, chosen_arms(arms, results.scenario.arms))
     return page.animation_page(results)

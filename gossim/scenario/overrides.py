@@ -15,6 +15,30 @@ Sections = dict[str, Any]
 
 LEARNING_RATE = "optimizer.learning_rate"
 
+_NAMED_SECTIONS = ("algorithm", "optimizer", "problem.model", "problem.data")
+
+
+def with_named_sections(data: Any) -> Any:
+    """Return a scenario in which the bare name of an algorithm, optimizer, model or data set is `{name: ...}`.
+
+    Arms and overrides can then change single keys of these sections. `data` is not modified.
+    """
+    if not isinstance(data, Mapping):
+        return data
+    data = _with_names_expanded(data)
+    if isinstance(data.get("arms"), Mapping):
+        return {**data, "arms": {name: _with_names_expanded(arm) for name, arm in data["arms"].items()}}
+    return data
+
+
+def _with_names_expanded(sections: Any) -> Any:
+    for path in _NAMED_SECTIONS:
+        name = get_path(sections, path)
+        if isinstance(name, str):
+            sections = plain_copy(sections)
+            set_path(sections, path, {"name": name}, "scenario")
+    return sections
+
 
 def merged_arm(shared: Mapping[str, Any], overrides: Mapping[str, Any]) -> dict[str, Any]:
     """Return the complete sections of an arm: `shared`, updated with the arm's `overrides`.

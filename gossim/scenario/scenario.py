@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from os import PathLike
 from pathlib import Path
 from typing import Any
 
 from pydantic import PrivateAttr
 
-from ..errors import ScenarioError
+from ..errors import InputError, ScenarioError
 from ..files import yaml12
 from ..files.schema_version import RULE, unsupported_version
 from ..files.trust import OWN, Trust, current_trust, trusting
@@ -17,11 +17,20 @@ from ..optimizers import OptimizerSettings
 from ..problems.models.objective import Objective
 from ..problems.scoring.metrics import Measure
 from ..process.call_cache import one_call
-from ..schema.violations import Violation, shown_name, violations
+from ..schema.violations import MISSING, Violation, classified_violations, short, shown_name
 from ..settings import AGREEMENT, Settings, Target
 from .arm import Arm
 from .compared import Compared, unlike_definitions
-from .overrides import difference, get_path, merged_arm, plain_copy, reject_misspelled_arms, set_path
+from .hints import missing_sections, with_hint
+from .overrides import (
+    difference,
+    get_path,
+    merged_arm,
+    plain_copy,
+    reject_misspelled_arms,
+    set_path,
+    with_named_sections,
+)
 from .shared import ARM_RULE, Shared, is_valid_arm_name
 from .unused import unused_settings
 from .user_objects import with_names
@@ -69,7 +78,7 @@ class Scenario(Compared):
             ScenarioError: If the scenario is invalid. The error lists all problems found.
         """
         _require_scenario_data(data, source)
-        data = with_names(data)
+        data = with_named_sections(with_names(data))
         shared, merged = _shared_and_arms(data, source)
         scenario = cls.model_validate({**shared, "arms": merged})
         if conflict := scenario._conflicting_metric():
@@ -122,6 +131,8 @@ class Scenario(Compared):
         Raises:
             ScenarioError: If the result is invalid, or if a change has no effect because every arm overrides that key.
         """
+        if not isinstance(changes, Mapping):
+            raise InputError("changes: must be a dictionary, as in `scenario.override({'workers': 16})`")
         data = self.written()
         named = with_names(changes)
         for path, value in named.items():
@@ -278,8 +289,11 @@ def _shared_and_arms(data: Mapping[str, Any], source: str) -> tuple[dict[str, An
         ScenarioError: If any section or arm is invalid. The error lists all problems found.
     """
     shared = {key: value for key, value in data.items() if key != "arms"}
-    errors = violations(Shared, shared)
-    known = {(error.path, error.rule) for error in errors}
+    found = classified_violations(Shared, shared)
+    if found:
+        found += [(error, MISSING) for error in missing_sections(shared) if (error, MISSING) not in found]
+    known = {(error.path, error.rule) for error, _ in found}
+    errors = []
     arms = data.get("arms")
     if not isinstance(arms, Mapping) or not arms:
         shown = arms if "arms" in data else None
@@ -294,13 +308,13 @@ def _shared_and_arms(data: Mapping[str, Any], source: str) -> tuple[dict[str, An
             continue
         merged[str(name)] = merged_arm(sections, overrides)
         # Inherited sections were checked above, so their errors are reported only once, at the shared path.
-        errors += [
-            error
-            for error in _arm_violations(str(name), merged[str(name)])
-            if (error.path[2:], error.rule) not in known
+        found += [
+            (error._replace(path=("arms", str(name), *error.path)), kind)
+            for error, kind in classified_violations(Arm, merged[str(name)])
+            if (error.path, error.rule) not in known
         ]
-    if errors:
-        raise ScenarioError(source, errors)
+    if found or errors:
+        raise ScenarioError(source, [*(with_hint(error, kind, shared, merged) for error, kind in found), *errors])
     if shared.get("trace") is not None and not any(Arm.model_validate(arm).uses_trace for arm in merged.values()):
         rule = "is not used: write `trace` for compute.time_s, network.bandwidth_bytes_per_s or both"
         raise ScenarioError(source, [Violation(("trace",), shared["trace"], rule)])
@@ -311,11 +325,10 @@ def _malformed_arm(name: Any, overrides: Any) -> Violation | None:
     """Return a violation if an entry of `arms` has an invalid name or is not a mapping, or None."""
     if not is_valid_arm_name(name):
         return Violation(("arms", shown_name(name)), None, ARM_RULE)
-    if not isinstance(overrides, Mapping):
-        return Violation(("arms", str(name)), overrides, "must be a mapping with an `algorithm`")
-    return None
-
-
-def _arm_violations(name: str, arm: Any) -> Iterator[Violation]:
-    for error in violations(Arm, arm):
-        yield error._replace(path=("arms", name, *error.path))
+    if isinstance(overrides, Mapping) and "name" not in overrides:
+        return None
+    if get_path(overrides, "algorithm") is not None:
+        rule = "unknown key; the name of an arm is its key in `arms`"
+        return Violation(("arms", str(name), "name"), overrides["name"], rule)
+    example = short({"algorithm": overrides if isinstance(overrides, str | Mapping) else "dpsgd"})
+    return Violation(("arms", str(name)), overrides, f"must be a mapping with an `algorithm`, as in `{example}`")

@@ -8,7 +8,7 @@ from typing import Any
 
 from ..errors import InputError
 from .arm import Arm
-from .overrides import plain_copy
+from .overrides import plain_copy, with_named_sections
 from .scenario import Scenario, load
 from .user_objects import with_names
 from .yaml_file import read_scenario
@@ -33,10 +33,10 @@ def content_of(source: Source) -> tuple[Any, str]:
     """
     checked = _checked(source)
     if isinstance(checked, str):
-        return read_scenario(checked), checked
+        return with_named_sections(read_scenario(checked)), checked
     if isinstance(checked, Scenario):
         return checked.written(), "scenario"
-    return plain_copy(with_names(checked)), "scenario"
+    return plain_copy(with_named_sections(with_names(checked))), "scenario"
 
 
 def single_arm(source: Arm | Source) -> Arm:
@@ -50,6 +50,15 @@ def single_arm(source: Arm | Source) -> Arm:
             f"choose one from the loaded scenario, as in `scenario.arms[{name!r}]`"
         )
     return arm
+
+
+def reject_as_results(results: object) -> None:
+    """Raise InputError if a scenario, an arm or a path was passed in place of the results of a run."""
+    if isinstance(results, Scenario | Arm | Mapping | str | os.PathLike):
+        raise InputError(
+            f"results: has the type {type(results).__name__}, but must be the results of a run, "
+            "from `gossim.run(scenario)` or `gossim.Results.open(directory)`"
+        )
 
 
 def _checked(source: object) -> Scenario | Mapping[str, Any] | str:

@@ -21,7 +21,7 @@ from ..process.call_cache import one_call
 from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation, short
 from .compared import SPLIT_LOSSES, unlike
-from .overrides import overlapping_keys, plain_copy, reject_misspelled_arms, set_path, split_path
+from .overrides import overlapping_keys, plain_copy, reject_misspelled_arms, set_path, split_path, with_named_sections
 from .scenario import Scenario
 from .unused import unused_settings
 from .user_objects import with_names
@@ -92,7 +92,7 @@ class Sweep:
                 source, ["sweep: is required, as in `sweep: {workers: [4, 8]}`; for a single run, use `gossim run`"]
             )
         data = with_plain_topologies(data)  # `plain_copy` would drop the labels of a series
-        base = with_names(plain_copy(data))
+        base = with_named_sections(with_names(plain_copy(data)))
         grid = base.pop("sweep")
         errors = _grid_violations(grid, base)
         if errors:

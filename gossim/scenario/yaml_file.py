@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import logging
 import os
+import re
 import stat
 from pathlib import Path
 from typing import Any
@@ -14,7 +15,7 @@ import yaml
 from ..deprecated import warn_deprecated
 from ..errors import ScenarioError, closest
 from ..files import trust, yaml12
-from ..files.shipped import scenario_file, shipped_scenarios
+from ..files.shipped import named_scenarios, scenario_file
 from ..limits import YAML_CHARACTERS
 
 FILE_KEYS = ("file", "matrix", "replay", "directory")
@@ -64,6 +65,7 @@ def _parse(path: str, suggest: bool) -> tuple[str, Any]:
     Raises:
         ScenarioError: If the file cannot be read or is not valid YAML.
     """
+    text = ""
     try:
         text = _read_text(Path(path))
         return text, yaml12.read(text)
@@ -77,9 +79,26 @@ def _parse(path: str, suggest: bool) -> tuple[str, Any]:
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark
         place = f"line {mark.line + 1}, column {mark.column + 1}: " if mark else ""
-        raise ScenarioError(path, [f"{place}not valid YAML: {error.problem}"]) from None
+        raise ScenarioError(path, [f"{place}not valid YAML: {error.problem}{_syntax_hint(error, text)}"]) from None
     except yaml.YAMLError as error:
         raise ScenarioError(path, [f"not valid YAML: {' '.join(str(error).split())}"]) from None
+
+
+def _syntax_hint(error: yaml.MarkedYAMLError, text: str) -> str:
+    """Return the likely cause of a syntax error, judged by the lines that it points to, or an empty string."""
+    if error.problem_mark is None:
+        return ""
+    lines = dict(enumerate(text.split("\n")))
+    line = lines.get(error.problem_mark.line, "")
+    if re.match(" *\t", line):
+        return "; indent with spaces, not tabs"
+    for mark in filter(None, (error.context_mark, error.problem_mark)):
+        key = re.match(r" *(\w+)(:\S| *=)", lines.get(mark.line, ""))
+        if key:
+            return f"; in line {mark.line + 1}, write `{key[1]}: VALUE`, with a colon and a space"
+    if 0 < error.problem_mark.column == len(line) - len(line.lstrip(" ")):
+        return "; check the indentation of this line and the end of the previous one"
+    return ""
 
 
 def _suggestion(path: str) -> str | None:
@@ -89,7 +108,7 @@ def _suggestion(path: str) -> str | None:
     stem, suffix = os.path.splitext(path)
     local = filter(os.path.isfile, (name + extension for name in (path, stem) for extension in (".yaml", ".yml")))
     name = os.path.basename(stem)
-    return next(local, closest(name, shipped_scenarios()) if name in shipped_scenarios() or not suffix else None)
+    return next(local, closest(name, named_scenarios()) if name in named_scenarios() or not suffix else None)
 
 
 def _resolve_paths(data: Any, folder: str, key: object = "") -> Any:

@@ -15,6 +15,8 @@ from .violations import broken_at, rule_error
 class ChosenBy:
     """Type annotation for a mapping whose `key` entry selects one of `classes`.
 
+    If the key is `name`, a bare name stands for a mapping with only that key, as in `topology: ring`.
+
     Only the selected class is validated. With a union, pydantic would build the validators of all classes.
     """
 
@@ -25,7 +27,6 @@ class ChosenBy:
         otherwise: Callable[[Any], BaseModel] | None = None,
         when: Callable[[str], bool] = lambda name: True,
         listed: Callable[[], Collection[str]] | None = None,
-        alone: bool = False,
         unnamed: str | None = None,
     ):
         """Define the available classes.
@@ -36,7 +37,6 @@ class ChosenBy:
             otherwise: A fallback that builds a pydantic model from a mapping with any other name.
             when: A predicate for the names that `otherwise` accepts.
             listed: Returns all names that `otherwise` accepts, if they can be listed. Their parameters are numbers.
-            alone: Whether a bare name is accepted in place of a mapping.
             unnamed: The default name, for a mapping without `key`.
         """
         self.key = key
@@ -44,7 +44,7 @@ class ChosenBy:
         self.otherwise = otherwise
         self.when = when
         self.listed = listed
-        self.alone = alone
+        self.alone = key == "name"
         self.unnamed = unnamed
 
     def __get_pydantic_core_schema__(self, kind: Any, handler: GetCoreSchemaHandler) -> core_schema.CoreSchema:
@@ -54,6 +54,8 @@ class ChosenBy:
         members = [self._member_reference(name, cls, handler) for name, cls in self.classes.items()]
         if self.alone:
             members.append({"type": "string", "enum": list(self.classes)})
+        if self.alone and self.otherwise is not None:
+            members.append({"type": "string", "pattern": ".:."})
         if self.otherwise is not None:
             members.append(self._schema_of_other_names())
         return {"anyOf": members}
@@ -70,6 +72,11 @@ class ChosenBy:
         referred: Any = {**cls.__pydantic_core_schema__, "ref": reference}
         member = handler(core_schema.definitions_schema(referred, []))
         return dict(member) if name == self.unnamed else {**member, "required": [self.key]}
+
+    def selected(self, value: Any) -> type[BaseModel] | None:
+        """Return the one of `classes` that a value selects, without validating it. None if it selects no such class."""
+        name = value.get(self.key, self.unnamed) if isinstance(value, Mapping) else value or self.unnamed
+        return self.classes.get(name) if isinstance(name, str) else None
 
     def read(self, value: Any) -> BaseModel:
         """Validate a mapping as the class that it selects, or return an instance as is. Raises pydantic's errors."""

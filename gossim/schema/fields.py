@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Collection
 from functools import cache
-from typing import Annotated, Any, ClassVar, Self, Union, get_args
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self, Union, get_args
 
 from pydantic import (
     AfterValidator,
@@ -44,6 +44,20 @@ class Frozen(BaseModel):
 
     extra_keys: ClassVar[tuple[str, ...]] = ()
     """Keys that are valid although they are not fields, because they are parsed separately. Used to suggest names."""
+
+    if not TYPE_CHECKING:  # as in pydantic, so that type checkers still reject assignments
+
+        def __setattr__(self, name: str, value: Any) -> None:
+            try:
+                super().__setattr__(name, value)
+            except ValidationError:
+                raise ValueError(self._why_frozen(name)) from None
+
+    def _why_frozen(self, name: str) -> str:
+        return (
+            f"{type(self).__name__}.{name}: is frozen; `override` returns a changed scenario, given the full path of "
+            "each key, as in `scenario = scenario.override({'workers': 16, 'optimizer.learning_rate': 0.1})`"
+        )
 
     @model_validator(mode="wrap")
     @classmethod

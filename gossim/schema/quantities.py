@@ -127,14 +127,19 @@ def _resolve_unit(number: str, written: str, wanted: str) -> str:
     raise InputError(f"'{written}' is not a unit of {UNITS[wanted].quantity}; write it as in {EXAMPLES[wanted]}")
 
 
+def without_unit(key: str) -> str:
+    """Return a key without the suffix that names its unit: `latency` for `latency_s`."""
+    return re.sub("_(bytes_per_s|s|bytes)$", "", key)
+
+
 def nearest_key(key: object, value: Any, valid: list[str]) -> str:
     """Return a hint that names the intended key. If the units may differ, it also shows how to write the value."""
     stem, _, suffix = str(key).replace("_per_", "/").rpartition("_")
-    with_units = {re.sub("_(bytes_per_s|s|bytes)$", "", name): name for name in valid if unit_of_key(name)}
+    with_units = {without_unit(name): name for name in valid if unit_of_key(name)}
     meant = with_units.get(str(key)) or with_units.get(stem) or closest(key, valid)
     wanted = unit_of_key(meant)
     if wanted is None or wanted == unit_of_key(key):
-        return nearest(key, valid)
+        return nearest(key, valid, most=len(valid))  # `gossim list` does not show the keys of a scenario
     unit = unit_key(suffix) or size_unit_key(suffix)
     if unit and UNITS[unit].quantity == UNITS[wanted].quantity and type(value) in (int, float) and abs(value) < 1e100:
         return f"; write `{meant}: {value} {unit}`"

@@ -16,15 +16,28 @@ from .bounds import BOUND_ERRORS, violated_rule
 from .quantities import nearest_key
 
 MISSING = "missing"
-"""The error type for a missing key; all other errors have the type RULE."""
-
+UNKNOWN_KEY = "unknown key"
+NOT_A_NUMBER = "not a number"
+NOT_A_LIST = "not a list"
 RULE = "rule"
+"""The kinds of errors. Those without a kind of their own have the kind RULE."""
+
+_KINDS = {
+    **{kind: kind for kind in (MISSING, UNKNOWN_KEY, NOT_A_NUMBER, NOT_A_LIST)},
+    "extra_forbidden": UNKNOWN_KEY,
+    "int_type": NOT_A_NUMBER,
+    "float_type": NOT_A_NUMBER,
+    "list_type": NOT_A_LIST,
+    "tuple_type": NOT_A_LIST,
+}
+"""The kind for each error type: those of pydantic, and those of an inner section, which are converted already."""
 
 _RULES = {
     "int_type": "must be an integer",
     "int_from_float": "must be an integer",
     "float_type": "must be a number",
     "finite_number": "must be finite",
+    "bool_type": "must be true or false",
     "string_type": "must be a string",
     "list_type": "must be a list",
     "tuple_type": "must be a list",
@@ -71,7 +84,7 @@ def readable_error(
             rule = f"unknown key{nearest_key(details['loc'][-1], details['input'], [*fields, *extra_keys])}"
         else:
             rule = _describe_rule(kind, details, fields)
-        error = rule_error(rule, MISSING if kind == MISSING else RULE)
+        error = rule_error(rule, _KINDS.get(kind, RULE))
         lines.append(InitErrorDetails(type=error, loc=details["loc"], input=details["input"]))
     return ValidationError.from_exception_data(title, lines)
 
@@ -114,10 +127,15 @@ class Violation(NamedTuple):
 
 def violations(model: type[BaseModel], data: Any) -> list[Violation]:
     """Validate `data` as a `model` and return all violations; the list is empty if the data are valid."""
+    return [violation for violation, _ in classified_violations(model, data)]
+
+
+def classified_violations(model: type[BaseModel], data: Any) -> list[tuple[Violation, str]]:
+    """Return the `violations` of `data`, each with its kind, such as UNKNOWN_KEY."""
     try:
         model.model_validate(data)
     except ValidationError as error:
-        return [_to_violation(details, data) for details in error.errors(include_url=False)]
+        return [(_to_violation(details, data), details["type"]) for details in error.errors(include_url=False)]
     return []
 
 

@@ -34,6 +34,9 @@ from ..schema.fields import (
 from ..schema.violations import MISSING, broken_at
 from .probes import AGREEMENT, ProbeSettings, Until
 
+NEEDS_OPTIMIZER = "is required if there is a problem"
+NEEDS_NETWORK = "is required if there is more than one worker"
+
 
 def _none_is_null(value: Any) -> Any:
     return None if value == "none" else value
@@ -71,7 +74,7 @@ class Settings(Frozen):
         if self.dtype == "tf32" and self.device == "cpu":
             raise broken_at(("dtype",), self.dtype, "requires a GPU, but device is cpu; use float32")
         if self.problem is not None and self.problem.model.learns and self.optimizer is None:
-            raise broken_at(("optimizer",), None, "is required if there is a problem", MISSING)
+            raise broken_at(("optimizer",), None, NEEDS_OPTIMIZER, MISSING)
         if self.problem is not None and not self.problem.model.learns and self.optimizer is not None:
             rule = (
                 f"the model '{self.problem.model.name}' has no gradients; remove this key, or set it to null in an arm"
@@ -87,7 +90,7 @@ class Settings(Frozen):
         if self.probe.own_models and not self.own_measures:
             raise broken_at(("probe", "own_models"), True, "this model has no loss to evaluate")
         if self.workers > 1 and self.network is None:
-            raise broken_at(("network",), None, "is required if there is more than one worker", MISSING)
+            raise broken_at(("network",), None, NEEDS_NETWORK, MISSING)
         if (
             self.workers > 1
             and self.network is not None

@@ -323,6 +323,9 @@ class RunDirectory:
         if path is None or manifests.status(path) is None:
             is_sweep = os.path.isfile(self.path / "sweep.yaml")
             hint = "; it holds a sweep, whose runs are the folders in points/" if is_sweep else ""
+            default = Path("runs", self.path.stem)
+            if not os.path.isdir(self.path) and os.path.isfile(default / "manifest.json"):
+                hint = f"; did you mean {default}?"
             raise InputError(f"{self.path}: is not a run directory (it has no readable manifest.json){hint}")
         return manifests.read_manifest(path)
 

@@ -277,4 +277,4 @@ COLLECTIVES: dict[str, type[Collective]] = {
 }
 
 
-AnyCollective = Annotated[Collective, ChosenBy("name", COLLECTIVES, alone=True)]
+AnyCollective = Annotated[Collective, ChosenBy("name", COLLECTIVES)]

@@ -35,4 +35,4 @@ TOPOLOGIES: dict[str, type[TopologySettings]] = {
 }
 
 
-AnyTopology = Annotated[TopologySettings, ChosenBy("name", TOPOLOGIES, alone=True)]
+AnyTopology = Annotated[TopologySettings, ChosenBy("name", TOPOLOGIES)]

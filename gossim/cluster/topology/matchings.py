@@ -58,7 +58,7 @@ GRAPHS: dict[str, type[GraphSettings]] = {
 }
 """The static topologies that can be undirected, and can therefore be the `base` of `matchings`."""
 
-AnyGraph = Annotated[GraphSettings, ChosenBy("name", GRAPHS, alone=True)]
+AnyGraph = Annotated[GraphSettings, ChosenBy("name", GRAPHS)]
 
 
 class Matchings(TopologySettings):

@@ -10,6 +10,7 @@ from typing import Any
 from matplotlib.colors import to_rgb
 
 from ...scenario.arm import Arm
+from ...scenario.sources import reject_as_results
 from ...tables.run_data import RunData
 from ...tables.sweep_data import SweepData
 from ..style import points
@@ -77,6 +78,7 @@ def arm_colours(results: RunData | SweepData) -> dict[str, Colour]:
     Returns:
         Red, green and blue between 0 and 1, by the name of the arm.
     """
+    reject_as_results(results)
     origins = results.origins
     arms: dict[str, Arm] = {}
     for name, origin in origins.items():

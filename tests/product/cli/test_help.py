@@ -7,7 +7,7 @@ import shlex
 
 import pytest
 
-from support.commands import gossim_command, options_by_command, parse_command_line
+from support.commands import ROOT, gossim_command, options_by_command, parse_command_line
 
 
 def examples(name):
@@ -51,3 +51,12 @@ def test_the_groups_that_advise_calls_required_are_those_that_it_asks_for(tmp_pa
     asked = re.findall(r"^  the (.+?):", gossim_command("advise", cwd=tmp_path).stderr, re.MULTILINE)
     assert asked == ["step times", "latency", "bandwidth", "model"]
     assert gossim_command(*examples("advise")[0][1:], "--dry-run", cwd=tmp_path).returncode == 0
+
+
+@pytest.mark.parametrize("arguments", [["new"], ["list"]])
+def test_every_shipped_scenario_is_shown_with_a_description(arguments, tmp_path):
+    done = gossim_command(*arguments, cwd=tmp_path)
+    assert done.returncode == 0
+    described = re.findall(r"^  (\w+) +\w", done.stdout, re.MULTILINE)
+    assert sorted(described) == sorted(file.stem for file in (ROOT / "scenarios").rglob("*.yaml"))
+    assert not any(tmp_path.iterdir())

@@ -1,0 +1,155 @@
+"""Hints for a scenario's errors that need the whole scenario: where a key belongs, and how a section is written."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from pathlib import PurePath
+from typing import Any
+
+from ..errors import closest, synonym
+from ..problems import DATA, MODELS
+from ..schema.places import KeyPath, key_paths
+from ..schema.quantities import without_unit
+from ..schema.violations import NOT_A_LIST, NOT_A_NUMBER, UNKNOWN_KEY, Violation, short, shown_name
+from ..settings.sections import NEEDS_NETWORK, NEEDS_OPTIMIZER, Settings
+from .arm import Arm
+from .overrides import get_path
+from .shared import Shared
+
+EXAMPLES: dict[str, Any] = {
+    "until": {"time_s": 60},
+    "workers": 8,
+    "problem": {"model": "logistic", "data": "digits", "batch_size": 32},
+    "optimizer": {"learning_rate": 0.1},
+    "compute": {"time_s": 0.1},
+    "compute.stragglers": [{"workers": [0], "factor": 5}],
+    "network": {"latency_s": "1ms", "bandwidth_bytes_per_s": "1Gbit/s", "sharing": "fair"},
+    "probe": {"every_s": 1},
+    "target": {"test_loss": 0.5},
+}
+"""A valid value for each of these paths, which is shown if its value is missing or has another form."""
+
+MAX_PLACES = 3
+"""The maximum number of paths that are suggested for a misplaced key."""
+
+
+def missing_sections(shared: Mapping[str, Any]) -> list[Violation]:
+    """Return the absent sections that other sections require. Validation finds them only once all else is valid."""
+    name = get_path(shared, "problem.model.name")
+    has_no_problem = shared.get("problem", {}) in (None, "none")
+    learns = MODELS[name].learns if isinstance(name, str) and name in MODELS else not has_no_problem
+    missing = []
+    if learns and "optimizer" not in shared:
+        missing.append(Violation(("optimizer",), None, NEEDS_OPTIMIZER))
+    if shared.get("workers") != 1 and "network" not in shared:
+        missing.append(Violation(("network",), None, NEEDS_NETWORK))
+    return missing
+
+
+def with_hint(error: Violation, kind: str, shared: Mapping[str, Any], arms: Mapping[str, Any]) -> Violation:
+    """Add a hint to a violation, if there is one.
+
+    Args:
+        error: The violation, with its path from the top of the scenario.
+        kind: Its kind, from `classified_violations`.
+        shared: The shared sections.
+        arms: The sections of each arm, including those that it inherits.
+    """
+    if kind == UNKNOWN_KEY:
+        return error._replace(rule=_unknown_key_rule(error, shared, arms))
+    is_in_arm = error.path[:1] == ("arms",) and len(error.path) > 2
+    path = error.path[2:] if is_in_arm else error.path
+    sections = arms.get(error.path[1], {}) if is_in_arm else shared
+    reader = PurePath(error.value).suffix.removeprefix(".") if isinstance(error.value, str) else ""
+    if path == ("problem", "data", "name") and reader in DATA:
+        example = short({"name": reader, "file": error.value})
+        return error._replace(rule=f"unknown name; for a file, write `data: {example}`")
+    hint = _value_hint(kind, path, error.value) or _example_hint(path, sections)
+    return error._replace(rule=error.rule + hint)
+
+
+def _unknown_key_rule(error: Violation, shared: Mapping[str, Any], arms: Mapping[str, Any]) -> str:
+    section = error.path[:-1]
+    key = error.path[-1]
+    if not section and (key in arms or get_path(error.value, "algorithm") is not None):
+        return f"unknown key; did you mean 'arms.{key}'?"
+    if not section and key == "algorithm":
+        return "unknown key; an algorithm belongs to an arm, as in `arms: {gossip: {algorithm: dpsgd}}`"
+    if ":" in key and error.value is None:
+        return "unknown key; YAML needs a space after the colon"
+    valid = _valid_paths(error.path, shared, arms)
+    if "." in key and (*section, *key.split(".")) in valid:
+        outer, _, inner = key.partition(".")
+        return f"unknown key; only --set, `override` and `sweep` take dotted keys: write '{inner}' inside '{outer}'"
+    places = _places_of(key, valid)
+    if any(path[:-1] == section for path in places):
+        return error.rule
+    below = [path for path in places if path[: len(section)] == section]
+    if below:
+        return f"unknown key; did you mean {_listed(below)}?"
+    elsewhere = [path for path in places if _is_written(path[:-1], {**shared, "arms": arms})]
+    if not elsewhere:
+        return error.rule
+    here = sorted({path[-1] for path in valid if path[:-1] == section})
+    similar = closest(key, here)
+    if similar:
+        return f"unknown key; did you mean '{similar}' or {_listed(elsewhere)}?"
+    level = " at the top level" if all(len(path) == 1 for path in elsewhere) else ""
+    return f"unknown key; did you mean {_listed(elsewhere)}{level}? Valid here: {', '.join(here)}"
+
+
+def _valid_paths(path: KeyPath, shared: Mapping[str, Any], arms: Mapping[str, Any]) -> list[KeyPath]:
+    """Return the paths that a key at `path` may have been meant for, with those of algorithms first."""
+    if path[0] == "arms":
+        own = list(key_paths(Arm, arms.get(path[1]), path[:2]))
+        top = [other for other in key_paths(Shared, shared) if other[0] not in Settings.model_fields]
+        return sorted(own, key=lambda other: other[2] != "algorithm") + top
+    of_arms = [other for name, arm in arms.items() for other in key_paths(Arm, arm, ("arms", name))]
+    return [*(other for other in of_arms if other[2] == "algorithm"), *key_paths(Shared, shared)]
+
+
+def _places_of(key: str, valid: list[KeyPath]) -> list[KeyPath]:
+    """Return the paths that end with `key`, with or without its unit, or with its synonym."""
+    return [
+        path for path in dict.fromkeys(valid) if key in (path[-1], without_unit(path[-1])) or path[-1] == synonym(key)
+    ]
+
+
+def _is_written(section: KeyPath, data: Any) -> bool:
+    for key in section:
+        data = data.get(key) if isinstance(data, Mapping) else None
+    return data is not None
+
+
+def _listed(paths: Iterable[KeyPath]) -> str:
+    names = [f"'{'.'.join(map(shown_name, path))}'" for path in paths]
+    return " or ".join(names[:MAX_PLACES])
+
+
+def _value_hint(kind: str, path: KeyPath, value: Any) -> str:
+    """Return how to write a value that has a common wrong form, or an empty string."""
+    if kind == NOT_A_NUMBER and isinstance(value, str):
+        if re.fullmatch(r"\d{1,3}(\.\d{1,9})? ?%", value):
+            return f"; write {float(value[:-1]) / 100:.12g} for {value}"
+        return "; remove the quotes" if re.fullmatch(r"-?\d+(\.\d+)?(e-?\d+)?", value) else ""
+    if kind == NOT_A_NUMBER and isinstance(value, list) and path == ("seed",):
+        return "; for several seeds, set `repeats`"
+    if kind == NOT_A_NUMBER and isinstance(value, list) and path[0] in Arm.model_fields:
+        return "; to compare several values, use --vary or `sweep`"
+    if kind == NOT_A_LIST and type(value) is int and ".".join(path) not in EXAMPLES and len(path) > 1:
+        return f", as in [{short(value)}]"
+    return ""
+
+
+def _example_hint(path: KeyPath, sections: Mapping[str, Any]) -> str:
+    """Return an example of a section, or of a list of sections, that is missing or has another form."""
+    is_item = bool(path) and path[-1].isdecimal()
+    whole = path[:-1] if is_item else path
+    example = EXAMPLES.get(".".join(whole))
+    if example is None:
+        return ""
+    form = dict if is_item else type(example)
+    if isinstance(get_path(sections, ".".join(path)), form):
+        return ""
+    return f", as in `{whole[-1]}: {short(example)}`"
