@@ -41,9 +41,8 @@ class AsyncLocalSGD(WithErrorFeedback, LocalStepsWithServer):
     and η = 1, every update is applied unchanged on arrival. With one worker, this is plain SGD.
 
     Cost: one parameter vector in each direction every H steps, all through the server's link.
-    Evidence: independent implementation read. One, whose name was not recorded, has the same delayed Nesterov update.
-    The authors' toy example, google-deepmind/asyncdiloco (e783a30), was also read: it lacks that update, but has the
-    same grace period and scaling of local steps.
+    Evidence: official code read. The authors' toy example, google-deepmind/asyncdiloco (e783a30), has the same grace
+    period and scaling of local steps. It lacks the delayed Nesterov update, which is unchecked against a source.
     Differences: the toy example takes at least five local steps, and resets the inner optimizer in every round.
     Source: Liu et al. 2024, arXiv:2401.09135, algorithm 3 (delayed Nesterov).
     """

@@ -48,9 +48,8 @@ class DecoupledDiLoCo(InFragments):
     `average` is `mean`, it is `diloco` with `overlap_steps: 1`.
 
     Cost: one fragment (1/P of a parameter vector) to the server every H/P steps, and one to each worker per outer step.
-    Evidence: independent implementation read. One, whose name was not recorded, has the same weights, averages and
-    outer step.
-    Differences: that implementation averages layer by layer, and computes Δ from the server's latest θ instead of θ̂.
+    Evidence: unchecked against a source. It follows third-party code that cannot be cited.
+    Differences: that code averages layer by layer, and computes Δ from the server's latest θ instead of θ̂.
     Source: arXiv:2604.21428.
     """
 

@@ -40,9 +40,8 @@ class Rennala(WithErrorFeedback, WithServer):
 
     Cost: one parameter vector in each direction per gradient; with `stop`, also one to each other worker every B
     gradients.
-    Evidence: independent implementation read. It follows public implementations whose names were not recorded.
-    Differences: the default `restart_rule: new`, which a public implementation also has, gave 9% more updates than the
-    pseudocode in one case with B = 6.
+    Evidence: unchecked against a source. It follows third-party code that cannot be cited.
+    Differences: the default `restart_rule: new` gave 9% more updates than the pseudocode in one case with B = 6.
     Source: Tyurin, Richtárik 2023, arXiv:2305.12387, algorithm 2.
     """
 

@@ -37,8 +37,8 @@ class Ringleader(WithErrorFeedback, WithServer):
     Invariant: if no reply times out, the staleness is at most 2M − 2 steps. With one worker, this is plain SGD.
     Cost: one parameter vector to the server per gradient, and one to each worker per round. All other replies are
     one-byte acknowledgements, which workers also wait for. The server stores M + 2 vectors.
-    Evidence: independent implementation read. It follows two public implementations whose names were not recorded.
-    Differences: in those implementations, messages take no time.
+    Evidence: unchecked against a source. It follows third-party code that cannot be cited.
+    Differences: in that code, messages take no time.
     Source: Maranjyan, Richtárik 2025, arXiv:2509.22860, algorithm 1.
     """
 

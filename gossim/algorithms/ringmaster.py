@@ -35,8 +35,7 @@ class Ringmaster(WithErrorFeedback, WithServer):
 
     Cost per step: one parameter vector in each direction and one to each restarted worker, all through the server's
     link.
-    Evidence: independent implementation read. Two public implementations, whose names were not recorded, have the same
-    rule.
+    Evidence: unchecked against a source. It follows third-party code that cannot be cited.
     Source: Maranjyan, Tyurin, Richtárik 2025, arXiv:2501.16168, algorithms 5 (`stop`) and 4.
     """
 

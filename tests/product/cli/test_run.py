@@ -152,7 +152,7 @@ def test_help_and_list_show_what_gossim_has() -> None:
     listed = gossim_command("list").stdout
     for name in ("gosgd_push", "straggler", "gosgd_cnn", "cifar10", "ring", "complete"):
         assert name in listed
-    assert listed.count("\n") < 50
+    assert listed.partition("\nalgorithms ")[2].count("\n") < 50  # the scenarios come first, each with its title
     assert "lognorm" in gossim_command("list", "distributions").stdout
 
 

@@ -91,6 +91,7 @@ def test_every_key_with_a_file_is_known() -> None:
     columns = {"column", "worker", "ms_per_sample", "upload_bits_per_s", "download_bits_per_s"}
     words = {"title", "name", "unit", "size_unit", "time_unit", "target", "loss", "currency", "arm"}
     words |= {"measures", "function"}  # import paths, whose code is hashed
+    words |= {"algorithm", "model", "data", "schedule", "then"}  # the same, as bare names
     words |= {"distribution", "period", "local_steps", "pattern", "clock", "where", "subtract", "drop_above"}
     assert texts == {"file", "matrix", "replay", "directory", "start_from"} | columns | words
 
