@@ -193,7 +193,7 @@ class Overlapping(WithCollective):
         if self.buckets is not None and self.compresses:
             rule = "cannot be combined with compression, which needs the whole vector at once"
             return f"buckets = {short(self.buckets)}: {rule}"
-        if self.buckets is not None and getattr(self, "backup", 0):
+        if self.buckets is not None and getattr(self, "backup", 0) > 0:
             rule = "starts before the participants are known, so it cannot be combined with backup"
             return f"buckets = {short(self.buckets)}: {rule}"
         return super().unfit(settings)

@@ -93,7 +93,7 @@ FLOAT32 = {"7_a_small_language_model"}
 """Notebooks whose training amplifies rounding, which in float32 depends on the processor."""
 
 
-@pytest.mark.sample("5_choosing_for_a_cluster", "6_your_own_algorithm")
+@pytest.mark.sample("5_choosing_for_a_cluster")
 @pytest.mark.system
 @each_notebook
 def test_a_notebook_runs_and_prints_what_its_page_shows(path: Path, tmp_path: Path) -> None:

@@ -15,6 +15,7 @@ from ...cluster.faults import Crash, Fault
 from ...errors import InputError, RunError, error_summary
 from ...files.trust import trusting
 from ...formatting import round_significant
+from ...optimizers.sgd import SGDSettings
 from ...scenario.arm import Arm
 from ...scenario.compared import unlike
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
@@ -153,7 +154,7 @@ class ControlRules:
         This is the control that uses most gradients per second or, with non-IID data, the one that uses all workers.
         """
         optimizer = self.cluster.optimizer
-        if optimizer is None or optimizer.name != "sgd" or optimizer.nesterov:
+        if not isinstance(optimizer, SGDSettings) or optimizer.nesterov:
             return None
         if not any(_has_more_momentum(arm, optimizer.momentum) for arm in self.scenario.arms.values()):
             return None
@@ -176,7 +177,7 @@ def _is_iid(cluster: Settings) -> bool:
 def _has_more_momentum(arm: Arm, shared: float) -> bool:
     """Return whether an arm has a momentum in its algorithm, or another one than `shared` in its optimizer."""
     optimizer = arm.optimizer
-    if optimizer and (optimizer.name != "sgd" or optimizer.nesterov or optimizer.momentum > shared):
+    if optimizer and (not isinstance(optimizer, SGDSettings) or optimizer.nesterov or optimizer.momentum > shared):
         return True
     parameters = arm.algorithm.model_dump(mode="json")
     if isinstance(parameters.get("outer"), dict):
@@ -247,7 +248,7 @@ def describe_control(arm: Arm, with_rate: bool = True) -> str:
         parameters["collective"] = collective.name
     absent = [fault.workers or () for fault in arm.faults if _is_absence(fault)]
     parameters["workers"] = arm.workers - len({worker for workers in absent for worker in workers})
-    if arm.optimizer and arm.optimizer.nesterov:
+    if isinstance(arm.optimizer, SGDSettings) and arm.optimizer.nesterov:
         parameters["momentum"] = f"{arm.optimizer.momentum} (Nesterov)"
     if with_rate and arm.optimizer:
         parameters["learning_rate"] = arm.optimizer.learning_rate

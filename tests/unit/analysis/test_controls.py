@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 import gossim
-from gossim.analysis.controls.arms import with_controls
+from gossim.analysis.controls.arms import describe_control, with_controls
 from gossim.analysis.controls.rules_0_3 import ControlRules03
 from support.commands import gossim_command
 from support.scenarios import BASE
@@ -176,3 +176,10 @@ def test_a_comparison_of_gossim_0_3_keeps_its_controls(gradients, tmp_path, monk
     assert gossim.run(task, tmp_path, **options).scenario == first.scenario
     assert "gossim 0.3.0 began this comparison" in caplog.text
     assert "sync_nesterov" in gossim.run(task, tmp_path, force=True, quiet=True, **options).scenario.arms
+
+
+def test_controls_with_another_optimizer_than_sgd_get_no_momentum():
+    task = TASK | {"compute": {"time_s": 0.1}, "optimizer": {"name": "adam", "learning_rate": 0.01}}
+    arms = with_controls(gossim.load(task | {"arms": {"arm": DILOCO}}))[0].arms
+    assert list(arms) == PLAIN
+    assert describe_control(arms["one_worker"]) == "sgd, workers = 1, learning_rate = 0.01"
