@@ -22,7 +22,7 @@ from .drawing.lines import band, by_time, diverged_arms, lines
 from .losses import shown_loss
 from .metrics import label_measure
 from .names import as_label, as_text
-from .style import SHOWN_WORKERS, SIZES, SLIDE_INCHES, fixed_width, inches, points, title
+from .style import SHOWN_WORKERS, SIZES, SLIDE_INCHES, fixed_width, inches, of_first_seed, points, title
 from .timeline import activity_entries, draw_timeline_of_arm, shown_end_s
 from .uniform import uniform_figures
 
@@ -123,7 +123,7 @@ def _timelines(results: RunData, arms: list[str]) -> _Section | None:
 
 
 def _weights(results: RunData, arms: list[str]) -> _Section | None:
-    weighted = weighted_arms(results)
+    weighted = [arm for arm in weighted_arms(results) if len(of_first_seed(results, "probes", arm)) > 1]
     shown = [arm for arm in arms if arm in weighted][:MAX_ARM_PANELS]
     if not shown:
         return None
