@@ -90,6 +90,7 @@ def page(executed: nbformat.NotebookNode, name: str) -> tuple[str, dict[str, byt
         r"!\[png\]\((?P<path>\S+/cell_(?P<cell>\d+)_(?P<output>\d+)\.png)\)", figure, markdown
     )
     markdown = PANDAS.sub(_plain_table, markdown)
+    markdown = markdown.replace("](../docs/", "](../")  # links to the manual start from analysis/
     title, _, rest = markdown.strip().partition("\n")
     source = f"*Notebook `analysis/{name}.ipynb` has the full code. [How to open it](../teaching.md#notebooks).*"
     text = "\n".join(line.rstrip() for line in f"{title}\n\n{source}\n{rest}\n".split("\n"))

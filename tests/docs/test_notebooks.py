@@ -73,7 +73,7 @@ def test_the_page_of_a_notebook_holds_its_cells_in_order_and_its_figures(path: P
     assert page.startswith(title.source.partition("\n")[0] + "\n\n*Notebook `analysis/")
     assert title.source.partition("\n")[2].strip() in page
     for cell in [cell for cell in cells if cell.cell_type != "code" or "shown" in cell.metadata.get("tags", [])]:
-        shown = re.sub(r"\n{3,}", "\n\n", cell.source.strip())
+        shown = re.sub(r"\n{3,}", "\n\n", cell.source.strip()).replace("](../docs/", "](../")
         assert shown in page[place:], cell.id
         place = page.index(shown, place) + len(shown)
     figures = re.findall(rf"!\[[\w ]+\]\(({path.stem}/[\w-]+\.png)\)", page)

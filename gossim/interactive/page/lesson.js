@@ -6,6 +6,7 @@ const INTRODUCTION = [
   "This is one arm of the scenario, with one seed. Change a setting, and the previous run stays in grey.",
   "Pause, and step through the events to see each merge with its numbers.",
   "To draw conclusions, use gossim run, which runs all seeds.",
+  "If gossip is new to you, begin with the lesson “1 Rounds”, at the top of the page.",
 ]
 
 /** Whether a run has the change that a question asks for. Any edit counts, because students write it in many ways. */

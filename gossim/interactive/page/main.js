@@ -12,7 +12,8 @@ import {identityOf, readLink, requestOf, startOf, writeLink} from "./state.js"
 
 const FROM_LINK = "This code came with the link, and has not run. Read it before you run it."
 const NO_ENGINE =
-  "Code runs only in the browser's engine. To download it, run “python -m gossim.interactive”, and start gossim lab again."
+  "Code runs only in the browser's engine. To download it, run “python -m gossim.interactive”, which needs npm, " +
+  "and start gossim lab again."
 const NEEDS_TORCH =
   "The browser's engine runs only plain averaging and quadratics, in float64. Edit an algorithm in one of the lessons."
 
