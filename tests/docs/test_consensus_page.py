@@ -20,6 +20,8 @@ def test_the_examples_run_and_do_what_the_page_says(tmp_path):
     for language, block in BLOCKS:
         if block.startswith("# "):
             (tmp_path / block.splitlines()[0].removeprefix("# ")).write_text(block, encoding="utf-8")
+        elif language == "python":
+            exec(block, {})
         elif language == "sh":
             _, *arguments = block.split()
             done = gossim_command(*arguments, "--out", arguments[-1].removesuffix(".yaml"), cwd=tmp_path)
