@@ -81,7 +81,7 @@ notebooks: $(READY)
 gallery: $(READY)
 	$(BIN)/python analysis/gallery.py
 	$(BIN)/gossim rank --small
-	cp runs/ranking_small/ranking.html docs/gallery/
+	cp runs/ranking_small/ranking.html runs/ranking_small/ranking.png docs/gallery/
 	$(BIN)/gossim map straggler --factors 1,2,5 --out runs/map
 	cp runs/map/figures/map.png docs/gallery/
 

@@ -61,6 +61,7 @@ nav:
           - Worker methods: worker_methods.md
           - Low-level reference: low_level.md
       - Compare fairly: comparing.md
+      - Ranking: ranking.md
       - Algorithms: algorithms.md
       - Train your model:
           - A complete example: your_own_problem.md

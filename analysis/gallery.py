@@ -46,7 +46,7 @@ processor time with `--jobs 1` on a shared x86-64 server. `make gallery` writes 
 **Learning rates** are tuned for each arm, unless a scenario follows a source's settings, or its entry or comment says
 otherwise. Each is the fastest to the target on at least three seeds that the scenario does not use, inside a grid with
 steps of about 1.4. If no rate reaches the target, the final training loss decides. Other hyperparameters, such as
-periods and push probabilities, are not tuned; for that, see [the ranking](algorithms.md). After you change a scenario,
+periods and push probabilities, are not tuned; for that, see [the ranking](ranking.md). After you change a scenario,
 `gossim tune NAME --controls` tunes its arms again.
 
 **Controls** are arms with the stated cause removed. In `no_messages`, all workers train alone and average once at the

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from itertools import count
 from pathlib import Path
 from typing import Annotated
 
@@ -39,21 +38,21 @@ def rank_command(
 ) -> None:
     """Rank algorithms and their controls on fixed benchmarks.
 
-    Every entrant gets the same number of trials over its learning rate, momentum and main parameter. Entrants can be
-    added to a stored ranking.
+    All algorithms are screened. The best two of each family, the controls and the entrants that you name are then tuned
+    and run in full. Entrants can be added to a stored ranking.
 
     Examples:
         gossim rank --small gosgd_push dpsgd
     """
+    from ..decide.ranking.base import Entry, Stage
     from ..decide.ranking.directory import PAGE, Ranking, rules_in
-    from ..decide.ranking.findings import format_time, summary
-    from ..decide.ranking.score import Score
+    from ..decide.ranking.findings import format_screening, format_time, summary
+    from ..decide.ranking.score import RETUNED, SCORE, SCREENING, Score
 
     permit_imports()
     out = out or Path("runs/ranking_small" if small else "runs/ranking")
     rules = rules_in(out, "small" if small else "full", parse_set_option(changes))
     ranking = Ranking(out, rules, entrants or [], force)
-    numbers = count(1)
     show_warnings(rules.warnings(), quiet)
     show = new_console(quiet=quiet, highlight=False, markup=False, soft_wrap=True).print
     if total := len(ranking.missing):
@@ -61,13 +60,17 @@ def rank_command(
             f"{total} tuned runs: about {ranking.work_s / 3600:.2g} CPU hours. After Ctrl-C, the same command resumes."
         )
 
-    def report_score(benchmark: str, name: str, score: Score, is_retuned: bool) -> None:
-        number = "tuned again:" if is_retuned else f"{next(numbers)}/{total}"
+    def report_score(stage: Stage, entry: Entry, score: Score) -> None:
+        benchmark, name = entry
+        prefix = {SCREENING: "screened ", SCORE: "", RETUNED: "tuned again "}[stage.key]
+        number = f"{prefix}{stage.entries.index(entry) + 1}/{len(stage.entries)}"
+        result = format_screening(score) if stage.key == SCREENING else format_time(score)
         reason = [] if score.spent else score.notes[:1]
-        show(": ".join([f"{number} {name}, {benchmark}", format_time(score), *reason]))
+        show(": ".join([f"{number} {name}, {benchmark}", result, *reason]))
 
     ranking.complete(jobs, report_score)
     show("")
-    for benchmark, by_entrant in ranking.scores().items():
-        show(f"{benchmark}: {' '.join(summary(by_entrant))}")
+    results = ranking.results()
+    for benchmark in rules.benchmarks:
+        show(f"{benchmark}: {' '.join(summary(rules, results, benchmark))}")
     show(f"page: {out / PAGE}")

@@ -21,10 +21,10 @@ from matplotlib.figure import Figure
 from gossim.decide.advice.candidates import timing_totals
 from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.map import cells
+from gossim.decide.ranking.benchmarks import benchmarks_file
 from gossim.scenario.scenario import Scenario
 from gossim.tables.columns import OPTIONAL, TABLES
 from support.commands import gossim_command
-from support.files import read_yaml
 
 OUT = "out"
 
@@ -49,12 +49,12 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
     def figures(*_, **__):
         return {"empty": Figure(figsize=(0.1, 0.1))}
 
-    def benchmarks(file):
-        config = read_yaml(file.read_text())
+    def benchmarks():
+        config = benchmarks_file()
         changes = {"repeats": 2, "until.gradient_steps": 16, "network.bandwidth_bytes_per_s": 1000}
-        size = {"trial_seeds": 1, "set": changes | {"target.train_loss": 0.5}, "images": {}}
-        tasks = {"even": {"title": "Equal workers"}}
-        return config | {"shared": config["shared"] | benchmark, "sizes": {"small": size}, "tasks": tasks}
+        size = {"trial_seeds": 1, "set": changes | {"target.train_loss": 0.5}}
+        only = {"benchmarks": {"even": {"set": {"title": "Equal workers"}}}, "images": {}}
+        return config | {"shared": config["shared"] | benchmark, "sizes": {"small": size}} | only
 
     def candidates(*arguments):
         return {name: one for name, one in all_candidates(*arguments).items() if name in ("allreduce", "ddp", "alone")}
@@ -87,10 +87,9 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
         "analysis.controls.synchronous.SAMPLE_STEPS": 8,
         "analysis.controls.synchronous.BUCKET_COUNTS": (4,),
         "decide.map.cells._entrants": entrants,
-        "decide.ranking.rules.read_scenario": benchmarks,
-        "decide.ranking.search.TRIALS": 5,
+        "decide.ranking.rules.benchmarks_file": benchmarks,
         "decide.ranking.search.MAX_ROUNDS": 0,
-        "decide.ranking.directory.LEADERS": 2,
+        "decide.ranking.directory.draw_chart": lambda *_: figures()["empty"],
         "decide.advice.candidates.timing_totals": totals,
         "decide.advice.selection.CandidateSelector.candidates": candidates,
         "decide.advice.training.PILOT_ROUNDS": 8,

@@ -1,29 +1,32 @@
-# The benchmarks of `gossim rank`. Each scenario combines `shared`, one of `sizes`, one of `tasks`, and an entrant.
+# The benchmarks of `gossim rank`. Each scenario combines `shared`, one of `sizes`, one of `benchmarks`, and an entrant.
 # A ranking stores what follows from this file, so changes here affect only new rankings.
 shared:
   workers: 8
   device: cpu
   unused: warn
   problem:
-    model: {name: mlp, hidden: [32]}
+    model: {name: mlp, hidden: [32, 32]}  # with one hidden layer, the mean of workers that train alone does well
     data: {validation: 0.2}
     batch_size: 4
-  optimizer: {learning_rate: 0.5}  # the centre of the tuning grid
+  optimizer: {learning_rate: 0.5}  # where the search starts, for eight workers without momentum
   compute: {time_s: {distribution: lognorm, s: 0.25, scale: 0.1}}
   network: {latency_s: 0.001, sharing: fair}
+  target: {hold_probes: 3}
 
-# At these bandwidths, sending the model takes a fifth of a step. With shifted `images`, the mean of workers that train
-# alone is poor; that section applies unless `--set` names other data. `until.gradient_steps` becomes a limit on time.
+# This applies unless `--set` names other data.
+images: {problem.data.standardize: true}
+
+# At these bandwidths, sending the model takes a fifth of a step. `until.gradient_steps` becomes a limit on time.
 sizes:
   small:
-    trial_seeds: 2
+    trial_seeds: 3
+    without: [transformer]  # it alone would take as long as the others together
     set:
       repeats: 12
       problem.data.name: digits
-      network.bandwidth_bytes_per_s: 500000
-      until.gradient_steps: 3200
-      target.test_loss: 1.1
-    images: {problem.data.standardize: true, problem.data.augment: {shift: 1, evaluation: true}}
+      network.bandwidth_bytes_per_s: 700000
+      until.gradient_steps: 3100
+      target.test_accuracy: 0.9
   full:
     trial_seeds: 5
     set:
@@ -31,100 +34,145 @@ sizes:
       problem.data.name: mnist5k
       network.bandwidth_bytes_per_s: 5000000
       until.gradient_steps: 16000
-      target.test_loss: 0.8
+      target.test_accuracy: 0.9
       optimizer.learning_rate: 0.2
-    images: {problem.data.standardize: true, problem.data.augment: {shift: 3, evaluation: true}}
 
-tasks:
+# They run in this order. Besides its overrides in `set`, a benchmark may have:
+#   ablations          earlier benchmarks that differ in a single cause, and the words for that cause
+#   steps_factor       a factor on `until.gradient_steps`
+#   fewer_trial_seeds  the number by which its trial seeds are reduced, to save time
+#   audited            the number of eliminated entrants that run in full, to check the screening
+benchmarks:
   even:
-    title: Eight equal workers
+    set: {title: 8 equal workers}
+    audited: 2
   slow_worker:
-    title: One worker is five times slower
-    compute.stragglers: [{workers: [7], factor: 5}]
-  two_regions:
-    title: Two regions, one step apart
-    network.latency_s: {regions: [[0, 1, 2, 3, 8], [4, 5, 6, 7]], within_s: 0.001, between_s: 0.1}  # node 8 is the server
-  unlike_data:
-    title: Each worker has few of the classes
-    problem.data.partition: {name: dirichlet, alpha: 0.1, balance: true, least: 10}
+    set:
+      title: 8 workers, one of them five times slower
+      compute.stragglers: &one_slow [{workers: [7], factor: 5}]
+    ablations: {even: the slow worker}
+    audited: 2
+  slow_unlike:
+    set:
+      title: 8 workers, and the slow one has data that the others lack
+      compute.stragglers: *one_slow
+      problem.data.partition: &dirichlet {name: dirichlet, alpha: 0.1, balance: true, least: 10}
+    ablations: {slow_worker: the non-IID data}
+    steps_factor: 2
+  even_64:
+    set: {title: 64 equal workers, workers: 64}
+    ablations: {even: the 56 further workers}
+    steps_factor: 3.2
+    fewer_trial_seeds: 1
+  slow_64:
+    set:
+      title: 64 workers, eight of them five times slower
+      workers: 64
+      compute.stragglers: [{workers: [56, 57, 58, 59, 60, 61, 62, 63], factor: 5}]
+    ablations: {even_64: the slow workers}
+    steps_factor: 3.2
+    fewer_trial_seeds: 1
   failures:
-    title: Each worker fails about every 300 steps, for the time of 50
-    repeats: 20  # the times vary more
-    faults: [{name: failures, mean_time_to_failure_s: 30, repair_s: 5}]
+    set:
+      title: 8 workers that fail about every 300 steps, for the time of 50
+      faults: [{name: failures, mean_time_to_failure_s: 30, repair_s: 5}]
+    ablations: {even: the failures}
+  two_regions:
+    set:
+      title: 8 workers in two regions, one step apart
+      network.latency_s: {regions: [[0, 1, 2, 3, 8], [4, 5, 6, 7]], within_s: 0.001, between_s: 0.1}  # 8: the server
+    ablations: {even: the latency between the regions}
+  unlike_data:
+    set:
+      title: 8 equal workers, each with few of the classes
+      problem.data.partition: *dirichlet
+    ablations: {even: the non-IID data}
   transformer:
-    title: A transformer with AdamW, on eight equal workers
-    problem:
-      model: {name: gpt, layers: 1, width: 16, heads: 2}
-      data: {name: python_source, context: 16, validation: 0.1}
-      batch_size: 2
-      evaluate: {train_samples: 16, validation_samples: 128, test_samples: 128}
-    optimizer: {name: adamw, learning_rate: 0.02}
-    network.bandwidth_bytes_per_s: 1500000
-    repeats: 14
-    until.gradient_steps: 1200
-    target: {test_loss: 2.95}
+    set:
+      title: A transformer with AdamW, on 8 equal workers
+      problem:
+        model: {name: gpt, layers: 1, width: 16, heads: 2}
+        data: {name: python_source, context: 16, validation: 0.1}
+        batch_size: 8
+        evaluate: {train_samples: 16, validation_samples: 1024, test_samples: 1024}
+      optimizer: {name: adamw, learning_rate: 0.01}
+      network.bandwidth_bytes_per_s: 1500000
+      target: {test_loss: 2.4, hold_probes: 3}  # counting pairs of letters gives about 2.5
 
-# A benchmark with a problem of its own is slow, so it has only these built-in entrants unless others are named. They are
-# the best of each family, by the geometric mean of their times on the other benchmarks.
-finalists: [adpsgd, allreduce, diloco, fedasync, prague]
-
-# Values of each algorithm's main parameter. A second key is its own momentum, which is tuned instead of the
-# optimizer's.
+# The values of each algorithm's parameters. The search starts in the middle, and continues numbers beyond both ends.
+# The screening varies only the first parameter.
 grids:
-  acid: {algorithm.exchanges_per_gradient: [0.25, 0.5, 1.0]}
-  adpsgd: {topology: &graphs [ring, hypercube, complete]}
-  allreduce: {algorithm.backup: [0, 1, 3]}
-  async_local_sgd: {algorithm.local_steps: &periods [2, 4, 8], algorithm.server_momentum: &outer [0.3, 0.6, 0.9]}
-  choco: {algorithm.consensus_step: [0.15, 0.3, 0.6]}
-  d2: {topology.name: *graphs}
-  decentlam: {algorithm.local_steps: &steps [1, 2, 4], algorithm.beta: [0.0, 0.6, 0.9]}
-  decoupled_diloco: {algorithm.period: *periods, algorithm.outer_momentum: *outer}
-  demo: {algorithm.top_k: [8, 16, 32], algorithm.beta: [0.9, 0.99, 0.999]}
-  diloco: {algorithm.period: *periods, algorithm.outer.momentum: *outer}
+  acid: {topology.name: &graphs [ring, complete, hypercube], algorithm.exchanges_per_gradient: [0.5, 1.0, 2.0]}
+  adpsgd: {topology.name: *graphs}
+  async_local_sgd: {algorithm.local_steps: &periods [2, 4, 8]}
+  choco: {algorithm.consensus_step: [0.15, 0.3, 0.6], topology.name: &sparse [ring, hypercube]}
+  d2: {topology.name: *sparse}
+  decentlam: &on_varying_graph {topology.name: [ring, one_peer_exponential], algorithm.local_steps: &steps [1]}
+  decoupled_diloco: {algorithm.period: *periods}
+  demo: {algorithm.top_k: [8, 16, 32]}
+  diloco: {algorithm.period: &short [1, 2, 4]}
   downpour: {algorithm.staleness_aware: [false, true]}
-  dpsgd: {algorithm.local_steps: *steps}
+  dpsgd: *on_varying_graph
   dynamic_averaging: {algorithm.threshold: [0.125, 0.5, 2.0]}
   eager_sgd: {algorithm.trigger: [solo, majority]}
   easgd: {algorithm.period: *periods}
   el_oracle: {algorithm.local_steps: *steps}
-  epidemic: {algorithm.local_steps: *steps}
-  event_triggered: {algorithm.threshold: [0.25, 0.5, 1.0]}
-  exact_diffusion: {algorithm.local_steps: *steps}
-  extra: {algorithm.local_steps: *steps}
+  epidemic: {algorithm.local_steps: *steps, algorithm.peers: [1, 2, 4]}
+  event_triggered: {topology.name: *sparse, algorithm.threshold: [0.25, 0.5, 1.0]}
+  exact_diffusion: &on_fixed_graph {topology.name: *sparse, algorithm.local_steps: *steps}
+  extra: *on_fixed_graph
   fedasync: {algorithm.local_steps: *periods}
   fedbuff: {algorithm.local_steps: *periods}
-  gosgd_pull: {algorithm.pull_probability: &probabilities [0.25, 0.5, 1.0]}
+  gosgd_pull: {algorithm.pull_probability: &probabilities [0.5, 1.0]}
   gosgd_push: {algorithm.push_probability: *probabilities}
-  gossip_pga: {algorithm.local_steps: *steps}
+  gossip_pga: *on_varying_graph
   gossipgrad: {algorithm.local_steps: *steps}
-  gradient_tracking: {algorithm.local_steps: *steps}
-  hierarchical: {algorithm.push_probability: *probabilities}
-  hop: {algorithm.gap: [2, 8, 32]}
-  local_sgd: {algorithm.period: *periods}
-  moshpit: {algorithm.period: *steps}
-  noloco: {algorithm.period: *periods, algorithm.outer_momentum: *outer}
+  gradient_tracking: *on_varying_graph
+  hierarchical: {algorithm.push_probability: *probabilities, algorithm.group_size: [2, 4, 8]}
+  hop: {topology.name: *sparse, algorithm.gap: [2, 8, 32]}
+  local_sgd: {algorithm.period: *short}
+  moshpit: {algorithm.group_size: [2, 4, 8], algorithm.period: *steps}
+  noloco: {algorithm.period: *short}
   osgp: {algorithm.local_steps: *steps}
-  prague: {algorithm.period: *steps}
-  qg_dsgdm: {algorithm.local_steps: *steps, algorithm.beta: [0.0, 0.6, 0.9]}
+  prague: {algorithm.group_size: [2, 4, 8], algorithm.period: *steps}
+  qg_dsgdm: *on_varying_graph
   relay_sgd: {algorithm.local_steps: *steps}
   rennala: {algorithm.batch_gradients: [4, 8, 16]}
-  ringmaster: {algorithm.delay_bound: [4, 8, 16]}
+  ringmaster: {algorithm.delay_bound: [8, 16, 32]}
   scaffold: {algorithm.period: *periods}
   sgp: {algorithm.local_steps: *steps}
   shatter: {algorithm.local_steps: *steps}
-  slowmo: {algorithm.period: *periods, algorithm.slow_momentum: *outer}
-  sparta: {algorithm.fraction: [0.02, 0.1, 0.5]}
+  slowmo: {algorithm.period: *periods, topology.name: [ring, one_peer_exponential]}
+  sparta: {algorithm.fraction: [0.125, 0.25, 0.5]}
   ssp: {algorithm.staleness: [1, 4, 16]}
-  swift: {algorithm.local_steps: *steps}
+  swift: *on_fixed_graph
 
-# Factors on the centre of the learning rate grid.
+# An algorithm's own momentum is tuned instead of the optimizer's.
+momenta:
+  async_local_sgd: {algorithm.server_momentum: &momenta [0.0, 0.5, 0.8, 0.9, 0.95]}
+  decentlam: {algorithm.beta: *momenta}
+  decoupled_diloco: {algorithm.outer_momentum: *momenta}
+  demo: {algorithm.beta: [0.9, 0.99, 0.999]}
+  diloco: {algorithm.outer.momentum: *momenta}
+  noloco: {algorithm.outer_momentum: [0.0, 0.3, 0.5, 0.8, 0.9]}
+  qg_dsgdm: {algorithm.beta: *momenta}
+  slowmo: {algorithm.slow_momentum: [0.0, 0.3, 0.5, 0.8, 0.9]}
+
+# Stale gradients act like momentum, so these algorithms start without it.
+stale: [downpour, ringleader, ringmaster, ssp]
+
+# Factors on the first learning rate.
 rates:
-  async_local_sgd: 0.4
-  decoupled_diloco: 0.4
-  diloco: 0.4
+  allreduce: 1.4
+  async_local_sgd: 0.25
+  decentlam: 0.2
+  decoupled_diloco: 0.25
+  diloco: 0.35
   downpour: 0.125
+  noloco: 0.5
+  qg_dsgdm: 0.4
   ringleader: 0.125
   ringmaster: 0.125
   sgd: 0.25
-  slowmo: 0.4
+  slowmo: 0.5
   ssp: 0.125

@@ -1,8 +1,9 @@
 """The directory of a ranking.
 
 It contains `rules.json`, and a file `BENCHMARK/ENTRANT.json` for each entry. That file stores the entrant's
-configuration and input hashes (`asked`), its `score` once it has one, and the score after repeated tuning (`retuned`).
-Its `environment` has the package versions and the device type. Files of gossim 0.3 and earlier do not have that key.
+configuration and input hashes (`asked`), and its results so far, under `score.KEYS`. `in_full` marks an entry that is
+to get a `score` after its `screening`. Its `environment` has the package versions and the device type. Files of gossim
+0.3 and earlier do not have that key.
 """
 
 from __future__ import annotations
@@ -19,37 +20,40 @@ from typing import Any
 from ...errors import InputError, ProcessLost, RunError, located_error
 from ...estimates.limits import processors
 from ...estimates.machine import machine_bytes
-from ...files.atomic import delete, delete_drafts, make_folder, write_text
+from ...files.atomic import atomic_path, delete, delete_drafts, make_folder, write_text
 from ...files.guards import path_errors, require_replaceable
 from ...files.json_files import damaged, read_mapping
 from ...files.lock import locked
+from ...plots.figure_files import save
 from ...runner.backends.processes import Pool, preload_packages, process_context
 from ...runner.task import environment_changes, list_changes, versions, warn_of_another_gossim
 from ...scenario.input_hashes import inputs
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
 from ...scenario.warnings import log_warnings
+from .base import BaseRules, Entry, Stage
+from .chart import draw_chart
 from .entrants import TUNE, read_entrants
 from .page import ranking_page
 from .rules import Rules
 from .rules_0_2 import Rules02
-from .score import LEADERS, Score, order
-from .search import rejection
+from .rules_0_3 import Rules03
+from .score import KEYS, SCORE, SCREENING, Score, Scores, Stored
+from .trials import rejection
 
 PROCESS_BYTES = 1.5e9
 """The memory to allow for each parallel process."""
 
-SCORE = "score"
-RETUNED = "retuned"
+IN_FULL = "in_full"
 ENVIRONMENT = "environment"
 
 PAGE = "ranking.html"
+CHART = "ranking.png"
 
-Entry = tuple[str, str]
-"""A benchmark and an entrant."""
+OnScore = Callable[[Stage, Entry, Score], None]
 
 
-def rules_in(out: Path, size: str, changes: Mapping[str, Any]) -> Rules:
+def rules_in(out: Path, size: str, changes: Mapping[str, Any]) -> BaseRules:
     """Return the rules that are stored in `out`, or new ones if it is empty. Raises InputError if they conflict."""
     with path_errors(out):
         if not (out.exists() and any(out.glob("[!.]*"))):
@@ -57,7 +61,7 @@ def rules_in(out: Path, size: str, changes: Mapping[str, Any]) -> Rules:
         stored = _read(out / "rules.json")
     if stored.get("request") == {"size": size, "changes": plain_copy(changes)}:
         try:
-            return Rules.from_stored(stored)
+            return (Rules if "families" in stored else Rules03).from_stored(stored)
         except TypeError:
             raise InputError(f"{out / 'rules.json'}: is damaged, or was written by a later version of gossim") from None
     if stored.keys() == {"tasks", "trial_seeds"} and Rules02.from_stored(stored) == Rules02.of(size, changes):
@@ -78,7 +82,8 @@ class Ranking:
         force: Whether to discard the stored results of these entrants.
 
     Attributes:
-        missing: The configuration and input hashes of each entry without a score.
+        in_full: For each entry that is asked for, whether it runs in full whatever its screening shows.
+        missing: The configuration and input hashes of each entry that lacks the result that it is certain to get.
         outdated: The entries whose stored results must be deleted first.
         work_s: The estimated CPU time of the missing entries.
 
@@ -86,13 +91,14 @@ class Ranking:
         InputError: If an entrant is invalid, or the directory conflicts with it or with the installed packages.
     """
 
-    def __init__(self, out: Path, rules: Rules, arguments: Sequence[str], force: bool = False):
+    def __init__(self, out: Path, rules: BaseRules, arguments: Sequence[str], force: bool = False):
         self.out = out
         self.rules = rules
         self.work_s = 0.0
         self.outdated: set[Entry] = set()
         self.missing: dict[Entry, dict[str, Any]] = {}
         self.asked: dict[Entry, dict[str, Any]] = {}
+        self.in_full: dict[Entry, bool] = {}
         controls = {name for arms in rules.controls.values() for name in arms}
         entrants = read_entrants([argument for argument in arguments if argument not in controls])
         for name in entrants:
@@ -104,38 +110,39 @@ class Ranking:
                 if name not in checked:
                     checked[name] = self._checked(benchmark, name, arm)
                 is_selected = not arguments or name in entrants or name in arguments
+                self.in_full[benchmark, name] = bool(arguments) or not rules.is_screened(name)
                 self._add((benchmark, name), arm, checked[name], is_forced=force and is_selected)
         self._require_same_environment()
 
     def _add(self, entry: Entry, arm: Sections, scenario: Scenario, is_forced: bool) -> None:
         """Record that an entry is asked for, and whether it is missing or outdated."""
-        _, name = entry
+        benchmark, name = entry
         request = {"arm": plain_copy(arm), "inputs": inputs(scenario)}
         self.asked[entry] = request
         stored = {} if is_forced else _read(self._file(entry))
         differs = stored.get("asked", request) != request
-        if differs and get_path(stored, "score.spent"):
+        if differs and any(get_path(stored, f"{key}.spent") for key in KEYS):
             raise InputError(
                 f"{name} is in {self.out} with different settings or code; rename it, or replace it with --force"
             )
         if is_forced or differs:
             self.outdated.add(entry)
-        if differs or SCORE not in stored:
+        if differs or (SCORE if self.in_full[entry] else SCREENING) not in stored:
             self.missing[entry] = request
-            self.work_s += self.rules.work_s(scenario.arms[name], scenario.repeats)
+            self.work_s += self.rules.work_s(benchmark, scenario.arms[name], scenario.repeats, self.in_full[entry])
 
     def _require_same_environment(self) -> None:
         """Raise InputError if scores that are kept come from other packages, or from another device than new ones.
 
         As for runs, another version of gossim only causes a warning, and finished work can be shown on any device.
         """
-        kept = {entry: stored for entry, stored in self._stored().items() if entry not in self.missing}
-        has_work = bool(self.missing or self._to_retune())
+        kept = {entry: stored for entry, stored in self._stored().items() if entry not in self.outdated}
+        has_work = bool(self.missing or self._next_stage())
         changes: list[str] = []
         names: set[str] = set()
         has_unknown = False
         for entry, stored in kept.items():
-            if SCORE not in stored:
+            if not _has_result(stored):
                 continue
             if ENVIRONMENT not in stored:
                 has_unknown = True
@@ -182,19 +189,18 @@ class Ranking:
                     raise InputError(f"{name}: {TUNE}: {error}")
         return scenario
 
-    def complete(self, jobs: int | None, on_score: Callable[[str, str, Score, bool], None]) -> None:
-        """Score the missing entries, repeat the tuning of the leaders, and write the page.
+    def complete(self, jobs: int | None, on_score: OnScore) -> None:
+        """Run the stages that the rules still require, and write the page.
 
         After a failure or Ctrl-C, the page has the scores so far, and says how many are missing.
-        `on_score` receives the benchmark, the entrant, the score, and whether it is that of repeated tuning.
         """
         with path_errors(self.out):
             make_folder(self.out)
         with locked(self.out):
             self._begin()
             try:
-                self._store(SCORE, dict.fromkeys(self.missing), jobs, on_score)
-                self._store(RETUNED, self._to_retune(), jobs, on_score)
+                while stage := self._next_stage():
+                    self._store(stage, jobs, on_score)
             except BaseException:
                 with suppress(OSError):  # the first error names the cause
                     self._write_page()
@@ -210,53 +216,47 @@ class Ranking:
         if not (self.out / "rules.json").exists():
             _write(self.out / "rules.json", self.rules.to_stored())
         if self.missing:
-            delete(self.out / PAGE)
+            delete(self.out / PAGE, self.out / CHART)
         for entry, request in self.missing.items():
             make_folder(self._file(entry).parent)
             if entry in self.outdated:
                 delete(self.out.joinpath(*entry))
+            elif _has_result(_read(self._file(entry))):
+                continue
             _write(self._file(entry), {"asked": request, ENVIRONMENT: environments[entry[0]]})
 
     def _write_page(self) -> None:
-        scores = self.scores()
-        if any(scores.values()):
-            page = ranking_page(self.rules, scores, self.scores(RETUNED), self.unscored())
-            write_text(self.out / PAGE, page, lasting=True)
+        results = self.results()
+        if not any(results[SCORE].values()):
+            return
+        with atomic_path(self.out / CHART, lasting=True) as draft:
+            save(draw_chart(self.rules, results[SCORE]), draft)
+            chart = draft.read_bytes()
+        write_text(self.out / PAGE, ranking_page(self.rules, results, chart, self.unscored()), lasting=True)
 
-    def _to_retune(self) -> dict[Entry, Score | None]:
-        """Return the first scores of the leaders that were asked for, and have not been tuned twice."""
-        if not self.rules.RETUNES:
-            return {}
-        done = self.scores(RETUNED)
-        todo: dict[Entry, Score | None] = {}
-        for benchmark, scores in self.scores().items():
-            for standing in order(scores)[:LEADERS]:
-                entry = (benchmark, standing.arm)
-                if standing.reached and standing.arm not in done[benchmark] and entry in self.asked:
-                    todo[entry] = scores[standing.arm]
-        return todo
+    def _next_stage(self) -> Stage | None:
+        return self.rules.next_stage(self.in_full, self.results())
 
-    def _store(
-        self,
-        key: str,
-        todo: Mapping[Entry, Score | None],
-        jobs: int | None,
-        on_score: Callable[[str, str, Score, bool], None],
-    ) -> None:
+    def _store(self, stage: Stage, jobs: int | None, on_score: OnScore) -> None:
         if not jobs:
             devices = (data.get("device", "auto") for data in self.rules.benchmarks.values())
             jobs = int(min(processors(devices), machine_bytes() / PROCESS_BYTES))
-        with closing(self._compute_scores(todo, min(jobs, len(todo)))) as scored:
+        for entry in stage.entries:
+            stored = _read(self._file(entry))
+            if stage.key == SCORE and SCREENING in stored:
+                _write(self._file(entry), stored | {IN_FULL: True})
+        with closing(self._compute_scores(stage, min(jobs, len(stage.entries)))) as scored:
             for entry, score in scored:
-                _write(self._file(entry), _read(self._file(entry)) | {key: score._asdict()})
-                on_score(*entry, score, key == RETUNED)
+                _write(self._file(entry), _read(self._file(entry)) | {stage.key: score._asdict()})
+                on_score(stage, entry, score)
 
-    def _compute_scores(self, todo: Mapping[Entry, Score | None], jobs: int) -> Generator[tuple[Entry, Score]]:
+    def _compute_scores(self, stage: Stage, jobs: int) -> Generator[tuple[Entry, Score]]:
         """Yield the scores in order. Each uses one process, because its trials are computed as a batch."""
-        pending = {
-            entry: partial(_score, self.rules, *entry, self.asked[entry]["arm"], self.out.joinpath(*entry), first)
-            for entry, first in todo.items()
-        }
+        pending = {}
+        for entry in stage.entries:
+            earlier = _results_in(self._file(entry), _read(self._file(entry)))
+            arm = self.asked[entry]["arm"]
+            pending[entry] = partial(_score, self.rules, stage.key, entry, arm, self.out.joinpath(*entry), earlier)
         if jobs < 2:
             yield from ((entry, score()) for entry, score in pending.items())
             return
@@ -270,17 +270,20 @@ class Ranking:
         finally:
             pool.cancel()
 
-    def scores(self, key: str = SCORE) -> dict[str, dict[str, Score]]:
-        """Return the stored scores, or with `RETUNED` those after repeated tuning, by benchmark and entrant."""
-        scores: dict[str, dict[str, Score]] = {benchmark: {} for benchmark in self.rules.benchmarks}
+    def results(self) -> Stored:
+        """Return the stored results."""
+        results: dict[str, dict[str, dict[str, Score]]] = {}
+        for key in KEYS:
+            results[key] = {benchmark: {} for benchmark in self.rules.benchmarks}
         for (benchmark, name), stored in self._stored().items():
-            if key in stored:
-                scores[benchmark][name] = _stored_score(self._file((benchmark, name)), stored[key])
-        return scores
+            for key, score in _results_in(self._file((benchmark, name)), stored).items():
+                results[key][benchmark][name] = score
+        return results
 
     def unscored(self) -> int:
-        """Return the number of entries in the directory that have been started, but have no score."""
-        return sum(SCORE not in stored for stored in self._stored().values())
+        """Return the number of entries in the directory that have been started, but lack a result."""
+        unscored = (stored for stored in self._stored().values() if SCORE not in stored)
+        return sum(SCREENING not in stored or IN_FULL in stored for stored in unscored)
 
     def _stored(self) -> dict[Entry, dict[str, Any]]:
         """Return the content of each entry's file. Hidden files are temporary."""
@@ -294,19 +297,23 @@ class Ranking:
         return self.out / entry[0] / f"{entry[1]}.json"
 
 
-def _score(rules: Rules, benchmark: str, name: str, arm: Sections, folder: Path, first: Score | None) -> Score:
-    """Tune and evaluate one entrant. A failure of its code becomes a score with an explanatory note."""
+def _score(rules: BaseRules, key: str, entry: Entry, arm: Sections, folder: Path, earlier: Scores) -> Score:
+    """Compute one result of an entry. A failure of its code becomes a score with an explanatory note."""
     try:
-        return rules.score(benchmark, name, arm, folder, first)
+        return rules.run(key, *entry, arm, folder, earlier)
     except (InputError, RunError, OSError, MemoryError):  # problems with the directory or the machine, not the entrant
         raise
     except Exception as error:  # an entrant's code may raise anything
-        return Score(rules.scenario(benchmark, name, arm), {}, [], [located_error(error)])
+        return Score(rules.scenario(*entry, arm), {}, [], [located_error(error)])
 
 
-def _stored_score(file: Path, fields: Any) -> Score:
+def _has_result(stored: Mapping[str, Any]) -> bool:
+    return any(key in stored for key in KEYS)
+
+
+def _results_in(file: Path, stored: Mapping[str, Any]) -> dict[str, Score]:
     try:
-        return Score(**fields)
+        return {key: Score(**stored[key]) for key in KEYS if key in stored}
     except TypeError:
         raise damaged(file, "its score is invalid") from None
 

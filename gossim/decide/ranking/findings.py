@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import math
+import statistics
 from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
 
+from ...algorithms import ALGORITHMS
 from ...analysis.controls.arms import SYNCHRONOUS, WITHOUT_COMMUNICATION
 from ...analysis.significance import MAX_SEEDS, Standing, Verdict, compare_times, median, seeds_range, spread
 from ...analysis.verdicts.communication import against_controls
 from ...formatting import format_3_digits, round_significant
-from .score import LEADERS, Score, Scores, order
+from .base import BaseRules
+from .leads import attribution, leads
+from .score import FINAL_LOSS, LEADERS, SCORE, SCREENING, Score, Scores, Stored, order, screening_key, screening_order
 
 
 def format_time(score: Score) -> str:
@@ -26,6 +30,16 @@ def format_time(score: Score) -> str:
     if missed:
         return f"{format_3_digits(middle)} s ({misses})"
     return f"{format_3_digits(middle)} s"
+
+
+def format_screening(screening: Score) -> str:
+    """Format the time of an entrant's screening, or the final loss if it missed the target."""
+    if not screening.spent:
+        return "cannot run"
+    time_s, _ = screening_key(screening)
+    if time_s == math.inf:
+        return f"missed, with loss {format_3_digits(screening.spent[FINAL_LOSS][0])}"
+    return f"{format_3_digits(time_s)} s"
 
 
 def places(standings: Sequence[Standing]) -> dict[str, int]:
@@ -72,9 +86,80 @@ def warning(scores: Scores) -> str:
     return f"No entrant is shown to beat {unbeaten}, so this benchmark cannot tell the algorithms apart."
 
 
-def summary(scores: Scores) -> list[str]:
+def against_synchronous(scores: Scores) -> str:
+    """Say which entrants are shown to beat the best synchronous control, and give the lead of the fastest."""
+    found = leads(scores)
+    if found is None:
+        return ""
+    text = f"No entrant is shown to beat {found.control}"
+    if found.winners:
+        verb = "is" if len(found.winners) == 1 else "are"
+        text = f"{_listed(found.winners)} {verb} shown to beat {found.control}"
+    name, lead = next(iter(found.verdicts.items()))
+    if not 0 < lead.estimate < math.inf:
+        return f"{text}."
+    interval = "" if math.isnan(lead.low) else f" (95% interval {lead.low:.2f} to {lead.high:.2f})"
+    return f"{text}; {name} is {lead.estimate:.2f} times as fast as this control{interval}."
+
+
+def effect_of_cause(scores: Scores, ablation: Scores, cause: str) -> str:
+    """Say how much of the fastest entrant's lead is due to the cause that the `ablation` lacks."""
+    if leads(scores) is None:
+        return ""
+    found = attribution(scores, ablation)
+    if found is None:
+        return f"The effect of {cause} is not measured: that needs finite medians with and without the cause."
+    text = f"Without {cause}, {found.entrant} is {found.without_cause:.2f} times as fast as the best control"
+    if not found.is_resolved:
+        return f"{text}. The difference is unresolved, so nothing is attributed to {cause}."
+    return f"{text}, so a factor of {found.with_cause / found.without_cause:.2f} is attributed to {cause}."
+
+
+def summary(rules: BaseRules, stored: Stored, benchmark: str) -> list[str]:
     """Return the main sentences about a benchmark."""
-    return [text for text in (headline(scores), control_times(scores), warning(scores)) if text]
+    scores = stored[SCORE][benchmark]
+    texts = [headline(scores), control_times(scores), warning(scores), against_synchronous(scores)]
+    for other, cause in rules.ablations(benchmark).items():
+        texts.append(effect_of_cause(scores, stored[SCORE][other], cause))
+    return [text for text in texts if text]
+
+
+def screening_quality(rules: BaseRules, stored: Stored, benchmark: str) -> Iterator[str]:
+    """Yield sentences on how well the screening predicted the final order."""
+    screenings = stored[SCREENING][benchmark]
+    times_s = {each.arm: each.median for each in order(stored[SCORE][benchmark]) if rules.is_screened(each.arm)}
+    selected = rules.finalists_among(screenings)
+    finalists = [name for name in times_s if name in selected]
+    correlation = _rank_correlation(
+        [screening_key(screenings[name]) for name in finalists], [(times_s[name],) for name in finalists]
+    )
+    if not math.isnan(correlation):
+        screened = list(filter(rules.is_screened, screening_order(screenings)))
+        fastest = next(iter(times_s))
+        yield (
+            f"The rank correlation is {correlation:.2f} among {len(finalists)} finalists. The fastest entrant, "
+            f"{fastest}, had place {screened.index(fastest) + 1} of {len(screened)} in the screening."
+        )
+    ratios = {}
+    for name in (name for name in times_s if name not in selected):
+        rivals_s = [times_s[rival] for rival in finalists if ALGORITHMS[rival].family == ALGORITHMS[name].family]
+        if rivals_s and 0 < min(rivals_s) < math.inf:
+            ratios[name] = times_s[name] / min(rivals_s)
+    if ratios:
+        listed = _listed([f"{name} {ratio:.2f}" for name, ratio in ratios.items()])
+        yield f"Eliminated entrants that ran in full, by their time relative to their family's best finalist: {listed}."
+
+
+def _rank_correlation(first: Sequence[tuple[float, ...]], second: Sequence[tuple[float, ...]]) -> float:
+    """Return Spearman's correlation of two lists of sort keys, or NaN for fewer than three or a constant list."""
+    if len(first) < 3 or len(set(first)) == 1 or len(set(second)) == 1:
+        return math.nan
+    ranks = [[sum(other < key for other in keys) + keys.count(key) / 2 for key in keys] for keys in (first, second)]
+    return statistics.correlation(ranks[0], ranks[1])
+
+
+def _listed(names: Sequence[str]) -> str:
+    return " and ".join([", ".join(names[:-1]), names[-1]]) if len(names) > 1 else names[0]
 
 
 def further(scores: Scores, retuned: Scores) -> Iterator[str]:

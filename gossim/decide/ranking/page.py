@@ -1,24 +1,26 @@
-"""Render a ranking as one HTML page without scripts: a summary, a table per benchmark, and details per entry."""
+"""Render a ranking as one HTML page without scripts: a chart, the findings and tables by benchmark, and details."""
 
 from __future__ import annotations
 
+import base64
 import html
 import math
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from string import Template
 
 from ...analysis.controls.arms import CONTROLS
-from ...analysis.significance import Standing, median
+from ...analysis.significance import Standing, Verdict, median
 from ...files import yaml12
 from ...formatting import format_3_digits
 from ...report.page import asset
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path
 from ...scenario.vary import format_values
 from ...settings import Target
-from .findings import format_time, further, places, summary
-from .rules import Rules
-from .score import Score, Scores, order
+from .base import BaseRules
+from .findings import format_screening, format_time, further, places, screening_quality, summary
+from .leads import Leads, leads
+from .score import RETUNED, SCORE, SCREENING, Score, Scores, Stored, order, screening_order
 
 DRAWN_SEEDS = 5
 """The number of seeds whose curves the details of an entry show."""
@@ -27,31 +29,25 @@ DRAWN_POINTS = 60
 """The approximate maximum number of points of such a curve."""
 
 
-def ranking_page(rules: Rules, scores: Mapping[str, Scores], retuned: Mapping[str, Scores], unscored: int) -> str:
-    """Return the page for the scores by benchmark, and those after repeated tuning. Some entries may be `unscored`."""
+def ranking_page(rules: BaseRules, stored: Stored, chart: bytes, unscored: int) -> str:
+    """Return the page for the stored results and the PNG of their `chart`. Some entries may be `unscored`."""
     unfinished = ""
     if unscored:
         unfinished = f"<p><strong>This ranking is unfinished: {unscored} entries are missing from the tables.</strong>"
-    summaries = []
-    sections = []
+    benchmarks = [benchmark for benchmark, scores in stored[SCORE].items() if scores]
     details = []
-    for benchmark, by_entrant in scores.items():
-        if not by_entrant:
-            continue
-        data = rules.benchmarks[benchmark]
-        link = f'<a href="#{benchmark}">{html.escape(data["title"])}</a>'
-        summaries.append(f"<li>{link}{_paragraph(summary(by_entrant))}")
-        sections.append(_section(benchmark, data, by_entrant, retuned[benchmark]))
-        for name, score in by_entrant.items():
-            details.append(_details(benchmark, name, score, retuned[benchmark].get(name)))
+    for benchmark in benchmarks:
+        for name, score in stored[SCORE][benchmark].items():
+            details.append(_details(benchmark, name, score, stored[RETUNED][benchmark].get(name)))
     template = Template(Path(__file__).with_suffix(".html").read_text(encoding="utf-8"))
     return template.substitute(
         style=asset("page.css"),
         unfinished=unfinished,
-        entrants=len({name for by_entrant in scores.values() for name in by_entrant}),
-        summary="".join(summaries),
+        chart=base64.b64encode(chart).decode(),
+        targets=_targets(rules, benchmarks),
+        benchmarks="\n".join(_section(rules, stored, benchmark) for benchmark in benchmarks),
+        screening=_screening(rules, stored, benchmarks),
         rules=_items(rules.description()),
-        benchmarks="\n".join(sections),
         details="\n".join(details),
     )
 
@@ -64,31 +60,79 @@ def _items(texts: Iterable[str]) -> str:
     return "".join(f"<li>{html.escape(text)}" for text in texts)
 
 
-def _section(benchmark: str, data: Sections, scores: Scores, retuned: Scores) -> str:
-    standings = order(scores)
-    place_of = places(standings)
-    rows = []
-    for standing in standings:
-        name = standing.arm
-        cells = list(_cells(standing, scores[name], retuned.get(name)))
-        rows.append(_row(benchmark, name, place_of.get(name), cells))
-    for name, score in scores.items():
-        if not score.spent:
-            rows.append(_row(benchmark, name, None, ["cannot run", "", "", "", ""]))
-    heads = ["", "entrant", "time", "against the first", "tuned again", "steps", "MB"]
-    return (
-        f'<section id="{benchmark}"><h2>{html.escape(data["title"])}</h2>{_paragraph([_setting(data)])}'
-        f"{_paragraph(summary(scores))}<ul>{_items(further(scores, retuned))}</ul>"
-        f"<table><thead><tr><th>{'<th>'.join(heads)}<tbody>{''.join(rows)}</table></section>"
-    )
+def _targets(rules: BaseRules, benchmarks: list[str]) -> str:
+    """State each target beside its trivial baseline. One that only some benchmarks have begins with their titles."""
+    titles: dict[str, list[str]] = {}
+    for benchmark in benchmarks:
+        data = rules.benchmarks[benchmark]
+        titles.setdefault(f"{_setting(data)} {rules.trivial_baseline(benchmark)}", []).append(data["title"])
+    usual = max(titles, key=lambda text: len(titles[text]))
+    others = [f"{'; '.join(its_titles)}: {text}" for text, its_titles in titles.items() if text != usual]
+    return "".join(_paragraph([text]) for text in (usual, *others))
 
 
 def _setting(data: Sections) -> str:
     model = get_path(data, "problem.model.name") or data["problem"].get("model")
     name = get_path(data, "problem.data.name") or data["problem"].get("data")
+    on_data = f" on {name}" if name else ""
+    return f"The model {model} is trained{on_data} to {Target(**data['target']).words}."
+
+
+def _section(rules: BaseRules, stored: Stored, benchmark: str) -> str:
+    data = rules.benchmarks[benchmark]
+    scores = stored[SCORE][benchmark]
+    retuned = stored[RETUNED][benchmark]
+    screenings = stored[SCREENING][benchmark]
     until = data["until"]
     limit = f"{until['time_s']:g} s" if "time_s" in until else f"{until['gradient_steps']:,} steps"
-    return f"The model {model} is trained on {name} to {Target(**data['target']).words}, for at most {limit}."
+    notes = [f"A run lasts at most {limit}.", *further(scores, retuned)]
+    if screenings:
+        notes.append(_screened(screenings))
+    return (
+        f'<section id="{benchmark}"><h2>{html.escape(data["title"])}</h2>'
+        f"{_paragraph(summary(rules, stored, benchmark))}"
+        f"<details><summary>All {len(scores.keys() | screenings.keys())} entrants and controls</summary>"
+        f"{_table(benchmark, scores, retuned)}<ul>{_items(notes)}</ul></details></section>"
+    )
+
+
+def _screened(screenings: Scores) -> str:
+    """List all results of a benchmark's screening, and the reasons of the entrants that cannot run."""
+    results = [f"{name} {format_screening(screenings[name])}" for name in screening_order(screenings)]
+    results += [f"{name} cannot run ({each.notes[0]})" for name, each in screenings.items() if not each.spent]
+    return f"The screening, on validation data with one seed: {'; '.join(results)}."
+
+
+def _screening(rules: BaseRules, stored: Stored, benchmarks: list[str]) -> str:
+    """Return the section on how well the screening predicted the final order, if anything is known about that."""
+    texts = []
+    for benchmark in benchmarks:
+        sentences = list(screening_quality(rules, stored, benchmark))
+        if sentences:
+            texts.append(f"{rules.benchmarks[benchmark]['title']}. {' '.join(sentences)}")
+    if not texts:
+        return ""
+    return f'<h2 id="screening">How well the screening predicted the order</h2><ul>{_items(texts)}</ul>'
+
+
+def _table(benchmark: str, scores: Scores, retuned: Scores) -> str:
+    standings = order(scores)
+    place_of = places(standings)
+    found = leads(scores)
+    heads = ["time", "against the first", *(["lead over the control"] if found else []), "steps", "MB"]
+    if retuned:
+        heads.append("tuned again")
+    rows = []
+    for standing in standings:
+        name = standing.arm
+        cells = list(_cells(standing, scores[name], found))
+        if retuned:
+            cells.append(format_time(retuned[name]) if name in retuned else "")
+        rows.append(_row(benchmark, name, place_of.get(name), cells))
+    for name, score in scores.items():
+        if not score.spent:
+            rows.append(_row(benchmark, name, None, ["cannot run", *[""] * (len(heads) - 1)]))
+    return f"<table><thead><tr><th><th>entrant<th>{'<th>'.join(heads)}<tbody>{''.join(rows)}</table>"
 
 
 def _row(benchmark: str, name: str, place: int | None, cells: list[str]) -> str:
@@ -97,17 +141,20 @@ def _row(benchmark: str, name: str, place: int | None, cells: list[str]) -> str:
     return f'\n<tr{kind}><td>{place or ""}<th scope="row">{link}<td>{"<td>".join(map(html.escape, cells))}'
 
 
-def _cells(standing: Standing, score: Score, retuned: Score | None) -> Iterator[str]:
+def _cells(standing: Standing, score: Score, of_entrants: Leads | None) -> Iterator[str]:
     yield format_time(score)
-    found = standing.verdict
-    if found:
-        outcome = "later" if found.outcome == "higher" else "unresolved"
-        yield f"{found.estimate:.2f}× {outcome}" if found.estimate < math.inf else outcome
-    else:
-        yield ""
-    yield format_time(retuned) if retuned else ""
+    yield _verdict_cell(standing.verdict, {"higher": "later"})
+    if of_entrants:
+        yield _verdict_cell(of_entrants.verdicts.get(standing.arm), {"higher": "sooner", "lower": "later"})
     for middle in (median(score.spent["gradient_steps"]), median(score.sizes_bytes) / 1e6):
         yield format_3_digits(middle) if middle < math.inf else ""
+
+
+def _verdict_cell(found: Verdict | None, words: dict[str, str]) -> str:
+    if found is None:
+        return ""
+    outcome = words.get(found.outcome, "unresolved")
+    return f"{found.estimate:.2f}× {outcome}" if 0 < found.estimate < math.inf else outcome
 
 
 def _details(benchmark: str, name: str, score: Score, retuned: Score | None) -> str:

@@ -1,194 +1,258 @@
-"""The rules of a ranking: its benchmarks, their controls, and what is tuned for each entrant."""
+"""The rules of a new ranking: what is tuned for each entrant, and which entrants run in full."""
 
 from __future__ import annotations
 
-import math
+from collections import Counter
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, ClassVar, Self
+from typing import Any
 
 from ...algorithms import ALGORITHMS
-from ...analysis.controls.arms import SYNC_BEST, control_arms
+from ...algorithms._families import WithCollective
+from ...analysis.controls.arms import SYNC_BACKUP, SYNC_BEST
 from ...analysis.controls.synchronous import with_timeout
-from ...errors import InputError, error_summary
-from ...estimates.cost import cost, mean_gradient_s
-from ...estimates.limits import require_feasible
+from ...errors import error_summary
+from ...estimates.cost import cost
 from ...formatting import round_significant
 from ...scenario.arm import Arm
-from ...scenario.overrides import LEARNING_RATE, Sections, get_path, merged_arm, plain_copy, set_path
+from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
-from ...scenario.yaml_file import read_scenario
-from ...schema.violations import violations
-from ...settings import Settings
+from .base import Asked, BaseRules, Stage
+from .baseline import trivial_baseline
+from .benchmarks import alone, benchmark_scenarios, benchmarks_file, controls_of, step_time_s
 from .entrants import TUNE, built_in
-from .score import Score
-from .search import TRIALS, Grid, rejection, tuned_score, with_values
+from .score import SCORE, SCREENING, Score, Scores, Stored, order, screening_order
+from .search import MOMENTUM, Axis, Grid, screen, tuned_score
+from .trials import incompatibility, rejection, with_values
 
-PROBES = 160
-"""The number of probes of a run that misses the target."""
+FINALISTS = 2
+"""The number of entrants of each family that run in full."""
 
-COSTLY_PROBES = 40
-"""The same on a benchmark with a problem of its own."""
+AS_CONTROLS = ("sgd", "allreduce")
+"""The algorithms that take part as controls."""
 
-MOMENTA = [0.0, 0.6, 0.9]
+MOMENTA = (0.0, 0.5, 0.8, 0.9, 0.95, 0.975)
+"""The momenta of the optimizer. The search starts at 0.9. That of SGD is Nesterov's."""
 
-MOMENTUM_KEYS = {"sgd": "optimizer.momentum", "adam": "optimizer.beta1", "adamw": "optimizer.beta1"}
+BACKUP_SHARES = (1 / 32, 1 / 16, 1 / 8, 1 / 4, 3 / 8, 1 / 2, 5 / 8, 3 / 4)
+"""The numbers of backup workers, relative to all workers. The search starts at a quarter."""
 
-TIMEOUT_S = 1.0
-"""The timeout of entrants where workers fail, if the synchronous control has none."""
+TIMEOUT = "algorithm.timeout_s"
+BACKUP = "algorithm.backup"
+NESTEROV = "optimizer.nesterov"
 
-WORK_SHARE = 0.3
-"""The processor time of a tuned run, relative to the estimate for running all its trials in full, one by one."""
-
-ALONE = {"alone": {"algorithm": {"name": "sgd"}}}
-
-ADDED_SINCE_0_3 = ("dynamic_averaging", "event_triggered", "scaffold")
-"""The algorithms that a ranking of gossim 0.3 or earlier runs only if they are named."""
+SCREENING_RUNS = 3.0
+RUNS_PER_TRIAL_SEED = 3.0
+RUNS_PER_SEED = 0.4
+"""The processor time of a screening, a search and an evaluation, in estimated runs to the time limit."""
 
 
 @dataclass(frozen=True)
-class Rules:
-    """The rules of a ranking, as its directory stores them.
+class Rules(BaseRules):
+    """The current rules.
 
     Attributes:
-        benchmarks: The scenario of each benchmark, without arms. Its stored key is `tasks`.
-        trial_seeds: The number of seeds on which each trial runs.
-        request: The `size` and the `changes` from which the rules were made.
-        controls: The arms of the controls, by benchmark and name.
-        grids: By algorithm, the values of its main parameter and of its own momentum, by dotted key.
-        rates: By algorithm, a factor on the centre of its learning rates.
-        finalists: The default entrants of each benchmark that does not have all algorithms.
-        left_out: The benchmarks to which the `changes` do not apply.
+        families: The family of each default entrant.
+        grids: By algorithm, the values of its parameters by dotted key. The screening varies the first.
+        momenta: By algorithm, the values of its own momentum by dotted key, which replaces that of the optimizer.
+        stale: The algorithms whose search starts without momentum.
+        rates: By algorithm, a factor on its first learning rate.
+        plans: By benchmark, its `ablations`, its own `trial_seeds`, and the number of eliminated entrants that are
+            `audited`.
+        baselines: By benchmark, a sentence on a trivial predictor.
+        left_out: The benchmarks to which the `changes` do not apply, and why.
     """
 
-    RETUNES: ClassVar[bool] = True
-    """Whether the tuning of the leaders is repeated."""
-
-    benchmarks: dict[str, Sections]
-    trial_seeds: int
-    request: Sections = field(default_factory=dict)
-    controls: dict[str, dict[str, Sections]] = field(default_factory=dict)
+    families: dict[str, str] = field(default_factory=dict)
     grids: dict[str, Sections] = field(default_factory=dict)
+    momenta: dict[str, Sections] = field(default_factory=dict)
+    stale: list[str] = field(default_factory=list)
     rates: dict[str, float] = field(default_factory=dict)
-    finalists: dict[str, list[str]] = field(default_factory=dict)
-    left_out: list[str] = field(default_factory=list)
+    plans: dict[str, Sections] = field(default_factory=dict)
+    baselines: dict[str, str] = field(default_factory=dict)
+    left_out: dict[str, str] = field(default_factory=dict)
 
     @classmethod
     def of(cls, size: str, changes: Mapping[str, Any]) -> Rules:
         """Return the rules for a `size`, "small" or "full", with the overrides of `--set`. Raises InputError."""
-        config = _benchmarks_file()
-        with_own_problem = [name for name, overrides in config["tasks"].items() if "problem" in overrides]
-        changes_problem = any(key.split(".")[0] in ("problem", "target", "optimizer") for key in changes)
-        left_out = with_own_problem if changes_problem else []
-        of_size = config["sizes"][size]
-        if "problem.data.name" not in changes:
-            of_size["set"] |= of_size["images"]
-        benchmarks = benchmark_scenarios(config, size, changes, left_out)
-        for name, data in benchmarks.items():
-            _limit_by_time(data, changes, COSTLY_PROBES if name in with_own_problem else PROBES)
-            require_feasible(_alone(data), has_override=False)
+        config = benchmarks_file()
+        benchmarks, left_out = benchmark_scenarios(config, size, changes)
+        plans = {}
+        for name in benchmarks:
+            own = config["benchmarks"][name]
+            plans[name] = {
+                "ablations": {other: cause for other, cause in own.get("ablations", {}).items() if other in benchmarks},
+                "trial_seeds": config["sizes"][size]["trial_seeds"] - own.get("fewer_trial_seeds", 0),
+                "audited": own.get("audited", 0),
+            }
         return cls(
             benchmarks,
-            of_size["trial_seeds"],
+            config["sizes"][size]["trial_seeds"],
             request={"size": size, "changes": plain_copy(changes)},
-            controls={name: control_arms(_alone(data)).arms for name, data in benchmarks.items()},
+            controls={name: controls_of(data) for name, data in benchmarks.items()},
+            families={name: kind.family for name, kind in ALGORITHMS.items() if name not in AS_CONTROLS},
             grids=config["grids"],
+            momenta=config["momenta"],
+            stale=config["stale"],
             rates=config["rates"],
-            finalists=dict.fromkeys(with_own_problem, config["finalists"]),
+            plans=plans,
+            baselines={name: trivial_baseline(alone(data)) for name, data in benchmarks.items()},
             left_out=left_out,
         )
 
-    @classmethod
-    def from_stored(cls, stored: Mapping[str, Any]) -> Self:
-        """Return the rules in a `rules.json`. Raises TypeError if it has other keys."""
-        return cls(**{"benchmarks" if key == "tasks" else key: value for key, value in stored.items()})
-
-    def to_stored(self) -> dict[str, Any]:
-        """Return the content of `rules.json`."""
-        return {"tasks" if key == "benchmarks" else key: value for key, value in asdict(self).items()}
-
-    def predates(self, algorithm: str) -> bool:
-        """Return whether these rules were stored before a built-in algorithm existed."""
-        return algorithm in ADDED_SINCE_0_3 and algorithm not in self.grids
-
     def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
-        """Return the arms that run on a benchmark: its controls and the `entrants`, or by default the algorithms."""
         if entrants is None:
-            known = (name for name in ALGORITHMS if not self.predates(name))
-            algorithms = [name for name in known if name != "sgd"]  # `sgd` is two controls
-            names = self.finalists.get(benchmark, algorithms)
-            entrants = {name: built_in()[name] for name in names}
+            entrants = {name: built_in()[name] for name in self.families}
         return self.controls[benchmark] | dict(entrants)
 
+    def is_screened(self, name: str) -> bool:
+        return name in self.families
+
+    def ablations(self, benchmark: str) -> Mapping[str, str]:
+        return dict(self.plans[benchmark]["ablations"])
+
+    def trivial_baseline(self, benchmark: str) -> str:
+        return self.baselines.get(benchmark, "")
+
+    def finalists_among(self, screenings: Scores) -> list[str]:
+        counts = Counter[str]()
+        finalists = []
+        for name in filter(self.is_screened, screening_order(screenings)):
+            counts[self.families[name]] += 1
+            if counts[self.families[name]] <= FINALISTS:
+                finalists.append(name)
+        return finalists
+
+    def next_stage(self, asked: Asked, stored: Stored) -> Stage | None:
+        """Finish one benchmark after the other, so that an interrupted ranking has some complete ones."""
+        for benchmark in self.benchmarks:
+            names = [name for each, name in asked if each == benchmark]
+            unscreened = [(benchmark, name) for name in names if name not in stored[SCREENING][benchmark]]
+            if unscreened:
+                return Stage(SCREENING, unscreened)
+            in_full = [name for name in names if asked[benchmark, name]]
+            selected = [(benchmark, name) for name in (*in_full, *self._selected(benchmark, stored))]
+            for entries in (selected, self._for_ablations(benchmark, stored)):
+                todo = [entry for entry in entries if entry in asked and entry[1] not in stored[SCORE][entry[0]]]
+                if todo:
+                    return Stage(SCORE, list(dict.fromkeys(todo)))
+        return None
+
+    def _selected(self, benchmark: str, stored: Stored) -> list[str]:
+        """Return the finalists, and the best of the eliminated entrants, which show what the screening loses."""
+        screenings = stored[SCREENING][benchmark]
+        finalists = self.finalists_among(screenings)
+        eliminated = [name for name in screening_order(screenings) if self.is_screened(name) and name not in finalists]
+        return finalists + eliminated[: self.plans[benchmark]["audited"]]
+
+    def _for_ablations(self, benchmark: str, stored: Stored) -> list[tuple[str, str]]:
+        """Return the entries of a benchmark's fastest entrant on its ablations, which are earlier benchmarks."""
+        entrants = [each.arm for each in order(stored[SCORE][benchmark]) if each.arm not in self.controls[benchmark]]
+        return [(other, name) for other in self.ablations(benchmark) for name in entrants[:1]]
+
     def scenario(self, benchmark: str, name: str, arm: Sections) -> Sections:
-        """Return the scenario that runs one entrant on one benchmark, before its values are chosen."""
         data = plain_copy(self.benchmarks[benchmark])
         arm = plain_copy(arm)
-        arm.pop(TUNE, None)
+        tuned = [{key: value} for key, values in arm.pop(TUNE, {}).items() for value in values]
+        if isinstance(arm.get("topology"), str):  # the search sets its name
+            arm["topology"] = {"name": arm["topology"]}
         if self._is_for_sgd(benchmark, arm):
             del arm["optimizer"]
         elif get_path(arm, "optimizer.name"):  # such a section would replace the shared one, with its rate
             arm["optimizer"] = data["optimizer"] | arm["optimizer"]
-        controls = self.controls[benchmark]
-        if name not in controls:
-            best = get_path(controls, f"{SYNC_BEST}.algorithm") or {}
+        if name not in self.controls[benchmark]:
             if data.get("faults"):
-                arm["algorithm"] = with_timeout(arm["algorithm"], best.get("timeout_s", TIMEOUT_S))
-            if "collective" in best and "collective" not in arm["algorithm"]:
-                fastest = {"algorithm.collective": best["collective"]}
-                if rejection(data | {"arms": {name: arm}}, fastest) is None:
-                    arm = with_values(arm, fastest)
+                arm["algorithm"] = with_timeout(arm["algorithm"], self._timeout_s(benchmark))
+            best = get_path(self.controls[benchmark], f"{SYNC_BEST}.algorithm") or {}
+            for key in ("collective", "buckets"):
+                if key in best and key not in arm["algorithm"]:
+                    fastest = {f"algorithm.{key}": best[key]}
+                    if not any(rejection(data | {"arms": {name: arm}}, fastest | each) for each in tuned or [{}]):
+                        arm = with_values(arm, fastest)
         return {**data, "arms": {name: arm}}
 
     def _is_for_sgd(self, benchmark: str, arm: Sections) -> bool:
-        """Return whether the arm has settings for SGD, on a benchmark with a problem and an optimizer of its own."""
-        return benchmark in self.finalists and "optimizer" in arm and "name" not in arm["optimizer"]
+        """Return whether the arm has settings for SGD, on a benchmark with another optimizer."""
+        optimizer = self.benchmarks[benchmark]["optimizer"].get("name", "sgd")
+        return optimizer != "sgd" and "optimizer" in arm and "name" not in arm["optimizer"]
+
+    def _timeout_s(self, benchmark: str) -> float:
+        """Return the first timeout: that of the synchronous control if it has one, or else the time of a step."""
+        of_control = get_path(self.controls[benchmark], f"{SYNC_BEST}.{TIMEOUT}")
+        return float(of_control or round_significant(step_time_s(self.benchmarks[benchmark]), 2))
 
     def grid(self, benchmark: str, name: str, arm: Sections) -> Grid:
         """Return what is tuned. A value that `--set` or an entrant states is kept, except a built-in algorithm's."""
         data = self.scenario(benchmark, name, arm)
-        optimizer = Scenario.parse(data).arms[name].optimizer
-        assert optimizer is not None
-        assert not isinstance(optimizer.learning_rate, tuple)
+        parsed = Scenario.parse(data).arms[name]
+        assert parsed.optimizer is not None
+        assert not isinstance(parsed.optimizer.learning_rate, tuple)
         algorithm = arm["algorithm"]["name"]
         stated = self._stated(benchmark, name, arm)
 
-        grids = _benchmarks_file()["grids"] if self.predates(algorithm) else self.grids
-        listed = {} if name in self.controls[benchmark] else grids.get(algorithm, {})
-        main, momentum = _default_axes(listed, optimizer.name)
-        main = arm[TUNE] if TUNE in arm else _unless_set(main, stated, data)
-        momentum = _unless_set(momentum, stated, data)
-        if momentum.keys() == main.keys():
-            momentum = {}
-        is_heavy_ball = list(momentum.values()) == [MOMENTA] and "optimizer.beta1" not in momentum
+        def is_free(axis: Axis) -> bool:
+            keys = axis.points[0]
+            is_set = any(get_path(each, key) is not None for each in (stated, data) for key in keys)
+            return not is_set and not any(key in arm.get(TUNE, {}) for key in keys)
 
-        rate = optimizer.learning_rate
-        if optimizer.name == "sgd" and get_path(stated, LEARNING_RATE) is None:
-            rate *= self.rates.get(algorithm, 1)
-        return Grid(rate, main, momentum, is_heavy_ball)
+        own = [Axis.extended(key, values) for key, values in arm.get(TUNE, {}).items()]
+        listed = [Axis.extended(key, values) for key, values in self.grids.get(algorithm, {}).items()]
+        if name == SYNC_BACKUP:
+            listed = [_backup_axis(parsed.workers)]
+        parameters = own + list(filter(is_free, listed))
+        timeouts = list(filter(is_free, self._timeout_axes(benchmark, parsed)))
+        momenta = list(filter(is_free, self._momentum_axes(algorithm, parsed.optimizer.name)))
+
+        rate = parsed.optimizer.learning_rate
+        if parsed.optimizer.name == "sgd" and get_path(stated, LEARNING_RATE) is None:
+            rate *= self.rates.get(algorithm, 1) * (parsed.workers / 8) ** (1 / 3)
+        return Grid(rate, timeouts + parameters[:1], parameters[1:] + momenta)
+
+    def _timeout_axes(self, benchmark: str, arm: Arm) -> list[Axis]:
+        """Return the timeouts to try: if workers fail, and if a collective can go on without a slow worker."""
+        timeout_s = self._timeout_s(benchmark)
+        if self.benchmarks[benchmark].get("faults") and "timeout_s" in type(arm.algorithm).model_fields:
+            return [Axis.extended(TIMEOUT, [timeout_s / 2, timeout_s, 2 * timeout_s])]
+        waits = isinstance(arm.algorithm, WithCollective) and not arm.algorithm.goes_on_without(arm)
+        if waits and arm.compute.stragglers:
+            return [Axis.of(TIMEOUT, [timeout_s / 4, timeout_s / 2, timeout_s, None])]
+        return []
+
+    def _momentum_axes(self, algorithm: str, optimizer: str) -> list[Axis]:
+        if algorithm in self.momenta:
+            return [Axis.of(key, values) for key, values in self.momenta[algorithm].items()]
+        if optimizer == "sgd":
+            points: list[Sections] = [{MOMENTUM: value, NESTEROV: value > 0} for value in MOMENTA]
+            return [Axis(points, 0 if algorithm in self.stale else len(points) // 2)]
+        if optimizer in ("adam", "adamw"):
+            return [Axis.of("optimizer.beta1", MOMENTA)]
+        return []
 
     def _stated(self, benchmark: str, name: str, arm: Sections) -> Sections:
         """Return the sections of an entrant whose values are kept instead of tuned."""
         stated = {}
         if not self._is_for_sgd(benchmark, arm):
             stated["optimizer"] = arm.get("optimizer")
-        if arm != built_in().get(name):
+        if arm != built_in().get(name) and name not in self.controls[benchmark]:
             stated["algorithm"] = arm.get("algorithm")
             stated["topology"] = arm.get("topology")
         return stated
 
-    def score(self, benchmark: str, name: str, arm: Sections, folder: Path, first: Score | None = None) -> Score:
-        """Tune and evaluate an entrant. If it has a `first` score, the tuning is repeated with other seeds."""
+    def run(self, key: str, benchmark: str, name: str, arm: Sections, folder: Path, earlier: Scores) -> Score:
         data = self.scenario(benchmark, name, arm)
         error = rejection(data, {})
         if error:
             return Score(data, {}, [], [incompatibility(data) or error_summary(error)])
-        start = data.get("seed", 0) + data["repeats"]
-        if first:
-            start += self.trial_seeds
-        trial_seeds = range(start, start + self.trial_seeds)
-        score = tuned_score(data, self.grid(benchmark, name, arm), trial_seeds, first)
+        grid = self.grid(benchmark, name, arm)
+        screening_seed = data.get("seed", 0) + data["repeats"]
+        if key == SCREENING:
+            return screen(data, grid, screening_seed)
+        start = earlier[SCREENING].chosen
+        if start is None:
+            return earlier[SCREENING]
+        first = screening_seed + 1
+        score = tuned_score(data, grid, range(first, first + self.plans[benchmark]["trial_seeds"]), start)
         notes = []
         if self._is_for_sgd(benchmark, arm):
             notes.append("Its optimizer settings are for SGD, and do not apply here.")
@@ -197,102 +261,34 @@ class Rules:
         return score._replace(notes=list(dict.fromkeys([*score.notes, *notes])))
 
     def warnings(self) -> list[str]:
-        reason = "it has its own problem, target and optimizer, and --set changes one of these"
-        return [f"the benchmark {benchmark} is left out: {reason}" for benchmark in self.left_out]
+        return [f"the benchmark {benchmark} is left out: {reason}" for benchmark, reason in self.left_out.items()]
 
     def description(self) -> list[str]:
-        """Describe the tuning and the evaluation, in paragraphs."""
+        seeds = " or ".join(map(str, sorted({plan["trial_seeds"] for plan in self.plans.values()})))
         return [
-            f"On each benchmark, every entrant gets {TRIALS} trials on {self.trial_seeds} seeds: the values of its "
-            "main parameter at one momentum, and then two other momenta, each with a grid of learning rates. A grid is "
-            "widened while its best rate or main parameter lies at an edge. The time to the target on validation data "
-            "decides.",
-            "Other parameters are not tuned. Entrants get the collective that is fastest for all-reduce and, where "
-            "workers fail, its timeout. A shorter timeout would help those that wait for a neighbour in every step.",
-            "The chosen values run on held-out seeds. An entrant's time ends when its model reaches the target, and "
-            "includes one final average unless a node already holds that model. So do its bytes.",
-            "The shaded rows are controls: workers that never communicate, one worker with all the data, and "
-            "all-reduce with overlap. With a slow worker, all-reduce also runs without it, and with backup workers. "
-            "Where workers fail, all-reduce has no overlap. It never has Nesterov momentum, so an entrant may owe its "
-            "lead to these differences.",
-            "The default targets are reached early in training, and there are eight workers. The order may differ for "
-            "fully trained models, and with more workers.",
+            "The screening runs on one seed, for half of the time limit. It tunes the learning rate, the main "
+            f"parameter and the timeout. The best {FINALISTS} of each family, the controls and named entrants run in "
+            "full.",
+            f"The full search continues on {seeds} other seeds, and adds further parameters, Nesterov momentum or the "
+            "algorithm's own, and for sync_backup the number of backup workers. It changes one parameter at a time "
+            "while that helps. Timeouts are searched where workers fail, and for collectives where workers are slow. "
+            "All tuning uses validation data.",
+            "The shaded rows are controls: workers that never communicate, one worker with all the data, all-reduce "
+            "with overlap (sync_best), with backup workers, and without the slow workers and their data. Entrants get "
+            "the collective and the overlap of sync_best if they can use them.",
+            "The chosen values run on held-out seeds. A time includes one final average, unless a node already holds "
+            "the model.",
+            "The effect of a cause is the change in the fastest entrant's lead between two benchmarks that differ only "
+            "in that cause. The entrant and the controls are tuned on each.",
         ]
 
-    def work_s(self, arm: Arm, seeds: int) -> float:
-        """Estimate the processor time of `score`."""
-        return WORK_SHARE * cost(arm).work_s * (TRIALS * self.trial_seeds + seeds)
+    def work_s(self, benchmark: str, arm: Arm, seeds: int, in_full: bool) -> float:
+        finalists = FINALISTS * len(set(self.families.values()))
+        chance = 1 if in_full else finalists / len(self.families)
+        full_runs = RUNS_PER_TRIAL_SEED * self.plans[benchmark]["trial_seeds"] + RUNS_PER_SEED * seeds
+        return cost(arm).work_s * (SCREENING_RUNS + chance * full_runs)
 
 
-def _benchmarks_file() -> Any:
-    return read_scenario(Path(__file__).with_name("benchmarks.yaml"))
-
-
-def _default_axes(listed: Sections, optimizer: str) -> tuple[Sections, Sections]:
-    """Return the values of an algorithm's main parameter and of its momentum, each by its dotted key, or nothing.
-
-    Args:
-        listed: The algorithm's entry in `Rules.grids`: its main parameter, and then its own momentum, if it has one.
-        optimizer: The name of the optimizer, whose momentum is tuned otherwise.
-    """
-    axes = [{key: values} for key, values in listed.items()]
-    main = axes[0] if axes else {}
-    if len(axes) > 1:
-        return main, axes[1]
-    if optimizer in MOMENTUM_KEYS:
-        return main, {MOMENTUM_KEYS[optimizer]: MOMENTA}
-    return main, {}
-
-
-def _unless_set(axis: Sections, stated: Sections, benchmark: Sections) -> Sections:
-    """Return an axis of the grid, or nothing if the entrant or the benchmark sets its key."""
-    is_set = any(get_path(stated, key) is not None or get_path(benchmark, key) is not None for key in axis)
-    return {} if is_set else axis
-
-
-def _alone(data: Sections) -> Scenario:
-    """Return a benchmark's scenario with one arm that does not communicate."""
-    return Scenario.parse(data | {"arms": ALONE})
-
-
-def benchmark_scenarios(
-    config: Sections, size: str, changes: Mapping[str, Any], left_out: list[str]
-) -> dict[str, Sections]:
-    """Return the scenario of each benchmark in a file of benchmarks. Raises InputError if `changes` break one."""
-    benchmarks = {}
-    for benchmark, own_overrides in config["tasks"].items():
-        if benchmark in left_out:
-            continue
-        data = plain_copy(config["shared"])
-        for overrides in (config["sizes"][size]["set"], own_overrides, changes):
-            for key, value in overrides.items():
-                set_path(data, key, value, "--set")
-        checked = Scenario.parse({"probe": {"every_s": 1}} | data | {"arms": ALONE}, f"benchmark {benchmark}")
-        if not (checked.target and checked.until.gradient_steps and checked.repeats > 1):
-            raise InputError("--set: a ranking needs a target, until.gradient_steps and at least 2 repeats")
-        benchmarks[benchmark] = data
-    return benchmarks
-
-
-def _limit_by_time(data: Sections, changes: Mapping[str, Any], probes: int) -> None:
-    """Replace the limit on steps by the time in which workers that never wait take them, and set the probes.
-
-    With a limit on steps, an entrant that waits a lot would get more time than one that does not.
-    """
-    arm = _alone({"probe": {"every_s": 1}} | data).arms["alone"]
-    assert arm.until.gradient_steps is not None
-    equal = arm.compute.model_copy(update={"stragglers": ()})
-    step_s = mean_gradient_s(arm.model_copy(update={"compute": equal}), math.inf)
-    time_s = arm.until.time_s or round_significant(arm.until.gradient_steps / arm.workers * step_s, 2)
-    data["until"] |= {"time_s": time_s}
-    if not (arm.until.time_s and "until.gradient_steps" in changes):
-        del data["until"]["gradient_steps"]
-    every_s = round_significant(max(time_s / probes, step_s), 2)
-    data.setdefault("probe", {}).setdefault("every_s", every_s)
-
-
-def incompatibility(data: Sections) -> str | None:
-    """Return the reason why the algorithm of a scenario's only arm rejects the scenario, or None if it does not."""
-    shared = {key: value for key, value in data.items() if key in Settings.model_fields}
-    broken = violations(Arm, merged_arm(shared, next(iter(data["arms"].values()))))
-    return next((violation.rule for violation in broken if violation.path == ("algorithm",)), None)
+def _backup_axis(workers: int) -> Axis:
+    counts = sorted({max(1, int(share * workers)) for share in BACKUP_SHARES})
+    return Axis([{BACKUP: count} for count in counts], counts.index(max(1, workers // 4)))

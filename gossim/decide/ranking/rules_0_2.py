@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any
 
 from ...analysis.comparison import spent_to_target
 from ...analysis.controls.synchronous import with_timeout
@@ -23,9 +23,11 @@ from ...scenario.arm import Arm
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
 from ...scenario.yaml_file import read_scenario
+from .base import Asked, Stage, benchmark_scenario
 from .entrants import TUNE, built_in
-from .rules import Rules, benchmark_scenarios, incompatibility
-from .score import AT_TARGET, Score
+from .rules_0_3 import Rules03
+from .score import AT_TARGET, Score, Stored
+from .trials import incompatibility
 
 FACTORS = [2.0**power for power in range(-4, 5)]
 """The tuning grid, as multiples of the entrant's learning rate."""
@@ -42,15 +44,21 @@ MAX_S_PER_STEP = 1.0
 FLAWS = "there are no controls, the final average is free, and the entrants do not have equal optimizers"
 
 
-class Rules02(Rules):
+class Rules02(Rules03):
     """These rules consist of `benchmarks` and `trial_seeds` alone."""
-
-    RETUNES: ClassVar[bool] = False
 
     @classmethod
     def of(cls, size: str, changes: Mapping[str, Any]) -> Rules02:
         config = read_scenario(Path(__file__).with_name("benchmarks_0_2.yaml"))
-        return cls(benchmark_scenarios(config, size, changes, []), config["sizes"][size]["trial_seeds"])
+        of_size = config["sizes"][size]
+        benchmarks = {
+            name: benchmark_scenario(name, config["shared"], of_size["set"], own, changes)
+            for name, own in config["tasks"].items()
+        }
+        return cls(benchmarks, of_size["trial_seeds"])
+
+    def _retuning(self, asked: Asked, stored: Stored) -> Stage | None:
+        return None
 
     def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
         if entrants is None:
@@ -108,5 +116,5 @@ class Rules02(Rules):
             "the target on validation data. The best rate runs on held-out seeds.",
         ]
 
-    def work_s(self, arm: Arm, seeds: int) -> float:
+    def work_s(self, benchmark: str, arm: Arm, seeds: int, in_full: bool) -> float:
         return cost(arm).work_s * (len(FACTORS) * self.trial_seeds + seeds)

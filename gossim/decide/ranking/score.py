@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...analysis.significance import Standing, Times, standings
+from ...analysis.significance import Standing, Times, median, standings
 from ...analysis.summary import TIME_TO_MODEL
 from ...analysis.target import missed_until_s
 from ...scenario.overrides import Sections
@@ -20,7 +20,15 @@ AT_TARGET = ("time_s", "gradient_steps", "bytes_sent")
 BYTES_TO_MODEL = "bytes_to_model"
 
 LEADERS = 10
-"""The number of leading entrants of a benchmark whose tuning is repeated with other seeds."""
+"""Under the rules of gossim 0.3, the number of leading entrants of a benchmark whose tuning is repeated."""
+
+SCREENING = "screening"
+SCORE = "score"
+RETUNED = "retuned"
+KEYS = (SCREENING, SCORE, RETUNED)
+"""The results that an entry can have: from the screening, from the full search, and from a repeated search."""
+
+FINAL_LOSS = "final_loss"
 
 
 class Score(NamedTuple):
@@ -30,6 +38,7 @@ class Score(NamedTuple):
         scenario: The scenario that ran on the held-out seeds.
         spent: For each of `AT_TARGET`, its value by seed, or NaN where the target was missed. Likewise for the time and
             the bytes with the final average, except under the rules of gossim 0.2. Empty if the entrant cannot run.
+            A screening has only the `time_s` and the `FINAL_LOSS` of its best trial, on validation data.
         curves: For each seed, the probe times and the values of the target's metric.
         notes: The reason why the entrant cannot run, or the warnings and errors of its runs.
         trials: The values that were tried, by dotted key, in the order of the search.
@@ -76,7 +85,22 @@ class Score(NamedTuple):
 Scores = Mapping[str, Score]
 """The scores on one benchmark, by entrant."""
 
+Stored = Mapping[str, Mapping[str, Scores]]
+"""All results of a ranking, by their key in `KEYS`, benchmark and entrant."""
+
 
 def order(scores: Scores) -> list[Standing]:
     """Return the entrants that can run, by their median time. Each is compared with the first."""
     return standings({name: score.times() for name, score in scores.items() if score.spent})
+
+
+def screening_key(screening: Score) -> tuple[float, float]:
+    """Return the sort key of a screening: its time to the target, and then the final loss if it missed."""
+    time_s = median(screening.spent["time_s"])
+    return time_s, screening.spent[FINAL_LOSS][0] if time_s == math.inf else 0.0
+
+
+def screening_order(screenings: Scores) -> list[str]:
+    """Return the entrants that can run, the best in the screening first. Ties are in alphabetical order."""
+    names = sorted(name for name, screening in screenings.items() if screening.spent)
+    return sorted(names, key=lambda name: screening_key(screenings[name]))

@@ -1,224 +1,182 @@
-"""Tune one entrant on trial seeds, and evaluate its best values on the held-out seeds. Every run stops at the target.
+"""The search of one entrant's values: a coarse screening, and a full search that continues from its choice.
 
-The search tries the values of the main parameter at the middle momentum, and then the other momenta at the best of
-these. Each point has a grid of learning rates, because runs that differ only in their rate share a clock.
+Both change one parameter at a time, and move along its values while that helps. Each value gets three learning rates,
+because runs that differ only in their rate share a clock.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-import numpy as np
-
-from ...analysis.final_average import charge_among
-from ...analysis.summary import TIME_TO_MODEL
-from ...errors import InputError
 from ...formatting import round_significant
-from ...runner.tuning.early_stopping import UNBOUNDED, TrialBatch, TrialProgress, run_batch_locally
-from ...runner.tuning.search import SortKey, trial_criteria
-from ...runner.tuning.widening import MAX_ROUNDS, beyond, edge
-from ...scenario.arm import Arm
-from ...scenario.overrides import LEARNING_RATE, Sections, plain_copy, set_path
-from ...scenario.scenario import Scenario
-from ...scenario.warnings import scenario_warnings
-from .score import AT_TARGET, BYTES_TO_MODEL, Score
+from ...runner.tuning.widening import MAX_ROUNDS, beyond
+from ...scenario.overrides import LEARNING_RATE, Sections
+from .score import FINAL_LOSS, Score
+from .trials import Trials, evaluate, rejection, with_values
 
-TRIALS = 30
-"""Every entrant's trials before any widening. One with fewer parameters has more learning rates at each point."""
+SCREENING_RATE_STEP = 2.0
+RATE_STEP = 1.4
+"""The factor between neighbouring learning rates."""
 
-RATE_STEP = 1.5
-"""The factor by which a grid of learning rates is widened."""
+SCREENING_SHARE = 0.5
+"""The time limit of the screening, relative to that of the benchmark."""
 
-RATE_STEPS = 2.5
-"""The learning rates at a point extend this many factors of `RATE_STEP` to either side of their centre."""
+EXTENSIONS = 4
+"""The number of values by which a list of numbers is continued at each end."""
 
-CLUSTER_SECTIONS = ("compute", "network", "faults")
-"""A benchmark describes its cluster for all entrants, so warnings that one does not use a part of it are omitted."""
+MOMENTUM = "optimizer.momentum"
+
+
+class Axis(NamedTuple):
+    """The values of one parameter in order, each by dotted key, and the index of the one at which the search starts."""
+
+    points: list[Sections]
+    start: int
+
+    @classmethod
+    def of(cls, key: str, values: Sequence[Any]) -> Axis:
+        """Return the axis that starts at the middle of these values."""
+        return cls([{key: value} for value in values], len(values) // 2)
+
+    @classmethod
+    def extended(cls, key: str, values: Sequence[Any]) -> Axis:
+        """Like `of`, but numbers are sorted and continued at both ends. A single number continues by doubling."""
+        if not all(type(value) in (int, float) for value in values):
+            return cls.of(key, values)
+        ladder = sorted(values)
+        middle = ladder[len(ladder) // 2]
+        if len(ladder) == 1:
+            ladder.append(2 * middle)
+        for end in (max, min):
+            for _ in range(EXTENSIONS):
+                further = beyond(ladder, end(ladder))
+                if further is not None and further > 0:
+                    ladder = sorted([*ladder, further])
+        return cls([{key: value} for value in ladder], ladder.index(middle))
 
 
 class Grid(NamedTuple):
     """What is tuned for one entrant.
 
     Attributes:
-        rate: The centre of the first learning rates.
-        main: The values of the main parameter by its dotted key, or nothing. Numbers are widened like the rates.
-        momentum: The values of the momentum by its dotted key, or nothing.
-        is_heavy_ball: Whether a momentum β lengthens the steps. The rates are then multiplied by 1 − β.
+        rate: The first learning rate. If the search tries a momentum β in the optimizer, it is multiplied by 1 − β.
+        screened: The axes of both the screening and the full search.
+        others: The axes that only the full search moves along.
     """
 
     rate: float
-    main: dict[str, list[Any]]
-    momentum: dict[str, list[float]]
-    is_heavy_ball: bool
+    screened: list[Axis]
+    others: list[Axis]
 
 
-def with_values(arm: Sections, values: Mapping[str, Any]) -> Sections:
-    """Return a copy of an arm with these values, by dotted key."""
-    changed: Sections = plain_copy(arm)
-    for key, value in values.items():
-        set_path(changed, key, value, "tune")
-    return changed
+def screen(data: Sections, grid: Grid, seed: int) -> Score:
+    """Tune the only arm of a valid scenario coarsely, and return the result of its best trial."""
+    until = data["until"] | {"time_s": SCREENING_SHARE * data["until"]["time_s"]}
+    point: Sections = {}
+    for axis in (*grid.screened, *grid.others):
+        candidates = [axis.points[axis.start], *axis.points]
+        point |= next((each for each in candidates if not rejection(data, point | each)), {})
+    search = _Search(Trials(data | {"until": until}, range(seed, seed + 1)), point, grid.rate, SCREENING_RATE_STEP)
+    chosen = search.run(grid.screened)
+    trials = search.trials
+    if chosen is None or trials.best is None:
+        return Score(data, {}, [], [trials.failure()], trials.tried)
+    misses, time_s, loss = trials.best
+    spent = {"time_s": [math.nan if misses else time_s], FINAL_LOSS: [loss if misses else math.nan]}
+    return Score(trials.data, spent, [], [], trials.tried, chosen)
 
 
-def rejection(data: Sections, values: Mapping[str, Any]) -> InputError | None:
-    """Return why the only arm of a scenario is invalid with these values, or None if it is valid."""
-    try:
-        arms = {name: with_values(arm, values) for name, arm in data["arms"].items()}
-        Scenario.parse(data | {"arms": arms})
-    except InputError as error:
-        return error
-    return None
-
-
-def tuned_score(data: Sections, grid: Grid, trial_seeds: range, known: Score | None = None) -> Score:
-    """Tune the only arm of a valid scenario, and evaluate it.
+def tuned_score(data: Sections, grid: Grid, trial_seeds: range, start: Sections) -> Score:
+    """Tune the only arm of a valid scenario in full, and evaluate it on the scenario's seeds.
 
     Args:
-        data: The scenario, with the held-out seeds.
+        data: The scenario.
         grid: What to tune.
         trial_seeds: The seeds of the trials.
-        known: An earlier score of this scenario. Its runs are reused if the same values are chosen.
+        start: The values that the screening chose.
     """
     ((name, arm),) = data["arms"].items()
-    tuning = _Tuning(data, grid, trial_seeds)
-    chosen = tuning.run()
+    point = {key: value for key, value in start.items() if key != LEARNING_RATE}
+    search = _Search(Trials(data, trial_seeds), point, start[LEARNING_RATE] / _shrink(point), RATE_STEP)
+    chosen = search.run([*grid.screened, *grid.others])
+    trials = search.trials
     if chosen is None:
-        return Score(data, {}, [], [tuning.error or "It diverged with every value that was tried."], tuning.trials)
-    data = data | {"arms": {name: with_values(arm, chosen)}}
-    if known and known.scenario == data:
-        return known._replace(trials=tuning.trials)
-    score = evaluate(data)
-    return score._replace(notes=[*tuning.notes, *score.notes], trials=tuning.trials, chosen=chosen)
+        return Score(data, {}, [], [trials.failure()], trials.tried)
+    score = evaluate(data | {"arms": {name: with_values(arm, chosen)}})
+    return score._replace(notes=[*search.notes, *trials.notes(), *score.notes], trials=trials.tried, chosen=chosen)
 
 
-def evaluate(data: Sections) -> Score:
-    """Run the only arm of a scenario on its seeds, each until the target."""
-    scenario = Scenario.parse(data)
-    ((name, arm),) = scenario.arms.items()
-    assert scenario.target is not None
-    result = run_batch_locally(scenario, TrialBatch([name], "train_loss", stops_losers=False))
-    trials = {seed: result.trials[name, seed] for seed in scenario.seeds}
-    rows = [_spent(arm, scenario.target.measure, seed, trial) for seed, trial in trials.items()]
-    spent = {column: [row[column] for row in rows] for column in rows[0]}
-    curves = [np.transpose(trial.curve).tolist() for trial in trials.values()]
-    errors = [f"Seed {seed}: {trial.error}" for seed, trial in trials.items() if trial.error]
-    warnings = [str(warning) for warning in scenario_warnings(scenario) if warning.path[0] not in CLUSTER_SECTIONS]
-    return Score(data, spent, curves, warnings + errors)
+def _shrink(point: Sections) -> float:
+    """Return the factor on the learning rate that makes up for the longer steps with momentum."""
+    return float(1 - point.get(MOMENTUM, 0))
 
 
-def _spent(arm: Arm, measure: str, seed: int, trial: TrialProgress) -> dict[str, float]:
-    """Return what one run has spent at the target, and with the final average. All values are NaN if it missed."""
-    probe = trial.at_target
-    if not probe:
-        return dict.fromkeys([*AT_TARGET, TIME_TO_MODEL, BYTES_TO_MODEL], math.nan)
-    charge = charge_among(arm, measure, seed, probe, trial.members)
-    spent = {column: probe[column] for column in AT_TARGET}
-    spent[TIME_TO_MODEL] = probe["time_s"] + charge.time_s
-    spent[BYTES_TO_MODEL] = probe["bytes_sent"] + charge.bytes_sent
-    return spent
-
-
-def _factors(centre: float, count: int) -> list[float]:
-    return [centre * RATE_STEP**power for power in np.linspace(-RATE_STEPS, RATE_STEPS, count).tolist()]
-
-
-class _Best(NamedTuple):
-    """The best trial so far: its sort key, its point, and its learning rate relative to the centre of the grid."""
-
-    key: SortKey
-    point: Sections
-    factor: float
-
-
-class _Tuning:
-    """The search of one grid.
+class _Search:
+    """A search that starts at a point and a rate.
 
     Attributes:
-        trials: The values tried so far.
+        point: The best values so far, without the learning rate.
+        power: The best learning rate so far is `rate` · `step` ** `power`, before `_shrink`.
         notes: Doubts about the choice.
-        error: The first error of a trial, other than divergence.
     """
 
-    def __init__(self, data: Sections, grid: Grid, seeds: range):
-        self.data = data
-        self.grid = grid
-        self.trials: list[Sections] = []
+    def __init__(self, trials: Trials, point: Sections, rate: float, step: float):
+        self.trials = trials
+        self.point = point
+        self.rate = rate
+        self.step = step
+        self.power = 0
         self.notes: list[str] = []
-        self.error = ""
-        self.loss, target = trial_criteria(Scenario.parse(data))
-        self.shared = data | {"seed": seeds[0], "repeats": len(seeds), "target": target}
-        self.best: _Best | None = None
 
-    def run(self) -> Sections | None:
+    def run(self, axes: Sequence[Axis]) -> Sections | None:
         """Return the best values, or None if every trial has diverged or failed."""
-        mains = self._points(self.grid.main)
-        momenta = self._points(self.grid.momentum)
-        middle = momenta.pop(len(momenta) // 2)
-        count = TRIALS // (len(mains) + len(momenta))
-        main_key = next(iter(self.grid.main), None)
-        self._search([main | middle for main in mains], _factors(1, count), main_key)
-        if self.best is None:
-            return None
-        if momenta:
-            remaining = TRIALS - count * len(mains)
-            factors = _factors(self.best.factor, remaining // len(momenta))
-            self._search([self.best.point | momentum for momentum in momenta], factors, None)
-        misses, _, _ = self.best.key
-        if misses == self.shared["repeats"]:
-            self.notes.append(f"No trial reached the target, so the final {self.loss.replace('_', ' ')} decided.")
-        return self._values(self.best.point, self.best.factor)
+        for axis in axes or [Axis([], 0)]:
+            self._move_along(axis)
+            if self.trials.best is None:
+                return None
+        return self._values(self.point, self.power)
 
-    def _points(self, axis: Mapping[str, Sequence[Any]]) -> list[Sections]:
-        """Return the values of a parameter that the benchmark allows, or one empty point if there are none."""
-        points = [{key: value} for key, values in axis.items() for value in values]
-        return [point for point in points if not rejection(self.data, point)] or [{}]
-
-    def _values(self, point: Sections, factor: float) -> Sections:
-        shrink = 1
-        if self.grid.is_heavy_ball:
-            shrink -= sum(point.get(key, 0) for key in self.grid.momentum)
-        return point | {LEARNING_RATE: round_significant(self.grid.rate * factor * shrink, 3)}
-
-    def _search(self, points: list[Sections], factors: list[float], key: str | None) -> None:
-        """Try each point with each factor. Widen the factors, and the values of `key`, while the best is at an edge."""
+    def _move_along(self, axis: Axis) -> None:
+        """Try the neighbours of the best value and of the best rate, until all of them are worse."""
         for _ in range(1 + MAX_ROUNDS):
-            centre = math.sqrt(min(factors) * max(factors))  # first, because it stops the others soonest, and wins ties
-            by_distance = sorted(factors, key=lambda factor: round(abs(math.log(factor / centre)), 9))
-            self._race([(point, factor) for factor in by_distance for point in points])
-            if self.best is None and not self.error:  # all have diverged
-                factors.append(min(factors) / RATE_STEP**RATE_STEPS)
-            elif self.best is None or self.best.point not in points:
+            places = self._untried(axis)
+            if not places:
                 return
-            elif side := edge(factors, self.best.factor):
-                factors.append(self.best.factor * (RATE_STEP if side == "highest" else 1 / RATE_STEP))
-            elif further := self._beyond(points, key):
-                points.append(further)
-            else:
-                return
-        self.notes.append(f"The best value was still at an edge of the grid after it was widened {MAX_ROUNDS} times.")
+            winner = self.trials.race([self._values(*place) for place in places])
+            if winner is not None:
+                self.point, self.power = places[winner]
+            elif self.trials.best is None and not self.trials.error:  # all have diverged
+                self.power -= 3
+        if self._untried(axis):
+            self.notes = [f"The search ended after {MAX_ROUNDS} moves, while its result was still improving."]
 
-    def _beyond(self, points: Sequence[Sections], key: str | None) -> Sections | None:
-        """Return the next point if the best value of `key` lies at an edge, and the benchmark allows a further one."""
-        if self.best is None or key is None or key not in self.best.point:
-            return None
-        value = beyond([point[key] for point in points], self.best.point[key])
-        if value is None or rejection(self.data, {key: value}):
-            return None
-        return self.best.point | {key: value}
+    def _untried(self, axis: Axis) -> list[tuple[Sections, int]]:
+        """Return the next trials. The best values so far come first, because the first wins a tie."""
+        powers = [self.power, self.power - 1, self.power + 1]
+        places = [(self.point, power) for power in powers]
+        places = [place for place in places if self._values(*place) not in self.trials.tried]
+        if len(places) == 1:  # the best rate lies at an edge, and a second one beyond it costs little
+            _, power = places[0]
+            places.append((self.point, 2 * power - self.power))
+        for point in self._neighbours(axis):
+            if not any(point.items() <= values.items() for values in self.trials.tried):
+                places += [(point, power) for power in powers]
+        return places
 
-    def _race(self, places: Sequence[tuple[Sections, float]]) -> None:
-        """Run those of these points and factors that have not been tried, and update the best."""
-        todo = {str(number): place for number, place in enumerate(places) if self._values(*place) not in self.trials}
-        (arm,) = self.data["arms"].values()
-        arms = {name: with_values(arm, self._values(*place)) for name, place in todo.items()}
-        batch = TrialBatch(list(arms), self.loss, self.best.key if self.best else UNBOUNDED)
-        result = run_batch_locally(Scenario.parse(self.shared | {"arms": arms}, "the trials"), batch)
-        for name, place in todo.items():
-            self.trials.append(self._values(*place))
-            key = result.keys[name]
-            if key and (self.best is None or key < self.best.key):
-                self.best = _Best(key, *place)
-        if not self.error:
-            self.error = next((trial.error for trial in result.trials.values() if trial.has_failed), "")
+    def _neighbours(self, axis: Axis) -> list[Sections]:
+        """Return the nearest valid points on both sides of the best one."""
+        index = next((index for index, each in enumerate(axis.points) if each.items() <= self.point.items()), None)
+        if index is None:
+            return []
+        neighbours = []
+        for side in (reversed(axis.points[:index]), axis.points[index + 1 :]):
+            points = (self.point | each for each in side)
+            nearest = next((point for point in points if not rejection(self.trials.data, point)), None)
+            if nearest is not None:
+                neighbours.append(nearest)
+        return neighbours
+
+    def _values(self, point: Sections, power: int) -> Sections:
+        return point | {LEARNING_RATE: round_significant(self.rate * self.step**power * _shrink(point), 3)}

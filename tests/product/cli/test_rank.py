@@ -1,7 +1,8 @@
-"""`gossim rank`: equal tuning budgets, reuse of stored runs, and a page that matches the runs."""
+"""`gossim rank`: reuse of stored runs, and a page that matches the runs."""
 
 from __future__ import annotations
 
+import base64
 import html
 import json
 import re
@@ -12,6 +13,7 @@ import gossim
 from gossim.analysis import per_seed
 from support.commands import gossim_command
 from support.files import read_yaml
+from support.rankings import keep_benchmarks
 
 TINY = [
     "--small",
@@ -19,7 +21,8 @@ TINY = [
     "--out=r",
     "--set=until.gradient_steps=64",
     "--set=repeats=2",
-    "--set=target.test_loss=2.27",
+    "--set=target.hold_probes=1",
+    "--set=target.test_loss=2.3",
 ]
 
 CUSTOM_MODULE = """
@@ -39,39 +42,32 @@ class Idle(gossim.Algorithm):
 
 @pytest.fixture(autouse=True)
 def fewer_runs(monkeypatch):
-    """Keep two benchmarks, five trials and two leaders, and shorten the choice of the controls."""
-
-    def read(file):
-        config = read_yaml(file.read_text())
-        return config | {"tasks": {name: config["tasks"][name] for name in ("slow_worker", "failures", "transformer")}}
-
-    monkeypatch.setattr("gossim.decide.ranking.rules.read_scenario", read)
-    monkeypatch.setattr("gossim.analysis.controls.synchronous.SAMPLE_STEPS", 32)
-    monkeypatch.setattr("gossim.analysis.controls.synchronous.BUCKET_COUNTS", (4,))
-    monkeypatch.setattr("gossim.decide.ranking.search.TRIALS", 5)
+    """Keep two benchmarks, and shorten the searches."""
+    keep_benchmarks(monkeypatch, "slow_worker", "failures", "transformer", trial_seeds=1, without=[])
     monkeypatch.setattr("gossim.decide.ranking.search.MAX_ROUNDS", 0)
-    monkeypatch.setattr("gossim.decide.ranking.directory.LEADERS", 2)
 
 
 @pytest.mark.system
 def test_a_custom_algorithm_extends_a_stored_ranking(tmp_path, monkeypatch):
     first = gossim_command("rank", "dpsgd", *TINY, cwd=tmp_path)
-    assert re.match(r"10 tuned runs: about \S+ CPU hours", first.stdout), first.stderr
+    assert re.match(r"11 tuned runs: about \S+ CPU hours", first.stdout), first.stderr
     assert "the benchmark transformer is left out" in first.stderr
-    assert first.stdout.count("tuned again") == 4
+    assert first.stdout.count("screened") == 11
     assert first.stdout.count("cannot tell the algorithms apart") == 2  # two seeds resolve nothing
     stored = tmp_path / "r/slow_worker/dpsgd.json"
     written = stored.read_text()
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine/idle.py").write_text(CUSTOM_MODULE)
     with monkeypatch.context() as later_version:
-        later_version.delattr("gossim.decide.ranking.rules.read_scenario")  # the stored rules suffice
+        later_version.delattr("gossim.decide.ranking.rules.benchmarks_file")  # the stored rules suffice
         output = gossim_command("rank", "dpsgd", "mine", *TINY, cwd=tmp_path).stdout
     assert stored.read_text() == written
-    for line in ("2/2 Idle, failures: cannot run: has <no> answer", "idle.py, line 9: AssertionError"):
+    for line in ("1/1 Idle, failures: cannot run: has <no> answer", "idle.py, line 9: AssertionError"):
         assert line in output
     page = (tmp_path / "r/ranking.html").read_text()
     assert "<no>" not in page
+    assert "to test loss 2.3. Predicting by the frequency of the classes gives 2.3" in page
+    assert base64.b64encode((tmp_path / "r/ranking.png").read_bytes()).decode() in page
     assert {*re.findall('href="#(.*?)"', page)} <= {*re.findall('id="(.*?)"', page)}
     shown = re.search('id="failures-dpsgd".*?<pre>(.*?)</pre>', page, re.S)[1]
     again = per_seed(gossim.run(read_yaml(html.unescape(shown))))
@@ -79,7 +75,7 @@ def test_a_custom_algorithm_extends_a_stored_ranking(tmp_path, monkeypatch):
     assert spent["time_to_model_s"] == pytest.approx(again["time_to_model_s"].tolist(), rel=0, abs=0, nan_ok=True)
     assert again["time_to_model_s"].notna().any()
     only_control = gossim_command("rank", "sync_backup", "--force", *TINY, cwd=tmp_path).stdout
-    assert only_control.startswith("1 tuned runs")
+    assert only_control.startswith("2 tuned runs")
     assert "with different rules" in gossim_command("rank", "--small", "--out=r", cwd=tmp_path).stderr
     (tmp_path / "mine/idle.py").write_text(CUSTOM_MODULE + "\nCHANGED = 1\n")
     (tmp_path / "mine/dpsgd.yaml").write_text("algorithm: {name: dpsgd, local_steps: 3}")

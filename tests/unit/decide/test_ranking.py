@@ -1,38 +1,33 @@
-"""A ranking gives every entrant the same search, its shortened runs equal full ones, and its sentences are sound."""
+"""A ranking finds known optima, selects by its rules, and says only what its scores show."""
 
 from __future__ import annotations
 
 import math
+from collections import Counter
 
 import numpy as np
 import pytest
+from scipy.stats import spearmanr
 
 import gossim
 from gossim.algorithms import ALGORITHMS
-from gossim.analysis import per_seed
-from gossim.decide.ranking import findings, search
+from gossim.analysis import load_dataset, per_seed
+from gossim.decide.ranking import findings, search, trials
+from gossim.decide.ranking.base import Stage
+from gossim.decide.ranking.baseline import trivial_baseline, trivial_scores
+from gossim.decide.ranking.benchmarks import alone, benchmark_scenarios, benchmarks_file
+from gossim.decide.ranking.chart import draw_chart
 from gossim.decide.ranking.entrants import built_in
-from gossim.decide.ranking.rules import ADDED_SINCE_0_3, Rules
-from gossim.decide.ranking.rules_0_2 import Rules02
-from gossim.decide.ranking.score import AT_TARGET, Score, order
-from gossim.decide.ranking.search import TRIALS, Grid, evaluate, rejection, tuned_score, with_values
+from gossim.decide.ranking.leads import attribution, leads
+from gossim.decide.ranking.rules import Rules
+from gossim.decide.ranking.score import AT_TARGET, FINAL_LOSS, KEYS, SCORE, SCREENING, Score, order
+from gossim.decide.ranking.search import RATE_STEP, Axis, Grid, screen, tuned_score
+from gossim.decide.ranking.trials import evaluate, rejection, with_values
+from gossim.problems.data import Dataset
 from gossim.runner.tuning.early_stopping import BatchResult
+from support.rankings import MOMENTUM, PERIOD, QUADRATIC, RATE, bowl, keep_benchmarks
 
-RATE, MOMENTUM, PERIOD = "optimizer.learning_rate", "optimizer.momentum", "algorithm.period"
-
-QUADRATIC = {
-    "workers": 3,
-    "repeats": 2,
-    "until": {"time_s": 3},
-    "target": {"train_loss": 0.5},
-    "problem": {"model": {"name": "quadratic", "dim": 4, "condition_number": 4.0, "gradient_noise": 0.5}},
-    "optimizer": {"learning_rate": 0.05},
-    "compute": {"time_s": {"distribution": "lognorm", "s": 0.25, "scale": 0.1}},
-    "network": {"latency_s": 0.02, "bandwidth_bytes_per_s": 1000, "sharing": "fair"},
-    "probe": {"every_s": 0.2},
-    "arms": {"a": {"algorithm": {"name": "local_sgd", "period": 2}}},
-}
-FULL = Grid(0.1, {PERIOD: [2, 4, 8]}, {MOMENTUM: [0.0, 0.6, 0.9]}, True)
+GRID = Grid(0.1, [Axis.extended(PERIOD, [2, 4, 8])], [Axis.of(MOMENTUM, [0.0, 0.5, 0.8, 0.9, 0.95])])
 
 
 @pytest.mark.parametrize(
@@ -65,88 +60,202 @@ def test_warnings_about_the_entrant_become_notes():
     assert "has no effect" in note
 
 
-def searched(monkeypatch, grid, time_of):
-    """Tune on a known function of the period, the momentum and the rate, in place of races."""
+# The search.
 
-    def race(scenario, heat):
+
+def searched(monkeypatch, time_of):
+    """Screen and tune on a known function of the period, the momentum and the rate, in place of races."""
+
+    def race(scenario, batch):
         arms = scenario.arms.items()
         times = {n: time_of(a.algorithm.period, a.optimizer.momentum, a.optimizer.learning_rate) for n, a in arms}
         return BatchResult({name: time_s and (0, time_s, 0) for name, time_s in times.items()}, {})
 
-    monkeypatch.setattr(search, "run_batch_locally", race)
+    monkeypatch.setattr(trials, "run_batch_locally", race)
     monkeypatch.setattr(search, "evaluate", lambda data: Score(data, {"time_s": [1]}, [], []))
-    return tuned_score(QUADRATIC, grid, range(2, 4))
+    screening = screen(QUADRATIC, GRID, 2)
+    return tuned_score(QUADRATIC, GRID, range(3, 5), screening.chosen) if screening.chosen else screening
 
 
-def bowl(best_period, best_momentum, best_step):
-    return lambda period, momentum, rate: (
-        1
-        + math.log(period / best_period) ** 2
-        + (momentum - best_momentum) ** 2
-        + math.log(rate / (1 - momentum) / best_step) ** 2
-    )
+@pytest.mark.parametrize(("period", "momentum", "step"), [(4, 0.8, 0.1), (32, 0.95, 1.3), (1, 0.0, 0.004)])
+def test_the_search_finds_a_distant_optimum(period, momentum, step, monkeypatch):
+    score = searched(monkeypatch, bowl(period, momentum, step))
+    assert (score.chosen[PERIOD], score.chosen[MOMENTUM], score.notes) == (period, momentum, [])
+    assert abs(math.log(score.chosen[RATE] / (1 - momentum) / step, RATE_STEP)) < 0.51
 
 
-@pytest.mark.parametrize(
-    "grid",
-    [FULL, FULL._replace(main={}), FULL._replace(momentum={}), FULL._replace(main={}, momentum={})],
-    ids=["both", "momentum", "main", "neither"],
-)
-def test_every_entrant_gets_the_same_number_of_trials(grid, monkeypatch):
-    assert len(searched(monkeypatch, grid, bowl(4, 0.6, 0.1)).trials) == TRIALS
+@pytest.mark.slow
+def test_the_search_says_if_it_ends_while_improving_or_finds_nothing(monkeypatch):
+    assert "still improving" in searched(monkeypatch, lambda period, momentum, rate: 1 / rate).notes[0]
+    assert searched(monkeypatch, lambda period, momentum, rate: 1 / rate if rate < 0.001 else None).spent
+    assert not searched(monkeypatch, lambda period, momentum, rate: None).spent
 
 
-def test_the_search_widens_until_it_brackets_a_distant_optimum(monkeypatch):
-    score = searched(monkeypatch, FULL, bowl(32, 0.9, 0.6))
-    assert (score.chosen[PERIOD], score.chosen[MOMENTUM], score.notes) == (32, 0.9, [])
-    assert score.chosen[RATE] == pytest.approx(0.06, rel=0.25)
+def test_no_trial_sees_test_data_or_an_evaluation_seed(monkeypatch):
+    keep_benchmarks(monkeypatch, "even")
+    rules = Rules.of("small", {})
+    seen = set()
 
+    def race(scenario, batch):
+        seen.update((scenario.target.words, seed) for seed in scenario.seeds)
+        return BatchResult(dict.fromkeys(scenario.arms, (0, 1.0, 0)), {})
 
-def test_the_search_says_if_it_ends_at_an_edge_or_finds_nothing(monkeypatch):
-    grid = FULL._replace(main={}, momentum={})
-    assert "still at an edge" in searched(monkeypatch, grid, lambda period, momentum, rate: 1 / rate).notes[0]
-    assert searched(monkeypatch, grid, lambda period, momentum, rate: 1 / rate if rate < 0.01 else None).spent
-    assert not searched(monkeypatch, grid, lambda period, momentum, rate: None).spent
+    monkeypatch.setattr(trials, "run_batch_locally", race)
+    monkeypatch.setattr(search, "evaluate", lambda data: Score(data, {}, [], []))
+    entry = ("even", "sync_best", rules.controls["even"]["sync_best"], None)
+    score = rules.run(SCORE, *entry, {SCREENING: rules.run(SCREENING, *entry, {})})
+    final = gossim.load(score.scenario)
+    assert final.target.words == "test accuracy 0.9 for 3 probes"
+    assert {words for words, _ in seen} == {"validation accuracy 0.9 for 3 probes"}
+    assert min(seed for _, seed in seen) > max(final.seeds)
 
 
 @pytest.mark.slow
 def test_the_search_chooses_the_best_of_its_trials_run_in_full():
-    score = tuned_score(QUADRATIC, FULL, range(2, 4))
+    score = tuned_score(QUADRATIC, GRID, range(2, 4), screen(QUADRATIC, GRID, 4).chosen)
     arms = {str(number): with_values(QUADRATIC["arms"]["a"], values) for number, values in enumerate(score.trials)}
     runs = per_seed(gossim.run(QUADRATIC | {"seed": 2, "arms": arms}, quiet=True))
     times = runs["time_to_target_s"].fillna(math.inf).groupby(runs["arm"]).mean()
     assert times[str(score.trials.index(score.chosen))] == pytest.approx(times.min())
 
 
+# The rules.
+
+
+def keys_of(grid):
+    return {key for axis in grid.screened + grid.others for key in axis.points[0]}
+
+
 @pytest.mark.slow
-def test_each_algorithm_has_one_entry_whose_values_are_all_valid():
+def test_the_controls_get_every_axis_and_each_entrant_has_valid_values(monkeypatch):
+    keep_benchmarks(monkeypatch, *benchmarks_file()["benchmarks"])
     rules = Rules.of("small", {})
-    entries = rules.entries("even", None)
-    assert {arm["algorithm"]["name"] for arm in entries.values()} == set(ALGORITHMS)
-    assert set(entries) - set(ALGORITHMS) == {"no_communication", "one_worker", "sync_best"}
-    for name, arm in (entries | built_in()).items():
-        grid, data = rules.grid("even", name, arm), rules.scenario("even", name, arm)
-        assert bool(grid.momentum) != name.endswith("_momentum")
-        assert grid.main or name in ("ringleader", "sgd", *rules.controls["even"])
-        assert not any(rejection(data, {key: v}) for key, values in (grid.main | grid.momentum).items() for v in values)
+    assert {arm["algorithm"]["name"] for arm in rules.entries("even", None).values()} == set(ALGORITHMS)
+    for benchmark, controls in rules.controls.items():
+        for name, arm in controls.items():
+            keys = keys_of(rules.grid(benchmark, name, arm))
+            assert {MOMENTUM, "optimizer.nesterov"} <= keys
+            assert ("algorithm.backup" in keys) == (name == "sync_backup")
+    for name in ("sync_best", "sync_backup", "diloco", "adpsgd"):
+        assert "algorithm.timeout_s" in keys_of(rules.grid("failures", name, rules.entries("failures", None)[name]))
+    assert rules.controls["failures"]["sync_best"]["algorithm"]["buckets"]
+    for name, arm in built_in().items():
+        data = rules.scenario("even_64", name, arm)
+        grid = rules.grid("even_64", name, arm)
+        assert (MOMENTUM in keys_of(grid)) != (name.endswith("_momentum") or name in rules.momenta)
+        assert not any(rejection(data, axis.points[axis.start]) for axis in grid.screened + grid.others)
     stated = {"algorithm": {"name": "diloco", "period": 20, "outer": {"learning_rate": 0.7}}}
-    assert rules.grid("even", "mine", stated).main == {}
-    assert rules.grid("even", "mine", stated | {"tune": {PERIOD: [5, 20, 80]}}).main == {PERIOD: [5, 20, 80]}
-    for benchmark, optimizer in (("even", "adam"), ("transformer", "sgd")):
-        assert rules.grid(benchmark, "mine", {"algorithm": {"name": "dpsgd"}, "optimizer": {"name": optimizer}}).rate
-    adamw = rules.grid("transformer", "dpsgd_momentum", built_in()["dpsgd_momentum"])
-    assert (list(adamw.momentum), adamw.is_heavy_ball) == (["optimizer.beta1"], False)
+    assert PERIOD not in keys_of(rules.grid("even", "mine", stated))
+    (axis,) = rules.grid("even", "mine", stated | {"tune": {PERIOD: [80, 5, 20]}}).screened
+    assert axis.points[axis.start - 1 : axis.start + 2] == [{PERIOD: 5}, {PERIOD: 20}, {PERIOD: 80}]
 
 
 @pytest.mark.slow
-def test_other_data_and_step_times_can_be_set():
-    changes = {"problem.data.name": "mnist5k", "compute.time_s": 2, "until.gradient_steps": 8000}
-    changes["optimizer.momentum"] = 0.95
-    rules = Rules.of("small", changes)
-    assert rules.grid("even", "dpsgd", built_in()["dpsgd"]).momentum == {}
-    assert rules.left_out == ["transformer"]
-    assert rules.benchmarks["even"]["problem"]["data"] == {"name": "mnist5k", "validation": 0.2}
-    assert {data["until"]["time_s"] for data in rules.benchmarks.values()} == {2000}
+def test_the_full_size_has_trained_targets_and_a_transformer(monkeypatch):
+    keep_benchmarks(monkeypatch, "even", "transformer")
+    rules = Rules.of("full", {})
+    assert rules.benchmarks["even"]["target"] == {"test_accuracy": 0.9, "hold_probes": 3}
+    assert rules.baselines["transformer"].startswith("Counting pairs of tokens gives 2.")
+    assert not any("does not need" in text for text in rules.baselines.values())
+    assert "optimizer.beta1" in keys_of(rules.grid("transformer", "dpsgd_momentum", built_in()["dpsgd_momentum"]))
+
+
+def test_an_ablation_is_an_earlier_benchmark_that_differs_in_one_key():
+    seen = {}
+    for name, benchmark in benchmarks_file()["benchmarks"].items():
+        seen[name] = {key: value for key, value in benchmark["set"].items() if key != "title"}
+        assert benchmark.get("ablations") or name in ("even", "transformer")
+        for other in benchmark.get("ablations", {}):
+            assert seen[other].items() <= seen[name].items()
+            assert len(seen[name]) == len(seen[other]) + 1
+
+
+@pytest.mark.slow
+def test_other_data_step_times_and_workers_can_be_set():
+    changes = {"problem.data.name": "mnist5k", "compute.time_s": 2, "until.gradient_steps": 8000, "target.test_loss": 1}
+    scenarios, left_out = benchmark_scenarios(benchmarks_file(), "full", changes)
+    assert list(left_out) == ["transformer"]
+    assert scenarios["even"]["problem"]["data"] == {"name": "mnist5k", "validation": 0.2}
+    assert (scenarios["even"]["until"], scenarios["even"]["target"]) == (
+        {"time_s": 2000},
+        {"test_loss": 1, "hold_probes": 3},
+    )
+    _, left_out = benchmark_scenarios(benchmarks_file(), "small", {"problem.batch_size": [4] * 8})
+    assert list(left_out) == ["even_64", "slow_64"]
+
+
+def screening(time_s, loss=math.nan):
+    return Score({}, {"time_s": [time_s], FINAL_LOSS: [loss]}, [], [])
+
+
+def plain_rules(names, audited=0):
+    """Return rules with the benchmarks `a` and `b`, of which the first is the ablation of the second."""
+    plans = {"a": {"ablations": {}, "audited": audited}, "b": {"ablations": {"a": "the cause"}, "audited": 0}}
+    controls = {benchmark: {"sync_best": {}} for benchmark in plans}
+    families = {name: ALGORITHMS[name].family for name in names}
+    return Rules({key: {"title": key} for key in plans}, 1, controls=controls, families=families, plans=plans)
+
+
+def test_the_stages_run_finalists_controls_named_entrants_and_each_leader_on_its_ablation():
+    screenings = {
+        "a": {"dpsgd": 1, "sgp": 2, "osgp": 3, "swift": 4, "hop": 5, "diloco": 9, "Mine": 99, "sync_best": 99},
+        "b": {"dpsgd": 5, "sgp": 4, "osgp": 3, "swift": 2, "hop": 1, "diloco": 9, "Mine": 99, "sync_best": 99},
+    }
+    rules = plain_rules(["dpsgd", "sgp", "osgp", "swift", "hop", "diloco"], audited=1)
+    asked = {(key, name): not rules.is_screened(name) for key, names in screenings.items() for name in names}
+    stored = {key: {"a": {}, "b": {}} for key in KEYS}
+    stages = []
+    while stage := rules.next_stage(asked, stored):
+        stages.append(stage)
+        for benchmark, name in stage.entries:
+            time_s = screenings[benchmark][name]
+            result = screening(time_s) if stage.key == SCREENING else scores(it=time_s * BASE)["it"]
+            stored[stage.key][benchmark][name] = result
+    assert [stage.key for stage in stages] == [SCREENING, SCORE, SCREENING, SCORE, SCORE]
+    assert {name for _, name in stages[1].entries} == {"sync_best", "Mine", "dpsgd", "sgp", "diloco", "osgp"}
+    assert {name for _, name in stages[3].entries} == {"sync_best", "Mine", "hop", "swift", "diloco"}
+    assert stages[4] == Stage(SCORE, [("a", "hop")])
+
+
+def test_entrants_that_miss_the_screening_are_ordered_by_their_loss():
+    results = {"dpsgd": screening(math.nan, 0.9), "sgp": screening(math.nan, 0.2), "swift": screening(7)}
+    results["hop"] = Score({}, {}, [], ["cannot run"])
+    assert plain_rules(results).finalists_among(results) == ["swift", "sgp"]
+
+
+# The trivial baselines.
+
+
+def test_the_baseline_of_digits_is_the_share_of_the_most_frequent_training_class():
+    scenarios, _ = benchmark_scenarios(benchmarks_file(), "small", {"workers": 8})
+    scenario = alone(scenarios["even"])
+    data = load_dataset(scenario)
+    share = np.mean(data.test_y == np.bincount(data.train_y).argmax())
+    assert trivial_baseline(scenario).endswith(f" gives {share:.3g}.")
+    easy = alone(scenarios["even"] | {"target": {"test_loss": 2.5}})
+    assert trivial_baseline(easy).endswith("so this target does not need a trained model.")
+
+
+def test_counting_pairs_agrees_with_a_loop():
+    train_x, train_y, x, y = np.random.default_rng(0).integers(5, size=(4, 20, 3))
+    y[0, 0] = -100
+    pairs = Counter(zip(train_x.ravel(), train_y.ravel(), strict=True))
+    firsts = Counter(train_x.ravel())
+    tested = [pair for pair in zip(x.ravel(), y.ravel(), strict=True) if pair[1] >= 0]
+    expected = np.mean([-math.log((pairs[pair] + 0.05) / (firsts[pair[0]] + 0.25)) for pair in tested])
+    assert trivial_scores(Dataset(train_x, train_y, x, y), x, y)[1]["loss"] == pytest.approx(expected)
+
+
+@pytest.mark.slow
+def test_the_baseline_of_a_regression_is_the_loss_of_a_constant_model():
+    problem = {"model": {"name": "linear"}, "data": {"name": "diabetes"}, "batch_size": 4}
+    scenario = gossim.load(QUADRATIC | {"problem": problem, "target": {"test_loss": 1e-6}})
+    data = load_dataset(scenario)
+    expected = ((data.test_y - data.train_y.mean()) ** 2).mean()
+    assert float(trivial_baseline(scenario).split()[-1][:-1].replace(",", "")) == pytest.approx(expected, rel=0.005)
+
+
+# The sentences and the chart.
 
 
 def scores(**times):
@@ -190,12 +299,57 @@ def test_a_miss_does_not_lose_to_a_model_that_came_after_the_time_limit(end_s, o
     assert order(entrants)[1].verdict.outcome == outcome
 
 
-def test_stored_rules_run_a_later_algorithm_only_if_it_is_named():
-    rules = Rules.of("small", {})
-    stored = rules.to_stored()
-    stored["grids"] = {name: grid for name, grid in rules.grids.items() if name not in ADDED_SINCE_0_3}
-    earlier = Rules.from_stored(stored)
-    assert rules.entries("even", None).keys() - earlier.entries("even", None).keys() == set(ADDED_SINCE_0_3)
-    assert not Rules02.of("small", {}).entries("even", None).keys() & set(ADDED_SINCE_0_3)
-    for name in ADDED_SINCE_0_3:
-        assert earlier.grid("even", name, built_in()[name]) == rules.grid("even", name, built_in()[name])
+def test_a_lead_is_measured_against_the_best_synchronous_control():
+    found = scores(sync_best=3 * BASE, sync_backup=BASE * NOISE, fast=BASE / 2, level=BASE, one_worker=BASE / 9)
+    assert (leads(found).control, leads(found).winners) == ("sync_backup", ["fast"])
+    assert findings.against_synchronous(found).startswith("fast is shown to beat sync_backup; fast is 2.00 times")
+
+
+@pytest.mark.parametrize(
+    ("lead_without", "words"),
+    [
+        (1.0, "so a factor of 2.00 is attributed to it"),
+        (1.6, "so a factor of 1.25 is attributed to it"),
+        (2.0, "nothing is attributed to it"),
+        (math.nan, "is not measured"),
+    ],
+)
+def test_only_the_change_of_a_lead_is_attributed_to_a_cause(lead_without, words):
+    with_cause = scores(sync_best=6 * BASE * NOISE, a=3 * BASE)
+    without = scores(sync_best=lead_without * BASE, a=BASE)
+    assert words in findings.effect_of_cause(with_cause, without, "it")
+
+
+@pytest.mark.slow
+def test_the_luck_of_the_fastest_entrant_is_rarely_attributed_to_a_cause():
+    random = np.random.default_rng(0)
+    names = ["sync_best", "sync_backup", *"abcdefghij"]
+
+    def equal_arms():
+        return scores(**{name: random.lognormal(2, 0.2, 12) for name in names})
+
+    repeats = 150
+    false = sum(attribution(equal_arms(), equal_arms()).is_resolved for _ in range(repeats))
+    assert false <= 0.05 * repeats + 5 * math.sqrt(0.05 * 0.95 * repeats)
+
+
+def test_the_screening_is_judged_by_spearmans_correlation_and_by_eliminated_entrants():
+    screened = {"dpsgd": 1, "sgp": 2, "diloco": 2, "local_sgd": 5, "prague": 4, "swift": 3}
+    final = {"dpsgd": 2, "sgp": 3, "diloco": 1.5, "local_sgd": 3, "prague": 6, "swift": 1}
+    stored = {
+        SCREENING: {"a": {name: screening(time_s) for name, time_s in screened.items()}},
+        SCORE: {"a": scores(**{name: factor * BASE for name, factor in final.items()})},
+    }
+    correlation, eliminated = findings.screening_quality(plain_rules(screened), stored, "a")
+    expected = spearmanr([*screened.values()][:5], [*final.values()][:5]).statistic
+    assert f"is {expected:.2f} among 5 finalists. The fastest entrant, swift, had place 4 of 6" in correlation
+    assert eliminated.endswith("swift 0.50.")
+
+
+@pytest.mark.slow
+def test_the_chart_has_the_median_of_the_fastest_entrant_of_each_family():
+    found = scores(sync_best=2 * BASE * NOISE, dpsgd=BASE, sgp=3 * BASE, Mine=4 * BASE, diloco=BASE * math.nan)
+    (axes,) = draw_chart(plain_rules([]), {"a": found, "b": {}}).axes
+    assert [label.get_text() for label in axes.get_yticklabels()] == ["dpsgd", "sync_best", "Mine", "diloco"]
+    assert [bar.get_width() for bar in axes.patches] == pytest.approx([10, 20, 40], rel=0.01)
+    assert ["beats" in text.get_text() for text in axes.texts] == [True, False, False, False]

@@ -1,0 +1,102 @@
+"""Build the scenarios of the benchmarks and their controls, from benchmarks.yaml and the overrides of `--set`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from ...analysis.controls.arms import SYNC_BACKUP, SYNC_BEST, control_arms
+from ...analysis.controls.synchronous import best_allreduce
+from ...errors import InputError, error_summary
+from ...estimates.cost import mean_gradient_s
+from ...estimates.limits import require_feasible
+from ...formatting import round_significant
+from ...scenario.overrides import Sections
+from ...scenario.scenario import Scenario
+from ...scenario.yaml_file import read_scenario
+from .base import ALONE, benchmark_scenario
+
+PROBES = 80
+"""The number of probes of a run that misses the target."""
+
+HOLD_PROBES = "target.hold_probes"
+
+
+def benchmarks_file() -> Any:
+    return read_scenario(Path(__file__).with_name("benchmarks.yaml"))
+
+
+def benchmark_scenarios(
+    config: Sections, size: str, changes: Mapping[str, Any]
+) -> tuple[dict[str, Sections], dict[str, str]]:
+    """Return the scenario of each benchmark, and the reason for each one that is left out. Raises InputError."""
+    of_size = config["sizes"][size]
+    common = of_size["set"]
+    if any(key.startswith("target.") and key != HOLD_PROBES for key in changes):  # a target has only one goal
+        common = {key: value for key, value in common.items() if not key.startswith("target.")}
+    if "problem.data.name" not in changes:
+        common = common | config["images"]
+    changed = {key.split(".")[0] for key in changes}
+    scenarios = {}
+    left_out = {}
+    for name, own in config["benchmarks"].items():
+        if name in of_size.get("without", ()):
+            continue
+        if "problem" in own["set"] and changed & {"problem", "target", "optimizer"}:
+            left_out[name] = "it has its own problem, target and optimizer, and --set changes one of these"
+            continue
+        if "workers" in own["set"] and "workers" in changed:
+            left_out[name] = "it has its own number of workers, which --set changes"
+            continue
+        try:
+            data = benchmark_scenario(name, config["shared"], common, own["set"], changes)
+            _limit_by_time(data, changes, own.get("steps_factor", 1))
+            require_feasible(alone(data), has_override=False)
+        except InputError as error:
+            if "workers" not in own["set"]:
+                raise
+            left_out[name] = f"--set does not fit its {own['set']['workers']} workers: {error_summary(error)}"
+        else:
+            scenarios[name] = data
+    return scenarios, left_out
+
+
+def controls_of(data: Sections) -> dict[str, Sections]:
+    """Return the controls of a benchmark. They always include backup workers, whose number is chosen by training."""
+    scenario = alone(data)
+    controls = control_arms(scenario).arms
+    if SYNC_BEST in controls and SYNC_BACKUP not in controls:
+        controls[SYNC_BACKUP] = {"algorithm": best_allreduce(scenario.arms["alone"], backup=1)}
+    return controls
+
+
+def alone(data: Sections) -> Scenario:
+    """Return a benchmark's scenario with one arm that does not communicate."""
+    return Scenario.parse({"probe": {"every_s": 1}} | data | {"arms": ALONE})
+
+
+def step_time_s(data: Sections) -> float:
+    """Return the mean time of a step on a benchmark, without its stragglers."""
+    arm = alone(data).arms["alone"]
+    equal = arm.compute.model_copy(update={"stragglers": ()})
+    return mean_gradient_s(arm.model_copy(update={"compute": equal}), math.inf)
+
+
+def _limit_by_time(data: Sections, changes: Mapping[str, Any], steps_factor: float) -> None:
+    """Replace the limit on steps by the time in which workers that never wait take them, and set the probes.
+
+    With a limit on steps, an entrant that waits a lot would get more time than one that does not.
+    """
+    until = data["until"]
+    scenario = alone(data)
+    assert scenario.until.gradient_steps is not None
+    step_s = step_time_s(data)
+    steps = steps_factor * scenario.until.gradient_steps
+    time_s = scenario.until.time_s or round_significant(steps / scenario.workers * step_s, 2)
+    until["time_s"] = time_s
+    if not (scenario.until.time_s and "until.gradient_steps" in changes):
+        del until["gradient_steps"]
+    every_s = round_significant(max(time_s / PROBES, step_s), 2)
+    data.setdefault("probe", {}).setdefault("every_s", every_s)

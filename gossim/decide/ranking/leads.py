@@ -1,0 +1,82 @@
+"""Compare entrants with the best synchronous control, and find out how much of a lead a benchmark's cause explains."""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple
+
+import numpy as np
+
+from ...analysis.controls.arms import CONTROLS, SYNCHRONOUS
+from ...analysis.significance import Verdict, compare_times, median, verdict
+from .score import Score, Scores, order
+
+
+class Leads(NamedTuple):
+    """The entrants of a benchmark against its best synchronous control.
+
+    Attributes:
+        control: The name of that control.
+        verdicts: By entrant, fastest first, the verdict on the control against it. Its estimate is the entrant's lead:
+            the factor by which it is faster.
+    """
+
+    control: str
+    verdicts: dict[str, Verdict]
+
+    @property
+    def winners(self) -> list[str]:
+        """The entrants that are shown to beat the control."""
+        return [name for name, found in self.verdicts.items() if found.outcome == "higher"]
+
+
+def leads(scores: Scores) -> Leads | None:
+    """Return the leads, corrected for all pairs of an entrant and a synchronous control, or None if there is none."""
+    ranked = [each.arm for each in order(scores)]
+    controls = [name for name in ranked if name in SYNCHRONOUS]
+    entrants = [name for name in ranked if name not in CONTROLS]
+    if not (controls and entrants):
+        return None
+    best = scores[controls[0]].times()
+    pairs = len(controls) * len(entrants)
+    return Leads(controls[0], {name: compare_times(best, scores[name].times(), pairs) for name in entrants})
+
+
+class Attribution(NamedTuple):
+    """The lead of a benchmark's fastest entrant, `with_cause` and `without_cause`, and whether the two differ."""
+
+    entrant: str
+    with_cause: float
+    without_cause: float
+    is_resolved: bool
+
+
+def attribution(scores: Scores, ablation: Scores) -> Attribution | None:
+    """Compare the fastest entrant's lead with its lead on a benchmark without the cause, if both leads are finite.
+
+    The test pairs the seeds. It is corrected for the number of entrants, because the fastest was selected on these
+    seeds, which flatters its lead.
+    """
+    here = leads(scores)
+    there = leads(ablation)
+    if here is None or there is None:
+        return None
+    name = next(iter(here.verdicts))
+    if name not in there.verdicts:
+        return None
+    pairs = [(scores[here.control], scores[name]), (ablation[there.control], ablation[name])]
+    if not all(0 < median(score.times_s) < math.inf for pair in pairs for score in pair):
+        return None
+    seeds = min(len(score.times_s) for pair in pairs for score in pair)
+    with np.errstate(all="ignore"):  # a seed may start at the target
+        by_seed = [_capped(control)[:seeds] / _capped(entrant)[:seeds] for control, entrant in pairs]
+    found = verdict(by_seed[0], by_seed[1], len(here.verdicts))
+    with_cause = here.verdicts[name].estimate
+    without_cause = there.verdicts[name].estimate
+    expected = "higher" if with_cause > without_cause else "lower"
+    return Attribution(name, with_cause, without_cause, found.outcome == expected)
+
+
+def _capped(score: Score) -> np.ndarray:
+    """Return the times, with the time limit for each miss."""
+    return np.nan_to_num(np.array(score.times_s), nan=score.scenario["until"]["time_s"])
