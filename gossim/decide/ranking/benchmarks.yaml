@@ -42,6 +42,7 @@ sizes:
 #   steps_factor       a factor on `until.gradient_steps`
 #   fewer_trial_seeds  the number by which its trial seeds are reduced, to save time
 #   audited            the number of eliminated entrants that run in full, to check the screening
+#   only_if_named      algorithms that are too slow to simulate with so many workers
 benchmarks:
   even:
     set: {title: 8 equal workers}
@@ -64,6 +65,7 @@ benchmarks:
     ablations: {even: the 56 further workers}
     steps_factor: 3.2
     fewer_trial_seeds: 1
+    only_if_named: &costly [demo, dynamic_averaging, event_triggered]
   slow_64:
     set:
       title: 64 workers, eight of them five times slower
@@ -72,6 +74,7 @@ benchmarks:
     ablations: {even_64: the slow workers}
     steps_factor: 3.2
     fewer_trial_seeds: 1
+    only_if_named: *costly
   failures:
     set:
       title: 8 workers that fail about every 300 steps, for the time of 50

@@ -31,7 +31,7 @@ class Leads(NamedTuple):
 
 
 def leads(scores: Scores) -> Leads | None:
-    """Return the leads, corrected for all pairs of an entrant and a synchronous control, or None if there is none."""
+    """Return the leads, corrected for all pairs of an entrant and a synchronous control. It is None without a pair."""
     ranked = [each.arm for each in order(scores)]
     controls = [name for name in ranked if name in SYNCHRONOUS]
     entrants = [name for name in ranked if name not in CONTROLS]

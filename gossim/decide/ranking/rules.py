@@ -30,7 +30,7 @@ FINALISTS = 2
 """The number of entrants of each family that run in full."""
 
 AS_CONTROLS = ("sgd", "allreduce")
-"""The algorithms that take part as controls."""
+"""The algorithms that take part as controls. Each counts as a finalist of its family."""
 
 MOMENTA = (0.0, 0.5, 0.8, 0.9, 0.95, 0.975)
 """The momenta of the optimizer. The search starts at 0.9. That of SGD is Nesterov's."""
@@ -58,8 +58,8 @@ class Rules(BaseRules):
         momenta: By algorithm, the values of its own momentum by dotted key, which replaces that of the optimizer.
         stale: The algorithms whose search starts without momentum.
         rates: By algorithm, a factor on its first learning rate.
-        plans: By benchmark, its `ablations`, its own `trial_seeds`, and the number of eliminated entrants that are
-            `audited`.
+        plans: By benchmark, its `ablations`, its own `trial_seeds`, the number of eliminated entrants that are
+            `audited`, and the algorithms that run `only_if_named`.
         baselines: By benchmark, a sentence on a trivial predictor.
         left_out: The benchmarks to which the `changes` do not apply, and why.
     """
@@ -85,6 +85,7 @@ class Rules(BaseRules):
                 "ablations": {other: cause for other, cause in own.get("ablations", {}).items() if other in benchmarks},
                 "trial_seeds": config["sizes"][size]["trial_seeds"] - own.get("fewer_trial_seeds", 0),
                 "audited": own.get("audited", 0),
+                "only_if_named": own.get("only_if_named", []),
             }
         return cls(
             benchmarks,
@@ -103,7 +104,8 @@ class Rules(BaseRules):
 
     def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
         if entrants is None:
-            entrants = {name: built_in()[name] for name in self.families}
+            skipped = self.plans[benchmark]["only_if_named"]
+            entrants = {name: built_in()[name] for name in self.families if name not in skipped}
         return self.controls[benchmark] | dict(entrants)
 
     def is_screened(self, name: str) -> bool:
@@ -116,7 +118,7 @@ class Rules(BaseRules):
         return self.baselines.get(benchmark, "")
 
     def finalists_among(self, screenings: Scores) -> list[str]:
-        counts = Counter[str]()
+        counts = Counter(ALGORITHMS[name].family for name in AS_CONTROLS)
         finalists = []
         for name in filter(self.is_screened, screening_order(screenings)):
             counts[self.families[name]] += 1
@@ -265,10 +267,13 @@ class Rules(BaseRules):
 
     def description(self) -> list[str]:
         seeds = " or ".join(map(str, sorted({plan["trial_seeds"] for plan in self.plans.values()})))
+        skipping = {name: plan["only_if_named"] for name, plan in self.plans.items() if plan["only_if_named"]}
+        skipped = ", ".join(sorted({name for names in skipping.values() for name in names}))
         return [
             "The screening runs on one seed, for half of the time limit. It tunes the learning rate, the main "
             f"parameter and the timeout. The best {FINALISTS} of each family, the controls and named entrants run in "
-            "full.",
+            "full. All-reduce counts as one of the synchronous family.",
+            *([f"To save time, these run on {' and '.join(skipping)} only if named: {skipped}."] if skipped else []),
             f"The full search continues on {seeds} other seeds, and adds further parameters, Nesterov momentum or the "
             "algorithm's own, and for sync_backup the number of backup workers. It changes one parameter at a time "
             "while that helps. Timeouts are searched where workers fail, and for collectives where workers are slow. "
