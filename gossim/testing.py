@@ -57,8 +57,8 @@ def check_algorithm(
     - Both executors give the same parameters.
     - Recording the timeline changes neither parameters nor timing.
     - Mixing weights, if there are any, sum to exactly 1 at every event.
-    - No worker waits forever.
-    - Rows and messages are released.
+    - Every worker keeps working, and none waits forever.
+    - Rows and messages are released, so that memory does not grow with the length of a run.
     - With one worker, the algorithm is plain SGD.
 
     Args:

@@ -145,10 +145,13 @@ class Overlapping(WithCollective):
     """Base class for algorithms that can overlap the collective with the backward pass, as DDP does.
 
     `buckets` is the number of buckets (an integer) or their size in bytes (a float). `ddp` follows torch's
-    DistributedDataParallel: it fills each bucket with whole tensors until it has 25 MiB, or 1 MiB for the first.
-    A bucket is reduced once all workers have computed it and the previous one has finished. The backward pass is the
-    last `backward_share` of the compute time. Overlap changes only the timing, not the parameters. A round that loses a
-    worker, by a failure or by `timeout_s`, discards its buckets and averages the whole vector after it has closed.
+    DistributedDataParallel: it fills each bucket with whole tensors, from the last to the first, until it has 25 MiB,
+    or 1 MiB for the first. Without a model, or with `message_bytes`, the buckets have exactly these sizes.
+
+    A bucket is reduced once all workers have computed it and the previous one has finished; `gloo` reduces two at a
+    time. The backward pass is the last `backward_share` of the compute time. Overlap changes only the timing, not the
+    parameters. A round that loses a worker, by a failure or by `timeout_s`, discards its buckets and averages the whole
+    vector after it has closed. Later rounds overlap again.
     """
 
     buckets: Buckets | None = None

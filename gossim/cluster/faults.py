@@ -142,8 +142,9 @@ class Restart(Frozen):
 class Availability(Fault, FromFile):
     """Outages from a CSV file with one row per outage and the columns `worker`, `down_s` and `up_s`.
 
-    An empty `up_s` means that the outage is permanent, so it must be the worker's last. For another unit of time, state
-    it in the column names, as in `down_ms`, or with `unit`.
+    `down_s` and `up_s` are points in time. An empty or infinite `up_s` means that the outage is permanent, so it must
+    be the worker's last. For another unit of time, state it in the column names, as in `down_ms`, or with `unit`. The
+    column `worker` may also be named `rank`.
     """
 
     name: Literal["availability"] = "availability"

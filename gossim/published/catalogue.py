@@ -182,8 +182,8 @@ EXPONENTIAL = Published(
         "By broadcasting, the source plots √300 times the norm on its axis label, and its iteration t follows t + 1 "
         "rounds. gossim's values are converted to match.",
         "The source has the mean error of 10 starts, and gossim the root mean square of 10 others. On the static "
-        "graph, one mode remains, so the error depends much on the starts: its expected root mean square at iteration "
-        "40 is 1.8e-3, and NumPy gives 1.1e-3 with the source's own starts.",
+        "graph, one mode remains, so the error varies widely with the starts: its expected root mean square at "
+        "iteration 40 is 1.8e-3, and NumPy gives 1.1e-3 with the source's own starts.",
     ),
 )
 
@@ -309,7 +309,7 @@ FEDAVG_SAMPLING = Published(
         for measure, printed in zip(_TEST_LOSSES, losses, strict=True)
     ),
     (
-        "All seeds draw the initial weights from the source's seed, because the loss depends much on them. With "
+        "All seeds draw the initial weights from the source's seed, because the loss varies widely with them. With "
         "`weights_seed: null`, seeds 0 to 3 of `alpha_2` range from 1.40 to 1.57 after 100 rounds.",
         "The source has one run per arm, so its values are as uncertain as one of gossim's seeds, and they are not "
         "independent of each other.",

@@ -60,8 +60,8 @@ def run(
             Modules that the scenario names are imported, which runs their code.
         out: The run directory to write. If None, nothing is written.
         vary: Lists of values by dotted key, such as `{"workers": [4, 8]}`. Every arm runs once per combination.
-        controls: Whether to add arms that show whether the task needs communication: `no_communication`, `one_worker`
-            and well-run synchronous SGD. Their learning rates are tuned first, on separate seeds.
+        controls: Whether to add arms that show whether the problem needs communication: `no_communication`,
+            `one_worker` and well-run synchronous SGD. Their learning rates are tuned first, on separate seeds.
         device: `auto`, `cpu` or `cuda`. Overrides the scenario's `device`.
         force: Whether to start over, replacing any run in `out`.
         executor: `batched`; `reference`, a slow and simple implementation that gives the same results; or `numpy`,

@@ -141,5 +141,6 @@ def test_the_tables_say_which_methods_need_yield_from() -> None:
 
 
 def test_every_capability_is_documented() -> None:
-    listed = re.findall(r"^\| `([A-Z_]+)` \|", PAGES["low_level"], re.MULTILINE)
-    assert listed == list(Capability.__members__)
+    """The reference shows only the members that have a docstring."""
+    documented = re.findall(r'^    ([A-Z_]+) = .*\n    """', inspect.getsource(Capability), re.MULTILINE)
+    assert documented == list(Capability.__members__)

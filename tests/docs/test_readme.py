@@ -47,7 +47,7 @@ def straggler(tmp_path_factory: pytest.TempPathFactory) -> tuple[gossim.Results,
 
 
 def test_the_sections_that_are_shown_are_valid(tmp_path: Path) -> None:
-    stragglers, network, pairs, collective = blocks(page("scenario"), "yaml")
+    stragglers, network, pairs, faults, collective = blocks(page("scenario"), "yaml")
     mine, recorded, trace, over_time = blocks(page("your_cluster") + page("step_times") + page("links"), "yaml")
     two_level = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(pairs))
     bandwidth: Any = present(two_level.arms["allreduce"].network).bandwidth_bytes_per_s
@@ -80,7 +80,7 @@ def test_the_sections_that_are_shown_are_valid(tmp_path: Path) -> None:
     outages.write_text("worker,down_s,up_s\n1,5,6\n")
     spoilt = (
         load(ROOT / "scenarios" / "lossy_network.yaml")
-        .override({"workers": 4, **read_yaml(network.replace("outages.csv", str(outages)))})
+        .override({"workers": 4, **read_yaml(network + faults.replace("outages.csv", str(outages)))})
         .arms["lossy"]
     )
     assert [fault.name for fault in spoilt.faults] == ["crash", "churn", "availability"]

@@ -42,7 +42,8 @@ class NPZ(ReadSpec):
     `(n, length)`; integer inputs are then tokens of the same vocabulary.
 
     If the file is uncompressed and has a test split, `train_x` and `test_x` are memory-mapped, and samples are read on
-    demand, as are large arrays of target tokens. Everything else is loaded before the run.
+    demand, as are large arrays of target tokens. Everything else is loaded before the run. So are the inputs if
+    samples are held out for `validation`, unless they are such tokens, and floating-point inputs on a GPU.
     """
 
     accepts_validation_split: ClassVar[bool] = True

@@ -3,6 +3,9 @@
 The leaders of an arm are the variants with the lowest sort key in a race (`early_stopping`). A variant is stopped only
 if another has a lower key, so the leaders do not depend on the order of the batches, the number of processes or
 interruptions. How far the other variants ran does depend on these, and is therefore not recorded.
+
+A screening evaluates only the measure of the target. If no variant reaches it, all run to the end, and only the probes
+are cheaper. After an interruption, only the variants that were running are repeated.
 """
 
 from __future__ import annotations
