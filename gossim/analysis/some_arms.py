@@ -11,7 +11,7 @@ import pandas as pd
 from ..errors import InputError, nearest
 from ..scenario.scenario import Scenario
 from ..tables.columns import TABLES
-from ..tables.run_data import Origin, RunData, origins_of_one
+from ..tables.run_data import Origin, RunData
 
 
 @dataclass(frozen=True, eq=False)
@@ -108,8 +108,7 @@ def combine_runs(runs: Mapping[str, RunData]) -> RunData:
         table: _concat_frames([_table_with_renamed_arms(run, table, label, names) for label, run in runs.items()])
         for table in TABLES
     }
-    every = origins_of_one(scenario)
-    return SomeArms(scenario=scenario, manifest={**first.manifest, "runs": entries}, **tables, every=every)
+    return RunData(scenario=scenario, manifest={**first.manifest, "runs": entries}, **tables)
 
 
 def _table_with_renamed_arms(
