@@ -15,20 +15,42 @@ Sections = dict[str, Any]
 
 LEARNING_RATE = "optimizer.learning_rate"
 
-_NAMED_SECTIONS = ("algorithm", "optimizer", "problem.model", "problem.data")
+_DATA = "problem.data"
+_NAMED_SECTIONS = ("algorithm", "optimizer", "problem.model", _DATA)
 
 
 def with_named_sections(data: Any) -> Any:
     """Return a scenario in which the bare name of an algorithm, optimizer, model or data set is `{name: ...}`.
 
     Arms and overrides can then change single keys of these sections. `data` is not modified.
+
+    Raises:
+        ScenarioError: If an arm's bare name of another data set would discard the shared partition.
     """
     if not isinstance(data, Mapping):
         return data
     data = _with_names_expanded(data)
-    if isinstance(data.get("arms"), Mapping):
-        return {**data, "arms": {name: _with_names_expanded(arm) for name, arm in data["arms"].items()}}
-    return data
+    if not isinstance(data.get("arms"), Mapping):
+        return data
+    shared = get_path(data, _DATA)
+    for name, arm in data["arms"].items():
+        own = get_path(arm, _DATA)
+        if isinstance(own, str) and own != get_path(shared, "name"):  # otherwise the arm inherits all keys
+            _reject_lost_split(f"arms.{name}.{_DATA}", own, shared, "scenario")
+    return {**data, "arms": {name: _with_names_expanded(arm) for name, arm in data["arms"].items()}}
+
+
+def _reject_lost_split(path: str, name: str, replaced: Any, source: str) -> None:
+    """Raise ScenarioError if the bare `name` of a data set replaces a section that says how to divide the samples.
+
+    The name seems to change only the data set, but non-IID data would silently become IID.
+    """
+    split = {key: get_path(replaced, key) for key in ("partition", "validation")}
+    lost = {key: value for key, value in split.items() if value not in (None, "iid", {"name": "iid"})}
+    if lost:
+        keys = " and ".join(f"`{key}`" for key in lost)
+        rule = f"would discard the {keys}; write the whole section, with or without {'them' if len(lost) > 1 else 'it'}"
+        raise ScenarioError(source, [Violation((path,), name, f"{rule}, as in `{short({'name': name})}`")])
 
 
 def _with_names_expanded(sections: Any) -> Any:
@@ -154,6 +176,8 @@ def set_path(data: Any, path: str, value: Any, source: str) -> None:
             raise ScenarioError(source, [f"{path}: the list has no item '{last}'"])
         node[int(last)] = plain_copy(value)
     else:
+        if isinstance(value, str) and f".{path}".endswith(f".{_DATA}"):
+            _reject_lost_split(path, value, node.get(last), source)
         node[last] = plain_copy(value)
 
 

@@ -50,8 +50,9 @@ class Frozen(BaseModel):
         def __setattr__(self, name: str, value: Any) -> None:
             try:
                 super().__setattr__(name, value)
-            except ValidationError:
-                raise ValueError(self._why_frozen(name)) from None
+            except ValidationError as error:
+                kind = error.errors()[0]["type"]
+                raise broken_at((name,), value, self._why_frozen(name), kind) from None
 
     def _why_frozen(self, name: str) -> str:
         return (

@@ -8,6 +8,7 @@ from functools import cache
 
 import pytest
 import yaml
+from pydantic import ValidationError
 
 import gossim
 from gossim import InputError, ScenarioError, analysis, plots, report, testing
@@ -158,11 +159,23 @@ def test_a_slip_in_a_file_gets_its_cause(right, wrong, hint, tmp_path):
         gossim.load(tmp_path / "mine.yaml")
 
 
+@pytest.mark.parametrize("key", ["problem.data", f"{PUSH}.problem.data"])
+def test_the_bare_name_of_a_data_set_does_not_discard_a_partition(key):
+    shards = {"name": "shards", "per_worker": 2}
+    unlike = straggler().override({"problem.data.partition": shards, "target": None})
+    with pytest.raises(ScenarioError, match=r"data = mnist5k: would discard the `partition`"):
+        unlike.override({key: "mnist5k"})
+    for data, partition in (({"name": "mnist5k", "partition": shards}, "shards"), ({"name": "mnist5k"}, "iid")):
+        assert unlike.override({key: data}).arms["gosgd_push"].problem.data.partition.name == partition
+
+
 def test_an_assignment_to_any_settings_names_override():
     arm = straggler().arms["gosgd_push"]
     for settings in (straggler(), arm, arm.algorithm, arm.optimizer, arm.problem.model, arm.compute.stragglers[0]):
-        with pytest.raises(ValueError, match=r"is frozen; .*scenario\.override\("):
-            setattr(settings, next(iter(type(settings).model_fields)), 4)
+        key = next(iter(type(settings).model_fields))
+        with pytest.raises(ValidationError, match=r"is frozen; .*scenario\.override\(") as raised:
+            setattr(settings, key, 4)
+        assert [(error["type"], error["loc"]) for error in raised.value.errors()] == [("frozen_instance", (key,))]
     with pytest.raises(InputError, match="must be a dictionary"):
         straggler().override("workers", 4)
 
