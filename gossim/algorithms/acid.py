@@ -22,6 +22,7 @@ class ACiD(Compressing):
     connected graphs.
 
         algorithm: {name: acid, exchanges_per_gradient: 1}
+        topology: ring
 
     Use it to study accelerated asynchronous gossip on a sparse graph, such as a ring; it needs a fixed undirected
     graph.

@@ -18,8 +18,8 @@ class AllReduce(WithErrorFeedback, Overlapping):
 
         algorithm: {name: allreduce, collective: ring}
 
-    Use it as the synchronous baseline, which is what DistributedDataParallel computes; without `backup` or `timeout_s`,
-    every round waits for the slowest worker.
+    Use it as the synchronous baseline, which is what DistributedDataParallel computes; `buckets: ddp` adds its overlap,
+    and without `backup` or `timeout_s`, every round waits for the slowest worker.
 
     Each round is:
 

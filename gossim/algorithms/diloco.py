@@ -23,7 +23,7 @@ class DiLoCo(InFragments, FederatedRounds):
 
         algorithm: {name: diloco, period: 10, outer: {learning_rate: 0.7, momentum: 0.9, nesterov: true}}
 
-    Use it when communication must be rare, as between data centres; every outer step waits for all workers.
+    Use it when communication must be rare, as between data centres; by default, every outer step waits for all workers.
 
     With H = `period`:
 

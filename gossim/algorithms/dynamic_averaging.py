@@ -21,8 +21,8 @@ class DynamicAveraging(WithCollective):
 
         algorithm: {name: dynamic_averaging, threshold: 0.5}
 
-    Use it to save bytes without choosing a fixed period of averaging; it needs a `problem`, and a threshold on the
-    scale of its squared parameter distances.
+    Use it to save bytes without choosing a fixed period of averaging; every step still waits for all workers, and it
+    needs a `problem`, with a threshold on the scale of its squared parameter distances.
 
     With x the last average and Θ = `threshold`, each step is:
 

@@ -23,7 +23,7 @@ class EventTriggered(BetweenExchanges):
 
         algorithm: {name: event_triggered, threshold: 0.5, consensus_step: 0.5}
 
-    Use it to send only when the parameters have changed; it needs a fixed graph, and a threshold on the scale of the
+    Use it to send less often as the parameters settle; it needs a fixed graph, and a threshold on the scale of the
     problem's parameter distances.
 
     Each worker starts by sending x̂_i = x_i to its neighbours, and never waits. With θ = `threshold`,

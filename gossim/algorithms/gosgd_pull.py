@@ -22,7 +22,7 @@ class GoSGDPull(BetweenExchanges, Compressing):
         algorithm: {name: gosgd_pull, pull_probability: 0.05}
 
     Use it for asynchronous gossip in which the receiver starts each exchange; the receiver waits for a round trip, so
-    set `timeout_s` if replies can be lost.
+    set `timeout_s` if workers can fail or replies can be lost.
 
     After each step, with probability p = `pull_probability`, worker i chooses a peer j:
 

@@ -16,6 +16,7 @@ class GossipPGA(WithGlobalAverage):
     """Gossip-PGA: D-PSGD in which every H-th round averages over all workers instead of the neighbours.
 
         algorithm: {name: gossip_pga, period: 10}
+        topology: ring
 
     Use it when gossip on a sparse graph mixes too slowly and an occasional all-reduce is affordable; that all-reduce
     waits for all workers.

@@ -28,6 +28,8 @@ def test_the_yaml_of_every_algorithm_is_a_valid_arm_and_is_followed_by_its_use()
         assert scenario.warnings == []
         assert sentence.startswith("Use it ")
         assert ("needs a server" in " ".join(sentence.split())) == (ALGORITHMS[name].servers > 0), name
+        if "sparse graph" in sentence:
+            assert scenario.arms["pasted"].topology.name != "complete", name
 
 
 @pytest.mark.slow
