@@ -65,8 +65,9 @@ class OverlappedMean(AllReduceMean):
     def bring(self, round_: AllReduceRound, worker: Member, contribution: Contribution) -> simpy.Event:
         if round_.closed.triggered:
             return super().bring(round_, worker, contribution)
-        for number in self._running:
-            self._record_bucket_overlap(worker, number)
+        if worker in self._spans:  # one that has recovered meanwhile has no part in the running buckets
+            for number in self._running:
+                self._record_bucket_overlap(worker, number)
         done = super().bring(round_, worker, contribution)
         if self._running:
             worker.activity.enter("sending")

@@ -148,6 +148,15 @@ def test_a_timeout_waits_for_the_running_bucket_before_it_averages_again() -> No
     assert world.network.bytes_sent == 2 * 3 * (100 + 400)
 
 
+def test_a_worker_that_recovers_during_a_bucket_is_not_shown_to_send_it() -> None:
+    """The first bucket runs from 0.75 to 3.75 s. Worker 3 is down from 0.8 to 0.9 s, and arrives at 1.9 s."""
+    crash = {"name": "crash", "workers": [3], "at_s": 0.8, "back_after_s": 0.1, "parameters": "kept"}
+    algorithm = {"name": "local_sgd", "period": 1, "buckets": 2, "backward_share": 0.5}
+    world = run(algorithm, rounds=2, faults=[crash], bandwidth_bytes_per_s=100)
+    first = [i.worker for i in world.timeline.intervals if i.activity == "message" and i.start_s == 0.75]
+    assert sorted(first) == [0, 1, 2]
+
+
 FAILING = {
     "compute": {"time_s": {"distribution": "lognorm", "s": 0.4, "scale": 0.1}},
     "network": {"latency_s": 0.001, "bandwidth_bytes_per_s": 2e3, "sharing": "fair"},
