@@ -5,7 +5,7 @@ They are derived from the shared sections of a scenario, and are ordinary arms w
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -135,10 +135,11 @@ class ControlRules:
             raise InputError("the slow workers hold data that the others lack, and a restart needs all workers")
         algorithm = sections["algorithm"]
         if "timeout_s" not in algorithm:
-            algorithm["timeout_s"] = best_timeout_s(_parsed(self.scenario, sections), algorithm)
+            algorithm["timeout_s"] = best_timeout_s(_parsed(self.scenario, sections | ALONE), algorithm)
         slow = sorted(set(range(self.cluster.workers)) - set(fast_workers(self.cluster) or ()))
         faults = self.cluster.model_dump(mode="json", exclude_none=True)["faults"]
-        return {"algorithm": algorithm, "faults": [*faults, {"name": "crash", "workers": slow, "at_s": 0.0}]}
+        absence = {"name": "crash", "workers": slow, "at_s": 0.0}
+        return {"algorithm": algorithm, "faults": [*faults, absence], **_without_charges(self.cluster, slow)}
 
     def on_fast_workers(self) -> Sections | None:
         """Return all-reduce on a cluster of the fast workers, among which all the data are divided."""
@@ -172,6 +173,23 @@ class ControlRules:
 def _is_iid(cluster: Settings) -> bool:
     data = cluster.problem and cluster.problem.data
     return not data or data.partition.is_iid
+
+
+def _without_charges(cluster: Settings, absent: Collection[int]) -> Sections:
+    """Return the sections in which the `absent` workers cost no money and no energy, although they are only down."""
+
+    def of_present(given: float | tuple[float, ...]) -> list[float]:
+        values = given if isinstance(given, tuple) else [given] * cluster.workers
+        return [0.0 if worker in absent else value for worker, value in enumerate(values)]
+
+    sections: Sections = {}
+    if cluster.prices:
+        sections["prices"] = {"worker_per_hour": of_present(cluster.prices.worker_per_hour)}
+        if cluster.prices.currency:  # it may have been part of the price that this replaces
+            sections["prices"]["currency"] = cluster.prices.currency
+    if cluster.watts:
+        sections["watts"] = of_present(cluster.watts)
+    return sections
 
 
 def _has_more_momentum(arm: Arm, shared: float) -> bool:

@@ -18,6 +18,7 @@ from ...algorithms.allreduce import AllReduce
 from ...cluster.collectives.base import Collective
 from ...cluster.collectives.buckets import DDP_BYTES
 from ...cluster.collectives.standard import HierarchicalCollective, RecursiveDoubling
+from ...cluster.compute.stragglers import Heterogeneous
 from ...cluster.topology import Complete
 from ...errors import InputError
 from ...formatting import round_significant
@@ -85,12 +86,15 @@ def best_allreduce(arm: Arm, overlap: bool = True, **fixed: Any) -> dict[str, An
 def best_timeout_s(arm: Arm, algorithm: dict[str, Any]) -> float:
     """Return the shortest timeout that costs an `allreduce` no gradient of a working machine in a short simulation.
 
-    A shorter one would leave out slow workers and their data, which is the job of the backup workers.
+    A shorter one would leave out slow workers and their data, which is the job of the backup workers. If the speeds are
+    different later or with another seed, that simulation says little about them, and the timeout is not tuned.
     """
     steps = _sample_steps(arm)
     plain = algorithm | {"buckets": None}  # the buckets do not change who is late
     speed = allreduce_steps_per_s(arm, plain, steps)
     round_s = (arm.workers - algorithm.get("backup", 0)) / speed
+    if any(isinstance(rule, Heterogeneous) or not rule.time_independent for rule in arm.compute.stragglers):
+        return round_timeout_s(round_s)
     for rounds in SHORTER_TIMEOUTS:
         timeout_s = round_significant(rounds * round_s, 2)
         if math.isclose(allreduce_steps_per_s(arm, plain, steps, timeout_s), speed):

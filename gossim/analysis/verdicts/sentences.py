@@ -10,7 +10,7 @@ import pandas as pd
 from ...formatting import counted, format_seconds
 from ...settings import Settings
 from ...tables.run_data import RunData
-from ..controls.arms import CONTROLS, NO_COMMUNICATION, unequal_sections
+from ..controls.arms import CONTROLS, NO_COMMUNICATION, SYNC_NESTEROV, unequal_sections
 from ..shown_table import VISIBLE_CHARGE
 from ..significance import ROUNDING, Verdict, median
 from ..summary import TIME_TO_TARGET
@@ -83,7 +83,8 @@ def _controls_sentence(comparison: RunComparison) -> str | None:
     if len(found.controls) > 1:
         controls = f"both {controls}"
     unequal = {arm: _other_causes(arms[arm], arms[NO_COMMUNICATION]) for arm in found.winners if arm in own}
-    fair = [arm for arm in found.winners if not unequal.get(arm)]
+    # The momentum of sync_nesterov, which the two controls lack, may be the cause of its lead.
+    fair = [arm for arm in found.winners if not unequal.get(arm) and arm != SYNC_NESTEROV]
     beat = f"{', '.join(fair)} {'beat' if len(fair) > 1 else 'beats'}"
     if set(fair) & set(own):
         return f"Communication matters on this task: {beat} {controls}."

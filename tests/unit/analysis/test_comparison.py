@@ -278,6 +278,11 @@ def test_the_last_sentence_says_what_the_controls_show(gossip, synchronous, sent
     assert last == sentence or (not sentence.endswith(".") and last.startswith(sentence))
 
 
+def test_a_lead_of_the_control_with_momentum_is_not_credited_to_communication() -> None:
+    controls = {"no_communication": [None] * 5, "one_worker": [20.0] * 5, "sync_nesterov": [5.0] * 5}
+    assert made_up({"gossip": [25.0] * 5, **controls}).sentences()[-1] == f"This {CANNOT} one_worker."
+
+
 @pytest.mark.parametrize("first", ["gossip", "no_communication"])
 def test_an_arm_does_not_beat_one_that_ended_before_it_had_the_model(first) -> None:
     times = {"gossip": [30.0, 31, 32, 33, 34], "no_communication": [None] * 5, "one_worker": [None] * 5}

@@ -146,6 +146,39 @@ def test_a_slow_worker_that_is_left_out_takes_its_data_with_it():
     assert notes == ["the data are not IID, but the control one_worker still gets all of them"]
 
 
+@pytest.mark.slow
+def test_a_slow_worker_that_is_left_out_costs_nothing_and_may_have_its_own_rate():
+    results = timed(
+        problem=NON_IID | {"batch_size": 4},
+        optimizer={"learning_rate": [0.1, 0.2, 0.3, 0.4]},
+        prices={"worker_per_hour": "$180/hr"},
+        watts=[900, 100, 200, 600],
+    )
+    totals = results.summary().loc[["sync_best", "sync_without_slow"]]
+    assert list(totals["cost"]) == pytest.approx([4, 3])  # each worker costs $1 in 20 s
+    assert list(totals["energy_kwh"]) == pytest.approx([0.01, 0.005])
+    assert len({arm.prices.currency for arm in results.scenario.arms.values()}) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "rule",
+    [
+        {"name": "heterogeneous", "factor": {"distribution": "lognorm", "s": 0.4}},
+        {"name": "temporary", "workers": [0], "factor": 2, "from_s": 100},
+    ],
+)
+def test_the_timeout_keeps_workers_that_are_slow_only_later_or_with_other_seeds(rule):
+    late_crash = [LATE_CRASH[0] | {"at_s": 109.9}]
+    task = TASK | {"compute": {"time_s": 0.1, "stragglers": [rule]}, "faults": late_crash, "repeats": 8}
+    task |= {"until": {"time_s": 110}, "probe": {"every_s": 110}}
+    tuned = with_controls(gossim.load(task))[0].written()["arms"]["sync_best"]
+    patient = {"algorithm": tuned["algorithm"] | {"timeout_s": 100}}
+    results = gossim.run(task | {"arms": {"tuned": tuned, "patient": patient}}, gradients=False, quiet=True)
+    steps = results.probes.groupby(["arm", "seed"])["gradient_steps"].max()
+    assert list(steps["tuned"]) == pytest.approx(list(steps["patient"]), abs=4)
+
+
 @pytest.mark.sample("arm0-True")
 @pytest.mark.parametrize(
     ("arm", "is_added"),
