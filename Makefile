@@ -82,8 +82,9 @@ gallery: $(READY)
 	$(BIN)/python analysis/gallery.py
 	$(BIN)/gossim rank --small
 	cp runs/ranking_small/ranking.html runs/ranking_small/ranking.png docs/gallery/
-	$(BIN)/gossim map straggler --factors 1,2,5 --out runs/map
-	cp runs/map/figures/map.png docs/gallery/
+	$(BIN)/python -m benchmarks.maps runs/maps
+	cp runs/maps/figures/maps.png docs/gallery/map.png
+	cp runs/maps/maps.csv docs/gallery/map.csv
 
 benchmark: $(READY)
 	$(BIN)/python -m benchmarks $(if $(BEFORE),--before $(BEFORE))

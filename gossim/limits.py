@@ -53,6 +53,7 @@ TITLE_CHARACTERS = Limit(1000, "characters", "the title of a scenario")
 NAME_CHARACTERS = Limit(200, "characters", "the name of an arm or a measure")
 VARIED_ARMS = Limit(200, "arms", "the result of `--vary` or `--over`")
 SWEEP_POINTS = Limit(10_000, "points", "a sweep")
+MAP_CELLS = Limit(400, "cells", "a map with `--vary`")
 
 # Runs
 

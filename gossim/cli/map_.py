@@ -10,21 +10,38 @@ import typer
 
 from ..errors import InputError
 from ..process.console import new_console, show_warnings
-from .options import INTERRUPTED, Changes, Jobs, NoLimits, Quiet, ScenarioFile, permit_imports
-from .overrides import default_name, load_with_changes
+from .options import (
+    INTERRUPTED,
+    Changes,
+    Jobs,
+    NoLimits,
+    Quiet,
+    ScenarioFile,
+    parse_set_option,
+    parse_vary_option,
+    permit_imports,
+)
+from .overrides import default_name, load_with_changes, reject_set_and_varied
 
 if TYPE_CHECKING:
     import pandas as pd
 
-BANDWIDTHS = "Link speeds, e.g. 100Mbit/s,10Gbit/s  [default: one model takes 0.01 to 10 steps to send]"
+VARY = (
+    "A scenario key, or slowdown, and its values, e.g. workers=8,64. The first gives the columns, the second the rows, "
+    "and others give panels."
+)
+FACTORS = "Without --vary: how many times slower a straggler is.  [default: 1,2,5,10]"
+SEEDS = "Most seeds per cell. Only close cells get all of them."
+BANDWIDTHS = "Without --vary: link speeds, e.g. 100Mbit/s,10Gbit/s  [default: one model takes 0.01 to 10 steps to send]"
 
 
 def map_command(
     scenario: ScenarioFile,
+    vary: Annotated[list[str], typer.Option("--vary", metavar="KEY=V1,V2", help=VARY)] = [],  # noqa: B006
     changes: Changes = [],  # noqa: B006 (typer reads it and never changes it)
-    factors: Annotated[str, typer.Option(metavar="F1,F2", help="How many times slower a straggler is.")] = "1,2,5,10",
+    factors: Annotated[str | None, typer.Option(metavar="F1,F2", help=FACTORS)] = None,
     bandwidths: Annotated[str | None, typer.Option(metavar="B1,B2", help=BANDWIDTHS)] = None,
-    seeds: Annotated[int, typer.Option(metavar="N", min=1, help="Number of seeds that decide each cell.")] = 10,
+    seeds: Annotated[int, typer.Option(metavar="N", min=1, help=SEEDS)] = 10,
     out: Annotated[
         Path | None, typer.Option(metavar="DIR", help="Directory  [default: runs/<scenario>,map, plus the changes]")
     ] = None,
@@ -35,40 +52,54 @@ def map_command(
 ) -> None:
     """Map which of gossip, local SGD and synchronous SGD is soonest.
 
-    The map covers straggler severity and link speed, for persistent and for random stragglers. Every cell is tuned.
+    Every cell is tuned. Without --vary, the map covers link speed and slowdown, for persistent and for random
+    stragglers.
 
     Examples:
         gossim map straggler --factors 1,2,5
+        gossim map straggler --vary network.latency_s=1ms,100ms --vary slowdown=1,5
     """
     permit_imports()
-    slowdowns = _numbers("--factors", factors, None)
-    rates = [] if bandwidths is None else _numbers("--bandwidths", bandwidths, "B/s")
+    varied = parse_vary_option(vary)
+    if varied and factors is not None:
+        raise InputError(f"--factors: cannot be combined with --vary; write --vary slowdown={factors}")
+    if varied and bandwidths is not None:
+        instead = f"--vary network.bandwidth_bytes_per_s={bandwidths}"
+        raise InputError(f"--bandwidths: cannot be combined with --vary; write {instead}")
+    default_axes = {}
+    if factors is not None:
+        default_axes["factors"] = _numbers("--factors", factors, None)
+    if bandwidths is not None:
+        default_axes["bandwidths"] = _numbers("--bandwidths", bandwidths, "B/s")
+    reject_set_and_varied(varied, parse_set_option(changes))
     loaded = load_with_changes(scenario, changes, {}, {})
-    store = out or Path("runs") / f"{default_name(scenario, changes)},map"
-    from ..decide.map.cells import soonest_map
-    from ..decide.map.figure import cell_text, draw_map
-    from ..formatting import readable_bytes
+    store = out or Path("runs") / f"{default_name(scenario, [*changes, *varied])},map"
+    from ..decide.map.cells import map_of_grid
+    from ..decide.map.figure import draw_map
+    from ..decide.map.grid import default_grid, grid_over
+    from ..decide.map.words import NO_GAIN, outcome_lines, place_words
     from ..plots.figure_files import write_figures
 
-    show = partial(new_console(quiet=quiet).print, highlight=False, markup=False)
-    note = partial(new_console(stderr=True, quiet=quiet).print, highlight=False, markup=False)
+    grid = grid_over(loaded, varied) if varied else default_grid(loaded, **default_axes)
+    show = partial(new_console(quiet=quiet).print, highlight=False, markup=False, emoji=False)
+    note = partial(new_console(stderr=True, quiet=quiet).print, highlight=False, markup=False, emoji=False)
 
     def draw(table: pd.DataFrame) -> None:
-        write_figures({"map": draw_map(table, loaded, seeds)}, store / "figures", home=store / "figures")
+        write_figures({"map": draw_map(table, loaded, seeds, grid)}, store / "figures", home=store / "figures")
 
     try:
-        table, warnings = soonest_map(
-            loaded, store, factors=slowdowns, bandwidths=rates, seeds=seeds,
-            force=force, limits=not no_limits, jobs=jobs, on_cell=note, on_table=draw,
-        )  # fmt: skip
+        table, warnings = map_of_grid(
+            loaded, store, grid, seeds=seeds, force=force, limits=not no_limits, jobs=jobs, on_cell=note, on_table=draw
+        )
     except KeyboardInterrupt:
         note(f"interrupted; the same command continues from the results in {store}")
         raise typer.Exit(INTERRUPTED) from None
     show_warnings(warnings, quiet)
-    for (_, cell), row in zip(table.iterrows(), table.itertuples(), strict=True):
-        place = f"{cell['stragglers']}, {cell['factor']:g}× slower, {readable_bytes(cell['bandwidth_bytes_per_s'])}/s"
-        show(f"{place}: {' '.join(cell_text(row))}")
-    show("?: unresolved; *: not shown to beat both no communication and one worker")
+    outcomes = [" ".join(outcome_lines(row)) for row in table.itertuples()]
+    for cell, outcome in zip(grid.cells, outcomes, strict=True):
+        show(f"{place_words(cell.values)}: {outcome}")
+    if any(outcome.endswith("*") for outcome in outcomes):
+        show(NO_GAIN)
     show(f"figure in {store / 'figures'}, table in {store / 'map.csv'}")
 
 

@@ -45,16 +45,13 @@ def load_with_changes(
         grid: The values of `--vary`, by scenario key.
         form: What to load instead of `path`, such as the content of an earlier form of that scenario.
     """
-    from ..scenario.overrides import overlapping_keys
     from ..scenario.scenario import load
 
     overrides = parse_set_option(changes)
     if duplicates := [key for key in option_values if key in overrides]:
         raise InputError(f"--{duplicates[0]} {option_values[duplicates[0]]}: conflicts with --set {duplicates[0]}")
     overrides |= option_values
-    for key in grid:
-        if conflicts := overlapping_keys(key, overrides):
-            raise InputError(f"--vary {key}: {conflicts[0]} is also set to a single value")
+    reject_set_and_varied(grid, overrides)
     scenario = load(form or path)
     if overrides:
         scenario = scenario.override(overrides, source=f"{path} with {', '.join(overrides)}")
@@ -63,3 +60,12 @@ def load_with_changes(
 
         scenario = vary_arms(scenario, grid, str(path))
     return scenario
+
+
+def reject_set_and_varied(grid: dict[str, list[Any]], overrides: dict[str, Any]) -> None:
+    """Raise InputError if a varied key is, contains or lies within one that is set."""
+    from ..scenario.overrides import overlapping_keys
+
+    for key in grid:
+        if conflicts := overlapping_keys(key, overrides):
+            raise InputError(f"--vary {key}: {conflicts[0]} is also set to a single value")

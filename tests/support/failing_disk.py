@@ -22,7 +22,6 @@ from gossim.decide.advice.candidates import timing_totals
 from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.map import cells
 from gossim.decide.ranking.benchmarks import benchmarks_file
-from gossim.scenario.scenario import Scenario
 from gossim.tables.columns import OPTIONAL, TABLES
 from support.commands import gossim_command
 
@@ -43,7 +42,7 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
     Growing tables are written once in between, whatever the time, so that a command always makes the same changes.
     """
     all_candidates = CandidateSelector.candidates
-    all_entrants = cells._entrants
+    all_entrants = cells.entrants_of
     known_totals = {}
 
     def figures(*_, **__):
@@ -65,12 +64,10 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
             known_totals[key] = timing_totals(*arguments, **options)
         return known_totals[key].copy()
 
-    def entrants(*arguments):
-        scenario, families, notes = all_entrants(*arguments)
-        families = {family: arms[:1] for family, arms in list(families.items())[:2]}
-        data = scenario.written()
-        data["arms"] = {arms[0]: data["arms"][arms[0]] for arms in families.values()}
-        return cells.Entrants(Scenario.parse(data), families, notes)
+    def entrants(cluster):
+        found = all_entrants(cluster)
+        found.first = {name: settings[:1] for name, settings in list(found.first.items())[:2]}
+        return found
 
     for name, value in {
         "plots.draw": figures,
@@ -86,8 +83,9 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
         "runner.tuning.stages.RATE_SEEDS": 1,
         "analysis.controls.synchronous.SAMPLE_STEPS": 8,
         "analysis.controls.synchronous.BUCKET_COUNTS": (4,),
-        "decide.map.cells._entrants": entrants,
         "decide.ranking.rules.benchmarks_file": benchmarks,
+        "decide.map.cells.entrants_of": entrants,
+        "decide.map.tuning.MAX_ROUNDS": 0,
         "decide.ranking.search.MAX_ROUNDS": 0,
         "decide.ranking.directory.draw_chart": lambda *_: figures()["empty"],
         "decide.advice.candidates.timing_totals": totals,

@@ -1,1 +1,1 @@
-"""`gossim map`: which family of algorithms is soonest, over stragglers and link speed."""
+"""`gossim map`: which family of algorithms is soonest, over a grid of scenario values."""

@@ -1,97 +1,82 @@
-"""Map which of gossip, local SGD and well-run synchronous SGD is soonest, over straggler severity and link speed.
+"""Map which of gossip, local SGD and well-run synchronous SGD is soonest, over a grid of scenario values.
 
-Each cell is the scenario with other stragglers and another bandwidth. Every family has up to three entrants there, each
-with a tuned learning rate. The trial seeds choose one entrant per family, and other seeds decide between the families.
+Each cell is the scenario with other values of some keys. Trial seeds choose the best setting of each family, and other
+seeds decide between the families. Cells do not depend on each other, so a grid can be extended.
 """
 
 from __future__ import annotations
 
 import itertools
-import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Future, wait
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import pandas as pd
 
-from ...analysis.controls.arms import (
-    NO_COMMUNICATION,
-    ONE_WORKER,
-    SYNC_BEST,
-    SYNCHRONOUS,
-    control_arms,
-    describe_control,
-)
-from ...analysis.controls.synchronous import round_timeout_s
-from ...analysis.final_average import average_over_links
-from ...analysis.significance import by_median, median
-from ...analysis.summary import TIME_TO_MODEL
-from ...analysis.verdicts.paired import RunComparison
-from ...errors import InputError, RunError, ScenarioError, error_summary
-from ...estimates.cost import mean_gradient_s
-from ...estimates.limits import require_feasible
-from ...estimates.recorded_values import values_budget_of
-from ...files.atomic import delete, delete_drafts, write_text
+from ...errors import InputError, ProcessLost
+from ...files.atomic import delete, delete_drafts, make_folder, write_text
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
-from ...formatting import round_significant
+from ...files.lock import locked
+from ...formatting import listed
+from ...problems.scoring.metrics import part_of
 from ...process.call_cache import one_call
-from ...results import Results
-from ...runner.manifest import finished_results
-from ...runner.run import run
-from ...runner.tuning.search import sort_key
-from ...runner.tuning.stages import tune_rates
-from ...scenario.arm import Arm
-from ...scenario.derived import message_bytes
-from ...scenario.overrides import Sections
+from ...runner.plan import plan_run
+from ...runner.progress import NoProgress
+from ...runner.scheduler import POLL_S, PROCESS_DIED, open_backend
+from ...runner.simulate import Job
+from ...runner.task import Resources, Task
+from ...runner.tuning.pruning import IDENTITY_KEYS
+from ...runner.tuning.search import trial_criteria
 from ...scenario.scenario import Scenario
-from ...scenario.vary import Variant, with_arms
-
-GOSSIP = "gossip"
-LOCAL = "local SGD"
-SYNC = "synchronous"
-FAMILIES = (GOSSIP, LOCAL, SYNC)
-
-KINDS = ("persistent", "random")
+from . import rules_0_3
+from .contest import Contest, cell_row
+from .entrants import Entrants, entrants_of
+from .grid import ALONE, FACTORS, SLOWDOWN, Cell, Grid, cell_scenario, cell_sections, default_grid
+from .record import RECORD, Record, Unfinished, read_record
+from .words import place_words
 
 TABLE = "map.csv"
 
-FACTORS = (1.0, 2.0, 5.0, 10.0)
-
-TRANSFER_STEPS = (10, 1, 0.1, 0.01)
-"""At the default bandwidths, sending one model takes as long as this many gradients."""
-
-SLOW_SHARE = 1 / 8
-"""The fraction of the workers that are slow. Random stragglers slow down the same fraction of all gradients."""
+Outcome = tuple[dict[str, Any], list[str]]
+"""The row of a cell, and its warnings."""
 
 
-class Cell(NamedTuple):
-    """A point of the map. With a `factor` of 1, both kinds of `stragglers` are the same cluster."""
+class Work(NamedTuple):
+    """What an unfinished cell needs, and the number of `jobs` that the machine allows for cells like it."""
 
-    stragglers: str
-    factor: float
-    bandwidth_bytes_per_s: float
-
-    @property
-    def name(self) -> str:
-        slow = f"{self.stragglers},factor={self.factor:.12g}" if self.factor != 1 else "equal"
-        return f"{slow},bandwidth={self.bandwidth_bytes_per_s:.12g}"
+    cell: Cell
+    task: Task
+    entrants: Entrants
+    record: Record
+    jobs: int
 
 
-class Entrants(NamedTuple):
-    """The `scenario` of a cell, with the entrants and the controls as arms, and the arms of each of the `families`."""
+class Ended(NamedTuple):
+    """The end of the work on a cell, with the exception that stopped it, if any."""
 
-    scenario: Scenario
-    families: dict[str, list[str]]
-    notes: list[str]
+    raised: BaseException | None = None
 
 
-@one_call()
 def soonest_map(
     scenario: Scenario,
     out: Path,
     *,
     factors: Sequence[float] = FACTORS,
     bandwidths: Sequence[float] = (),
+    **options: Any,
+) -> tuple[pd.DataFrame, list[str]]:
+    """Like `map_of_grid`, for the `default_grid` with these slowdowns and bandwidths in bytes per second."""
+    return map_of_grid(scenario, out, default_grid(scenario, factors, bandwidths), **options)
+
+
+@one_call()
+def map_of_grid(
+    scenario: Scenario,
+    out: Path,
+    grid: Grid,
+    *,
     seeds: int = 10,
     force: bool = False,
     limits: bool = True,
@@ -102,203 +87,169 @@ def soonest_map(
     """Run every cell of the map, or resume it, and write `map.csv`, which marks it as complete.
 
     Args:
-        scenario: The task and the cluster. Its arms, stragglers and bandwidth are replaced.
-        out: The directory of the map. Each cell has a run directory in its folder `cells`.
-        factors: How many times as long a slow gradient takes.
-        bandwidths: The bandwidths in bytes per second; by default those of `TRANSFER_STEPS`.
-        seeds: The number of seeds that decide each cell.
+        scenario: The problem and the cluster. Its arms are replaced.
+        out: The directory of the map. Each cell has a folder in its folder `cells`.
+        grid: The cells.
+        seeds: The largest number of seeds that decide a cell.
         force: Whether to run finished cells again.
         limits: Whether to reject runs that are too large for this machine.
-        jobs: The number of processes.
-        on_cell: Receives a line of text before each cell.
+        jobs: The number of processes. Each computes one cell at a time.
+        on_cell: Receives a line of text before each cell that is computed.
         on_table: Receives the table before it is written, for example to draw it in the folder `figures`.
 
     Returns:
         The table, with one row per cell, and warnings.
 
     Raises:
-        InputError: If the scenario, the grid or `out` cannot be used.
+        InputError: If a cell or `out` cannot be used. Nothing is written in that case.
     """
-    _check(scenario, out, factors, bandwidths)
-    if limits:
-        data = scenario.written() | {"repeats": seeds, "save_models": "none"}
-        require_feasible(_alone(data, "the map"), stored=True)
-    grid = itertools.product(KINDS, sorted(set(factors)), sorted(set(bandwidths or _default_bandwidths(scenario))))
-    cells = [Cell(*point) for point in grid]
-    distinct = {cell.name: cell for cell in cells}
-    entrants = {name: _entrants(scenario, cell, seeds) for name, cell in distinct.items()}
-    if force:
-        require_replaceable(out, out / "figures", *(out / "cells" / name for name in entrants))
-        delete(out / TABLE, out / "figures" / "map.png", out / "figures" / "map.svg")
-    rows = {}
-    warnings: dict[str, list[str]] = {}
-    for number, (name, entered) in enumerate(entrants.items(), 1):
-        on_cell(f"cell {number} of {len(entrants)}: {name}")
-        results, notes = _run_cell(entered, out / "cells" / name, force=force, limits=limits, jobs=jobs)
-        rows[name] = _decide(results)
-        for note in (*entered.notes, *notes):
-            warnings.setdefault(note, []).append(name)
-    table = pd.DataFrame([cell._asdict() | rows[cell.name] for cell in cells]).astype({"seeds_needed": "Int64"})
+    if type(seeds) is not int or seeds < 1:
+        raise InputError(f"seeds = {seeds!r}: must be an integer >= 1")
+    cells = {cell.name: cell for cell in grid.cells}
+    folders = {name: out / "cells" / name for name in cells}
+    _require_usable(out, list(folders.values()), force)
+    clusters = {name: cell_scenario(scenario, cell) for name, cell in cells.items()}
+    earlier = [] if force else _cells_of_0_3(folders)
+    todo = []
+    for name, cell in cells.items():
+        record = None if force or name in earlier else read_record(folders[name], clusters[name])
+        if name not in earlier and not (record and _is_finished(record, clusters[name], seeds)):
+            todo.append(_prepare(cell, clusters[name], record, seeds, limits, jobs))
+
+    numbers = {name: number for number, name in enumerate(cells, 1)}
+
+    def announce(cell: Cell) -> None:
+        on_cell(f"cell {numbers[cell.name]} of {len(cells)}: {place_words(cell.values)}")
+
     with path_errors(out):
-        delete_drafts(out, out / "figures")
-    on_table(table)
-    with path_errors(out):
-        write_text(out / TABLE, table.to_csv(index=False, lineterminator="\n"), lasting=True)
-    located = []
-    for note, names in warnings.items():
-        is_everywhere = len(names) == len(entrants)
-        located.append(note if is_everywhere else f"{'; '.join(names)}: {note}")
-    return table, located
+        make_folder(out / "cells")
+    with locked(out):
+        if force:
+            delete(out / TABLE, out / "figures" / "map.png", out / "figures" / "map.svg", *folders.values())
+        _compute(todo, folders, seeds, limits, announce)
+        outcomes = {}
+        for name, cell in cells.items():
+            if name in earlier:
+                announce(cell)
+                data = cell_sections(scenario, cell) | {"repeats": seeds}
+                options = {"force": False, "limits": limits, "jobs": jobs}
+                outcomes[name] = rules_0_3.run_cell(data, cell.values[SLOWDOWN], folders[name], **options)
+            else:
+                outcomes[name] = _outcome(folders[name], clusters[name], seeds)
+        table = _table(grid, outcomes)
+        with path_errors(out):
+            delete_drafts(out, out / "figures")
+        on_table(table)
+        with path_errors(out):
+            write_text(out / TABLE, table.to_csv(index=False, lineterminator="\n"), lasting=True)
+    return table, _located_warnings(cells, outcomes)
 
 
-def _check(scenario: Scenario, out: Path, factors: Sequence[float], bandwidths: Sequence[float]) -> None:
-    if scenario.target is None or scenario.problem is None:
-        raise InputError(
-            "target: is required, because the map compares times; add --set target.test_loss=0.25 or similar"
-        )
-    if scenario.workers < 2:
-        raise InputError("workers = 1: the map needs at least 2 workers")
-    if not all(1 <= factor < math.inf for factor in factors):
-        raise InputError(f"factors = {list(factors)}: must be finite numbers >= 1")
-    if not all(0 < bandwidth < math.inf for bandwidth in bandwidths):
-        raise InputError(f"bandwidths = {list(bandwidths)}: must be finite numbers > 0")
+def _require_usable(out: Path, folders: Sequence[Path], force: bool) -> None:
     require_writable(out)
-    reject_symlinks(out / "cells", out / "figures")
+    reject_symlinks(out / "cells", out / "figures", *folders)
     with path_errors(out):
         if out.is_dir() and any(out.iterdir()) and not (out / "cells").is_dir():
             raise InputError(f"{out}: holds other files and no map; choose another directory with --out")
+    if force:
+        require_replaceable(out, out / "figures", *folders)
 
 
-def _with(data: Sections, arms: dict[str, Sections], source: str) -> Scenario:
-    return Scenario.parse(data | {"arms": arms}, source)
+def _cells_of_0_3(folders: Mapping[str, Path]) -> list[str]:
+    """Return the cells that follow the rules of gossim 0.3: if it began one, all that no later version has begun."""
+    if not any(map(rules_0_3.is_begun, folders.values())):
+        return []
+    return [name for name, folder in folders.items() if not (folder / RECORD).exists()]
 
 
-def _alone(data: Sections, source: str) -> Scenario:
-    return _with(data, {"alone": {"algorithm": {"name": "sgd"}}}, source)
+def _row(record: Record, cluster: Scenario, seeds: int) -> dict[str, Any]:
+    return cell_row(record, partial(record.times, resolution_s=cluster.probe.every_s), seeds)
 
 
-def _default_bandwidths(scenario: Scenario) -> list[float]:
-    data = scenario.written()
-    arm = _alone(data | {"compute": data["compute"] | {"stragglers": []}}, "the map").arms["alone"]
-    return [
-        round_significant(message_bytes(arm) / (steps * mean_gradient_s(arm, math.inf)), 1) for steps in TRANSFER_STEPS
-    ]
-
-
-def _cell_sections(scenario: Scenario, cell: Cell, seeds: int) -> Sections:
-    """Return the sections of the scenario with the stragglers and the bandwidth of a cell."""
-    data = scenario.written()
-    workers = scenario.workers
-    slow = max(1, round(SLOW_SHARE * workers))
-    stragglers: list[Sections]
-    if cell.factor == 1:
-        stragglers = []
-    elif cell.stragglers == "persistent":
-        stragglers = [{"name": "persistent", "workers": list(range(workers - slow, workers)), "factor": cell.factor}]
-    else:
-        stragglers = [{"name": "random_slowdown", "probability": slow / workers, "factor": cell.factor}]
-    data["compute"]["stragglers"] = stragglers
-    data["network"]["bandwidth_bytes_per_s"] = cell.bandwidth_bytes_per_s
-    data["network"]["sharing"] = data["network"].get("sharing") or "fair"
-    return data | {"repeats": seeds, "save_models": "none"}
-
-
-def _algorithms(arm: Arm, factor: float, allreduce: Sections) -> dict[str, dict[str, Sections]]:
-    """Return the algorithms of gossip and local SGD, by family and name.
-
-    Their intervals between exchanges follow from the time of one average.
-
-    Args:
-        arm: The cluster of a cell.
-        factor: How many times as long its slow gradients take.
-        allreduce: Its best all-reduce, whose parameters local SGD gets.
-    """
-    step_s = mean_gradient_s(arm, math.inf)
-    average_s = average_over_links(arm).time_s
-    interval = min(max(1, math.ceil(average_s / step_s)), 10**6)
-
-    def timeout_s(steps: int) -> float:
-        return round_timeout_s(steps * step_s * factor + average_s)
-
-    gossip: dict[str, Sections] = {}
-    for period in (2 * interval, 10 * interval):
-        gossip[f"push_{period}"] = {"name": "gosgd_push", "push_probability": 1 / period}
-    gossip["pairwise"] = {"name": "adpsgd", "local_steps": interval}
-    if arm.faults or (arm.network and arm.network.can_lose_messages):
-        gossip["pairwise"]["timeout_s"] = timeout_s(interval)
-
-    shared = {key: value for key, value in allreduce.items() if key != "timeout_s"}
-    local = {}
-    for multiple in (1, 4, 16):
-        period = max(2, interval) * multiple
-        algorithm = shared | {"name": "local_sgd", "period": period}
-        if arm.faults and not arm.restart:
-            algorithm["timeout_s"] = timeout_s(period)
-        local[f"local_{period}"] = algorithm
-    return {GOSSIP: gossip, LOCAL: local}
-
-
-def _entrants(scenario: Scenario, cell: Cell, seeds: int) -> Entrants:
-    """Return the entrants of a cell. One that the scenario does not allow is left out with a note."""
-    data = _cell_sections(scenario, cell, seeds)
-    source = f"the cell {cell.name}"
-    cluster = _alone(data, source)
-    controls = control_arms(cluster)
-    if SYNC_BEST not in controls.arms:
-        raise InputError(f"{source}: {'; '.join(controls.notes)}")
-    algorithms = _algorithms(cluster.arms["alone"], cell.factor, controls.arms[SYNC_BEST]["algorithm"])
-    arms = dict(controls.arms)
-    families = {SYNC: [name for name in controls.arms if name in SYNCHRONOUS]}
-    for family, by_name in algorithms.items():
-        for name, algorithm in by_name.items():
-            try:
-                _with(data, {name: {"algorithm": algorithm}}, source)
-            except ScenarioError as error:
-                controls.notes.append(f"{algorithm['name']} is left out: {error_summary(error)}")
-            else:
-                arms[name] = {"algorithm": algorithm}
-                families.setdefault(family, []).append(name)
-    return Entrants(_with(data, arms, source), families, controls.notes)
-
-
-@values_budget_of(0)
-def _run_cell(entrants: Entrants, out: Path, **options: Any) -> tuple[Results, list[str]]:
-    """Tune the entrants, and run the best of each family and the first two controls. Also returns warnings."""
-    tuned, trials, warnings = tune_rates(entrants.scenario, list(entrants.scenario.arms), out, **options)
-    keys = {arm: sort_key(rows[TIME_TO_MODEL], rows["train_loss"].astype(float)) for arm, rows in trials.groupby("arm")}
-    chosen = {}
-    for family in FAMILIES:
-        if family in entrants.families:
-            chosen[family] = min(entrants.families[family], key=keys.__getitem__)
-    for control in (NO_COMMUNICATION, ONE_WORKER):
-        if control in tuned.arms:
-            chosen[control] = control
-    final = with_arms(tuned, [Variant(arm, {}, name) for name, arm in chosen.items()], "the map")
+def _is_finished(record: Record, cluster: Scenario, seeds: int) -> bool:
     try:
-        results = run(final, out, figures=False, quiet=True, **options)
-    except RunError as error:  # a seed that diverges counts as a miss
-        results = finished_results(error, final)
-    return results, warnings
+        _row(record, cluster, seeds)
+    except Unfinished:
+        return False
+    return True
 
 
-def _decide(results: Results) -> dict[str, Any]:
-    """Return the row of a cell. Its leader is resolved if it is shown to be sooner than both other families."""
-    comparison = RunComparison(results)
-    arms = results.scenario.arms
-    times = dict(iter(comparison.runs.groupby("arm")[TIME_TO_MODEL]))
-    families = [name for name in arms if name in FAMILIES]
-    leader, *others = by_median({name: times[name] for name in families})
-    pairs = max(1, math.comb(len(families), 2))  # any family could have been the leader
-    verdicts = [comparison.verdict(other, leader, TIME_TO_MODEL, pairs) for other in others]
-    needed = [found.seeds_needed for found in verdicts if found.outcome == "unresolved"]
-    has_reached = median(times[leader]) < math.inf
-    columns = {name: name.lower().replace(" ", "_") for name in arms}
-    return {
-        "soonest": leader if has_reached else "none",
-        "resolved": has_reached and not needed,
-        "lead": verdicts[0].estimate if verdicts else math.nan,
-        "seeds_needed": max(filter(None, needed)) if needed and all(needed) else None,
-        "beats_controls": leader in comparison.against_controls().winners,
-        **{f"{columns[name]}_s": median(times[name]) for name in arms},
-        **{columns[name]: describe_control(arms[name]) for name in families},
-    }
+def _prepare(cell: Cell, cluster: Scenario, record: Record | None, seeds: int, limits: bool, jobs: int | None) -> Work:
+    """Check that a cell can run, and write nothing. Raises InputError."""
+    try:
+        store, _ = plan_run(cluster, None, force=False, limits=limits, jobs=1).prepare(NoProgress())
+        entrants = entrants_of(cluster)
+        arms = {name: entrants.sections(settings[0]) for name, settings in entrants.first.items()}
+        largest = plan_run(entrants.scenario(arms, repeats=seeds), None, force=False, limits=limits, jobs=jobs)
+        _, allowed = largest.prepare(NoProgress())
+    except InputError as error:
+        raise InputError(f"the cell ({place_words(cell.values)}): {error}") from None
+    header = {key: store.manifest[key] for key in IDENTITY_KEYS if key in store.manifest}
+    if record is None or (record.header.get("device"), record.names) != (header["device"], list(entrants.first)):
+        record = Record(header, list(entrants.first), list(entrants.notes))
+    return Work(cell, Task(cluster, store.identity, ALONE, cluster.seed), entrants, record, allowed)
+
+
+def _compute(
+    todo: Sequence[Work], folders: Mapping[str, Path], seeds: int, limits: bool, announce: Callable[[Cell], None]
+) -> None:
+    """Complete the records of these cells. Each cell uses one process, because its trials are computed as a batch."""
+    if not todo:
+        return
+    jobs = min(len(todo), *(work.jobs for work in todo))
+    waiting = iter(todo)
+    running: set[Future[Ended]] = set()
+    with open_backend(None, jobs, any(work.task.identity.device == "cuda" for work in todo)) as backend:
+        try:
+            while True:
+                for work in itertools.islice(waiting, jobs - len(running)):
+                    announce(work.cell)
+                    run = partial(_run_cell, work.entrants, work.record, folders[work.cell.name], seeds, limits)
+                    running.add(backend.start_work(run, work.task, Resources(), NoProgress()))
+                if not running:
+                    return
+                backend.poll()
+                done, running = wait(running, POLL_S, FIRST_COMPLETED)
+                for future in done:
+                    if raised := future.result().raised:
+                        raise raised
+        except BaseException as error:
+            backend.cancel()
+            if isinstance(error, BrokenExecutor):
+                raise ProcessLost(PROCESS_DIED) from None
+            raise
+
+
+def _run_cell(entrants: Entrants, record: Record, folder: Path, seeds: int, limits: bool, job: Job) -> Ended:
+    try:
+        Contest(job.task.scenario, entrants, record, folder, limits).run(seeds)
+    except Exception as error:  # a user's code may raise anything
+        return Ended(error)
+    return Ended()
+
+
+def _outcome(folder: Path, cluster: Scenario, seeds: int) -> Outcome:
+    record = read_record(folder, cluster)
+    assert record is not None
+    _, target = trial_criteria(cluster)
+    notes = list(record.notes)
+    if part_of(next(iter(target))) == "test" and cluster.problem and cluster.problem.data:
+        notes.append(
+            "the families were tuned on test data, so the times are optimistic; add --set problem.data.validation=0.2"
+        )
+    return _row(record, cluster, seeds), notes
+
+
+def _table(grid: Grid, outcomes: Mapping[str, Outcome]) -> pd.DataFrame:
+    rows = pd.DataFrame([outcomes[cell.name][0] for cell in grid.cells]).astype({"seeds_needed": "Int64"})
+    added = ["lead_at_least", "rivals", "within", "seeds"]  # last, so that the other columns keep their places
+    return pd.concat([pd.DataFrame(grid.table()), rows.drop(columns=added), rows[added]], axis="columns")
+
+
+def _located_warnings(cells: Mapping[str, Cell], outcomes: Mapping[str, Outcome]) -> list[str]:
+    """Return each warning once, with the cells to which it applies unless these are all."""
+    places: dict[str, list[str]] = {}
+    for name, (_, notes) in outcomes.items():
+        for note in dict.fromkeys(notes):
+            places.setdefault(note, []).append(f"({place_words(cells[name].values)})")
+    return [note if len(at) == len(cells) else f"{listed(at)}: {note}" for note, at in places.items()]

@@ -2,68 +2,132 @@
 
 from __future__ import annotations
 
-import math
-from typing import Any
+from collections.abc import Sequence
+from typing import Any, NamedTuple
 
 import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.patches import Patch, Rectangle
 
-from ...formatting import readable_bytes
 from ...plots.drawing.layout import finish_figure
-from ...plots.names import as_text
-from ...plots.style import inches, points, style
+from ...plots.names import as_text, shorten_text, wrap_text
+from ...plots.style import SLIDE_INCHES, inches, points, style
 from ...scenario.scenario import Scenario
-from .cells import FAMILIES, KINDS
+from .entrants import FAMILIES
+from .grid import Grid, default_grid
+from .words import NO_GAIN, contenders, key_words, outcome_lines, place_words, value_words
 
 COLOURS = dict(zip(FAMILIES, ("#9ecae9", "#ffbf79", "#9fd8a6"), strict=True))
-UNRESOLVED: dict[str, Any] = {"facecolor": "white", "hatch": "//", "edgecolor": "0.8"}
-TITLES = dict(zip(KINDS, ("the same workers are always slow", "random gradients are slow"), strict=True))
+NOT_REACHED = "0.93"
+
+CELL_INCHES = (1.7, 0.95)
+"""The width and height of a cell."""
+
+PANELS_PER_ROW = 2
 
 
-def cell_text(row: Any) -> list[str]:
-    """Return the family with the lowest median, and its lead over the next. `?` and `*` are explained in the legend."""
-    if row.soonest == "none":
-        return ["target", "not reached"]
-    digits = 1 if row.lead >= 1.1 else 2
-    lead = "others miss" if row.lead == math.inf else f"{row.lead:.{digits}f}×"
-    if not row.beats_controls:
-        lead += " *"
-    family = row.soonest if row.resolved else f"{row.soonest}?"
-    return [family, lead]
+class Panel(NamedTuple):
+    """A part of the figure.
+
+    Attributes:
+        title: What its cells have in common.
+        x_label: The name of the key that changes from left to right.
+        y_label: The name of the key that changes from bottom to top, if there is one.
+        x_ticks: The values from left to right.
+        y_ticks: The values from bottom to top.
+        rows: The rows of the table, from left to right and then upwards.
+    """
+
+    title: str
+    x_label: str
+    y_label: str
+    x_ticks: list[str]
+    y_ticks: list[str]
+    rows: list[Any]
 
 
-def draw_map(table: pd.DataFrame, scenario: Scenario, seeds: int) -> Figure:
-    """Draw one panel for each kind of straggler, with a cell for each factor and bandwidth."""
-    assert scenario.target is not None
-    factors = sorted(set(table["factor"]))
-    bandwidths = sorted(set(table["bandwidth_bytes_per_s"]))
+def draw_map(table: pd.DataFrame, scenario: Scenario, seeds: int, grid: Grid | None = None) -> Figure:
+    """Draw a map that was decided on at most this many seeds. Its `grid` is needed unless it is a default grid."""
+    if grid is None:
+        grid = default_grid(scenario, list(table["factor"]), list(table["bandwidth_bytes_per_s"]))
+    is_fixed = not any(key.partition(".")[0] == "target" for key in grid.columns)
+    goal = scenario.target.words if scenario.target and is_fixed else "the target"
+    fewest = table["seeds"].min()
+    counted = f"{fewest} to {seeds}" if fewest < seeds else str(seeds)
+    return draw_panels(panels_of(table, grid), f"Soonest to {goal} (medians of {counted} seeds)")
+
+
+def panels_of(table: pd.DataFrame, grid: Grid) -> list[Panel]:
+    """Divide a map into panels: its first two keys are the axes, and each combination of the others has a panel."""
+    x_key, *others = grid.columns
+    x_ticks = [value_words(x_key, value) for value in grid.values(x_key)]
+    y_label = key_words(others[0]) if others else ""
+    y_ticks = [value_words(others[0], value) for value in grid.values(others[0])] if others else [""]
+    rows = list(table.itertuples())
+    size = len(x_ticks) * len(y_ticks)
+    panels = []
+    for first in range(0, len(rows), size):
+        title = place_words({key: grid.cells[first].values[key] for key in others[1:]})
+        panels.append(Panel(title, key_words(x_key), y_label, x_ticks, y_ticks, rows[first : first + size]))
+    return panels
+
+
+def draw_panels(panels: Sequence[Panel], title: str) -> Figure:
+    """Draw panels side by side and in rows, with a legend of the colours that they use."""
+    columns = min(len(panels), PANELS_PER_ROW)
+    heights = [len(panel.y_ticks) for panel in panels[::columns]]
+    cell_width, cell_height = CELL_INCHES
+    width = max(SLIDE_INCHES, 1.8 + columns * cell_width * max(len(panel.x_ticks) for panel in panels))
+    titled = sum(bool(panel.title) for panel in panels[::columns])
+    height = 1.0 + cell_height * sum(heights) + 0.85 * len(heights) + 0.35 * titled
     with style():
-        figure = Figure(figsize=inches(max(12, 2 + 3.4 * len(bandwidths)), 2.4 + 1.05 * len(factors)))
-        for axes, kind in zip(figure.subplots(1, len(KINDS), sharey=True), KINDS, strict=True):
-            _draw_panel(axes, table[table["stragglers"] == kind], factors, bandwidths)
-            axes.set_title(TITLES[kind])
-        figure.axes[0].set_ylabel("slowdown")
-        goal = as_text(scenario.target.words)
-        figure.suptitle(f"Soonest to {goal}, and its lead over the next (medians of {seeds} seeds)")
-        entries = {family: Patch(facecolor=colour) for family, colour in COLOURS.items()}
-        entries["? unresolved"] = Patch(**UNRESOLVED)
-        if not table["beats_controls"].all():
-            entries["* not shown to beat both no\ncommunication and one worker"] = Patch(facecolor="none", linewidth=0)
-        return finish_figure(figure, entries)
+        figure = Figure(figsize=inches(width, height))
+        layout = figure.add_gridspec(len(heights), columns, height_ratios=heights)
+        for number, panel in enumerate(panels):
+            row, column = divmod(number, columns)
+            tick_points = 72 * (figure.get_figwidth() - 2) / (columns * len(panel.x_ticks))
+            _draw_panel(figure.add_subplot(layout[row, column]), panel, column == 0, tick_points)
+        figure.suptitle(as_text(title))
+        return finish_figure(figure, _legend([row for panel in panels for row in panel.rows]))
 
 
-def _draw_panel(axes: Axes, rows: pd.DataFrame, factors: list[float], bandwidths: list[float]) -> None:
-    row: Any
-    for row in rows.itertuples():
-        x = bandwidths.index(row.bandwidth_bytes_per_s)
-        y = factors.index(row.factor)
-        look = {"facecolor": COLOURS[row.soonest]} if row.resolved else UNRESOLVED
-        axes.add_patch(Rectangle((x - 0.48, y - 0.47), 0.96, 0.94, **look))
-        axes.text(x, y, "\n".join(cell_text(row)), ha="center", va="center", fontsize=points(14))
-    axes.set(xlim=(-0.5, len(bandwidths) - 0.5), ylim=(-0.5, len(factors) - 0.5), xlabel="bandwidth")
-    axes.set_xticks(range(len(bandwidths)), [f"{readable_bytes(rate)}/s" for rate in bandwidths])
-    axes.set_yticks(range(len(factors)), [f"{factor:g}×" if factor != 1 else "none" for factor in factors])
+def _draw_panel(axes: Axes, panel: Panel, is_first: bool, tick_points: float) -> None:
+    """Draw a panel, whose labels wrap at `tick_points`. Only the first of a row names its vertical axis."""
+    for number, row in enumerate(panel.rows):
+        y, x = divmod(number, len(panel.x_ticks))
+        _draw_cell(axes, x, y, row)
+
+    def wrapped(ticks: Sequence[str], width: float) -> list[str]:
+        return [wrap_text(shorten_text(as_text(tick)), width, points(16.5)) for tick in ticks]
+
+    axes.set(xlim=(-0.5, len(panel.x_ticks) - 0.5), ylim=(-0.5, len(panel.y_ticks) - 0.5))
+    axes.set(title=as_text(panel.title), xlabel=as_text(panel.x_label))
+    axes.set_xticks(range(len(panel.x_ticks)), wrapped(panel.x_ticks, tick_points))
+    axes.set_yticks([])
+    if is_first:
+        axes.set_yticks(range(len(panel.y_ticks)), wrapped(panel.y_ticks, points(200)))
+        axes.set_ylabel(as_text(panel.y_label))
+    axes.tick_params(pad=points(2))
     axes.grid(False)
     axes.spines[:].set_visible(False)
+
+
+def _draw_cell(axes: Axes, x: int, y: int, row: Any) -> None:
+    """Draw a cell in the colour of its winner, or in a paler stripe for each family that may be soonest."""
+    colours = [COLOURS[family] for family in contenders(row)] or [NOT_REACHED]
+    stripe = 0.97 / len(colours)
+    alpha = 1.0 if len(colours) == 1 else 0.5
+    for number, colour in enumerate(colours):
+        corner = (x - 0.485 + number * stripe, y - 0.475)
+        axes.add_patch(Rectangle(corner, stripe, 0.95, facecolor=colour, alpha=alpha, linewidth=0))
+    text = axes.text(x, y, "\n".join(outcome_lines(row)), ha="center", va="center", fontsize=points(14.5))
+    text.set_in_layout(False)
+
+
+def _legend(rows: Sequence[Any]) -> dict[str, Patch]:
+    shown = {family for row in rows for family in contenders(row)}
+    entries = {family: Patch(facecolor=colour) for family, colour in COLOURS.items() if family in shown}
+    if any(contenders(row) and not row.beats_controls for row in rows):
+        entries[NO_GAIN] = Patch(facecolor="none", linewidth=0)
+    return entries

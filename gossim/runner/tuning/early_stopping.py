@@ -128,10 +128,10 @@ def run_batch(batch: TrialBatch, job: Job) -> BatchResult:
         return BatchResult({}, {}, OutOfMemory.caused_by(error, job.task) if is_out_of_memory(error) else error)
 
 
-def run_batch_locally(scenario: Scenario, batch: TrialBatch) -> BatchResult:
+def run_batch_locally(scenario: Scenario, batch: TrialBatch, limits: bool = True) -> BatchResult:
     """Race arms of a scenario in this process. Raises InputError like a run, and whatever stops the batch."""
     progress = NoProgress()
-    store, _ = plan_run(scenario, None, force=False, limits=True, jobs=1).prepare(progress)
+    store, _ = plan_run(scenario, None, force=False, limits=limits, jobs=1).prepare(progress)
     task = Task(scenario, store.identity, batch.names[0], scenario.seed)
     result = run_batch(batch, Job(task, Resources(), progress))
     if result.raised:

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import json
+import math
+
 import pandas as pd
 import pytest
 import yaml
 
+import gossim
+from gossim.analysis import per_seed
 from support.commands import gossim_command
 from support.scenarios import BASE
 
@@ -36,6 +41,53 @@ def test_a_task_without_noise_gains_nothing_from_communication(tmp_path):
     assert (out / "figures" / "map.png").is_file()
 
 
+NOISY = TASK | {
+    "until": {"time_s": 12},
+    "target": {"train_loss": 0.05, "hold_probes": 2},
+    "problem": {"model": {"name": "quadratic", "dim": 4, "gradient_noise": 0.5}},
+    "compute": BASE["compute"],
+    "probe": {"every_s": 0.1},
+}
+
+
+def mapped(folder, *options):
+    (folder / "task.yaml").write_text(yaml.safe_dump(NOISY))
+    done = gossim_command("map", "task.yaml", "--out=map", *options, cwd=folder)
+    assert done.returncode == 0, done.stderr
+    return pd.read_csv(folder / "map" / "map.csv"), done.stderr
+
+
+@pytest.mark.slow
+def test_the_times_of_a_cell_are_those_of_full_runs(tmp_path):
+    """The map stops at the target, and adds seeds in steps. `gossim run` does neither."""
+    table, _ = mapped(tmp_path, "--vary=network.latency_s=50ms", "--vary=slowdown=4", "--jobs=1")
+    (row,) = table.to_dict("records")
+    assert (row["network.latency_s"], row["slowdown"]) == (0.05, 4)
+    (cell,) = (tmp_path / "map" / "cells").iterdir()
+    runs = per_seed(gossim.run(cell / "scenario.yaml", figures=False, quiet=True)).reset_index()
+    for name, finalist in json.loads((cell / "cell.json").read_text())["finalists"].items():
+        times = runs[runs["arm"] == name]["time_to_model_s"].fillna(math.inf).iloc[: len(finalist["times_s"])]
+        assert finalist["times_s"] == pytest.approx(times.tolist())
+    soonest = runs[runs["arm"] == row["soonest"]]["time_to_model_s"].fillna(math.inf).iloc[: row["seeds"]]
+    assert row[f"{row['soonest'].lower().replace(' ', '_')}_s"] == pytest.approx(soonest.median())
+
+
+@pytest.mark.slow
+def test_a_map_is_extended_and_does_not_depend_on_the_processes(tmp_path):
+    for name in ("stepwise", "whole"):
+        (tmp_path / name).mkdir()
+    mapped(tmp_path / "stepwise", "--vary=workers=2", "--seeds=4", "--jobs=1")
+    stepwise, _ = mapped(tmp_path / "stepwise", "--vary=workers=2,3", "--seeds=5", "--jobs=1")
+    whole, _ = mapped(tmp_path / "whole", "--vary=workers=2,3", "--seeds=5", "--jobs=2")
+    pd.testing.assert_frame_equal(stepwise, whole)
+    _, progress = mapped(tmp_path / "whole", "--vary=workers=3", "--seeds=5", "--jobs=1")
+    assert "cell 1 of" not in progress
+    changed = ("map", "task.yaml", "--out=map", "--vary=workers=3", "--set=until.time_s=13")
+    refused = gossim_command(*changed, cwd=tmp_path / "whole")
+    assert refused.returncode == 2
+    assert "until.time_s was 12" in " ".join(refused.stderr.split())
+
+
 @pytest.mark.parametrize(
     ("option", "error"),
     [
@@ -44,12 +96,25 @@ def test_a_task_without_noise_gains_nothing_from_communication(tmp_path):
         ("--bandwidths=0", "must be finite numbers > 0"),
         ("--bandwidths=5ms", "--bandwidths 5ms"),
         ("--set=target=null", "target: is required"),
+        ("--vary=network.latency=1ms,5ms", "unknown key; 'latency_s'"),
+        ("--vary=network.latency_s=1ms,5kB", "is not a unit of"),
+        ("--vary=network.latency_s=1ms,0.001", "is given twice"),
+        ("--vary=slowdwn=2", "did you mean 'slowdown'"),
+        ("--vary=slowdown=0.5", "must be a finite number >= 1"),
+        ("--vary=stragglers=random", "needs the key slowdown"),
+        ("--vary=slowdown=2 --vary=compute.stragglers=[]", "which replaces the stragglers"),
+        ("--vary=workers=4,1", "at least 2 workers"),
+        ("--vary=topology=ring,{'name':'ring'}", "have the same scenario"),
+        ("--vary=seed=1,2", "every cell has the same seeds"),
+        ("--vary=optimizer.learning_rate=1,2", "it is tuned in every cell"),
+        ("--vary=workers=2,4 --factors=2", "write --vary slowdown=2"),
+        ("--vary=workers=2,4 --set=workers=3", "is also set to a single value"),
         ("--out=.", "holds other files and no map"),
     ],
 )
 def test_bad_input_writes_nothing(option, error, tmp_path):
     (tmp_path / "task.yaml").write_text(yaml.safe_dump(TASK))
-    done = gossim_command("map", "task.yaml", option, cwd=tmp_path)
+    done = gossim_command("map", "task.yaml", *option.split(), cwd=tmp_path)
     assert done.returncode == 2
     assert error in " ".join(done.stderr.split())
     assert [path.name for path in tmp_path.iterdir()] == ["task.yaml"]

@@ -221,7 +221,7 @@ def test_a_model_that_a_run_does_not_save_is_not_missed(tmp_path, sections):
         ("sweep", "points/*/models"),
         ("sweep", "points"),
         ("tune", "models"),
-        ("map", "cells/*/trials/leaders_1"),
+        ("map", "cells/*"),
         ("map", "figures"),
         ("rank", "even"),
         ("advise", "16_bit"),

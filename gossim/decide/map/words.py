@@ -1,0 +1,100 @@
+"""The words for the keys, values and outcomes of a map, in its figure and on the console. Nothing is escaped."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Mapping
+from typing import Any
+
+from ...formatting import readable_time, with_prefix
+from ...plots.key_labels import key_label
+from ...schema.quantities import unit_of_key
+from .decision import NO_FAMILY
+from .entrants import FAMILIES
+from .grid import BANDWIDTH, SLOWDOWN, STRAGGLERS
+
+PARTITION = "problem.data.partition"
+
+KINDS = {"persistent": "the same workers are always slow", "random": "random gradients are slow"}
+
+NO_GAIN = "* not shown to beat both no communication and one worker"
+
+
+def key_words(key: str) -> str:
+    """Return the name of a key, without a unit if its values show one."""
+    if key == PARTITION:
+        return "data"
+    label = key_label(key)
+    return re.sub(r" \[[^]]*]$", "", label) if unit_of_key(key) else label
+
+
+def value_words(key: str, value: Any) -> str:
+    """Return a value of a key, with its unit."""
+    if key == SLOWDOWN:
+        return "none" if value == 1 else f"{value:g}×"
+    if key == STRAGGLERS:
+        return KINDS[value]
+    if value is None:
+        return "unlimited" if key == BANDWIDTH else "none"
+    if isinstance(value, Mapping):
+        return ", ".join(_entry_words(f"{key}.{name}", inner) for name, inner in value.items())
+    if isinstance(value, list):
+        return f"[{', '.join(value_words(key, inner) for inner in value)}]"
+    if isinstance(value, bool | str):
+        return str(value).lower() if isinstance(value, bool) else value
+    unit = unit_of_key(key)
+    if unit is None or key.endswith("buckets") or not math.isfinite(value):
+        return str(value)
+    return readable_time(value) if unit == "s" else with_prefix(value, unit)
+
+
+def place_words(values: Mapping[str, Any]) -> str:
+    """Describe some keys with their values."""
+    named = (value_words(key, value) if key == STRAGGLERS else _pair(key, value) for key, value in values.items())
+    return "; ".join(named)
+
+
+def contenders(row: Any) -> list[str]:
+    """Return the families that may be soonest in a row of the table, in their usual order."""
+    if row.soonest == NO_FAMILY:
+        return []
+    return [family for family in FAMILIES if family == row.soonest or family in row.rivals.split(", ")]
+
+
+def outcome_lines(row: Any) -> list[str]:
+    """Return the outcome in a row of the table: the winner and its lead, or the contenders and how close they are."""
+    families = contenders(row)
+    if not families:
+        return ["target", "not reached"]
+    if row.resolved:
+        lines = [row.soonest, _lead_words(row)]
+    else:
+        names = ["all three"] if len(families) == len(FAMILIES) else [f"{families[0]} or", families[1]]
+        lines = [*names, "unresolved" if math.isnan(row.within) else f"within {_factor(row.within, math.ceil)}"]
+    if not row.beats_controls:
+        lines[-1] += " *"
+    return lines
+
+
+def _pair(key: str, value: Any) -> str:
+    return f"{key_words(key)}: {value_words(key, value)}"
+
+
+def _entry_words(key: str, value: Any) -> str:
+    name = key.rpartition(".")[2]
+    return value_words(key, value) if name in ("name", "distribution") else f"{name} = {value_words(key, value)}"
+
+
+def _lead_words(row: Any) -> str:
+    if math.isfinite(row.lead):
+        return f"{_factor(row.lead, round)} sooner"
+    if 1.01 <= row.lead_at_least < math.inf:
+        return f">{_factor(row.lead_at_least, math.floor)} sooner"
+    return "alone at target"
+
+
+def _factor(factor: float, rounding: Any) -> str:
+    """Format a factor. A bound must be rounded away from what it excludes."""
+    digits = 2 if factor < 1.2 else 1
+    return f"{rounding(round(factor * 10**digits, 6)) / 10**digits:.{digits}f}×"

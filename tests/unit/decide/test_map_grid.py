@@ -1,0 +1,59 @@
+"""The cells of a map have the stated clusters, and every family may make the same moves in tuning."""
+
+from __future__ import annotations
+
+import pytest
+
+from gossim import Scenario
+from gossim.decide.map.entrants import GOSSIP, LOCAL, SYNC, entrants_of
+from gossim.decide.map.grid import cell_scenario, default_grid, grid_over
+from gossim.decide.map.words import place_words
+from support.scenarios import BASE
+
+SCENARIO = Scenario.parse(BASE | {"target": {"train_loss": 0.1}, "compute": {"time_s": 0.1}})
+
+
+def clusters(grid):
+    return [cell_scenario(SCENARIO, cell) for cell in grid.cells]
+
+
+def test_an_eighth_of_the_workers_of_each_cell_are_slow():
+    found = clusters(grid_over(SCENARIO, {"workers": [2, 8, 64], "slowdown": [5]}))
+    assert [cluster.compute.stragglers[0].workers for cluster in found] == [(1,), (7,), tuple(range(56, 64))]
+
+
+def test_the_default_grid_is_a_grid_over_three_keys():
+    keys = {"network.bandwidth_bytes_per_s": ["1kB/s", "8 Mbit/s"], "slowdown": [1, 3]}
+    general = grid_over(SCENARIO, keys | {"stragglers": ["persistent", "random"]})
+    assert clusters(general) == clusters(default_grid(SCENARIO, [3, 1], [1e6, 1e3]))
+    assert len({cell.name for cell in general.cells}) == 6  # without a slowdown, the kind makes no difference
+
+
+def test_the_name_of_a_cell_is_safe_and_does_not_depend_on_the_rest_of_the_grid():
+    step = {"distribution": "lognorm", "s": 1, "scale": 0.1}
+    (alone,) = grid_over(SCENARIO, {"compute.time_s": [step], "workers": [4]}).cells
+    larger = grid_over(SCENARIO, {"workers": [2, 4], "compute.time_s": ["1 ms", step]})
+    assert larger.cells[-1].name == alone.name
+    assert not set(alone.name) & set('/\\:*?"<>| ')
+    assert place_words(larger.cells[0].values) == "workers: 2; time per gradient: 1 ms"
+
+
+@pytest.mark.parametrize(
+    ("latency_s", "bandwidth", "probability", "local_steps"), [(0.5, None, 1, 10), (0, 80, 1 / 6, 8)]
+)
+def test_latency_spaces_out_only_the_exchanges_that_wait(latency_s, bandwidth, probability, local_steps):
+    """An average of 40 bytes among four takes two latencies and 60 bytes per link, and a step 0.1 s."""
+    network = {"latency_s": latency_s, "bandwidth_bytes_per_s": bandwidth} | ({"sharing": "fair"} if bandwidth else {})
+    (cluster,) = clusters(grid_over(SCENARIO, {"network": [network]}))
+    entrants = entrants_of(cluster)
+    push, *_, pairwise = (entrants.sections(setting)["algorithm"] for setting in entrants.first[GOSSIP])
+    assert (push["push_probability"], pairwise["local_steps"]) == (probability, local_steps)
+
+
+def test_every_family_can_leave_out_the_slow_worker():
+    (cluster,) = clusters(grid_over(SCENARIO, {"slowdown": [5]}))
+    entrants = entrants_of(cluster)
+    for family in (GOSSIP, LOCAL, SYNC):
+        first = entrants.first[family]
+        arms = [entrants.sections(setting) for setting in (*first, *entrants.neighbours(first[0]))]
+        assert any(arm.get("workers") == 3 for arm in arms)
