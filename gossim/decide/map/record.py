@@ -29,7 +29,7 @@ class Finalist(NamedTuple):
         description: Its algorithm and values in words.
         trial_s: Its mean time in the trials.
         times_s: Its time to the model in each seed so far, which is infinite for a miss.
-        missed_until_s: For each of these seeds, the time until which a miss is certain. Infinite if it is no miss.
+        missed_until_s: For each of these seeds that missed, the time until which that is certain. Otherwise infinite.
     """
 
     setting: Setting
