@@ -6,7 +6,7 @@
 title: One worker crashes and comes back, another does not
 repeats: 10
 until: {time_s: 60}
-target: {test_loss: 0.3}
+target: {test_loss: 0.3, hold_probes: 3}
 workers: 8
 problem:
   model: {name: mlp, hidden: [128]}
@@ -30,7 +30,7 @@ arms:
     faults:
       - {name: crash, workers: [2], at_s: 5, back_after_s: 15, parameters: fetched}
       - {name: crash, workers: [6], at_s: 10}
-  allreduce: {algorithm: {name: allreduce, collective: direct, timeout_s: 1.0}, optimizer: {learning_rate: 0.8}}
-  push_no_crash: {algorithm: {name: gosgd_push, push_probability: 1}, faults: [], optimizer: {learning_rate: 0.56}}
-  allreduce_no_crash: {algorithm: {name: allreduce, collective: direct}, faults: [], optimizer: {learning_rate: 0.8}}
+  allreduce: {algorithm: {name: allreduce, collective: direct, timeout_s: 1.0}, optimizer: {learning_rate: 0.56}}
+  push_no_crash: {algorithm: {name: gosgd_push, push_probability: 1}, faults: []}
+  allreduce_no_crash: {algorithm: {name: allreduce, collective: direct}, faults: [], optimizer: {learning_rate: 0.56}}
   no_messages: {algorithm: {name: sgd}, optimizer: {learning_rate: 0.2}}

@@ -6,7 +6,7 @@
 title: One worker with a slow uplink
 repeats: 10
 until: {time_s: 60}
-target: {test_loss: 0.3}
+target: {test_loss: 0.3, hold_probes: 3}
 workers: 8
 problem:
   model: {name: mlp, hidden: [128]}
@@ -23,11 +23,14 @@ probe: {every_s: 1.0}
 arms:
   gosgd_push: {algorithm: {name: gosgd_push, push_probability: 0.3}}
   gosgd_pull: {algorithm: {name: gosgd_pull, pull_probability: 0.3}}
-  allreduce: {algorithm: {name: allreduce, collective: ring_events}, optimizer: {learning_rate: 0.8}}
-  allreduce_tree: {algorithm: {name: allreduce, collective: tree, buckets: 4}, optimizer: {learning_rate: 0.8}}
-  push_fast_link: {algorithm: {name: gosgd_push, push_probability: 0.3}, network: {bandwidth_bytes_per_s: 1.25e7}}
+  allreduce: {algorithm: {name: allreduce, collective: ring_events}, optimizer: {learning_rate: 0.56}}
+  allreduce_tree: {algorithm: {name: allreduce, collective: tree, buckets: 4}, optimizer: {learning_rate: 0.56}}
+  push_fast_link:
+    algorithm: {name: gosgd_push, push_probability: 0.3}
+    network: {bandwidth_bytes_per_s: 1.25e7}
+    optimizer: {learning_rate: 0.2}
   ring_fast_link:
     algorithm: {name: allreduce, collective: ring_events}
     network: {bandwidth_bytes_per_s: 1.25e7}
-    optimizer: {learning_rate: 0.56}
+    optimizer: {learning_rate: 0.8}
   no_messages: {algorithm: {name: sgd}, optimizer: {learning_rate: 0.2}}

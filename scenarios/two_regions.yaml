@@ -5,7 +5,7 @@
 title: Two regions far apart
 repeats: 8
 until: {time_s: 80}
-target: {test_loss: 0.3}
+target: {test_loss: 0.3, hold_probes: 3}
 workers: 8
 problem:
   model: {name: mlp, hidden: [128]}
@@ -22,11 +22,11 @@ probe: {every_s: 1.0}
 arms:
   gosgd_push: {algorithm: {name: gosgd_push, push_probability: 0.3}}
   gosgd_pull: {algorithm: {name: gosgd_pull, pull_probability: 0.3}}
-  allreduce: {algorithm: {name: allreduce, collective: ring_events}, optimizer: {learning_rate: 0.8}}
-  doubling: {algorithm: {name: allreduce, collective: recursive_doubling}, optimizer: {learning_rate: 0.8}}
+  allreduce: {algorithm: {name: allreduce, collective: ring_events}, optimizer: {learning_rate: 0.56}}
+  doubling: {algorithm: {name: allreduce, collective: recursive_doubling}, optimizer: {learning_rate: 0.56}}
   push_one_region: {algorithm: {name: gosgd_push, push_probability: 0.3}, network: {latency_s: 0.005}}
   doubling_one_region:
     algorithm: {name: allreduce, collective: recursive_doubling}
     network: {latency_s: 0.005}
-    optimizer: {learning_rate: 0.8}
+    optimizer: {learning_rate: 0.56}
   no_messages: {algorithm: {name: sgd}, optimizer: {learning_rate: 0.2}}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import tomllib
 from pathlib import Path
 
@@ -10,7 +11,17 @@ import pytest
 import gossim
 from support.commands import ROOT, gossim_command
 
-ENTRIES = tomllib.loads((ROOT / "analysis" / "gallery.toml").read_text(encoding="utf-8"))
+WRITTEN = tomllib.loads((ROOT / "analysis" / "gallery.toml").read_text(encoding="utf-8"))
+ENTRIES = WRITTEN["lessons"] | WRITTEN["results"]
+
+
+def test_the_gallery_has_every_scenario_once() -> None:
+    page = (ROOT / "docs" / "gallery.md").read_text(encoding="utf-8")
+    scenarios = sorted(path.stem for path in (ROOT / "scenarios").glob("*.yaml"))
+    assert sorted([*ENTRIES, *WRITTEN["recipes"]]) == scenarios
+    assert re.findall(r"^### (.*)", page, re.MULTILINE) == list(ENTRIES)
+    assert all(f"| `{name}` |" in page for name in WRITTEN["recipes"])
+    assert not [name for name in WRITTEN["recipes"] if (ROOT / "docs" / "gallery" / f"{name}.png").exists()]
 
 
 @pytest.mark.slow

@@ -101,9 +101,9 @@ def test_the_straggler_scenario_says_what_the_gallery_says(straggler: tuple[goss
     results, _, _ = straggler
     summary = results.summary()
     to_target = summary["time_to_target_s"]
-    assert [*map(float, stated_times(page("gallery")))] == pytest.approx(
-        results.standings().loc[["gosgd_push", "sgd", "allreduce"], "median"].tolist(), rel=0.1
-    )
+    stated = dict(re.findall(r"^\| `(\w+)` \| [^|]+ \| (\d+) s \|", page("gallery"), re.MULTILINE))
+    for arm, median_s in results.standings()["median"].items():
+        assert float(stated[arm]) == pytest.approx(median_s, rel=0.1)
     assert (summary["time_to_target_s_se"] < 0.1 * to_target).all()
     assert summary.loc["gosgd_pull", "test_loss"] < summary.loc["sgd", "test_loss"]
     waiting = results.workers.groupby(["arm", "worker"])["waiting_s"].max() / 100
@@ -136,10 +136,6 @@ def test_the_straggler_scenario_ends_with_a_table_and_figures(straggler: tuple[g
 def without_numbers(text):
     """Return a text on one line and without its numbers, which other processors may round differently."""
     return re.sub(r"\d[\d.,e-]*", "#", " ".join(text.split()))
-
-
-def stated_times(text):
-    return re.findall(r"after (\d+) s", text)[:3]
 
 
 def test_the_python_examples_run(tmp_path):
@@ -179,7 +175,6 @@ def test_every_scenario_says_what_to_look_at_and_runs(path: Path) -> None:
     comment = [line for line in path.read_text(encoding="utf-8").splitlines() if line.startswith("#")]
     assert 2 <= len(comment) <= 6
     assert "Look at" in " ".join(comment)
-    assert f"## {path.stem}\n" in page("gallery")
     data = read_yaml(path.read_text("utf-8"))
     require_extras(path.stem)
     points = [point.scenario for point in sweep_of(data).points] if "sweep" in data else [Scenario.parse(data)]
