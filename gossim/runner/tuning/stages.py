@@ -1,4 +1,4 @@
-"""The stages of a hyperparameter search, and the search for learning rates that the controls and the map use."""
+"""The stages of a hyperparameter search, and the search for learning rates that the controls use."""
 
 from __future__ import annotations
 
