@@ -10,7 +10,7 @@ from typing import Any
 
 from ...algorithms import ALGORITHMS
 from ...algorithms._families import WithCollective
-from ...analysis.controls.arms import SYNC_BACKUP, SYNC_BEST
+from ...analysis.controls.arms import SYNC_BACKUP, SYNC_BEST, SYNCHRONOUS
 from ...analysis.controls.synchronous import with_timeout
 from ...errors import error_summary
 from ...estimates.cost import cost
@@ -36,7 +36,10 @@ MOMENTA = (0.0, 0.5, 0.8, 0.9, 0.95, 0.975)
 """The momenta of the optimizer. The search starts at 0.9. That of SGD is Nesterov's."""
 
 BACKUP_SHARES = (1 / 32, 1 / 16, 1 / 8, 1 / 4, 3 / 8, 1 / 2, 5 / 8, 3 / 4)
-"""The numbers of backup workers, relative to all workers. The search starts at a quarter."""
+"""The numbers of backup workers, relative to all workers. The search starts at the control's own number."""
+
+CONTROL_SEEDS_FACTOR = 2
+"""The synchronous controls get this many times as many trial seeds, because every lead depends on their tuning."""
 
 TIMEOUT = "algorithm.timeout_s"
 BACKUP = "algorithm.backup"
@@ -200,16 +203,15 @@ class Rules(BaseRules):
 
         own = [Axis.extended(key, values) for key, values in arm.get(TUNE, {}).items()]
         listed = [Axis.extended(key, values) for key, values in self.grids.get(algorithm, {}).items()]
-        if name == SYNC_BACKUP:
-            listed = [_backup_axis(parsed.workers)]
         parameters = own + list(filter(is_free, listed))
+        backups = [_backup_axis(parsed.workers, get_path(arm, BACKUP))] if name == SYNC_BACKUP else []
         timeouts = list(filter(is_free, self._timeout_axes(benchmark, parsed)))
         momenta = list(filter(is_free, self._momentum_axes(algorithm, parsed.optimizer.name)))
 
         rate = parsed.optimizer.learning_rate
         if parsed.optimizer.name == "sgd" and get_path(stated, LEARNING_RATE) is None:
             rate *= self.rates.get(algorithm, 1) * (parsed.workers / 8) ** (1 / 3)
-        return Grid(rate, timeouts + parameters[:1], parameters[1:] + momenta)
+        return Grid(rate, timeouts + parameters[:1], parameters[1:] + backups + momenta)
 
     def _timeout_axes(self, benchmark: str, arm: Arm) -> list[Axis]:
         """Return the timeouts to try: if workers fail, and if a collective can go on without a slow worker."""
@@ -253,8 +255,10 @@ class Rules(BaseRules):
         start = earlier[SCREENING].chosen
         if start is None:
             return earlier[SCREENING]
-        first = screening_seed + 1
-        score = tuned_score(data, grid, range(first, first + self.plans[benchmark]["trial_seeds"]), start)
+        seeds = self.plans[benchmark]["trial_seeds"]
+        if name in SYNCHRONOUS:
+            seeds *= CONTROL_SEEDS_FACTOR
+        score = tuned_score(data, grid, range(screening_seed + 1, screening_seed + 1 + seeds), start)
         notes = []
         if self._is_for_sgd(benchmark, arm):
             notes.append("Its optimizer settings are for SGD, and do not apply here.")
@@ -277,7 +281,7 @@ class Rules(BaseRules):
             f"The full search continues on {seeds} other seeds, and adds further parameters, Nesterov momentum or the "
             "algorithm's own, and for sync_backup the number of backup workers. It changes one parameter at a time "
             "while that helps. Timeouts are searched where workers fail, and for collectives where workers are slow. "
-            "All tuning uses validation data.",
+            f"The synchronous controls get {CONTROL_SEEDS_FACTOR} times as many seeds. All tuning uses validation data.",
             "The shaded rows are controls: workers that never communicate, one worker with all the data, all-reduce "
             "with overlap (sync_best), with backup workers, and without the slow workers and their data. Entrants get "
             "the collective and the overlap of sync_best if they can use them.",
@@ -294,6 +298,6 @@ class Rules(BaseRules):
         return cost(arm).work_s * (SCREENING_RUNS + chance * full_runs)
 
 
-def _backup_axis(workers: int) -> Axis:
-    counts = sorted({max(1, int(share * workers)) for share in BACKUP_SHARES})
-    return Axis([{BACKUP: count} for count in counts], counts.index(max(1, workers // 4)))
+def _backup_axis(workers: int, first: int) -> Axis:
+    counts = sorted({first, *(max(1, int(share * workers)) for share in BACKUP_SHARES)})
+    return Axis([{BACKUP: count} for count in counts], counts.index(first))
