@@ -39,6 +39,8 @@ def trivial_baseline(scenario: Scenario) -> str:
     predictor, scores = trivial_scores(data, np.asarray(x[samples]), np.asarray(y[samples]))
     if metric not in scores:
         return ""
+    if metric == "accuracy" and data.task == "classification":
+        predictor = "Always predicting the most frequent class"
     value = scores[metric]
     text = f"{predictor} gives {format_3_digits(value)}"
     is_beaten = target.goal > value if is_higher_better(scenario, target.measure) else target.goal < value

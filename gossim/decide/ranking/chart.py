@@ -73,9 +73,9 @@ def draw_chart(rules: BaseRules, scores: Mapping[str, Scores]) -> Figure:
         for number, (benchmark, best) in enumerate(shown.items(), start=1):
             axes = figure.add_subplot(rows, columns, number)
             _draw_panel(axes, scores[benchmark], best, bars)
-            title = textwrap.fill(rules.benchmarks[benchmark]["title"], 40)
-            axes.set_title(as_text(title), fontsize=points(15), fontweight="bold")
-        figure.suptitle("Median time to the target, for the fastest entrant of each family")
+            title = textwrap.fill(rules.benchmarks[benchmark]["title"], 42)
+            axes.set_title(as_text(title), fontsize=points(15))
+        figure.suptitle("Median time to the target for the fastest of each family; each panel has its own scale")
         groups = {group for best in shown.values() for group in best}
         return finish_figure(figure, {group: Patch(facecolor=COLOURS[group]) for group in COLOURS if group in groups})
 
@@ -95,7 +95,7 @@ def _draw_panel(axes: Axes, scores: Scores, best: Mapping[str, str], bars: int) 
         wins = bool(found and name in found.winners)
         if wins:
             label += ", beats the control"
-        axes.text(time_s, row, label, va="center", fontsize=size, fontweight="bold" if wins else "normal", clip_on=True)
+        axes.text(time_s, row, label, va="center", fontsize=size, clip_on=True)
         end_s = max(end_s, time_s * (ROOM_FOR_VERDICT if wins else ROOM_FOR_TIME))
     axes.set(xlim=(0, end_s or 1), ylim=(bars - 0.5, -0.5), xticks=[])
     axes.set_yticks(range(len(best)), [as_text(name) for name in best.values()])

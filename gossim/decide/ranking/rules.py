@@ -281,7 +281,7 @@ class Rules(BaseRules):
             f"The full search continues on {seeds} other seeds, and adds further parameters, Nesterov momentum or the "
             "algorithm's own, and for sync_backup the number of backup workers. It changes one parameter at a time "
             "while that helps. Timeouts are searched where workers fail, and for collectives where workers are slow. "
-            f"The synchronous controls get {CONTROL_SEEDS_FACTOR} times as many seeds. All tuning uses validation data.",
+            f"Synchronous controls get {CONTROL_SEEDS_FACTOR} times as many seeds. All tuning uses validation data.",
             "The shaded rows are controls: workers that never communicate, one worker with all the data, all-reduce "
             "with overlap (sync_best), with backup workers, and without the slow workers and their data. Entrants get "
             "the collective and the overlap of sync_best if they can use them.",
