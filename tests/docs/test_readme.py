@@ -139,11 +139,32 @@ def without_numbers(text):
 
 
 def test_the_python_examples_run(tmp_path):
-    (tmp_path / "example.py").write_text("".join(blocks(README + page("commands"), "python")))
+    (tmp_path / "example.py").write_text("".join(blocks(page("commands"), "python")))
     done = ran([sys.executable, "example.py"], tmp_path, {**ENVIRONMENT, "PYTHONPATH": str(ROOT)})
     assert done.returncode == 0, done.stderr
     assert "gosgd_push (factor=20)" in done.stdout
-    assert (tmp_path / "runs" / "net" / "figures" / "loss.png").is_file()
+
+
+def command_of_the_readme(name):
+    (line,) = re.findall(rf"^    gossim ({name} .*)$", README, re.MULTILINE)
+    return line.split()
+
+
+@pytest.mark.slow
+def test_the_algorithm_of_the_readme_is_compared_with_the_controls(tmp_path):
+    (code,) = blocks(README, "python")
+    (tmp_path / "mine.py").write_text(code)
+    short = ["--set=until.time_s=4", "--set=repeats=2", "--seeds=1", "--jobs=1", "--out=tuned"]
+    command = [sys.executable, "-m", "gossim", *command_of_the_readme("tune"), *short]
+    done = ran(command, tmp_path, {**ENVIRONMENT, "PYTHONPATH": str(ROOT)})
+    assert done.returncode == 0, done.stderr
+    loss = gossim.Results.open(tmp_path / "tuned").summary()["test_loss"]
+    assert {"mine", "sync_best", "no_communication"} <= set(loss.index)
+    assert loss["mine"] < 2.3  # the loss of guessing
+
+
+def test_the_readme_asks_for_the_advice_that_its_page_shows():
+    assert "gossim " + " ".join(command_of_the_readme("advise")) in page("advice")
 
 
 @pytest.mark.parametrize("table", sorted(ALL_TABLES))

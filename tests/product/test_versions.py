@@ -112,7 +112,7 @@ def assert_the_first_experiment_gives_the_same_results(programs, folder):
 def test_every_requirement_has_a_lowest_version_and_every_command_of_the_readme_a_call():
     assert len(lowest_versions()) > len(PROJECT["dependencies"])
     named = set(re.findall(r"gossim (\w+)", README)) & options_by_command().keys()
-    assert {"run"} <= named <= COMMANDS.keys()
+    assert {"tune"} <= named <= {*COMMANDS, "lab"}  # the lab has a test of its own
 
 
 @pytest.mark.slow
@@ -132,8 +132,9 @@ class TestLowestVersions:
         succeeds([lowest / "gossim", command, *COMMANDS[command].split()], tmp_path)
 
     def test_the_python_example_of_the_readme_runs(self, lowest, tmp_path):
-        (tmp_path / "example.py").write_text("".join(re.findall(r"```python\n(.*?)```", README, re.DOTALL)))
-        succeeds([lowest / "python", "example.py"], tmp_path)
+        (tmp_path / "mine.py").write_text("".join(re.findall(r"```python\n(.*?)```", README, re.DOTALL)))
+        arguments = f"run straggler {SHORT} --set=arms.mine.algorithm.name=mine:Mine"
+        succeeds([lowest / "gossim", *arguments.split()], tmp_path)
         assert list(tmp_path.glob("runs/*/figures/loss.png"))
 
     @pytest.mark.parametrize("arguments", ["run", "run straggler --jobs=0", "run straggler --set=workers=many"])

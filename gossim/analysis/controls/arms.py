@@ -1,4 +1,4 @@
-"""The controls of a comparison: arms that show whether a task needs communication, and how fast synchronous SGD can be.
+"""The controls of a comparison: arms that show whether it needs communication, and how fast synchronous SGD can be.
 
 They are derived from the shared sections of a scenario, and are ordinary arms with reserved names.
 """

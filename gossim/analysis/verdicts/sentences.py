@@ -87,7 +87,7 @@ def _controls_sentence(comparison: RunComparison) -> str | None:
     fair = [arm for arm in found.winners if not unequal.get(arm) and arm != SYNC_NESTEROV]
     beat = f"{', '.join(fair)} {'beat' if len(fair) > 1 else 'beats'}"
     if set(fair) & set(own):
-        return f"Communication matters on this task: {beat} {controls}."
+        return f"Communication matters on this problem: {beat} {controls}."
     synchronous = f" Among the controls, {beat} {controls}, so communication can help here." if fair else ""
     if unequal:
         arm, sections = next(iter(unequal.items()))
@@ -102,8 +102,8 @@ def _other_causes(arm: Settings, control: Settings) -> list[str]:
 
 
 def _why_no_winner(comparison: RunComparison, best: str, verdicts: dict[str, Verdict], controls: str) -> str:
-    """Say whether the task, the length of the runs or the number of seeds keeps the `best` arm from winning."""
-    cannot = f"task cannot tell the algorithms apart: no arm of the scenario is shown to beat {controls}."
+    """Say whether the problem, the length of the runs or the number of seeds keeps the `best` arm from winning."""
+    cannot = f"problem cannot tell the algorithms apart: no arm of the scenario is shown to beat {controls}."
     measure = comparison.measure(NO_COMMUNICATION, best)
     assert measure is not None
     if any(comparison.place(best, measure)[1] >= comparison.place(control, measure)[1] for control in verdicts):

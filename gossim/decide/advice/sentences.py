@@ -112,14 +112,14 @@ def _in_cost(now: Outcome, arm: str) -> str:
 
 
 def _against_controls(trained: Outcome) -> str:
-    """Say that no candidate clearly beats the controls, and whether the task or the number of seeds is the cause."""
+    """Say that no candidate clearly beats the controls, and whether the problem or the number of seeds is the cause."""
     noun = "controls" if len(trained.controls) > 1 else "control"
     labels = " and ".join(trained.label(arm) for arm in trained.controls if not trained.candidates[arm].is_copy)
     controls = f"the {noun} ({labels})"
     seeds = trained.results.scenario.repeats
     fewest = fewest_seeds(len(trained.times) - 1)
     if trained.order[0] in trained.controls:
-        return f"no candidate is faster than {controls}, so this task cannot tell the algorithms apart"
+        return f"no candidate is faster than {controls}, so this problem cannot tell the algorithms apart"
     if seeds < fewest:
         return f"no lead over {controls} can be shown with {seeds} seeds; that needs at least --seeds {fewest}"
     return f"no candidate is clearly faster than {controls}, so these runs cannot tell the algorithms apart"

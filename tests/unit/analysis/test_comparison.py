@@ -260,13 +260,13 @@ def test_arms_are_compared_with_the_first_in_the_order_of_their_medians() -> Non
         RunComparison(results).standings("e")
 
 
-CANNOT = "task cannot tell the algorithms apart: no arm of the scenario is shown to beat both no_communication and"
+CANNOT = "problem cannot tell the algorithms apart: no arm of the scenario is shown to beat both no_communication and"
 
 
 @pytest.mark.parametrize(
     ("gossip", "synchronous", "sentence"),
     [
-        ([10.0] * 5, 30.0, "Communication matters on this task: gossip beats both no_communication and one_worker."),
+        ([10.0] * 5, 30.0, "Communication matters on this problem: gossip beats both no_communication and one_worker."),
         ([25.0] * 5, 30.0, f"This {CANNOT} one_worker."),
         ([25.0] * 5, 5.0, f"This {CANNOT} one_worker. Among the controls, sync_best beats both"),
         ([10.0, 10, 15, 25, 25], 30.0, f"With 5 seeds, this {CANNOT} one_worker. gossip has the better median, and"),

@@ -68,7 +68,7 @@ def test_a_baseline_that_ended_early_has_not_lost(end_s, winner):
     assert ("unlike ddp" in text, "might be faster: ddp (50 s)" in text) == (bool(winner), not winner)
 
 
-@pytest.mark.parametrize(("alone_s", "words"), [(500, "at least --seeds 4"), (50, "this task cannot tell")])
+@pytest.mark.parametrize(("alone_s", "words"), [(500, "at least --seeds 4"), (50, "this problem cannot tell")])
 def test_too_few_seeds_are_not_blamed_on_the_task(alone_s, words):
     assert words in " ".join(sentences.after_training(outcome({"ddp": TIMES[:3], "alone": [alone_s] * 3}), None))
 
