@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 import sys
 from pathlib import Path
 from typing import Any
@@ -146,19 +147,19 @@ def test_the_python_examples_run(tmp_path):
 
 
 def command_of_the_readme(name):
-    (line,) = re.findall(rf"^    gossim ({name} .*)$", README, re.MULTILINE)
-    return line.split()
+    (line,) = re.findall(rf"^    gossim ({name} .*)$", README.replace("\\\n", ""), re.MULTILINE)
+    return shlex.split(line)
 
 
 @pytest.mark.slow
 def test_the_algorithm_of_the_readme_is_compared_with_the_controls(tmp_path):
     (code,) = blocks(README, "python")
     (tmp_path / "mine.py").write_text(code)
-    short = ["--set=until.time_s=4", "--set=repeats=2", "--seeds=1", "--jobs=1", "--out=tuned"]
+    short = ["--set=until.time_s=4", "--set=repeats=2", "--seeds=1", "--jobs=1"]
     command = [sys.executable, "-m", "gossim", *command_of_the_readme("tune"), *short]
     done = ran(command, tmp_path, {**ENVIRONMENT, "PYTHONPATH": str(ROOT)})
     assert done.returncode == 0, done.stderr
-    loss = gossim.Results.open(tmp_path / "tuned").summary()["test_loss"]
+    loss = gossim.Results.open(tmp_path / "runs" / "mine").summary()["test_loss"]
     assert {"mine", "sync_best", "no_communication"} <= set(loss.index)
     assert loss["mine"] < 2.3  # the loss of guessing
 

@@ -93,7 +93,9 @@ def _controls_sentence(comparison: RunComparison) -> str | None:
         arm, sections = next(iter(unequal.items()))
         cause = f"but also differs in {' and '.join(sections)}, so communication may not be the cause"
         return f"{arm} beats {controls}, {cause}.{synchronous}"
-    return _why_no_winner(comparison, own[0], found.verdicts[own[0]], controls) + synchronous
+    if fair:  # so the problem is not at fault
+        return f"No arm of the scenario is shown to beat {controls}.{synchronous}"
+    return _why_no_winner(comparison, own[0], found.verdicts[own[0]], controls)
 
 
 def _other_causes(arm: Settings, control: Settings) -> list[str]:

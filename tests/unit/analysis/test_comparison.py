@@ -268,7 +268,7 @@ CANNOT = "problem cannot tell the algorithms apart: no arm of the scenario is sh
     [
         ([10.0] * 5, 30.0, "Communication matters on this problem: gossip beats both no_communication and one_worker."),
         ([25.0] * 5, 30.0, f"This {CANNOT} one_worker."),
-        ([25.0] * 5, 5.0, f"This {CANNOT} one_worker. Among the controls, sync_best beats both"),
+        ([25.0] * 5, 5.0, "No arm of the scenario is shown to beat both no_communication and one_worker. Among"),
         ([10.0, 10, 15, 25, 25], 30.0, f"With 5 seeds, this {CANNOT} one_worker. gossip has the better median, and"),
     ],
 )
