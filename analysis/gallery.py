@@ -194,7 +194,7 @@ def placeholders(results: gossim.Results) -> dict[str, Any]:
     second_half = probes[probes["time_s"] > probes["time_s"].max() / 2].groupby("arm")[
         "consensus_distance"
     ]
-    texts["mean_distance"] = second_half.mean().map("{:.3g}".format)
+    texts["mean_distance"] = second_half.mean().map("{:.1f}".format)
     if not results.scenario.target:
         return texts
     medians_s = results.standings().query("measure == 'time_to_model_s'")["median"]

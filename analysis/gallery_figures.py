@@ -31,7 +31,7 @@ MEASURES = {
     "consensus_distance": ("consensus distance", "{:.3g}"),
     "mean_error": ("squared error against the true mean", "{:,.0f}"),
     "gradient_gap": ("gradient gap", "{:.2f}"),
-    "alpha_left": ("weight α that is not lost", "{:.2g}"),
+    "alpha_sum": ("sum of the weights α", "{:.2g}"),
     "megabytes_sent": ("megabytes sent", "{:.1f}"),
     "goodput": ("goodput", "{:.1%}"),
 }
@@ -53,8 +53,6 @@ def curves(
 ) -> None:
     """Draw the median over the seeds of a measure against time, and the target if it refers to this measure."""
     rows = results.gaps if measure == "gradient_gap" else results.probes
-    if measure == "alpha_left":
-        rows = rows.assign(alpha_left=rows["alpha_sum"] - rows["alpha_lost"])
     by_seed = rows.groupby(["arm", "time_s", "seed"])[measure].mean()
     medians = by_seed.groupby(level=["arm", "time_s"]).median()
     colours = arm_colours(results)
@@ -70,8 +68,7 @@ def curves(
     target = results.scenario.target
     if target and target.measure == measure:
         axes.axhline(target.goal, color="0.2", linestyle=":", linewidth=1.8)
-        place = axes.get_yaxis_transform()
-        axes.annotate("target", (0.01, target.goal), (0, -4), place, "offset points", va="top")
+        axes.set_title(f"{axes.get_title()}; dotted: target")
 
 
 def _log_scale(axes: Axes) -> None:
@@ -97,14 +94,16 @@ def times(axes: Axes, results: gossim.Results, arms: Sequence[str]) -> None:
     axes.set(title="Time to the target, median", xlabel="simulated time [s]")
 
 
-def final(axes: Axes, results: gossim.Results, arms: Sequence[str], measure: str) -> None:
-    """Draw each arm's mean final value of a measure."""
+def final(
+    axes: Axes, results: gossim.Results, arms: Sequence[str], measure: str, up_to: float | None = None
+) -> None:
+    """Draw each arm's mean final value of a measure, on an axis that ends at `up_to`."""
     seeds = per_seed(results).set_index("arm")
     seeds["megabytes_sent"] = seeds["bytes_sent"] / 1e6
     means = seeds.groupby(level="arm")[measure].mean()[list(arms)]
     label, form = MEASURES[measure]
     _bars(axes, results, means, seeds[measure], [form.format(mean) for mean in means])
-    axes.set(title="At the end, mean", xlabel=label)
+    axes.set(title="At the end, mean", xlabel=label, xlim=(0, up_to))
     if "%" in form:
         axes.xaxis.set_major_formatter(PercentFormatter(1))
 

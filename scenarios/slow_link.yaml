@@ -2,7 +2,7 @@
 # gradient, and its other messages queue meanwhile. Look at the timeline: the ring of `allreduce` sends 1.75 vectors per
 # step through this link, and all workers wait. A ring is a poor choice here: `allreduce_tree` sends one vector, partly
 # during the backward pass. Gossip hardly notices the link, but needs more steps. The `_fast_link` arms have no slow
-# link. Each arm has a tuned learning rate.
+# link, and keep the learning rates that were tuned with it.
 title: One worker with a slow uplink
 repeats: 10
 until: {time_s: 60}
@@ -25,12 +25,9 @@ arms:
   gosgd_pull: {algorithm: {name: gosgd_pull, pull_probability: 0.3}}
   allreduce: {algorithm: {name: allreduce, collective: ring_events}, optimizer: {learning_rate: 0.56}}
   allreduce_tree: {algorithm: {name: allreduce, collective: tree, buckets: 4}, optimizer: {learning_rate: 0.56}}
-  push_fast_link:
-    algorithm: {name: gosgd_push, push_probability: 0.3}
-    network: {bandwidth_bytes_per_s: 1.25e7}
-    optimizer: {learning_rate: 0.2}
+  push_fast_link: {algorithm: {name: gosgd_push, push_probability: 0.3}, network: {bandwidth_bytes_per_s: 1.25e7}}
   ring_fast_link:
     algorithm: {name: allreduce, collective: ring_events}
     network: {bandwidth_bytes_per_s: 1.25e7}
-    optimizer: {learning_rate: 0.8}
+    optimizer: {learning_rate: 0.56}
   no_messages: {algorithm: {name: sgd}, optimizer: {learning_rate: 0.2}}
