@@ -6,7 +6,7 @@
 # make docs       builds the pages and the reference into site/; open site/index.html
 # make playground builds the classroom page into site/playground/; it needs npm, and `make docs` removes it again
 # make notebooks  runs the notebooks and writes their pages into docs/notebooks/, in about ten minutes
-# make gallery    runs every scenario and writes docs/gallery.md, in several hours
+# make gallery    writes docs/gallery.md, whose section "Method" has the cost, and then the ranking and the maps, in hours
 # make benchmark  measures the speed; BEFORE=DIR compares it with another checkout
 # make validation compares the clock with what was measured, in minutes, and writes docs/validation.md
 # Each sets up .venv first, in the versions that requirements.lock names: `make run` with what running needs, the others

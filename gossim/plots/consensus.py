@@ -153,7 +153,7 @@ def _plot_disagreement(
     axes.set(xlabel="; ".join(filter(None, [f"{results.time_words} [s]", band(apart.curves)])), ylabel=label)
     axes.set_title(title(results, measure.replace("_", " ").capitalize()))
     if measure == "consensus_distance" and (hidden := hidden_sawteeth(results, apart.curves)):
-        note = f"{', '.join(hidden)}: 0 after each average, which falls between probes or differs between seeds"
+        note = f"{', '.join(hidden)}: 0 after each average, which the probes miss"
         axes.set_xlabel(f"{axes.get_xlabel()}\n{as_text(note)}")
     if theory:
         _draw_predictions(results, axes, set(frame.loc[frame[measure] > 0, "arm"].unique()))
