@@ -1,7 +1,8 @@
-# The experiment of GoSGD's authors, on images that need no download: a model with 286,154 parameters, eight workers,
-# batch size 20, learning rate 0.01, and MNIST in three channels instead of CIFAR-10. Look at the loss against steps per
-# worker, and then against time. Per step, most arms are similar; synchronous SGD loses time by waiting. The gradients
-# are really computed, so this takes about 15 minutes on two cores.
+# The experiment of GoSGD's authors, on images that need no download. The model with 286,154 parameters, the eight
+# workers, the batch size 20 and the learning rate 0.01 are theirs. MNIST instead of CIFAR-10, the step times, the links
+# and the target are gossim's. Look at the loss against steps per worker, and then against time. Per step, most arms are
+# similar; synchronous SGD loses time by waiting. `gosgd_experiment_tuned` has a learning rate for each arm. The
+# gradients are really computed, so this takes about 15 minutes on two cores.
 title: Gossip, EASGD, synchronous and a single worker, with the network of GoSGD's experiment
 repeats: 3
 until: {time_s: 40}

@@ -23,7 +23,7 @@ from support.registry import ALL_TABLES, USUAL_FIGURES
 from support.sweeps import sweep_of
 
 LARGE = ("gosgd_experiment", "gosgd_experiment_fashion", "gosgd_experiment_cifar10", "language_model", "diloco_family")
-LARGE += ("diloco_gpt", "lora_finetuning", "relaysgd_cifar10")
+LARGE += ("gosgd_experiment_tuned", "diloco_gpt", "lora_finetuning", "relaysgd_cifar10")
 """Scenarios whose network or data take seconds to half a minute for a few steps."""
 
 README = (ROOT / "README.md").read_text(encoding="utf-8")
@@ -222,6 +222,8 @@ def require_extras(name: str) -> None:
 def runs(scenarios: list[Scenario], gradients: bool = True, time_s: float = 0.5) -> None:
     for described in scenarios:
         workers = min(described.workers, 1000)  # of a million
-        short = described.override({"until": {"time_s": time_s}, "repeats": 1, "workers": workers})
+        own_limits = [f"arms.{name}.until" for name, arm in described.written()["arms"].items() if "until" in arm]
+        limits = {key: {"time_s": time_s} for key in ("until", *own_limits)}
+        short = described.override(limits | {"repeats": 1, "workers": workers})
         results = gossim.run(short, gradients=gradients)
         assert (results.probes.groupby("arm")["time_s"].max() == time_s).all()
