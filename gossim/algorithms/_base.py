@@ -131,7 +131,7 @@ class Algorithm(Frozen):
         """Return whether the topology has an effect with these hyperparameters. By default, this is `uses_topology`."""
         return self.uses_topology
 
-    def agrees_after_rounds(self) -> bool:
+    def agrees_after_rounds(self, settings: Settings) -> bool:
         """Return whether all workers take the same parameters after every few local steps. Figures then say so."""
         return False
 

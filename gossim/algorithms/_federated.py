@@ -41,6 +41,10 @@ class FederatedRounds(SamplesClients, Overlapping):
     def draws_by_samples(self) -> bool:
         return self.client_sampling == "by_samples"
 
+    def averages_all_workers(self, settings: Settings) -> bool:
+        """Return whether every worker takes part in every average."""
+        return self.clients_per_round is None and not self.goes_on_without(settings)
+
     def unfit(self, settings: Settings) -> str | None:
         if self.samples_clients(settings.workers):
             return self.unfit_sampling(settings)

@@ -101,9 +101,9 @@ class DiLoCo(InFragments, FederatedRounds):
             return f"clients_per_round = {self.clients_per_round}: {rule}, because a client trains for one whole round"
         return super().unfit_sampling(settings)
 
-    def agrees_after_rounds(self) -> bool:
+    def agrees_after_rounds(self, settings: Settings) -> bool:
         is_whole = self.fragments == 1 and not self.overlap_steps and not self.mix
-        return is_whole and self.clients_per_round is None and self.timeout_s is None
+        return type(self).worker is DiLoCo.worker and is_whole and self.averages_all_workers(settings)
 
     def worker(self, w: Worker) -> Process:
         if self.samples_clients(w.workers):

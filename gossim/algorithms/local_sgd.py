@@ -4,6 +4,7 @@ from typing import ClassVar, Literal
 
 from ..schema.fields import Quantity
 from ..schema.periods import Period
+from ..settings import Settings
 from ..sim.nodes.clients import Clients
 from ..sim.nodes.server import Server
 from ..sim.nodes.worker import Worker
@@ -69,8 +70,8 @@ class LocalSGD(WithErrorFeedback, FederatedRounds):
             reasons["proximal_mu"] = "because the only step of a period starts at the average"
         return reasons
 
-    def agrees_after_rounds(self) -> bool:
-        return self.clients_per_round is None and self.timeout_s is None
+    def agrees_after_rounds(self, settings: Settings) -> bool:
+        return type(self).worker is LocalSGD.worker and self.averages_all_workers(settings)
 
     def worker(self, w: Worker) -> Process:
         if self.samples_clients(w.workers):

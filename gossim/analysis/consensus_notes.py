@@ -18,8 +18,9 @@ def weight_notes(results: RunData) -> list[str]:
     tasks = _weight_totals(results)
     by_arm = tasks.groupby("arm").agg({"error": "max", "alpha_lost": "mean", "alpha_sum": "mean"})
     by_arm = by_arm.loc[[arm for arm in results.scenario.arms if arm in by_arm.index]]
-    inexact = by_arm[by_arm["error"] > ROUNDING_ERROR]
-    exact = by_arm.drop(inexact.index)
+    undefined = by_arm[by_arm["error"] == math.inf]
+    inexact = by_arm[by_arm["error"] > ROUNDING_ERROR].drop(undefined.index)
+    exact = by_arm[by_arm["error"] <= ROUNDING_ERROR]
     kept = exact[exact["alpha_lost"] == 0]
     lossy = exact.drop(kept.index)
     notes = []
@@ -38,16 +39,21 @@ def weight_notes(results: RunData) -> list[str]:
     if len(inexact):
         errors = [f"{error:.2g} in {arm}" for arm, error in inexact["error"].items()]
         notes.append(f"Σα, including weight in flight and lost weight, differed from 1 by up to {listed(errors)}.")
+    if len(undefined):
+        notes.append(f"Σα was not a finite number at some probes of {listed(list(undefined.index))}.")
     return notes
 
 
 def _weight_totals(results: RunData) -> pd.DataFrame:
-    """Return for each task with weights the largest `error` of Σα + lost weight, and both at its last probe."""
+    """Return for each task with weights the largest `error` of Σα + lost weight, and both at its last probe.
+
+    The error is infinite if Σα is NaN. A task without weights has no lost weight either.
+    """
     totals = {"error": "max", "alpha_lost": "last", "alpha_sum": "last"}
     parts = []
     for piece in results.pieces("probes", ["arm", "seed", "alpha_sum", "alpha_lost"]):
-        weighted = piece.dropna(subset="alpha_sum").fillna({"alpha_lost": 0.0})
-        errors = (weighted["alpha_sum"] + weighted["alpha_lost"] - 1).abs()
+        weighted = piece.dropna(subset=["alpha_sum", "alpha_lost"], how="all").fillna({"alpha_lost": 0.0})
+        errors = (weighted["alpha_sum"] + weighted["alpha_lost"] - 1).abs().fillna(math.inf)
         parts.append(weighted.assign(error=errors).groupby(["arm", "seed"]).agg(totals))
     return pd.concat(parts).groupby(["arm", "seed"]).agg(totals)
 
@@ -86,4 +92,4 @@ def distance_note(results: RunData, summary: pd.DataFrame) -> str | None:
         return f"{definition}."
     distance = distances[first]
     each = distance / math.sqrt(parameters)
-    return f"{definition}; {distance:.3g} is about {each:.2g} per parameter (RMS over {parameters:,})."
+    return f"{definition}; {distance:.3g} in {first} is about {each:.2g} per parameter (RMS over {parameters:,})."

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import numpy as np
 import pandas as pd
 from matplotlib import colormaps
 from matplotlib.axes import Axes
@@ -20,6 +21,9 @@ from .style import SHOWN_WORKERS, of_first_seed, points, title
 
 NOT_HELD = {"alpha_in_flight": ("in flight", "#f2b701"), "alpha_lost": ("lost", "#d9d9d9")}
 """The label and colour of the weight that no worker holds, by column of `probes`."""
+
+SLOW_SHADES = (0.9, 0.65)
+"""The range of the colour map `Reds` for the bands of stragglers. The first, and a short legend, have the darkest."""
 
 SUM = r"$\Sigma\alpha$"
 
@@ -77,7 +81,7 @@ def weight_entries(results: RunData, arms: list[str]) -> dict[str, Any]:
         is_by_worker = results.scenario.arms[arm].workers <= SHOWN_WORKERS
         entries["a worker" if is_by_worker else "all workers"] = Patch(color=colormaps["Blues"](0.5))
         if is_by_worker and _stragglers(results, arm):
-            entries["a slow worker"] = Patch(color=colormaps["Reds"](0.9))
+            entries["a slow worker"] = Patch(color=colormaps["Reds"](SLOW_SHADES[0]))
     for column, (name, colour) in NOT_HELD.items():
         if any(of_first_seed(results, "probes", arm)[column].any() for arm in arms):
             entries[name] = Patch(color=colour)
@@ -104,13 +108,11 @@ def _stragglers(results: RunData, arm: str) -> set[int]:
 
 def _band_colours(results: RunData, arm: str, columns: list[int | str]) -> list[tuple[float, float, float]]:
     """Return shades of blue for normal workers and shades of red for stragglers."""
-    slow = _stragglers(results, arm)
-    shades = len(columns) + 3
-    blue = colormaps["Blues"]
-    red = colormaps["Reds"]
-    return [
-        (red((n + 3) / shades) if column in slow else blue((n + 2) / shades))[:3] for n, column in enumerate(columns)
-    ]
+    slow = [column for column in columns if column in _stragglers(results, arm)]
+    colours = {column: colormaps["Blues"]((n + 2) / (len(columns) + 3)) for n, column in enumerate(columns)}
+    for column, shade in zip(slow, np.linspace(*SLOW_SHADES, len(slow)), strict=True):
+        colours[column] = colormaps["Reds"](shade)
+    return [colours[column][:3] for column in columns]
 
 
 def _band_name(results: RunData, arm: str, column: int | str) -> str:

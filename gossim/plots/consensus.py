@@ -153,7 +153,7 @@ def _plot_disagreement(
     axes.set(xlabel="; ".join(filter(None, [f"{results.time_words} [s]", band(apart.curves)])), ylabel=label)
     axes.set_title(title(results, measure.replace("_", " ").capitalize()))
     if measure == "consensus_distance" and (hidden := hidden_sawteeth(results, apart.curves)):
-        note = f"{', '.join(hidden)}: 0 after each average, which the probes miss"
+        note = f"{', '.join(hidden)}: 0 after each average, which the curve misses"
         axes.set_xlabel(f"{axes.get_xlabel()}\n{as_text(note)}")
     if theory:
         _draw_predictions(results, axes, set(frame.loc[frame[measure] > 0, "arm"].unique()))
@@ -172,8 +172,12 @@ def hidden_sawteeth(results: RunData, curves: pd.DataFrame) -> list[str]:
     """Return the arms whose workers agree after each round, although their mean curve never returns to 0."""
     means = curves[curves["time_s"] > 0].groupby(["arm", "time_s"])["consensus_distance"].mean()
     lowest = means.groupby(level="arm").min()
-    arms = results.scenario.arms
-    return [name for name, arm in arms.items() if lowest.get(name, 0) > 0 and arm.algorithm.agrees_after_rounds()]
+    communicating = set(results.probes.loc[results.probes["messages_sent"] > 0, "arm"].unique())
+    return [
+        name
+        for name, arm in results.scenario.arms.items()
+        if lowest.get(name, 0) > 0 and name in communicating and arm.algorithm.agrees_after_rounds(arm)
+    ]
 
 
 def _draw_predictions(results: RunData, axes: Axes, arms: set[str]) -> None:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import re
 
+from ..scenario.arm import Arm
+
 DESCRIBED = {
-    r"compute\.stragglers\.\d+\.factor": "slowdown of the straggler [×]",
+    r"compute\.stragglers\.0\.factor": "slowdown of the straggler [×]",
     r"compute\.time_s": "time per gradient [s]",
     r"compute\.time_s\.scale": "scale of the time per gradient [s]",
     r"compute\.time_s\.s": "shape s of the time per gradient",
@@ -32,14 +34,21 @@ def key_label(key: str) -> str:
         >>> key_label("arms.gossip.algorithm.push_probability")
         'push probability, in gossip'
     """
-    if of_arm := re.fullmatch(r"arms\.(.+?)\.((?:algorithm|compute|network|optimizer|problem|workers)\b.*)", key):
+    if of_arm := re.fullmatch(rf"arms\.(.+?)\.((?:{'|'.join(Arm.model_fields)})(?:\..*)?)", key):
         return f"{key_label(of_arm[2])}, in {of_arm[1]}"
     for pattern, label in DESCRIBED.items():
         if re.fullmatch(pattern, key):
             return label
-    *parents, name = [part for part in key.split(".") if not part.isdigit()]
-    if parents and parents[-1] not in IMPLIED_SECTIONS:
-        return f"{_in_words(parents[-1])}: {_in_words(name)}"
+    parent, _, name = key.rpartition(".")
+    if parent and name == "name":
+        return key_label(parent)
+    if parent and name.isdigit():
+        return f"{key_label(parent)}, entry {name}"
+    outer, _, inner = parent.rpartition(".")
+    if inner.isdigit():
+        return f"{_in_words(outer.rpartition('.')[2])}, entry {inner}: {_in_words(name)}"
+    if parent and inner not in IMPLIED_SECTIONS:
+        return f"{_in_words(inner)}: {_in_words(name)}"
     return _in_words(name)
 
 

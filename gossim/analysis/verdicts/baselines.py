@@ -55,6 +55,8 @@ def _waiting(results: RunData, name: str, arm: Arm) -> str | None:
     if slow:
         named = format_workers(slow, "slow")
         named = named if named.startswith("the ") else f"the slow {named}"
+        if arm.workers - len(slow) == 1:
+            return f"{named}: the other worker spends {percent} of its time waiting"
         return f"{named}: the others spend {percent} of their time waiting"
     if any(getattr(rule, "factor", None) != 1 for rule in arm.compute.stragglers):
         return f"the slowest worker of each round: its workers spend {percent} of their time waiting"

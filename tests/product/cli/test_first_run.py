@@ -54,7 +54,7 @@ def test_the_output_explains_the_baselines_the_weights_and_the_distance(tmp_path
     assert f"stayed 1 at every probe of push (largest error {error:.2g})." in text
     x = results.values("push")[-1].astype(float)
     distance = np.linalg.norm(x - x.mean(axis=0), axis=1).mean()
-    assert f"x̄ is their mean; {distance:.3g} is about {distance / math.sqrt(4):.2g} per parameter" in text
+    assert f"x̄ is their mean; {distance:.3g} in push is about {distance / math.sqrt(4):.2g} per parameter" in text
     (command,) = re.findall(r"^ +(gossim run .*)$", output, re.MULTILINE)
     changes = ["--set", "title=it's $HOME; *", "--set", "probe.values=true"]
     assert shlex.split(command) == ["gossim", "run", "my run.yaml", *changes, "--out", "out,controls", "--controls"]
@@ -124,6 +124,23 @@ def test_the_overview_shows_the_recorded_data():
     assert loss.get_lines()[-1].get_ydata() == [0.1, 0.1]
     assert distance.get_lines()[0].get_ydata() == pytest.approx(push["consensus_distance"][1:])
     assert weights.get_lines()[0].get_ydata() == pytest.approx(push["alpha_sum"])
+
+
+@pytest.mark.slow
+def test_a_slow_worker_has_the_colour_that_the_legend_shows():
+    slow = {"time_s": 0.1, "stragglers": [{"workers": [0], "factor": 5}]}
+    weights = figure_of(gossim.run(scenario(**SECTIONS | {"compute": slow})), "overview").subfigs[-1]
+    (legend,) = weights.legends
+    patches = {text.get_text(): patch for text, patch in zip(legend.get_texts(), legend.legend_handles, strict=True)}
+    band = weights.axes[0].collections[0]
+    assert band.get_facecolor()[0] == pytest.approx(patches["a slow worker"].get_facecolor())
+
+
+@pytest.mark.slow
+def test_a_single_waiting_worker_is_named_in_the_singular(tmp_path):
+    slow = {"time_s": 0.1, "stragglers": [{"workers": [0], "factor": 5}]}
+    output, _ = printed(tmp_path, workers=2, compute=slow)
+    assert "the slow worker 0: the other worker spends 80% of its time waiting." in in_one_line(output)
 
 
 TIMING_ONLY = {"problem": "none", "workers": 40, "network": SECTIONS["network"] | {"message_bytes": 1000}}

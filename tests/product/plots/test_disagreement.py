@@ -8,7 +8,9 @@ from typing import Any
 import numpy as np
 import pytest
 
+import gossim
 from gossim import Results
+from gossim.algorithms.local_sgd import LocalSGD
 from support.drawing import colours_of, figure_of
 from support.reports import chart_of
 from support.runs import results_with
@@ -19,7 +21,7 @@ def probed(distances: dict[str, list[list[float]]]) -> Results:
     """Results with the consensus distances of each arm and seed, a probe a second."""
     rows = [
         {"arm": arm, "seed": seed, "time_s": time_s, "consensus_distance": distance}
-        | {"gradient_steps": time_s, "bytes_sent": 0, "messages_sent": 0}
+        | {"gradient_steps": time_s, "bytes_sent": 0, "messages_sent": time_s}
         for arm, seeds in distances.items()
         for seed, own in enumerate(seeds)
         for time_s, distance in enumerate(own)
@@ -75,3 +77,26 @@ def test_a_single_probe_is_drawn_as_a_marker() -> None:
 def test_a_sawtooth_that_the_probes_miss_is_noted(distances: list[float], is_noted: bool) -> None:
     axes, _ = curve(probed({"rounds": [distances] * 2}), "rounds")
     assert ("rounds: 0 after each average" in axes.get_xlabel()) == is_noted
+
+
+class Apart(LocalSGD):
+    """Moves only halfway to the average."""
+
+    def worker(self, w):
+        while True:
+            w.step((yield from w.compute_gradient()))
+            w.x = 0.5 * w.x + 0.5 * (yield from w.gossip(w.x))
+
+
+def test_a_sawtooth_is_noted_only_if_all_workers_take_an_average() -> None:
+    local = {"name": "local_sgd", "period": 4}
+    arms = {
+        "rounds": {"algorithm": local},
+        "never": {"algorithm": local | {"period": 1000}},
+        "failing": {"algorithm": local, "faults": [{"name": "crash", "workers": [1], "at_s": 1.2}]},
+        "custom": {"algorithm": Apart(period=4)},
+    }
+    problem = {"model": {"name": "noise", "dim": 2}}
+    sections = {"workers": 3, "compute": {"time_s": 0.1}, "until": {"time_s": 1.1}, "probe": {"every_s": 0.55}}
+    axes = figure_of(gossim.run(scenario(arms=arms, problem=problem, **sections)), "consensus_distance").axes[0]
+    assert axes.get_xlabel().splitlines()[-1] == "rounds: 0 after each average, which the curve misses"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+
 from gossim.analysis.consensus_notes import weight_notes
 from support.runs import results_with
 from support.scenarios import scenario
@@ -12,6 +14,7 @@ def test_each_arm_gets_the_sentence_that_its_sums_support():
         "kept": [(1.0, 0.0), (1 + 2**-52, 0.0), (1.0, 0.0)],
         "leaky": [(1.0, 0.0), (1 - 2**-20, 2**-20)],
         "wrong": [(1.0, 0.0), (1.25, 0.0), (1.0, 0.0)],
+        "nan": [(1.0, 0.0), (math.nan, 0.0)],
         "none": [(None, None)],
     }
     counts = {"gradient_steps": 0, "bytes_sent": 0, "messages_sent": 0}
@@ -21,7 +24,8 @@ def test_each_arm_gets_the_sentence_that_its_sums_support():
         for time_s, (held, lost) in enumerate(pairs)
     ]
     arms = {arm: {"algorithm": {"name": "sgd"}} for arm in sums}
-    kept, leaky, wrong = weight_notes(results_with(scenario(arms=arms), [], probes=probes))
+    kept, leaky, wrong, undefined = weight_notes(results_with(scenario(arms=arms), [], probes=probes))
     assert kept.endswith("stayed 1 at every probe of kept (largest error 2.2e-16).")
     assert "fell from 1 to 1 − 9.5e-07 in leaky (" in leaky
     assert wrong.endswith("differed from 1 by up to 0.25 in wrong.")
+    assert undefined == "Σα was not a finite number at some probes of nan."

@@ -336,7 +336,11 @@ def test_sweep_figure_labels_do_not_overlap_and_are_not_clipped(arms: int, width
         ("workers", "workers"),
         ("compute.stragglers.0.factor", "slowdown of the straggler [×]"),
         ("network.bandwidth_bytes_per_s", "bandwidth [bytes/s]"),
-        ("faults.1.at_s", "faults: at [s]"),
+        ("compute.stragglers.1.factor", "stragglers, entry 1: factor"),
+        ("faults.1.at_s", "faults, entry 1: at [s]"),
+        ("compute.time_s.3", "time per gradient [s], entry 3"),
+        ("optimizer.name", "optimizer"),
+        ("arms.ring.topology.mixing", "topology: mixing, in ring"),
         ("arms.p_0.1.algorithm.outer.learning_rate", "outer: learning rate, in p_0.1"),
     ],
 )
