@@ -15,6 +15,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.colors import to_rgb
 from matplotlib.figure import Figure, SubFigure
+from matplotlib.font_manager import FontProperties
 from matplotlib.layout_engine import ConstrainedLayoutEngine
 from matplotlib.legend import Legend
 from matplotlib.lines import Line2D
@@ -207,7 +208,7 @@ def label_ends(figure: Figure, axes: Axes, entries: Mapping[str, Any]) -> bool:
     ends = {
         label: (line.get_transform() - axes.transAxes).transform(line.get_xydata()[-1]) for label, line in drawn.items()
     }
-    size = mpl.rcParams["legend.fontsize"]
+    size = _legend_font_size()
     width, height = 72 * figure.get_size_inches()
     gap = 1.3 * size / (PANEL_HEIGHT_FRACTION * height)
     fits = len(ends) * gap < 1 and all("\n" not in label and text_width(label, size) < width / 4 for label in ends)
@@ -252,7 +253,7 @@ def _legend_columns(figure: Figure, entries: Mapping[str, Any]) -> tuple[list[st
     labels = [shorten_text(from_label(label)) for label in entries]
     if len(set(labels)) < len(labels):
         labels = [f"{number}: {label}" for number, label in enumerate(labels, 1)]
-    size = mpl.rcParams["legend.fontsize"]
+    size = _legend_font_size()
     room = 72 * figure.get_figwidth() - 2 * points(MARGIN)
     handle = 4 * size  # the width of a legend handle and its padding
     labels = [wrap_text(label, room - handle, size) for label in labels]
@@ -260,3 +261,8 @@ def _legend_columns(figure: Figure, entries: Mapping[str, Any]) -> tuple[list[st
     if sum(widths) <= room:
         return labels, len(labels)
     return labels, max(1, int(room / max(widths)))
+
+
+def _legend_font_size() -> float:
+    """Return the size of a legend's text in points. Outside gossim's style, the setting is a name such as `medium`."""
+    return FontProperties(size=mpl.rcParams["legend.fontsize"]).get_size_in_points()

@@ -16,6 +16,7 @@ from matplotlib.figure import Figure
 import gossim
 from gossim import Results
 from gossim.plots import draw, draw_pair, draw_weights
+from gossim.plots.consensus import consensus
 from gossim.plots.drawing.arm_styles import arm_colours, arm_dashes, arm_markers
 from gossim.plots.figure_files import save
 from gossim.plots.style import Look, style
@@ -233,3 +234,10 @@ def test_lines_are_named_at_their_ends_and_wide_bands_do_not_flatten_them(record
     assert not axes.get_legend().get_visible()
     assert axes.collections[0].get_paths()[0].vertices[:, 1].min() < 0.03
     assert 0.5 < axes.get_ylim()[0] < axes.get_ylim()[1] < 2
+
+
+@pytest.mark.slow
+def test_the_consensus_figure_of_a_released_notebook_needs_no_style() -> None:
+    arms = {"push": {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}}
+    results = gossim.run(scenario(arms=arms, problem={"model": {"name": "noise", "dim": 2}}, until={"time_s": 2}))
+    assert labels(consensus(results)) == ["push"]
