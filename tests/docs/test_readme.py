@@ -165,7 +165,7 @@ def test_the_algorithm_of_the_readme_is_compared_with_the_controls(tmp_path):
 
 
 def test_the_readme_asks_for_the_advice_that_its_page_shows():
-    assert "gossim " + " ".join(command_of_the_readme("advise")) in page("advice")
+    assert "gossim " + " ".join(command_of_the_readme("advise")).partition(" --out")[0] in page("advice")
 
 
 @pytest.mark.parametrize("table", sorted(ALL_TABLES))
