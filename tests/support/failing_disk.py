@@ -66,7 +66,7 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
 
     def entrants(cluster):
         found = all_entrants(cluster)
-        found.first = {name: settings[:1] for name, settings in list(found.first.items())[:2]}
+        found.first = {name: settings[:1] for name, settings in list(found.first.items())[1:3]}
         return found
 
     for name, value in {

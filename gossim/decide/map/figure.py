@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
@@ -10,6 +11,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.patches import Patch, Rectangle
 
+from ...formatting import counted
 from ...plots.drawing.layout import finish_figure
 from ...plots.names import as_text, shorten_text, wrap_text
 from ...plots.style import SLIDE_INCHES, inches, points, style
@@ -53,9 +55,7 @@ def draw_map(table: pd.DataFrame, scenario: Scenario, seeds: int, grid: Grid | N
         grid = default_grid(scenario, list(table["factor"]), list(table["bandwidth_bytes_per_s"]))
     is_fixed = not any(key.partition(".")[0] == "target" for key in grid.columns)
     goal = scenario.target.words if scenario.target and is_fixed else "the target"
-    fewest = table["seeds"].min()
-    counted = f"{fewest} to {seeds}" if fewest < seeds else str(seeds)
-    return draw_panels(panels_of(table, grid), f"Soonest to {goal} (medians of {counted} seeds)")
+    return draw_panels(panels_of(table, grid), f"Soonest to {goal} (medians of up to {counted(seeds, 'seed')})")
 
 
 def panels_of(table: pd.DataFrame, grid: Grid) -> list[Panel]:
@@ -129,5 +129,5 @@ def _legend(rows: Sequence[Any]) -> dict[str, Patch]:
     shown = {family for row in rows for family in contenders(row)}
     entries = {family: Patch(facecolor=colour) for family, colour in COLOURS.items() if family in shown}
     if any(contenders(row) and not row.beats_controls for row in rows):
-        entries[NO_GAIN] = Patch(facecolor="none", linewidth=0)
+        entries[textwrap.fill(NO_GAIN, 22)] = Patch(facecolor="none", linewidth=0)
     return entries

@@ -16,7 +16,7 @@ from ...runner.manifest import stale_weights
 from ...runner.task import Identity, list_changes, warn_of_another_gossim
 from ...scenario.scenario import Scenario
 from ...tables.run_directory import SCENARIO, RunDirectory
-from .entrants import Setting
+from .entrants import SYNC, Setting
 
 RECORD = "cell.json"
 
@@ -88,7 +88,9 @@ def read_record(path: Path, cluster: Scenario) -> Record | None:
         record = Record(header, [*map(str, header.pop("names"))], [*map(str, header.pop("notes"))], finalists)
     except (ValueError, TypeError, KeyError, AttributeError, OverflowError):
         raise damaged(file, "it has no valid names, notes and finalists") from None
-    changes = cluster_changes(Identity.of(cluster), Identity.stored(folder, header))
+    if SYNC not in record.names:
+        raise damaged(file, f"its names lack {SYNC}")
+    changes = _cluster_changes(Identity.of(cluster), Identity.stored(folder, header))
     if changes := changes or stale_weights(path, header, cluster):
         raise InputError(
             f"{path}: holds a cell of another map; replace it with --force or choose another with --out; "
@@ -98,7 +100,7 @@ def read_record(path: Path, cluster: Scenario) -> Record | None:
     return record
 
 
-def cluster_changes(requested: Identity, stored: Identity) -> list[str]:
+def _cluster_changes(requested: Identity, stored: Identity) -> list[str]:
     """Describe how two identities differ, apart from what the map chooses itself."""
 
     def shared(identity: Identity) -> Identity:

@@ -35,7 +35,7 @@ def value_words(key: str, value: Any) -> str:
         return "none" if value == 1 else f"{value:g}×"
     if key == STRAGGLERS:
         return KINDS[value]
-    if value is None:
+    if value in (None, []):
         return "unlimited" if key == BANDWIDTH else "none"
     if isinstance(value, Mapping):
         return ", ".join(_entry_words(f"{key}.{name}", inner) for name, inner in value.items())
