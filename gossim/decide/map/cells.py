@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 import pandas as pd
 
 from ...errors import InputError, ProcessLost
+from ...estimates.limits import require_feasible
 from ...files.atomic import delete, delete_drafts, make_folder, write_text
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ...files.lock import locked
@@ -33,7 +34,7 @@ from ...scenario.scenario import Scenario
 from . import rules_0_3
 from .contest import Contest, cell_row
 from .entrants import Entrants, entrants_of
-from .grid import ALONE, FACTORS, SLOWDOWN, Cell, Grid, cell_scenario, cell_sections, default_grid
+from .grid import ALONE, FACTORS, SLOWDOWN, Cell, Grid, cell_scenario, cell_sections, default_grid, without_slowdown
 from .record import RECORD, Record, Unfinished, read_record
 from .words import place_words
 
@@ -108,6 +109,9 @@ def map_of_grid(
     cells = {cell.name: cell for cell in grid.cells}
     folders = {name: out / "cells" / name for name in cells}
     _require_usable(out, list(folders.values()), force)
+    if limits:
+        for cell in cells.values():
+            require_feasible(without_slowdown(scenario, cell), stored=True)
     clusters = {name: cell_scenario(scenario, cell) for name, cell in cells.items()}
     earlier = [] if force else _cells_of_0_3(folders)
     todo = []

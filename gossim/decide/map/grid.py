@@ -112,6 +112,14 @@ def default_grid(scenario: Scenario, factors: Sequence[float] = FACTORS, bandwid
 
 def cell_sections(scenario: Scenario, cell: Cell) -> Sections:
     """Return the shared sections of the scenario with the values of a cell. Raises InputError."""
+    data = _unslowed_sections(scenario, cell)
+    if SLOWDOWN in cell.values:
+        workers = cluster_of(data, _source(cell)).workers
+        data["compute"]["stragglers"] = _stragglers(cell.values, workers)
+    return data
+
+
+def _unslowed_sections(scenario: Scenario, cell: Cell) -> Sections:
     source = _source(cell)
     data = scenario.written() | {"save_models": "none"}
     del data["arms"]
@@ -122,14 +130,19 @@ def cell_sections(scenario: Scenario, cell: Cell) -> Sections:
         data["network"]["sharing"] = data["network"].get("sharing") or "fair"
     if SLOWDOWN in cell.values:
         set_path(data, "compute.stragglers", [], source)
-        workers = cluster_of(data, source).workers
-        data["compute"]["stragglers"] = _stragglers(cell.values, workers)
     return data
 
 
 def cell_scenario(scenario: Scenario, cell: Cell) -> Scenario:
     """Return the scenario of a cell, with one seed and the arm `ALONE`. Raises InputError."""
     cluster = cluster_of(cell_sections(scenario, cell) | {"repeats": 1}, _source(cell))
+    _require_comparable(cluster)
+    return cluster
+
+
+def without_slowdown(scenario: Scenario, cell: Cell) -> Scenario:
+    """Like `cell_scenario`, but without listing the slow workers, so that it is cheap for a cluster of any size."""
+    cluster = cluster_of(_unslowed_sections(scenario, cell) | {"repeats": 1}, _source(cell))
     _require_comparable(cluster)
     return cluster
 
@@ -188,9 +201,11 @@ def _value_violations(key: str, values: list[Any]) -> Iterator[Violation]:
 
 
 def _reject_equal_cells(scenario: Scenario, grid: Grid) -> None:
-    seen: dict[str, Cell] = {}
+    seen: dict[tuple[object, ...], Cell] = {}
     for cell in grid.cells:
-        other = seen.setdefault(cell_scenario(scenario, cell).to_yaml(), cell)
+        slowdown = cell.values.get(SLOWDOWN, 1)
+        kind = None if slowdown == 1 else cell.values.get(STRAGGLERS)
+        other = seen.setdefault((without_slowdown(scenario, cell).to_yaml(), slowdown, kind), cell)
         if other.name != cell.name:
             raise InputError(f"{_source(other)} and {_source(cell)} have the same scenario")
 

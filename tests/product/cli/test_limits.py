@@ -50,6 +50,7 @@ def test_a_huge_scenario_is_rejected(command, kind, folder):
         "run shared.yaml --controls",
         "tune small.yaml --over optimizer.learning_rate=0.1,0.2 --set repeats=1e12",
         "map small.yaml --seeds 1000000000000",
+        "map small.yaml --vary workers=4,1000000000 --vary slowdown=5",
         f"{ADVISE} --seeds 1000000000000",
         f"{ADVISE} --what-if workers=1e9",
         "rank --small --set repeats=1e12",
