@@ -35,7 +35,7 @@ SHARED: dict[str, list[Any]] = {
 MAPS: list[tuple[str, dict[str, list[Any]]]] = [
     ("latency (a step takes 100 ms)", {"network.latency_s": ["1 ms", "100 ms", "300 ms"]}),
     ("bandwidth (the model has 38 kB)", {BANDWIDTH: ["1 Gbit/s", "3 Mbit/s", "1 Mbit/s"]}),
-    ("workers", {"workers": [8, 64], SLOWDOWN: [5]}),
+    ("workers", {"workers": [8, 64]}),
 ]
 """The label of each map's horizontal axis, and its values. The first key is that of this axis."""
 

@@ -252,8 +252,17 @@ def _table(grid: Grid, outcomes: Mapping[str, Outcome]) -> pd.DataFrame:
 
 def _located_warnings(cells: Mapping[str, Cell], outcomes: Mapping[str, Outcome]) -> list[str]:
     """Return each warning once, with the cells to which it applies unless these are all."""
-    places: dict[str, list[str]] = {}
+    affected: dict[str, list[Cell]] = {}
     for name, (_, notes) in outcomes.items():
         for note in dict.fromkeys(notes):
-            places.setdefault(note, []).append(f"({place_words(cells[name].values)})")
-    return [note if len(at) == len(cells) else f"{listed(at)}: {note}" for note, at in places.items()]
+            affected.setdefault(note, []).append(cells[name])
+    everywhere = list(cells.values())
+    return [note if at == everywhere else f"{_where(at, everywhere)}: {note}" for note, at in affected.items()]
+
+
+def _where(some: Sequence[Cell], cells: Sequence[Cell]) -> str:
+    """Name some of the cells, if possible by one value that only they have."""
+    for key, value in some[0].values.items():
+        if [cell for cell in cells if cell.values[key] == value] == some:
+            return f"({place_words({key: value})})"
+    return listed([f"({place_words(cell.values)})" for cell in some])

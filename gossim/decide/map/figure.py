@@ -80,10 +80,10 @@ def draw_panels(panels: Sequence[Panel], title: str) -> Figure:
     cell_width, cell_height = CELL_INCHES
     width = max(SLIDE_INCHES, 1.8 + columns * cell_width * max(len(panel.x_ticks) for panel in panels))
     titled = sum(bool(panel.title) for panel in panels[::columns])
-    height = 1.0 + cell_height * sum(heights) + 0.85 * len(heights) + 0.35 * titled
+    height = 1.0 + cell_height * sum(heights) + 1.0 * len(heights) + 0.35 * titled
     with style():
         figure = Figure(figsize=inches(width, height))
-        layout = figure.add_gridspec(len(heights), columns, height_ratios=heights)
+        layout = figure.add_gridspec(len(heights), columns, height_ratios=heights, hspace=0.04 * len(heights))
         for number, panel in enumerate(panels):
             row, column = divmod(number, columns)
             tick_points = 72 * (figure.get_figwidth() - 2) / (columns * len(panel.x_ticks))
