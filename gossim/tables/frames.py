@@ -125,7 +125,7 @@ def write_frames(frames: Iterable[pd.DataFrame], path: Path) -> None:
     combined = pd.concat(list(frames), ignore_index=True)
     with path_errors(path, "written"), atomic_path(path) as temporary:
         if path.suffix == ".csv":
-            _escape_formulas(combined).to_csv(temporary, index=False, lineterminator="\n")
+            escape_formulas(combined).to_csv(temporary, index=False, lineterminator="\n")
         else:
             combined.to_parquet(temporary, engine="pyarrow", index=False)
 
@@ -134,7 +134,7 @@ FORMULA_PREFIXES = ("=", "+", "-", "@", "\t", "\r")
 """The characters that start a formula in a spreadsheet."""
 
 
-def _escape_formulas(frame: pd.DataFrame) -> pd.DataFrame:
+def escape_formulas(frame: pd.DataFrame) -> pd.DataFrame:
     """Return `frame` with ' prefixed to every string or heading that starts like a formula. Numbers are unchanged."""
 
     def escaped(cell: Any) -> Any:

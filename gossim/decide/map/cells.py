@@ -31,6 +31,7 @@ from ...runner.task import Resources, Task
 from ...runner.tuning.pruning import IDENTITY_KEYS
 from ...runner.tuning.search import trial_criteria
 from ...scenario.scenario import Scenario
+from ...tables.frames import escape_formulas
 from . import rules_0_3
 from .contest import Contest, cell_row
 from .entrants import Entrants, entrants_of
@@ -145,7 +146,7 @@ def map_of_grid(
             delete_drafts(out, out / "figures")
         on_table(table)
         with path_errors(out):
-            write_text(out / TABLE, table.to_csv(index=False, lineterminator="\n"), lasting=True)
+            write_text(out / TABLE, escape_formulas(table).to_csv(index=False, lineterminator="\n"), lasting=True)
     return table, _located_warnings(cells, outcomes)
 
 
