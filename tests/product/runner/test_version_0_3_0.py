@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from pathlib import Path
 
 import pandas as pd
@@ -117,6 +118,16 @@ def test_a_map_keeps_its_cells():
     assert again["seeds_needed"].tolist() == [4, 4]  # the fewest that allow a verdict; 0.3.0 extrapolated 358 from two
     table = table.drop(columns="seeds_needed")
     pd.testing.assert_frame_equal(again[[*table]], table)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("stored")
+def test_an_unfinished_map_continues_under_its_rules():
+    table = pd.read_csv("map/map.csv").drop(columns="seeds_needed")
+    Path("map/map.csv").unlink()
+    shutil.rmtree("map/cells/random,factor=3,bandwidth=1000")
+    succeed("map controls.yaml --factors 3 --bandwidths 1kB/s --seeds 2 --jobs 1 --out map")
+    pd.testing.assert_frame_equal(pd.read_csv("map/map.csv")[[*table]], table)
 
 
 @pytest.mark.usefixtures("stored")
