@@ -110,9 +110,12 @@ def effect_of_cause(scores: Scores, ablation: Scores, cause: str) -> str:
     if found is None:
         return f"The effect of {cause} is not measured: that needs finite medians with and without the cause."
     text = f"Without {cause}, {found.entrant} is {found.without_cause:.2f} times as fast as the best control"
+    if found.best_without_cause > found.without_cause:
+        text += f", and the fastest entrant {found.best_without_cause:.2f} times"
     if not found.is_resolved:
-        return f"{text}. The difference is unresolved, so nothing is attributed to {cause}."
-    return f"{text}, so a factor of {found.with_cause / found.without_cause:.2f} is attributed to {cause}."
+        return f"{text}. The change is unresolved, so nothing is attributed to {cause}."
+    factor = found.with_cause / found.without_cause
+    return f"{text}. So for {found.entrant}, a factor of {factor:.2f} is attributed to {cause}."
 
 
 def summary(rules: BaseRules, stored: Stored, benchmark: str) -> list[str]:

@@ -43,11 +43,17 @@ def leads(scores: Scores) -> Leads | None:
 
 
 class Attribution(NamedTuple):
-    """The lead of a benchmark's fastest entrant, `with_cause` and `without_cause`, and whether the two differ."""
+    """The lead of a benchmark's fastest entrant, with and without the benchmark's cause.
+
+    Attributes:
+        best_without_cause: The largest lead of any entrant without the cause.
+        is_resolved: Whether the leads `with_cause` and `without_cause` are shown to differ.
+    """
 
     entrant: str
     with_cause: float
     without_cause: float
+    best_without_cause: float
     is_resolved: bool
 
 
@@ -74,7 +80,8 @@ def attribution(scores: Scores, ablation: Scores) -> Attribution | None:
     with_cause = here.verdicts[name].estimate
     without_cause = there.verdicts[name].estimate
     expected = "higher" if with_cause > without_cause else "lower"
-    return Attribution(name, with_cause, without_cause, found.outcome == expected)
+    best = next(iter(there.verdicts.values())).estimate
+    return Attribution(name, with_cause, without_cause, best, found.outcome == expected)
 
 
 def _capped(score: Score) -> np.ndarray:

@@ -286,7 +286,8 @@ class Rules(BaseRules):
             "with overlap (sync_best), with backup workers, and without the slow workers and their data. Entrants get "
             "the collective and the overlap of sync_best if they can use them.",
             "The chosen values run on held-out seeds. A time includes one final average, unless a node already holds "
-            "the model.",
+            "the model. Learning rates are constant, and no model is averaged over time, so a lead may come from a "
+            "less noisy model, which all-reduce could also get by such an average.",
             "The effect of a cause is the change in the fastest entrant's lead between two benchmarks that differ only "
             "in that cause. The entrant and the controls are tuned on each.",
         ]

@@ -308,8 +308,8 @@ def test_a_lead_is_measured_against_the_best_synchronous_control():
 @pytest.mark.parametrize(
     ("lead_without", "words"),
     [
-        (1.0, "so a factor of 2.00 is attributed to it"),
-        (1.6, "so a factor of 1.25 is attributed to it"),
+        (1.0, "for a, a factor of 2.00 is attributed to it"),
+        (1.6, "for a, a factor of 1.25 is attributed to it"),
         (2.0, "nothing is attributed to it"),
         (math.nan, "is not measured"),
     ],
