@@ -37,6 +37,7 @@ COLOURS = {
 }
 
 COLUMNS = 2
+TITLE_CHARACTERS = 30
 
 ROOM_FOR_TIME = 1.25
 ROOM_FOR_VERDICT = 3.5
@@ -73,8 +74,8 @@ def draw_chart(rules: BaseRules, scores: Mapping[str, Scores]) -> Figure:
         for number, (benchmark, best) in enumerate(shown.items(), start=1):
             axes = figure.add_subplot(rows, columns, number)
             _draw_panel(axes, scores[benchmark], best, bars)
-            title = textwrap.fill(rules.benchmarks[benchmark]["title"], 42)
-            axes.set_title(as_text(title), fontsize=points(15))
+            title = textwrap.fill(rules.benchmarks[benchmark]["title"], TITLE_CHARACTERS)
+            axes.set_title(as_text(title), fontsize=points(14))
         figure.suptitle("Median time to the target for the fastest of each family; each panel has its own scale")
         groups = {group for best in shown.values() for group in best}
         return finish_figure(figure, {group: Patch(facecolor=COLOURS[group]) for group in COLOURS if group in groups})

@@ -104,7 +104,8 @@ def against_synchronous(scores: Scores) -> str:
 
 def effect_of_cause(scores: Scores, ablation: Scores, cause: str) -> str:
     """Say how much of the fastest entrant's lead is due to the cause that the `ablation` lacks."""
-    if leads(scores) is None:
+    here = leads(scores)
+    if here is None:
         return ""
     found = attribution(scores, ablation)
     if found is None:
@@ -112,6 +113,8 @@ def effect_of_cause(scores: Scores, ablation: Scores, cause: str) -> str:
     text = f"Without {cause}, {found.entrant} is {found.without_cause:.2f} times as fast as the best control"
     if found.best_without_cause > found.without_cause:
         text += f", and the fastest entrant {found.best_without_cause:.2f} times"
+    if found.entrant not in here.winners:
+        return f"{text}. With no resolved lead, nothing is attributed to {cause}."
     if not found.is_resolved:
         return f"{text}. The change is unresolved, so nothing is attributed to {cause}."
     factor = found.with_cause / found.without_cause

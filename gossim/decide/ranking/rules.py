@@ -45,9 +45,9 @@ TIMEOUT = "algorithm.timeout_s"
 BACKUP = "algorithm.backup"
 NESTEROV = "optimizer.nesterov"
 
-SCREENING_RUNS = 3.0
-RUNS_PER_TRIAL_SEED = 3.0
-RUNS_PER_SEED = 0.4
+SCREENING_RUNS = 6.0
+RUNS_PER_TRIAL_SEED = 10.0
+RUNS_PER_SEED = 1.2
 """The processor time of a screening, a search and an evaluation, in estimated runs to the time limit."""
 
 

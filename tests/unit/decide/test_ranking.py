@@ -320,6 +320,11 @@ def test_only_the_change_of_a_lead_is_attributed_to_a_cause(lead_without, words)
     assert words in findings.effect_of_cause(with_cause, without, "it")
 
 
+def test_nothing_is_attributed_to_a_cause_if_there_is_no_lead_to_explain():
+    level = scores(sync_best=BASE * NOISE, a=BASE)
+    assert "nothing is attributed" in findings.effect_of_cause(level, scores(sync_best=BASE, a=2 * BASE), "it")
+
+
 @pytest.mark.slow
 def test_the_luck_of_the_fastest_entrant_is_rarely_attributed_to_a_cause():
     random = np.random.default_rng(0)
