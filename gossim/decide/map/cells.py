@@ -242,6 +242,8 @@ def _outcome(folder: Path, cluster: Scenario, seeds: int) -> Outcome:
         notes.append(
             "the families were tuned on test data, so the times are optimistic; add --set problem.data.validation=0.2"
         )
+    if any(0 in finalist.times_s for finalist in record.finalists.values()):
+        notes.append("the target is met before any training in some seeds; choose a stricter one")
     return _row(record, cluster, seeds), notes
 
 

@@ -120,8 +120,8 @@ def row_of(
         "seeds_needed": max(filter(None, needed)) if needed and all(needed) else None,
         "beats_controls": beats_controls,
         **{f"{column_of(name)}_s": time_s for name, time_s in medians_s.items()},
-        "lead_at_least": min(least_leads, default=math.nan),
-        "rivals": ", ".join(decision.rivals),
+        "lead_at_least": min(least_leads, default=math.nan) if has_reached else math.nan,
+        "rivals": ", ".join(decision.rivals) if has_reached else "",
         "within": decision.within,
         "seeds": decision.seeds[leader],
     }

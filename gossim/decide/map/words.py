@@ -7,6 +7,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from ...analysis.significance import ROUNDING
 from ...formatting import readable_time, with_prefix
 from ...plots.key_labels import key_label
 from ...schema.quantities import unit_of_key
@@ -87,11 +88,13 @@ def _entry_words(key: str, value: Any) -> str:
 
 
 def _lead_words(row: Any) -> str:
-    if math.isfinite(row.lead):
+    """Describe the winner's lead. A family whose runs ended without the target may have been the next one."""
+    is_bound = row.lead_at_least < row.lead * (1 - ROUNDING)
+    if 1 < row.lead < math.inf and not is_bound:
         return f"{_factor(row.lead, round)} sooner"
     if 1.01 <= row.lead_at_least < math.inf:
         return f">{_factor(row.lead_at_least, math.floor)} sooner"
-    return "alone at target"
+    return "is soonest" if math.isfinite(row.lead) else "alone at target"
 
 
 def _factor(factor: float, rounding: Any) -> str:

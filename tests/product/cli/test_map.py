@@ -88,6 +88,12 @@ def test_a_map_is_extended_and_does_not_depend_on_the_processes(tmp_path):
     assert "until.time_s was 12" in " ".join(refused.stderr.split())
 
 
+@pytest.mark.slow
+def test_a_target_that_needs_no_training_has_a_warning(tmp_path):
+    _, warnings = mapped(tmp_path, "--vary=target.train_loss=100", "--seeds=2", "--jobs=1")
+    assert "the target is met before any training" in " ".join(warnings.split())
+
+
 @pytest.mark.parametrize(
     ("option", "error"),
     [

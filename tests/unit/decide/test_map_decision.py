@@ -55,6 +55,18 @@ def test_the_words_of_each_outcome():
     assert words({GOSSIP: base, LOCAL: 2 * base, SYNC: 3 * base}, 2) == ["all three", "unresolved"]
 
 
+def test_a_family_whose_runs_ended_early_bounds_the_lead():
+    """Gossip's runs end at twice the winner's time, as with `until.gradient_steps`, so it may beat local SGD."""
+    seconds = {GOSSIP: np.full(5, math.inf), LOCAL: np.full(5, 100), SYNC: np.full(5, 10)}
+    assert words(seconds, 5, until_s=20) == [SYNC, ">2.0× sooner"]
+
+
+def test_a_cell_in_which_all_miss_has_no_rivals_and_no_lead():
+    row = decided_row(FAMILIES, [], source(dict.fromkeys(FAMILIES, np.full(5, math.inf)), until_s=30), 5)
+    assert not row["rivals"]
+    assert math.isnan(row["lead_at_least"])
+
+
 CASES = {
     "all equal": ((10, 10, 10), (0.15, 0.15, 0.15), 0.25, math.inf),
     "two equal": ((10, 10, 20), (0.15, 0.15, 0.15), 0.25, math.inf),
