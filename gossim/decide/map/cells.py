@@ -32,11 +32,13 @@ from ...runner.tuning.pruning import IDENTITY_KEYS
 from ...runner.tuning.search import trial_criteria
 from ...scenario.scenario import Scenario
 from ...tables.frames import escape_formulas
+from ...tables.run_directory import TRIALS
 from . import rules_0_3
 from .contest import Contest, cell_row
 from .entrants import Entrants, entrants_of
 from .grid import ALONE, FACTORS, SLOWDOWN, Cell, Grid, cell_scenario, cell_sections, default_grid, without_slowdown
 from .record import RECORD, Record, Unfinished, read_record
+from .stored_run import store_run
 from .words import place_words
 
 TABLE = "map.csv"
@@ -109,15 +111,16 @@ def map_of_grid(
         raise InputError(f"seeds = {seeds!r}: must be an integer >= 1")
     cells = {cell.name: cell for cell in grid.cells}
     folders = {name: out / "cells" / name for name in cells}
-    _require_usable(out, list(folders.values()), force)
+    records = {name: folder / TRIALS if grid.stores_runs else folder for name, folder in folders.items()}
+    _require_usable(out, [*folders.values(), *records.values()], force)
     if limits:
         for cell in cells.values():
             require_feasible(without_slowdown(scenario, cell), stored=True)
     clusters = {name: cell_scenario(scenario, cell) for name, cell in cells.items()}
-    earlier = [] if force else _cells_of_0_3(folders)
+    earlier = [] if force else _cells_of_0_3(folders, records)
     todo = []
     for name, cell in cells.items():
-        record = None if force or name in earlier else read_record(folders[name], clusters[name])
+        record = None if force or name in earlier else read_record(records[name], clusters[name])
         if name not in earlier and not (record and _is_finished(record, clusters[name], seeds)):
             todo.append(_prepare(cell, clusters[name], record, seeds, limits, jobs))
 
@@ -131,7 +134,7 @@ def map_of_grid(
     with locked(out):
         if force:
             delete(out / TABLE, out / "figures" / "map.png", out / "figures" / "map.svg", *folders.values())
-        _compute(todo, folders, seeds, limits, announce)
+        _compute(todo, records, seeds, limits, announce)
         outcomes = {}
         for name, cell in cells.items():
             if name in earlier:
@@ -140,7 +143,10 @@ def map_of_grid(
                 options = {"force": False, "limits": limits, "jobs": jobs}
                 outcomes[name] = rules_0_3.run_cell(data, cell.values[SLOWDOWN], folders[name], **options)
             else:
-                outcomes[name] = _outcome(folders[name], clusters[name], seeds)
+                outcomes[name] = _outcome(records[name], clusters[name], seeds)
+                if grid.stores_runs:
+                    on_start = partial(on_cell, f"storing the runs of cell {numbers[name]} of {len(cells)}")
+                    store_run(clusters[name], folders[name], limits, jobs, on_start)
         table = _table(grid, outcomes)
         with path_errors(out):
             delete_drafts(out, out / "figures")
@@ -160,11 +166,11 @@ def _require_usable(out: Path, folders: Sequence[Path], force: bool) -> None:
         require_replaceable(out, out / "figures", *folders)
 
 
-def _cells_of_0_3(folders: Mapping[str, Path]) -> list[str]:
+def _cells_of_0_3(folders: Mapping[str, Path], records: Mapping[str, Path]) -> list[str]:
     """Return the cells that follow the rules of gossim 0.3: if it began one, all that no later version has begun."""
     if not any(map(rules_0_3.is_begun, folders.values())):
         return []
-    return [name for name, folder in folders.items() if not (folder / RECORD).exists()]
+    return [name for name, folder in records.items() if not (folder / RECORD).exists()]
 
 
 def _row(record: Record, cluster: Scenario, seeds: int) -> dict[str, Any]:

@@ -67,10 +67,17 @@ class Cell(NamedTuple):
 
 
 class Grid(NamedTuple):
-    """The `cells` of a map, and the table's `columns` by key: first left to right, then bottom to top, then panels."""
+    """The cells of a map.
+
+    Attributes:
+        columns: The table's columns by key: first left to right, then bottom to top, then panels.
+        cells: The cells.
+        stores_runs: Whether the folder of each cell is also a run directory, with whole runs of its tuned arms.
+    """
 
     columns: dict[str, str]
     cells: list[Cell]
+    stores_runs: bool = False
 
     def values(self, key: str) -> list[Any]:
         """Return the values of a key, in their order."""
@@ -107,7 +114,7 @@ def default_grid(scenario: Scenario, factors: Sequence[float] = FACTORS, bandwid
     for values in _points({BANDWIDTH: rates, SLOWDOWN: sorted(set(factors)), STRAGGLERS: KINDS}):
         slow = "equal" if values[SLOWDOWN] == 1 else f"{values[STRAGGLERS]},factor={values[SLOWDOWN]:.12g}"
         cells.append(Cell(f"{slow},bandwidth={values[BANDWIDTH]:.12g}", values))
-    return Grid(DEFAULT_COLUMNS, cells)
+    return Grid(DEFAULT_COLUMNS, cells, stores_runs=True)
 
 
 def cell_sections(scenario: Scenario, cell: Cell) -> Sections:

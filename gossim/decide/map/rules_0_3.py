@@ -33,7 +33,6 @@ from ...tables.run_directory import TRIALS
 from .decision import Decision, column_of, row_of
 from .entrants import FAMILIES, GOSSIP, LOCAL, SYNC
 from .grid import ALONE, cluster_of
-from .record import RECORD
 
 CAVEAT = (
     "gossim 0.3.0 began this map, so it continues with the entrants and the fixed number of seeds of that version; "
@@ -42,8 +41,9 @@ CAVEAT = (
 
 
 def is_begun(folder: Path) -> bool:
-    """Return whether gossim 0.3 began the cell in this folder."""
-    return (folder / TRIALS).is_dir() and not (folder / RECORD).exists()
+    """Return whether gossim 0.3 began the cell in this folder. Only its trials have folders of their own."""
+    trials = folder / TRIALS
+    return trials.is_dir() and any(path.is_dir() for path in trials.iterdir())
 
 
 @values_budget_of(0)

@@ -89,6 +89,19 @@ def test_a_map_is_extended_and_does_not_depend_on_the_processes(tmp_path):
 
 
 @pytest.mark.slow
+def test_a_cell_of_the_default_grid_is_a_run_and_follows_more_seeds(tmp_path):
+    options = ("--factors=1", "--bandwidths=1kB/s", "--jobs=1")
+    for seeds in (2, 3):
+        table, _ = mapped(tmp_path, *options, f"--seeds={seeds}")
+        runs = per_seed(gossim.Results.open(tmp_path / "map" / "cells" / "equal,bandwidth=1000")).reset_index()
+        times = runs[runs["arm"] == "synchronous"]["time_to_model_s"].fillna(math.inf)
+        assert len(times) == seeds
+        assert times.median() == pytest.approx(table["synchronous_s"][0])
+    _, progress = mapped(tmp_path, *options, "--seeds=3")
+    assert "cell 1 of" not in progress
+
+
+@pytest.mark.slow
 def test_a_target_that_needs_no_training_has_a_warning(tmp_path):
     _, warnings = mapped(tmp_path, "--vary=target.train_loss=100", "--seeds=2", "--jobs=1")
     assert "the target is met before any training" in " ".join(warnings.split())
