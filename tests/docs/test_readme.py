@@ -139,6 +139,7 @@ def without_numbers(text):
     return re.sub(r"\d[\d.,e-]*", "#", " ".join(text.split()))
 
 
+@pytest.mark.system
 def test_the_python_examples_run(tmp_path):
     (tmp_path / "example.py").write_text("".join(blocks(page("commands"), "python")))
     done = ran([sys.executable, "example.py"], tmp_path, {**ENVIRONMENT, "PYTHONPATH": str(ROOT)})
