@@ -95,6 +95,7 @@ class Ranking:
         self.out = out
         self.rules = rules
         self.work_s = 0.0
+        self._pool: Pool | None = None
         self.outdated: set[Entry] = set()
         self.missing: dict[Entry, dict[str, Any]] = {}
         self.asked: dict[Entry, dict[str, Any]] = {}
@@ -199,8 +200,7 @@ class Ranking:
         with locked(self.out):
             self._begin()
             try:
-                while stage := self._next_stage():
-                    self._store(stage, jobs, on_score)
+                self._run_stages(jobs, on_score)
             except BaseException:
                 with suppress(OSError):  # the first error names the cause
                     self._write_page()
@@ -237,15 +237,25 @@ class Ranking:
     def _next_stage(self) -> Stage | None:
         return self.rules.next_stage(self.in_full, self.results())
 
-    def _store(self, stage: Stage, jobs: int | None, on_score: OnScore) -> None:
+    def _run_stages(self, jobs: int | None, on_score: OnScore) -> None:
+        """Run all stages. They share their processes, which take seconds to start."""
         if not jobs:
             devices = (data.get("device", "auto") for data in self.rules.benchmarks.values())
             jobs = int(min(processors(devices), machine_bytes() / PROCESS_BYTES))
+        try:
+            while stage := self._next_stage():
+                self._store(stage, jobs, on_score)
+        finally:
+            if self._pool:
+                self._pool.cancel()
+                self._pool = None
+
+    def _store(self, stage: Stage, jobs: int, on_score: OnScore) -> None:
         for entry in stage.entries:
             stored = _read(self._file(entry))
             if stage.key == SCORE and SCREENING in stored:
                 _write(self._file(entry), stored | {IN_FULL: True})
-        with closing(self._compute_scores(stage, min(jobs, len(stage.entries)))) as scored:
+        with closing(self._compute_scores(stage, jobs)) as scored:
             for entry, score in scored:
                 _write(self._file(entry), _read(self._file(entry)) | {stage.key: score._asdict()})
                 on_score(stage, entry, score)
@@ -257,18 +267,17 @@ class Ranking:
             earlier = _results_in(self._file(entry), _read(self._file(entry)))
             arm = self.asked[entry]["arm"]
             pending[entry] = partial(_score, self.rules, stage.key, entry, arm, self.out.joinpath(*entry), earlier)
-        if jobs < 2:
+        if min(jobs, len(pending)) < 2:
             yield from ((entry, score()) for entry, score in pending.items())
             return
-        preload_packages(with_gradients=True)
-        pool = Pool(jobs, process_context())
+        if self._pool is None:
+            preload_packages(with_gradients=True)
+            self._pool = Pool(jobs, process_context())
         try:
-            futures = {entry: pool.submit(score) for entry, score in pending.items()}
+            futures = {entry: self._pool.submit(score) for entry, score in pending.items()}
             yield from ((entry, future.result()) for entry, future in futures.items())
         except BrokenExecutor:
             raise ProcessLost("a process died, possibly for lack of memory; try fewer --jobs") from None
-        finally:
-            pool.cancel()
 
     def results(self) -> Stored:
         """Return the stored results."""
