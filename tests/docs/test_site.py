@@ -120,10 +120,15 @@ def test_every_link_leads_to_something_that_is_there(site: Path, pages: dict[str
     assert checked > 1000
 
 
+def is_on_another_host(address: str) -> bool:
+    """An embedded image is not a file of the site, but is not fetched either."""
+    return is_elsewhere(address) and not address.startswith("data:image/png;base64,")
+
+
 @pytest.mark.system
 def test_nothing_is_fetched_from_elsewhere(site: Path, pages: dict[str, Page]) -> None:
     for name, page in pages.items():
-        fetched = [each for each in page.references if each[0] != "a" and is_elsewhere(each[2])]
+        fetched = [each for each in page.references if each[0] != "a" and is_on_another_host(each[2])]
         assert not fetched, f"{name}: {fetched}"
         # Material for MkDocs would fetch what draws diagrams and formulas where a page has them.
         assert 'class="mermaid"' not in (site / name).read_text(encoding="utf-8")
@@ -134,7 +139,7 @@ def test_nothing_is_fetched_from_elsewhere(site: Path, pages: dict[str, Page]) -
 
 @pytest.mark.system
 def test_links_to_elsewhere_are_well_formed(pages: dict[str, Page]) -> None:
-    addresses = {address for page in pages.values() for _, _, address in page.references if is_elsewhere(address)}
+    addresses = {address for page in pages.values() for _, _, address in page.references if is_on_another_host(address)}
     for address in addresses:
         parts = urlsplit(address)
         assert parts.scheme == "https", address

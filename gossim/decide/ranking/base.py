@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple, Self
@@ -69,6 +69,10 @@ class BaseRules(ABC):
 
     def finalists_among(self, screenings: Scores) -> list[str]:
         """Return the entrants that the screening on a benchmark selects."""
+        return []
+
+    def not_entered(self, benchmark: str) -> Sequence[str]:
+        """Return the algorithms that run on a benchmark only if they are named."""
         return []
 
     def ablations(self, benchmark: str) -> Mapping[str, str]:

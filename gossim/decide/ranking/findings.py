@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 import statistics
 from collections.abc import Iterator, Mapping, Sequence
@@ -57,9 +58,9 @@ def headline(scores: Scores) -> str:
     level = [each.arm for each in others if each.verdict and each.verdict.outcome == "unresolved"]
     text = f"{first.arm} has the lowest median, {format_time(scores[first.arm])}."
     if level:
-        return f"{text} Its lead is unresolved against {len(level)} of the {len(others)} others."
+        return f"{text} Its lead is unresolved against {len(level)} of the {len(others)} others that ran in full."
     if others:
-        return f"{text} All others are shown to be later."
+        return f"{text} All others that ran in full are shown to be later."
     return text
 
 
@@ -127,6 +128,9 @@ def summary(rules: BaseRules, stored: Stored, benchmark: str) -> list[str]:
     texts = [headline(scores), control_times(scores), warning(scores), against_synchronous(scores)]
     for other, cause in rules.ablations(benchmark).items():
         texts.append(effect_of_cause(scores, stored[SCORE][other], cause))
+    absent = [name for name in rules.not_entered(benchmark) if name not in scores]
+    if absent:
+        texts.append(f"To save time, {_listed(absent)} did not run here.")
     return [text for text in texts if text]
 
 
@@ -146,6 +150,7 @@ def screening_quality(rules: BaseRules, stored: Stored, benchmark: str) -> Itera
             f"The rank correlation is {correlation:.2f} among {len(finalists)} finalists. The fastest entrant, "
             f"{fastest}, had place {screened.index(fastest) + 1} of {len(screened)} in the screening."
         )
+    yield from _order_within_families(finalists, screenings, times_s)
     ratios = {}
     for name in (name for name in times_s if name not in selected):
         rivals_s = [times_s[rival] for rival in finalists if ALGORITHMS[rival].family == ALGORITHMS[name].family]
@@ -154,6 +159,25 @@ def screening_quality(rules: BaseRules, stored: Stored, benchmark: str) -> Itera
     if ratios:
         listed = _listed([f"{name} {ratio:.2f}" for name, ratio in ratios.items()])
         yield f"Eliminated entrants that ran in full, by their time relative to their family's best finalist: {listed}."
+
+
+def _order_within_families(finalists: Sequence[str], screenings: Scores, times_s: Mapping[str, float]) -> Iterator[str]:
+    """Count the pairs of finalists of one family that kept their order. The screening selects only within a family."""
+    counts = {"kept their order": 0, "changed it": 0, "tied in one of the stages": 0}
+    for first, second in itertools.combinations(finalists, 2):  # the first is no later in the final order
+        if ALGORITHMS[first].family != ALGORITHMS[second].family:
+            continue
+        first_key = screening_key(screenings[first])
+        second_key = screening_key(screenings[second])
+        if first_key == second_key or math.isclose(times_s[first], times_s[second]):
+            counts["tied in one of the stages"] += 1
+        elif first_key < second_key:
+            counts["kept their order"] += 1
+        else:
+            counts["changed it"] += 1
+    if any(counts.values()):
+        listed = _listed([f"{count} {outcome}" for outcome, count in counts.items()])
+        yield f"Of the pairs of finalists within a family, {listed}."
 
 
 def _rank_correlation(first: Sequence[tuple[float, ...]], second: Sequence[tuple[float, ...]]) -> float:

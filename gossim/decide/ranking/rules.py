@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -25,6 +25,9 @@ from .entrants import TUNE, built_in
 from .score import SCORE, SCREENING, Score, Scores, Stored, order, screening_order
 from .search import MOMENTUM, Axis, Grid, screen, tuned_score
 from .trials import incompatibility, rejection, with_values
+
+MANY_WORKERS = 32
+"""With this many workers, the last gradient of a round is late even if all workers are equally fast."""
 
 FINALISTS = 2
 """The number of entrants of each family that run in full."""
@@ -116,6 +119,9 @@ class Rules(BaseRules):
 
     def ablations(self, benchmark: str) -> Mapping[str, str]:
         return dict(self.plans[benchmark]["ablations"])
+
+    def not_entered(self, benchmark: str) -> Sequence[str]:
+        return list(self.plans[benchmark]["only_if_named"])
 
     def trivial_baseline(self, benchmark: str) -> str:
         return self.baselines.get(benchmark, "")
@@ -214,12 +220,12 @@ class Rules(BaseRules):
         return Grid(rate, timeouts + parameters[:1], parameters[1:] + backups + momenta)
 
     def _timeout_axes(self, benchmark: str, arm: Arm) -> list[Axis]:
-        """Return the timeouts to try: if workers fail, and if a collective can go on without a slow worker."""
+        """Return the timeouts to try: if workers fail, and if a collective can go on without a late worker."""
         timeout_s = self._timeout_s(benchmark)
         if self.benchmarks[benchmark].get("faults") and "timeout_s" in type(arm.algorithm).model_fields:
             return [Axis.extended(TIMEOUT, [timeout_s / 2, timeout_s, 2 * timeout_s])]
         waits = isinstance(arm.algorithm, WithCollective) and not arm.algorithm.goes_on_without(arm)
-        if waits and arm.compute.stragglers:
+        if waits and (arm.compute.stragglers or arm.workers >= MANY_WORKERS):
             return [Axis.of(TIMEOUT, [timeout_s / 4, timeout_s / 2, timeout_s, None])]
         return []
 
@@ -276,11 +282,13 @@ class Rules(BaseRules):
         return [
             "The screening runs on one seed, for half of the time limit. It tunes the learning rate, the main "
             f"parameter and the timeout. The best {FINALISTS} of each family, the controls and named entrants run in "
-            "full. All-reduce counts as one of the synchronous family.",
+            "full. All-reduce counts as one of the synchronous family. Ties are broken alphabetically, so an "
+            "eliminated entrant may be as fast as a finalist.",
             *([f"To save time, these run on {' and '.join(skipping)} only if named: {skipped}."] if skipped else []),
             f"The full search continues on {seeds} other seeds, and adds further parameters, Nesterov momentum or the "
             "algorithm's own, and for sync_backup the number of backup workers. It changes one parameter at a time "
-            "while that helps. Timeouts are searched where workers fail, and for collectives where workers are slow. "
+            "while that helps. Timeouts are searched where workers fail, and for collectives where workers are slow or "
+            "many. "
             f"Synchronous controls get {CONTROL_SEEDS_FACTOR} times as many seeds. All tuning uses validation data.",
             "The shaded rows are controls: workers that never communicate, one worker with all the data, all-reduce "
             "with overlap (sync_best), with backup workers, and without the slow workers and their data. Entrants get "
@@ -288,8 +296,9 @@ class Rules(BaseRules):
             "The chosen values run on held-out seeds. A time includes one final average, unless a node already holds "
             "the model. Learning rates are constant, and no model is averaged over time, so a lead may come from a "
             "less noisy model, which all-reduce could also get by such an average.",
-            "The effect of a cause is the change in the fastest entrant's lead between two benchmarks that differ only "
-            "in that cause. The entrant and the controls are tuned on each.",
+            "The effect of a cause is the change in the fastest entrant's lead between two benchmarks whose clusters "
+            "or data differ only in that cause. The entrant and the controls are tuned on each. The interval between "
+            "probes follows the time limit, so where that differs too, the target must hold for another duration.",
         ]
 
     def work_s(self, benchmark: str, arm: Arm, seeds: int, in_full: bool) -> float:
