@@ -20,7 +20,7 @@ import pytest
 from support.commands import ENVIRONMENT, ROOT
 from support.processes import ran
 
-RELEASES = ("d949594", "1284bce4", "fb5b3488")
+RELEASES = ("d949594", "1284bce4", "fb5b3488", "ab76b735")
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")
 
 IMPORT = re.compile(r"\bfrom (gossim[\w.]*) import (\([^)]*\)|[\w, ]+)|(?<![\w`] )\bimport (gossim[\w.]*\w)")
