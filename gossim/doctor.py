@@ -66,6 +66,8 @@ def describe_machine(device: Any, requested: str) -> dict[str, str]:
     if devices.is_gpu(device):
         free, total = map(readable_bytes, devices.gpu_memory(device))
         described += f", {free} of {total} free; visible GPUs: {visible_gpus()}"
+    elif requested == "auto" and visible_gpus():
+        described += f"; {devices.gpu_failure()}"
     elif requested == "auto":
         described += (
             "; PyTorch finds no GPU" if torch_supports_cuda() else "; this build of PyTorch has no CUDA support"

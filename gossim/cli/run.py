@@ -33,7 +33,7 @@ from .options import (
 )
 from .overrides import default_name, load_with_changes
 from .real import Patience, Real, TimesOf, Verify, preface, real_processes
-from .show_results import show_arms, show_overview, write_files
+from .show_results import computed_on, show_arms, show_overview, write_files
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -258,7 +258,8 @@ def _write_and_exit(
     if stopwatch:
         show(console, wall_time(stopwatch.read()))
     if results.manifest.get("recorded", 1):
-        console.print(f"{written}tables in {store.path}", highlight=False, markup=False)
+        device = computed_on([results.manifest])
+        console.print(f"{device}{written}tables in {store.path}", highlight=False, markup=False, soft_wrap=True)
     if written:
         show_overview(console, store)
     if failure:

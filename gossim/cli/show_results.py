@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import textwrap
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING, Any
 
 from ..errors import InputError, RunError
+from ..formatting import listed
 from .next_command import shell_line
 
 if TYPE_CHECKING:
@@ -51,6 +53,17 @@ def show_verdicts(console: Console, results: Results) -> None:
 
     for paragraph in paragraphs(results):
         console.print(paragraph, highlight=False, markup=False)
+
+
+def computed_on(manifests: Iterable[Mapping[str, Any]]) -> str:
+    """Return the start of a line that names the devices of these runs. It is empty if none computed gradients."""
+    devices = []
+    for manifest in manifests:
+        if manifest.get("device") == "cuda":
+            devices.append(f"the GPU ({manifest.get('device_name')})")
+        elif manifest.get("device") == "cpu":
+            devices.append("the CPU")
+    return f"computed on {listed(list(dict.fromkeys(devices)))}; " if devices else ""
 
 
 def show_overview(console: Console, store: RunDirectory) -> None:

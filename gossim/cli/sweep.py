@@ -25,6 +25,7 @@ from .options import (
     permit_imports,
 )
 from .overrides import default_name
+from .show_results import computed_on
 
 if TYPE_CHECKING:
     from ..results import SweepResults
@@ -114,9 +115,13 @@ def show_sweep(results: SweepResults, store: Path, quiet: bool) -> None:
     Raises:
         RunError: If points failed, with the error of each.
     """
+    from ..runner.sweep_directory import SweepDirectory
+
     if not quiet:
         drawn = f", figures in {store / 'figures'}" if any((store / "figures").glob("*.png")) else ""
-        print(f"{len(results.table)} rows in {store / 'sweep.parquet'}{drawn}")
+        directory = SweepDirectory(store)
+        device = computed_on(filter(None, map(directory.ended, results.sweep.points)))
+        print(f"{device}{len(results.table)} rows in {store / 'sweep.parquet'}{drawn}")
     if results.errors:
         points = {point.name: point for point in results.sweep.points}
         raise RunError("\n".join(f"{points[name]}: {error}" for name, error in results.errors.items()))

@@ -27,7 +27,7 @@ from .options import (
 )
 from .overrides import default_name, load_with_changes
 from .run import Controls
-from .show_results import show_verdicts
+from .show_results import computed_on, show_verdicts
 
 
 def tune_command(
@@ -122,4 +122,4 @@ def _show(tuning: Callable[..., Any], store: Path, quiet: bool) -> None:
     show_verdicts(console, tuned.results)
     show_warnings(list(tuned.warnings), quiet)
     locations = f"tables and figures in {store}, all trials in {store / 'trials.parquet'}"
-    console.print(locations, highlight=False, markup=False)
+    console.print(computed_on([tuned.results.manifest]) + locations, highlight=False, markup=False, soft_wrap=True)

@@ -76,8 +76,8 @@ Amounts = dict[str, float]
 class Cost(NamedTuple):
     """The estimated cost of an arm.
 
-    `steps`, `events`, `bytes_sent` and `work_s`, in seconds of one core, are for one seed. The host `memory` and the
-    `gpu_memory` are for all seeds, in bytes.
+    `steps`, `events`, `bytes_sent` and `work_s`, in seconds of one core, are for one seed. The host `memory` is for all
+    seeds, in bytes.
     """
 
     steps: float
@@ -85,7 +85,6 @@ class Cost(NamedTuple):
     bytes_sent: float
     work_s: float
     memory: Amounts
-    gpu_memory: Amounts
 
     @property
     def clock_s(self) -> float:
@@ -119,11 +118,10 @@ def cost(
         "for tables (probe.every_s, workers, until, repeats)": rows * TABLE_ROW_BYTES + seeds * TASK_BYTES,
     }
     work_s = TASK_S + sum(events.values()) * EVENT_S
-    gpu_memory = {}
     if gradients and arm.problem:
-        tensors = _tensor_memory(arm, dim, steps, peers, on_gpu)
-        memory |= {"for torch (the scenario)": TORCH_BYTES} | ({} if on_gpu else tensors)
-        gpu_memory = tensors if on_gpu else {}
+        memory["for torch (the scenario)"] = TORCH_BYTES
+        if not on_gpu:
+            memory |= _parameter_memory(arm, dim, steps, peers) | data_memory(arm, dim, on_gpu=False)
         if arm.probe.values is not False and dim <= FEW_PARAMETERS:
             memory["for values (probe.values)"] = min(rows, seeds * probes * arm.workers) * dim * arm.number_bits / 8
         elif arm.probe.values:
@@ -131,7 +129,7 @@ def cost(
         work_s += probes * PROBE_S + _operations(arm, dim, steps * arm.accumulate, probes) / FLOPS_PER_S
         if arm.algorithm.reads_values():
             work_s += steps * READ_S
-    return Cost(steps, events, 2 * steps * size_bytes if arm.workers > 1 else 0, work_s, memory, gpu_memory)
+    return Cost(steps, events, 2 * steps * size_bytes if arm.workers > 1 else 0, work_s, memory)
 
 
 def values_bytes(arm: Arm, dim: int) -> float:
@@ -222,16 +220,22 @@ def _state_changes(arm: Arm, end_s: float) -> float:
     return sum(2 * rule.count(arm.workers) * end_s / cycle_s for rule, cycle_s in failures + intervals + machines)
 
 
-def _tensor_memory(arm: Arm, dim: int, steps: float, peers: float, on_gpu: bool) -> Amounts:
-    """Estimate the memory on the device that computes gradients."""
+def _parameter_memory(arm: Arm, dim: int, steps: float, peers: float) -> Amounts:
+    """Estimate the memory of all rows on a CPU."""
+    row_bytes = dim * arm.number_bits // 8
+    if arm.problem and arm.problem.data and row_bytes >= LARGE_ROW_BYTES["cpu"]:
+        rows = large_rows(arm, peers)
+    else:
+        rows = arm.nodes * ROWS + min(steps, *window_size(arm.workers, max(1, row_bytes)))
+    return {"for parameters (workers, problem.model)": rows * row_bytes + arm.workers * WORKER_BYTES}
+
+
+def data_memory(arm: Arm, dim: int, on_gpu: bool) -> Amounts:
+    """Estimate the memory of the data, the activations and the frozen parameters on the device that computes."""
     problem = arm.problem
     itemsize = arm.number_bits // 8
     samples = 0.0
     footprint = _footprint(arm)
-    if problem and problem.data and dim * itemsize >= LARGE_ROW_BYTES["cuda" if on_gpu else "cpu"]:
-        rows = _large_rows(arm, peers)
-    else:
-        rows = arm.nodes * ROWS + min(steps, *window_size(arm.workers, max(1, dim * itemsize)))
     if problem and problem.data:
         data = problem.data
         batch = max(problem.batch_sizes(1))
@@ -241,10 +245,10 @@ def _tensor_memory(arm: Arm, dim: int, steps: float, peers: float, on_gpu: bool)
         in_memory = batch * min(arm.workers, 8) + (data.train_samples if data.is_resident(on_gpu) else 0)
         samples = batch * arm.workers * MINIBATCHES * 8 + max(activations, footprint.evaluation * itemsize)
         samples += (1 if on_gpu else 3) * math.prod(data.shape) * itemsize * in_memory  # loading makes copies
-    return {
-        "for parameters (workers, problem.model)": rows * dim * itemsize + arm.workers * WORKER_BYTES,
-        "for data and minibatches (workers, problem.batch_size, problem.data, problem.model)": samples,
-    } | ({"for frozen parameters (problem.model)": footprint.frozen * itemsize} if footprint.frozen else {})
+    memory = {"for data and minibatches (workers, problem.batch_size, problem.data, problem.model)": samples}
+    if footprint.frozen:
+        memory["for frozen parameters (problem.model)"] = footprint.frozen * itemsize
+    return memory
 
 
 def _footprint(arm: Arm) -> Footprint:
@@ -253,7 +257,7 @@ def _footprint(arm: Arm) -> Footprint:
     return footprint_of(arm.problem.model, data.shape, outputs_of(data))
 
 
-def _large_rows(arm: Arm, peers: float) -> float:
+def large_rows(arm: Arm, peers: float) -> float:
     """Estimate how many distinct rows `execute.large_rows` stores at its peak."""
     state = 1 + (arm.optimizer.state_vectors if arm.optimizer else 0)
     if Capability.AVERAGES_EVERY_GRADIENT in capabilities_of(arm.algorithm):  # the workers share their state

@@ -13,7 +13,9 @@ from ..limits import BYTES_SENT, EVENTS, VALUES_BYTES
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point
 from .cost import Amounts, cost, values_bytes
-from .machine import cores, gpu_bytes, machine_bytes, under_torchrun, visible_gpus
+from .device_choice import device_of_run, processors
+from .gpu_memory import gpu_memory
+from .machine import cores, gpu_bytes, machine_bytes, under_torchrun
 
 SHORT_S = 2.0
 """Below this estimated work, in seconds of one core, a single process is faster than starting several."""
@@ -53,7 +55,7 @@ def require_feasible(
     """
     seeds = scenario.repeats
     dims = dims or {}
-    on_gpu = likely_device(scenario, gradients) == "cuda"
+    on_gpu = likely_device(scenario, gradients, dims) == "cuda"
     hint = "; --no-limits runs it anyway" if has_override else ""
     if gradients:
         _require_values_fit(scenario, dims, hint)
@@ -61,8 +63,10 @@ def require_feasible(
         name: cost(arm, seeds, gradients, stored, dims.get(name), on_gpu=on_gpu) for name, arm in scenario.arms.items()
     }
     needed = _require_memory({name: each.memory for name, each in costs.items()}, machine_bytes(), "this machine", hint)
-    if any(each.gpu_memory for each in costs.values()):
-        _require_memory({name: each.gpu_memory for name, each in costs.items()}, gpu_bytes(), "the GPU", hint)
+    if on_gpu:
+        arms = {name: arm for name, arm in scenario.arms.items() if arm.problem and arm.device != "cpu"}
+        memory = {name: gpu_memory(arm, dims.get(name), gpu_bytes()) for name, arm in arms.items()}
+        _require_memory(memory, gpu_bytes(), "the GPU", hint)
     name = max(costs, key=lambda name: sum(costs[name].events.values()))
     events = seeds * sum(sum(arm_cost.events.values()) for arm_cost in costs.values())
     dominant = f"{_largest(costs[name].events, _count)} in arm '{name}'"
@@ -190,16 +194,6 @@ def default_sweep_jobs(points: Iterable[Point]) -> int:
     return processors(["cuda"]) if is_long else 1
 
 
-def processors(devices: Iterable[str]) -> int:
-    """Return the number of visible GPUs (at least 1) if any of these `device` values selects a GPU, else of cores."""
-    return max(1, visible_gpus()) if _selects_gpu(set(devices)) else cores()
-
-
-def likely_device(scenario: Scenario, gradients: bool = True) -> str:
-    """Return the device type, `cuda` or `cpu`, that a run will probably use. This does not import torch."""
-    requested = {arm.device for arm in scenario.arms.values() if gradients and arm.problem}
-    return "cuda" if _selects_gpu(requested) else "cpu"
-
-
-def _selects_gpu(devices: set[str]) -> bool:
-    return "cuda" in devices or ("auto" in devices and visible_gpus() > 0)
+def likely_device(scenario: Scenario, gradients: bool = True, dims: Mapping[str, int] | None = None) -> str:
+    """Return the device type, `cuda` or `cpu`, that a new run will probably use. This does not import torch."""
+    return device_of_run(scenario.arms, dims) if gradients else "cpu"

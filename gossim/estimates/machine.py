@@ -8,6 +8,7 @@ import os
 import re
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from importlib.util import find_spec
 from pathlib import Path, PurePosixPath
 
@@ -58,7 +59,8 @@ def gpu_bytes() -> float:
     """Return the memory of the current GPU, or infinity without a GPU or before torch is imported."""
     torch = sys.modules.get("torch")
     if torch and torch.cuda.is_available():
-        return float(torch.cuda.get_device_properties(torch.cuda.current_device()).total_memory)
+        with suppress(RuntimeError):  # CUDA cannot start, which `problems.device.device_named` reports
+            return float(torch.cuda.get_device_properties(torch.cuda.current_device()).total_memory)
     return math.inf
 
 

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 import torch
 
-from ..problems.device import is_gpu
+from ..problems.device import distinct_indices, is_gpu
 from ..problems.problem import Problem
 from ..problems.threads import one_thread
 from ..profiling import NullStopwatch, Stopwatch
@@ -115,7 +115,8 @@ class ParameterBuffer:
                     for lane, measure in enumerate(details[0].measures):
                         measure(self.slots[:, lane].index_select(0, reads), details[1])
                 continue
-            self.slots.index_copy_(0, outs, result)
+            with distinct_indices(result):
+                self.slots.index_copy_(0, outs, result)
 
     def _combine(self, reads: torch.Tensor, coefficients: list[torch.Tensor], count: int) -> torch.Tensor:
         """Return `count` linear combinations. `coefficients` has one tensor `(count, lanes, 1)` per term."""
@@ -194,7 +195,9 @@ class ParameterBuffer:
 
     def _grow(self, used: int) -> None:
         if used > len(self.slots):
-            grown = self.slots.new_empty(max(used, len(self.slots) * 3 // 2), *self.slots.shape[1:])
+            # Both buffers exist during the copy. A GPU has little memory and copies quickly, so it gets no reserve.
+            size = used if is_gpu(self.slots.device) else max(used, len(self.slots) * 3 // 2)
+            grown = self.slots.new_empty(size, *self.slots.shape[1:])
             grown[: self.used] = self.slots[: self.used]
             self.slots = grown
             self._views = grown.unbind() if self.combines_in_turn else ()

@@ -30,6 +30,7 @@ from ..optimizers.adam import AdamStep, SquaredAverage
 from ..optimizers.base import ClipNorm
 from ..optimizers.muon import MuonStep
 from ..problems.counter_random import mix, uniforms
+from ..problems.device import distinct_indices
 from ..problems.problem import Problem
 from ..problems.starts import InitialWeightsFunction, PointFunction
 from ..program.expressions import Expression, GradientFunction, LossFunction, MapFunction
@@ -171,9 +172,12 @@ def _keep_largest(row: torch.Tensor, rank: torch.Tensor, fraction: float, functi
     """
     places = torch.topk(rank, kept_count(fraction, len(row))).indices
     if function is None:
-        return torch.zeros_like(row).index_copy_(0, places, row[places])
-    places = places.sort().values
-    return torch.zeros_like(row).index_copy_(0, places, apply([function], row[places].unsqueeze(0))[0])
+        kept = row[places]
+    else:
+        places = places.sort().values
+        kept = apply([function], row[places].unsqueeze(0))[0]
+    with distinct_indices(row):
+        return torch.zeros_like(row).index_copy_(0, places, kept)
 
 
 def sign(functions: Sequence[SignFunction], v: torch.Tensor) -> torch.Tensor:

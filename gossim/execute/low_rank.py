@@ -46,7 +46,7 @@ def _matrix(row: torch.Tensor, begin: int, height: int, width: int) -> torch.Ten
 def _with_drawn_columns(right: torch.Tensor, seed: int, begin: int) -> torch.Tensor:
     """Replace the columns of Q that are zero by standard normal ones, which `seed` and the matrix's place determine."""
     is_zero = (right == 0).all(dim=0)
-    if not is_zero.any():
+    if not right.is_cuda and not is_zero.any():  # the CPU would have to wait for a GPU's answer
         return right
     keys = mix(torch.tensor([seed], device=right.device) + torch.tensor([begin + 1], device=right.device) * GAMMA)
     return torch.where(is_zero, normals(keys, right.numel(), right.dtype).view_as(right), right)

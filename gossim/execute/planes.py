@@ -99,11 +99,15 @@ class _ProbesOnly:
 
 
 def training_factory(
-    arms: dict[str, Arm], executor: str, stopwatch: Stopwatch | None = None, exchange: RowExchange | None = None
+    arms: dict[str, Arm],
+    executor: str,
+    stopwatch: Stopwatch | None = None,
+    exchange: RowExchange | None = None,
+    auto: str | None = None,
 ) -> TrainingFactory | NumpyFactory:
     """Return the factory for an executor. `TrainingFactory` describes the arguments."""
     if executor != NUMPY:
-        return TrainingFactory(arms, executor, stopwatch, exchange)
+        return TrainingFactory(arms, executor, stopwatch, exchange, auto)
     from .in_numpy.plane import NumpyFactory
 
     return NumpyFactory()
@@ -117,6 +121,7 @@ class TrainingFactory:
         executor: `batched` or `reference`.
         stopwatch: If given, the executor reports its time to it.
         exchange: If given, each task is divided among the processes that it connects.
+        auto: The device type that the run has chosen for `device: auto`. By default, it is the GPU if one works.
     """
 
     def __init__(
@@ -125,18 +130,20 @@ class TrainingFactory:
         executor: str,
         stopwatch: Stopwatch | None = None,
         exchange: RowExchange | None = None,
+        auto: str | None = None,
     ):
-        from ..problems.device import device_name, device_named
+        from ..problems.device import device_name, device_named, is_gpu
 
         if executor not in EXECUTORS:
             raise InputError(f"executor = {executor!r}: must be one of {', '.join(EXECUTORS)}")
         self.exchange = exchange
         self.executor_name = executor
         self.stopwatch = stopwatch
-        self.devices = {arm.device: device_named(arm.device) for arm in arms.values()}
-        first = next(iter(self.devices.values()))
-        self.device = first.type
-        self.device_name = device_name(first)
+        names = {"auto": auto or "auto", "cpu": "cpu", "cuda": "cuda"}
+        self.devices = {name: device_named(names[name]) for name in {arm.device for arm in arms.values()}}
+        main = max(self.devices.values(), key=is_gpu)
+        self.device = main.type
+        self.device_name = device_name(main)
         self.partitioned: list[tuple[Any, int]] = []  # the pairs of data and worker count already checked
 
     def executor(self, problem: Problem, measure: OnProbe, reads: bool = False) -> Executor:
@@ -204,7 +211,7 @@ class TrainingFactory:
         """Return the cache key of an arm's problem. The structure of a custom model may depend on the seed."""
         assert arm.problem is not None
         settings = repr(arm.problem.model_dump())  # in JSON, a model's arguments inf, NaN and None would all be null
-        return settings, arm.dtype, arm.device, None if arm.problem.model.known else seed
+        return settings, arm.dtype, self.devices[arm.device].type, None if arm.problem.model.known else seed
 
     def plane(self, arm: Arm, seed: int, observed: Observations) -> Plane:
         from .distributed import Divided

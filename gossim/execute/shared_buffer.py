@@ -47,15 +47,23 @@ class Lane:
 
 
 class SharedBuffer:
-    """Executes the windows of several `clocks`. Each is an arm, a seed, and a recorder for each of its lanes."""
+    """Executes the windows of several `clocks`. Each is an arm, a seed, and a recorder for each of its lanes.
 
-    def __init__(self, clocks: Sequence[tuple[Arm, int, Sequence[NewRecorder]]], stopwatch: Stopwatch | None = None):
+    `auto` is the device type that the run has chosen for `device: auto`.
+    """
+
+    def __init__(
+        self,
+        clocks: Sequence[tuple[Arm, int, Sequence[NewRecorder]]],
+        auto: str | None,
+        stopwatch: Stopwatch | None = None,
+    ):
         dtype = clocks[0][0].dtype
         built: dict[tuple[int, int], Problem] = {}
         for arm, seed, _ in clocks:
             if (arm.workers, seed) not in built:
                 first = next(iter(built.values()), None)
-                built[arm.workers, seed] = TrainingFactory({"": arm}, "batched").problem(arm, seed, first)
+                built[arm.workers, seed] = TrainingFactory({"": arm}, "batched", auto=auto).problem(arm, seed, first)
         problems = [built[arm.workers, seed] for arm, seed, _ in clocks]
         self.problem = problems[0].concatenate(problems)
         self.dtype = dtype

@@ -115,12 +115,13 @@ class TorchPlane(_WithRows):
     """The plane of any arm that has a problem."""
 
     def __init__(self, arm: Arm, seed: int):
+        from ..estimates.device_choice import device_of_run
         from ..execute.expressions import read
         from ..execute.reference import Reference
         from ..problems.build import build, device_named
 
         assert arm.problem is not None
-        problem = build(arm.problem, arm.workers, seed, arm.dtype, device_named(arm.device))
+        problem = build(arm.problem, arm.workers, seed, arm.dtype, device_named(device_of_run({"": arm})))
         super().__init__(arm, seed, problem, partial(Reference, problem))
         self.evaluate = partial(read, problem, self.executor)
 

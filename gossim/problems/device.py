@@ -5,13 +5,16 @@ from __future__ import annotations
 import os
 import platform
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from typing import Any, NamedTuple
 
 import torch
 from torch.nn.attention import SDPBackend, sdpa_kernel
 
 from ..errors import InputError, nearest
+from ..process.call_cache import warn_once
+
+_UNCHANGED = nullcontext()
 
 
 class GpuMemory(NamedTuple):
@@ -22,21 +25,40 @@ class GpuMemory(NamedTuple):
 
 
 def device_named(name: str) -> torch.device:
-    """Return the device with this name. `auto` selects the GPU if there is one.
+    """Return the device with this name. `auto` selects the GPU if there is one that works, and otherwise the CPU.
 
     A GPU is returned with the index of the current device. The current device is thread-local, so a device without an
     index would mean GPU 0 in every additional thread.
 
     Raises:
-        InputError: If the name is unknown, or is `cuda` on a machine without a GPU.
+        InputError: If the name is unknown, or is `cuda` on a machine without a GPU that works.
     """
-    if name == "cuda" and not torch.cuda.is_available():
-        raise InputError("device = cuda: torch finds no CUDA device; use cpu or auto")
     if name not in ("auto", "cpu", "cuda"):
         raise InputError(f"device = {name!r}: unknown device{nearest(name, ('auto', 'cpu', 'cuda'))}")
-    if name == "auto":
-        name = "cuda" if torch.cuda.is_available() else "cpu"
-    return torch.device("cuda", torch.cuda.current_device()) if name == "cuda" else torch.device(name)
+    if name == "cuda" and not torch.cuda.is_available():
+        raise InputError("device = cuda: torch finds no CUDA device; use cpu or auto")
+    if name == "cpu" or not torch.cuda.is_available():
+        return torch.device("cpu")
+    failure = gpu_failure()
+    if failure is None:
+        return torch.device("cuda", torch.cuda.current_device())
+    if name == "cuda":
+        raise InputError(f"device = cuda: {failure}; use --device cpu, or install a PyTorch that supports this GPU")
+    warn_once(f"device = auto: using the CPU, because {failure}")
+    return torch.device("cpu")
+
+
+def gpu_failure() -> str | None:
+    """Run one small kernel on the current GPU, and return why it failed, or None if it ran.
+
+    `torch.cuda.is_available` is also True for a GPU for whose architecture this build of PyTorch has no kernels.
+    """
+    try:
+        torch.ones(2, device="cuda").sum().item()
+    except Exception as error:  # a driver may raise anything
+        cause = str(error).strip().partition("\n")[0]  # further lines are advice on debugging kernels
+        return f"PyTorch {torch.__version__} cannot compute on this GPU ({cause})"
+    return None
 
 
 def device_name(device: torch.device) -> str:
@@ -94,15 +116,23 @@ def repeatable(device: torch.device, dtype: str) -> Iterator[None]:
 
 
 @contextmanager
-def deterministic_algorithms(warn_only: bool) -> Iterator[None]:
-    """Enable `torch.use_deterministic_algorithms` within a `with` block."""
-    enabled = torch.are_deterministic_algorithms_enabled()
+def deterministic_algorithms(warn_only: bool, enabled: bool = True) -> Iterator[None]:
+    """Set `torch.use_deterministic_algorithms` within a `with` block."""
+    was_enabled = torch.are_deterministic_algorithms_enabled()
     warned = torch.is_deterministic_algorithms_warn_only_enabled()
-    torch.use_deterministic_algorithms(True, warn_only=warn_only)
+    torch.use_deterministic_algorithms(enabled, warn_only=warn_only)
     try:
         yield
     finally:
-        torch.use_deterministic_algorithms(enabled, warn_only=warned)
+        torch.use_deterministic_algorithms(was_enabled, warn_only=warned)
+
+
+def distinct_indices(target: torch.Tensor) -> AbstractContextManager[None]:
+    """Return a context for an indexed write to `target` that writes no element twice.
+
+    Such a write is deterministic in any order. In deterministic mode, a GPU would nevertheless sort its indices first.
+    """
+    return deterministic_algorithms(warn_only=False, enabled=False) if target.is_cuda else _UNCHANGED
 
 
 def _set_tf32(restore: ExitStack, allowed: bool) -> None:

@@ -86,6 +86,20 @@ def stored_state(
     return "finished" if finished else "unfinished"
 
 
+def stored_device(directory: RunDirectory | None) -> str | None:
+    """Return the device type of the run in a directory if it has results that a new start would lose."""
+    manifest = directory.begun if directory else None
+    if directory is None or manifest is None or not _has_results(directory, manifest):
+        return None
+    device: str | None = manifest.get("device")
+    return device
+
+
+def _has_results(directory: RunDirectory, manifest: Mapping[str, Any]) -> bool:
+    has_entries = any(entry["status"] in ("complete", "interrupted") for entry in manifest["runs"])
+    return has_entries or directory.parts("").any()
+
+
 def _way_to_continue(directory: RunDirectory, stored: Identity, is_complete: bool) -> str:
     """Return a line with the command that runs the stored scenario. The trials of `tune` have no such command."""
     if directory.path.parent.name == TRIALS:
@@ -119,7 +133,7 @@ def reject_overwrite(directory: RunDirectory, why: str = "") -> None:
     manifest = directory.begun
     if manifest is None:
         return
-    if any(entry["status"] in ("complete", "interrupted") for entry in manifest["runs"]) or directory.parts("").any():
+    if _has_results(directory, manifest):
         what = "a complete run" if manifest["status"] == "complete" else "an unfinished run"
         raise InputError(f"{directory.path}: holds {what}; replace it with --force or choose another with --out{why}")
 

@@ -18,7 +18,7 @@ from ..scenario.typed_code import reject_redefined_classes
 from ..tables.run_directory import RunDirectory
 from .backends.base import Backend
 from .backends.processes import preload_packages, select_gpu
-from .manifest import stored_state, task_errors
+from .manifest import stored_device, stored_state, task_errors
 from .progress import Progress
 from .scheduler import AnyCluster, check_backend, collect, open_backend
 from .task import CHECKPOINT_EVERY_S, REAL, Identity, Resources, parse_executor
@@ -133,7 +133,8 @@ class RunPlan:
         if expected_device == "cuda":
             select_gpu()  # `gossim rank` executes whole runs in pool processes
         is_remote = self.cluster is not None and not identity.real
-        device = check_arms(scenario, identity, self.limits, self.directory is not None, is_remote)
+        begun_on = None if self.force else stored_device(self.directory)
+        device = check_arms(scenario, identity, self.limits, self.directory is not None, is_remote, begun_on)
         requested, jobs = self._jobs_on(device[0])
         if jobs < requested:
             progress.warn(f"running {jobs} at a time instead of {requested}: there is not enough memory for more")

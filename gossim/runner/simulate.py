@@ -89,7 +89,9 @@ def _run_planes(task: Task, resources: Resources, progress: Progress, record: Re
     watch = resources.stopwatch or NullStopwatch()
     with watch.share("preparing"):
         if task.with_gradients:
-            planes = training_factory({task.name: arm}, task.identity.executor, resources.stopwatch, resources.exchange)
+            planes = training_factory(
+                {task.name: arm}, task.identity.executor, resources.stopwatch, resources.exchange, task.identity.device
+            )
             plane = planes.plane(arm, task.seed, record.observed)
         else:
             plane = TimingOnlyFactory().plane(arm, task.seed, record.observed)
@@ -229,7 +231,7 @@ def _run_together(clocks: list[list[_Member]]) -> None:
         specifications = [
             (members[0].task.arm, members[0].task.seed, [member.recorder for member in members]) for members in clocks
         ]
-        buffer = SharedBuffer(specifications, resources.stopwatch)
+        buffer = SharedBuffer(specifications, task.identity.device, resources.stopwatch)
         worlds = [new_world(members[0].task, with_rates([member.task.arm for member in members])) for members in clocks]
         for members, world, lanes in zip(clocks, worlds, buffer.lanes, strict=True):
             for member, lane in zip(members, lanes, strict=True):

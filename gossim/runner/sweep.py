@@ -24,7 +24,7 @@ from ..scenario.warnings import log_warnings
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages
-from .manifest import stored_state
+from .manifest import stored_device, stored_state
 from .progress import NoProgress, NoSweepProgress, SweepProgress
 from .scheduler import AnyCluster, check_backend, collect, open_backend
 from .stored_form import form_of_sweep
@@ -165,7 +165,8 @@ class _Table:
             try:
                 identity = Identity.of(scenario)
                 resumes = not force and _is_unfinished(folder, scenario, identity)
-                device = check_arms(scenario, identity, limits, True, remote)
+                begun_on = stored_device(folder) if resumes else None
+                device = check_arms(scenario, identity, limits, True, remote, begun_on)
             except Exception as error:  # a user's model, or lack of memory: the other points continue
                 if not resumes and (force or not is_out_of_memory(error)):  # checkpoints survive a temporary failure
                     folder.delete()

@@ -12,9 +12,11 @@ import pandas as pd
 
 from ..analysis.target import final_average_entry
 from ..errors import InputError, NeedsTorch, RunError, error_line
+from ..estimates.device_choice import device_of_run
 from ..estimates.limits import ScenarioRejected, require_feasible
 from ..estimates.recorded_values import values_budget
-from ..execute.planes import TimingOnlyFactory, TrainingFactory, training_factory
+from ..execute.in_numpy.plane import NumpyFactory
+from ..execute.planes import NUMPY, TimingOnlyFactory, TrainingFactory, training_factory
 from ..files.guards import path_errors
 from ..process.memory import is_out_of_memory
 from ..profiling import NullStopwatch
@@ -245,8 +247,10 @@ def reject_reads(arm: Arm, run: str, remedy: str) -> None:
         )
 
 
-def check_arms(scenario: Scenario, identity: Identity, limits: bool, stored: bool, remote: bool) -> tuple[str, str]:
-    """Build and check each arm's problem, and return the type and name of the device. Raises InputError.
+def check_arms(
+    scenario: Scenario, identity: Identity, limits: bool, stored: bool, remote: bool, begun_on: str | None = None
+) -> tuple[str, str]:
+    """Choose the device, and build and check each arm's problem. Returns the type and name of the device.
 
     Args:
         scenario: The scenario to run.
@@ -254,23 +258,43 @@ def check_arms(scenario: Scenario, identity: Identity, limits: bool, stored: boo
         limits: Whether to reject models that turn out too large for this machine.
         stored: Whether long tables are written to disk.
         remote: Whether tasks run on a cluster. This machine then needs no GPU, even if they do.
+        begun_on: The device type on which the run began, if it is resumed.
+
+    Raises:
+        InputError: If an arm cannot run.
     """
     training = {name: arm for name, arm in scenario.arms.items() if identity.with_gradients and arm.problem}
     on_gpus = {name: arm for name, arm in training.items() if remote and arm.device == "cuda"}
     for name, arm in on_gpus.items():
         training[name] = arm.model_copy(update={"device": "auto", "dtype": f"float{arm.number_bits}"})
-    planes = training_factory(training, identity.executor) if training else TimingOnlyFactory()
-    dims = {}
+    dims: dict[str, int] = {}
+
+    def factory() -> TimingOnlyFactory | TrainingFactory | NumpyFactory:
+        if not training:
+            return TimingOnlyFactory()
+        if identity.executor == NUMPY:
+            return training_factory(training, NUMPY)
+        import torch  # noqa: F401 (the choice can then try the GPU)
+
+        return training_factory(training, identity.executor, auto=device_of_run(training, dims, begun_on))
+
+    planes = factory()
+    for name, arm in training.items():
+        with _errors_of(name):
+            dims[name] = parameter_bytes(scenario.arms[name]) * 8 // arm.number_bits
+            if limits and isinstance(planes, TrainingFactory) and arm.problem and arm.problem.parameters() is None:
+                planes.measure(arm, scenario.seeds[0])
+                require_feasible(scenario, True, stored, dims)  # before the checks compute whole minibatches
+    if planes.device == "cuda":  # the sizes of custom models and of the GPU's memory are known only now
+        planes = factory()
+        if limits:
+            require_feasible(scenario, True, stored, dims)
     for name, arm in scenario.arms.items():
-        try:
-            if name not in training:
-                reject_reads(arm, "a timing-only run", "give it a `problem`, and run it with gradients")
+        with _errors_of(name):
             if name in training:
-                dims[name] = parameter_bytes(arm) * 8 // arm.number_bits
-                if limits and isinstance(planes, TrainingFactory) and arm.problem and arm.problem.parameters() is None:
-                    planes.measure(training[name], scenario.seeds[0])
-                    require_feasible(scenario, True, stored, dims)  # before the checks compute whole minibatches
                 planes.check(training[name], scenario.seeds)
+            else:
+                reject_reads(arm, "a timing-only run", "give it a `problem`, and run it with gradients")
             if arm.compute.time_s == "measured" and not (arm.times_of or (identity.real and name in training)):
                 raise InputError("compute.time_s = measured: needs --real with gradients, or --times-of")
             arm.work_s(0)
@@ -278,13 +302,18 @@ def check_arms(scenario: Scenario, identity: Identity, limits: bool, stored: boo
             if name in training:
                 recipe.check()
             recipe.algorithm.check_size(arm, message_bytes(arm))
-        except (ScenarioRejected, NeedsTorch):
-            raise
-        except InputError as error:
-            raise ScenarioRejected(f"arm '{name}': {error}") from None
-        except (MemoryError, RuntimeError) as error:
-            cause = OutOfMemory.caused_by(error) if is_out_of_memory(error) else error_line(error)
-            raise ScenarioRejected(f"arm '{name}': problem: cannot be set up: {cause}") from None
-    if limits and planes.device == "cuda":  # the size of its memory is known only now
-        require_feasible(scenario, identity.with_gradients, stored, dims)
     return ("cuda", "a GPU of the cluster") if on_gpus else (planes.device, planes.device_name)
+
+
+@contextmanager
+def _errors_of(arm: str) -> Iterator[None]:
+    """Raise the errors of a `with` block that sets up an arm as ScenarioRejected, with the name of the arm."""
+    try:
+        yield
+    except (ScenarioRejected, NeedsTorch):
+        raise
+    except InputError as error:
+        raise ScenarioRejected(f"arm '{arm}': {error}") from None
+    except (MemoryError, RuntimeError) as error:
+        cause = OutOfMemory.caused_by(error) if is_out_of_memory(error) else error_line(error)
+        raise ScenarioRejected(f"arm '{arm}': problem: cannot be set up: {cause}") from None

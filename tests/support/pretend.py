@@ -28,6 +28,7 @@ LIMITS = {
     "looks_at_a_run": ["tables.run_directory.LOOKS"],
     "checkpoint_share": ["runner.checkpoint.SHARE"],
     "uncut_work_s": ["runner.checkpoint.QUICK_S"],
+    "window_bytes": ["scenario.derived.WINDOW_BYTES"],
     "rows_in_memory": ["runner.task_store.IN_MEMORY_ROWS"],
     "rows_of_a_piece": [
         f"{module}.PIECE_ROWS"

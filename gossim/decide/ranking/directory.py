@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import InputError, ProcessLost, RunError, located_error
-from ...estimates.limits import processors
+from ...estimates.device_choice import processors
 from ...estimates.machine import machine_bytes
 from ...files.atomic import atomic_path, delete, delete_drafts, make_folder, write_text
 from ...files.guards import path_errors, require_replaceable

@@ -16,6 +16,7 @@ from collections.abc import Iterator
 import torch
 from torch import nn
 
+from ..device import distinct_indices
 from ..problem import Factor, move
 from .layers import has_hooks_or_custom_forward
 
@@ -92,7 +93,8 @@ class Dense:
             outputs.append(z if len(outputs) == len(weights) else z.relu_())
         grad = torch.softmax(outputs.pop(), dim=1)
         labels = labels.unsqueeze(1)
-        grad.scatter_add_(1, labels, self._cached_minus_one(grad).expand_as(labels))
+        with distinct_indices(grad):
+            grad.scatter_add_(1, labels, self._cached_minus_one(grad).expand_as(labels))
         grad.div_(labels.shape[2])
         outs = iter(() if out is None else out.split_with_sizes(self.sizes, dim=1)[::-1])
         for weight, flat, bias, output in zip(weights[::-1], parts[-2::-2], parts[::-2], outputs[::-1], strict=True):

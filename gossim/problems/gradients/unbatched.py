@@ -17,6 +17,7 @@ import torch
 from torch import nn
 
 from ...errors import InputError, RunError, error_line
+from ..device import is_gpu
 from ..sampling.samples import Inputs, map_inputs
 from ..threads import one_thread
 from .dropout import Draws, keyed_draws
@@ -174,7 +175,7 @@ class Copy:
 
 
 class Copies:
-    """A pool of copies of a model. They are created on demand, at most one per PyTorch thread."""
+    """A pool of copies of a model. They are created on demand: at most one per PyTorch thread, and one on a GPU."""
 
     def __init__(
         self,
@@ -190,6 +191,7 @@ class Copies:
         self.norms = norms
         self.objective = objective
         self.borrows = borrows
+        self.on_gpu = is_gpu(sample[1].device)
         self.layout = self._fastest_layout(sample)
         self.copies: list[Copy] = []
         self.reached = Reached()
@@ -201,7 +203,7 @@ class Copies:
     def each(self, work: Callable[..., Result], jobs: Sequence[tuple[Any, ...]]) -> list[Result]:
         """Call `work(copy, *job)` for all `jobs` in parallel, each on one thread. Returns the results in order."""
         limit = torch.get_num_threads()
-        threads = min(limit, len(jobs))
+        threads = 1 if self.on_gpu else min(limit, len(jobs))
         with one_thread():
             if threads == 1:
                 return self.in_turn(work, jobs)

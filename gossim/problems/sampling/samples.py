@@ -78,6 +78,9 @@ class Part(NamedTuple):
 
     def subset(self, which: slice | np.ndarray) -> Part:
         """Select samples. Those that are read on demand are not read yet."""
+        if isinstance(which, np.ndarray) and isinstance(self.x, torch.Tensor) and isinstance(self.y, torch.Tensor):
+            index = torch.from_numpy(which).to(self.x.device)  # copied to a GPU only once
+            return Part(self.x.index_select(0, index), self.y.index_select(0, index))
         return Part(_subset(self.x, which), _subset(self.y, which))
 
     @property

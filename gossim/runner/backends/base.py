@@ -10,6 +10,7 @@ from concurrent.futures import Executor, Future
 from typing import Any, NamedTuple, Protocol, Self
 
 from ...errors import InputError, RunError, error_line
+from ...estimates.device_choice import device_of_run
 from ...estimates.limits import ScenarioRejected
 from ...execute.planes import TrainingFactory
 from ...process.call_cache import one_call
@@ -161,13 +162,17 @@ class Order(NamedTuple):
         sys.path += [folder for folder in self.path if folder not in sys.path and os.path.exists(folder)]
         scenario = Scenario.parse(self.identity.scenario)
         identity = Identity.of(scenario, self.identity.with_gradients, self.identity.executor, self.identity.real)
+        identity = identity._replace(device=self.identity.device)
         return Task(scenario, identity, self.name, self.seed, self.values_budget)
 
     def same_task(self) -> Task:
         """Rebuild the task on a remote machine. Raises InputError if its results would differ there."""
         task = self.task()
         training = {name: arm for name, arm in task.scenario.arms.items() if arm.problem}
-        device = TrainingFactory(training, task.identity.executor).device if task.with_gradients else None
+        device = None
+        if task.with_gradients:
+            auto = device_of_run(training, begun_on=self.identity.device)
+            device = TrainingFactory(training, task.identity.executor, auto=auto).device
         changes = task.identity._replace(device=device).changes(self.identity)
         local = task.identity.versions["gossim"]
         if local != (first := self.identity.versions["gossim"]):

@@ -139,7 +139,8 @@ def _warm_up(task: Task) -> None:
 def _problem(task: Task) -> Problem | None:
     if not task.with_gradients:
         return None
-    return TrainingFactory({task.name: task.arm}, task.identity.executor).problem(task.arm, task.seed)
+    planes = TrainingFactory({task.name: task.arm}, task.identity.executor, auto=task.identity.device)
+    return planes.problem(task.arm, task.seed)
 
 
 @contextmanager

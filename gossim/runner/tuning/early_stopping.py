@@ -312,7 +312,7 @@ class _Race:
 
     def _alone(self, trial: _Trial) -> Iterator[World]:
         task = trial.task
-        planes = TrainingFactory({task.name: task.arm}, task.identity.executor)
+        planes = TrainingFactory({task.name: task.arm}, task.identity.executor, auto=task.identity.device)
         problem = planes.problem(task.arm, task.seed)
         executor = planes.executor(problem, trial.begin(problem), task.arm.algorithm.reads_values())
         plane = TrainingPlane(problem, executor, task.arm.dtype)
@@ -335,7 +335,11 @@ class _Race:
 
         tasks = [lanes[0].task for lanes in clocks]
         buffer = SharedBuffer(
-            [(task.arm, task.seed, [trial.begin for trial in lanes]) for task, lanes in zip(tasks, clocks, strict=True)]
+            [
+                (task.arm, task.seed, [trial.begin for trial in lanes])
+                for task, lanes in zip(tasks, clocks, strict=True)
+            ],
+            tasks[0].identity.device,
         )
         worlds = [
             new_world(task, with_rates([trial.task.arm for trial in lanes]), with_timeline=False)

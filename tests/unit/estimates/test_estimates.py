@@ -256,7 +256,8 @@ def test_tensors_are_compared_with_the_memory_of_the_gpu(pretend, monkeypatch):
     """Eight workers with AdamW have 32 rows of 0.4 GB."""
     problem = {"model": {"name": "gpt", "layers": 8, "width": 1024}, "data": TEXT, "batch_size": 2}
     adamw = {"name": "adamw", "learning_rate": 0.001}
-    described = scenario(problem=problem, optimizer=adamw, workers=8, dtype="float32", device="cuda")
+    network = {"latency_s": 0.01, "bandwidth_bytes_per_s": None}
+    described = scenario(problem=problem, optimizer=adamw, workers=8, network=network, dtype="float32", device="cuda")
     pretend.memory(2e9)
     monkeypatch.setattr("gossim.estimates.limits.gpu_bytes", lambda: 24e9)
     assert " MB of memory" in require_feasible(described)

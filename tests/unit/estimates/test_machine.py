@@ -10,6 +10,7 @@ import psutil
 import pytest
 from rich.console import Console
 
+import gossim
 from gossim.estimates import machine as counting
 from gossim.estimates.limits import arms_s, default_jobs, likely_device, work_s
 from gossim.estimates.machine import cores, machine_bytes, visible_gpus
@@ -79,7 +80,7 @@ def test_short_runs_and_launched_ones_have_one_job_by_default(tmp_path, monkeypa
     assert default_jobs(scenario(arms=ARMS, until={"time_s": 1e5}), True, "cpu") == 2
     assert default_jobs(scenario(arms=ARMS, repeats=5), True, "cpu") == 1  # soon done
     for gpus, expected in ((0, 1), (1, 1), (3, 3), (16, 10)):
-        monkeypatch.setattr("gossim.estimates.limits.visible_gpus", Mock(return_value=gpus))
+        monkeypatch.setattr("gossim.estimates.device_choice.visible_gpus", Mock(return_value=gpus))
         assert default_jobs(long_run, True, "cuda") == expected
     assert default_jobs(long_run, False, "cuda") == 4  # a timing-only simulation uses no GPU
     monkeypatch.setenv("LOCAL_RANK", "0")
@@ -103,16 +104,18 @@ def driver(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(("platform", "library"), [("linux", "libcuda.so.1"), ("win32", "nvcuda.dll")])
-def test_the_driver_counts_the_gpus_before_torch_is_imported(platform, library, driver):
+def test_the_driver_counts_the_gpus_before_torch_is_imported(platform, library, driver, monkeypatch):
     counting.sys.platform = platform
+    monkeypatch.setattr("gossim.estimates.device_choice.sys", counting.sys)
     assert visible_gpus() == 2
     driver.assert_called_once_with(library)
-    assert [likely_device(scenario(device=name)) for name in ("auto", "cuda", "cpu")] == ["cuda", "cuda", "cpu"]
+    assert [likely_device(scenario(device=name)) for name in ("auto", "cuda", "cpu")] == ["cpu", "cuda", "cpu"]
+    assert likely_device(gossim.load("straggler")) == "cuda"
     driver.return_value.cuInit = lambda flags: 100  # no device, as with an empty CUDA_VISIBLE_DEVICES
     assert visible_gpus() == 0
     driver.side_effect = OSError  # no driver
     assert visible_gpus() == 0
-    assert likely_device(scenario(device="auto")) == "cpu"
+    assert likely_device(gossim.load("straggler")) == "cpu"
 
 
 def test_the_driver_is_not_loaded_if_no_gpu_can_be_used(driver, tmp_path):

@@ -90,6 +90,16 @@ def test_faulty_workers_and_robust_rules_run_on_another_device(aggregate, gpu):
     assert run_on(gpu, only_arm(algorithm={"name": "dpsgd", "aggregate": aggregate}, byzantine=byzantine, **SHORT)) > 2
 
 
+@pytest.mark.parametrize(
+    "compression",
+    [{"name": "low_rank", "rank": 1}, {"name": "top_k", "fraction": 0.1}, {"name": "sign"}],
+    ids=lambda compression: compression["name"],
+)
+def test_compression_runs_on_another_device(compression, gpu):
+    algorithm = {"name": "allreduce", "compression": compression, "error_feedback": 1.0}
+    assert run_on(gpu, only_arm(algorithm=algorithm, problem=problem_of("mlp"), until={"gradient_steps": 8})) > 1
+
+
 @pytest.mark.parametrize("name", OPTIMIZERS)
 def test_every_optimizer_runs_on_another_device(name, gpu):
     assert run_on(gpu, only_arm(optimizer=OPTIMIZERS[name], **SHORT | {"until": {"gradient_steps": 4}})) > 1
@@ -128,11 +138,14 @@ def test_the_stand_in_rejects_mixed_devices(name):
     MIXTURES[name](torch.zeros(3, device=GPU), torch.zeros(3).to(GPU))
 
 
-@pytest.mark.parametrize("read", [float, torch.Tensor.cpu, torch.Tensor.tolist, torch.nonzero, lambda x: x[x > 0]])
+@pytest.mark.parametrize(
+    "read", [float, bool, torch.Tensor.cpu, torch.Tensor.tolist, torch.nonzero, lambda x: x[x > 0]]
+)
 def test_the_stand_in_notices_synchronizations(read, gpu):
     x = 2 * torch.ones(1, device=GPU)
     assert not gpu.synchronizations
-    read(x)
+    with torch.inference_mode():
+        read(x)
     assert gpu.synchronizations
 
 
