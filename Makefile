@@ -1,6 +1,7 @@
 # make run        runs the straggler scenario
 # make lint       checks style, formatting, spelling and types
-# make test       lints, then runs the quick tests
+# make quick      tests the invariants, both executors, closed forms and one command, in about half a minute
+# make test       lints, then tests each behaviour once, on all cores
 # make test-system runs those that need processes, a browser or a notebook
 # make test-all   runs every test, whole grids and long statistics included
 # make docs       builds the pages and the reference into site/; open site/index.html
@@ -10,12 +11,19 @@
 # make benchmark  measures the speed; BEFORE=DIR compares it with another checkout
 # make validation compares the clock with what was measured, in minutes, and writes docs/validation.md
 # Each sets up .venv first, in the versions that requirements.lock names: `make run` with what running needs, the others
-# with the tools for tests and pages besides. PYTHON chooses the interpreter (3.11 or newer).
+# with the tools for tests and pages besides. PYTHON chooses the interpreter.
 PYTHON ?= python3
 BIN := .venv/bin
 RUNS := .venv/runs
 READY := .venv/installed
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
+
+# The interpreters for which every locked package has a wheel. networkx excludes 3.14.1. Python 2 can parse this test too.
+SUPPORTED = import platform, sys, sysconfig; version = sys.version_info; sys.exit(not ( \
+	(3, 11) <= version[:2] <= (3, 14) and version[:3] != (3, 14, 1) and sys.maxsize > 2**32 \
+	and platform.python_implementation() == "CPython" and not sysconfig.get_config_var("Py_GIL_DISABLED")))
+UNSUPPORTED = The locked packages need a standard 64-bit CPython from 3.11 to 3.14, except 3.14.1, and $(PYTHON) is not one; \
+	name another, as in: make $(or $(MAKECMDGOALS),run) PYTHON=python3.12
 
 # On Linux, pip takes a torch with gigabytes of CUDA libraries. Without a GPU, uv fetches the CPU build from PyTorch first.
 # If it cannot be reached, pip goes on as usual.
@@ -26,7 +34,7 @@ CPU_TORCH = [ "$$(uname)" = Linux ] && ! command -v nvidia-smi > /dev/null && $(
 # Compiled modules are kept. Without them, each process that a test starts compiles everything again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: run lint test test-system test-all fuzz kill docs playground notebooks gallery benchmark validation lock clean
+.PHONY: run lint quick test test-system test-all fuzz kill docs playground notebooks gallery benchmark validation lock clean
 
 run: $(RUNS)
 	$(BIN)/gossim run scenarios/straggler.yaml
@@ -40,9 +48,16 @@ lint: $(READY)
 	$(BIN)/lint-imports --no-logo
 	$(BIN)/mypy
 
-# JOBS=4 runs tests in four processes. Each costs some 20 u of processor time more, for imports and shared runs.
-JOBS ?= 0
+# Tests run in one process per core. JOBS=4 chooses four processes, and JOBS=0 a single one.
+JOBS ?= auto
 PYTEST = OMP_NUM_THREADS=1 $(BIN)/python -m pytest -n $(JOBS) --dist loadfile -ra
+
+QUICK = tests/properties/test_invariants.py tests/properties/test_communication.py tests/properties/test_executors.py \
+	tests/theory/test_limits.py tests/theory/test_times.py tests/theory/test_published_gossip.py \
+	tests/unit/cluster/test_stragglers.py tests/product/cli/test_overview.py
+
+quick: $(READY)
+	$(PYTEST) $(QUICK)
 
 test: lint
 	$(PYTEST)
@@ -50,10 +65,9 @@ test: lint
 test-system: $(READY)
 	$(PYTEST) -m 'system and not slow'
 
-test-all: JOBS = auto
 test-all: $(READY)
 	@echo "This takes about an hour of processor time. It needs Chromium, Debian's dataset-fashion-mnist, CIFAR-10, wandb,"
-	@echo "python3.11 to python3.13 and a GPU; the tests of what is missing are skipped, and named at the end."
+	@echo "python3.11 to python3.14 and a GPU; the tests of what is missing are skipped, and named at the end."
 	@echo "It downloads several versions of torch, gigabytes each."
 	$(PYTEST) -m ''
 
@@ -93,8 +107,7 @@ validation: $(READY)
 	OMP_NUM_THREADS=1 $(BIN)/python -m benchmarks.validation
 
 $(RUNS): requirements.lock pyproject.toml
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
-		|| { echo "gossim needs Python 3.11 or newer; name one with: make PYTHON=python3.12 ..."; exit 2; }
+	@$(PYTHON) -c '$(SUPPORTED)' 2> /dev/null || { echo "$(UNSUPPORTED)"; exit 2; }
 	@[ "$$(uname)" != Darwin ] || { [ "$$(uname -m)" = arm64 ] && [ "$$(sw_vers -productVersion | cut -d. -f1)" -ge 14 ]; } \
 		|| { echo "The locked PyTorch needs macOS 14 or newer on Apple silicon; see docs/install.md"; exit 2; }
 	@echo "Installing gossim in .venv, which takes a few minutes."
@@ -108,14 +121,12 @@ $(READY): $(RUNS)
 	$(PIP) --requirement requirements.lock
 	@touch $(READY)
 
-# Resolves pyproject.toml afresh in an empty environment and writes down what it got.
-lock:
-	rm -rf .venv-lock && $(PYTHON) -m venv .venv-lock
-	.venv-lock/bin/python -m pip install --quiet torch==2.13.0 setuptools
-	.venv-lock/bin/python -m pip install --quiet '.[dev]'
-	sed -n '/^#/p' requirements.lock > requirements.new
-	.venv-lock/bin/python -m pip freeze --all --exclude gossim --exclude pip | sed 's/+cpu//' >> requirements.new
-	mv requirements.new requirements.lock && rm -rf .venv-lock
+# Resolves pyproject.toml afresh, for the oldest Python. The libraries of CUDA are left to the build of torch.
+lock: $(READY)
+	echo torch==2.13.0 | $(BIN)/uv pip compile --quiet --no-header --no-annotate --constraints - --extra dev \
+		--python-version 3.11.0 --python-platform x86_64-manylinux_2_28 pyproject.toml > requirements.all
+	{ grep '^#' requirements.lock && grep -Ev '^(cuda-|nvidia-|triton=)' requirements.all; } > requirements.new
+	mv requirements.new requirements.lock && rm requirements.all
 
 clean:
-	rm -rf .venv .venv-lock site
+	rm -rf .venv site

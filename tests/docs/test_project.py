@@ -5,14 +5,20 @@ from __future__ import annotations
 import importlib
 import inspect
 import re
+import shutil
+import subprocess
+import sys
 import tomllib
 import zipfile
+from importlib.metadata import distributions
 from pathlib import Path
 from typing import Any
 
 import pytest
 from hatchling.build import build_wheel
 from packaging.requirements import Requirement
+from packaging.specifiers import SpecifierSet
+from packaging.utils import canonicalize_name
 
 import gossim
 from support.commands import ROOT
@@ -70,6 +76,35 @@ def test_the_lock_file_names_every_dependency_in_a_version_that_is_allowed() -> 
         assert needed.specifier.contains(locked[needed.name.lower().replace("_", "-")]), written
 
 
+def test_every_locked_package_accepts_the_oldest_python() -> None:
+    oldest = PROJECT["requires-python"].removeprefix(">=") + ".0"
+    pins = re.findall(r"^([\w.-]+)==(.+)$", text("requirements.lock"), re.MULTILINE)
+    locked = {(canonicalize_name(name), version) for name, version in pins}
+    installed = [each for each in distributions() if (canonicalize_name(each.name), each.version) in locked]
+    assert installed
+    refusing = [each.name for each in installed if oldest not in SpecifierSet(each.metadata.get("Requires-Python", ""))]
+    assert refusing == []
+
+
+@pytest.mark.skipif(not shutil.which("make"), reason="needs make")
+@pytest.mark.parametrize(
+    ("version", "is_accepted"),
+    [((3, 10, 14), False), ((3, 11, 0), True), ((3, 14, 1), False), ((3, 14, 2), True), ((3, 15, 0), False)],
+)
+def test_make_rejects_other_pythons_before_it_installs(version, is_accepted, tmp_path) -> None:
+    """The stand-in for Python reports this version to `-c`, and fails at any other use."""
+    for name in ("Makefile", "requirements.lock", "pyproject.toml"):
+        shutil.copy(ROOT / name, tmp_path)
+    python = tmp_path / "python"
+    preface = f"import platform, sys, sysconfig; sysconfig.get_config_vars(); sys.version_info = {version}"
+    python.write_text(f'#!/bin/sh\n[ "$1" = -c ] && exec {sys.executable} -c "{preface}; $2"\n')
+    python.chmod(0o755)
+    done = subprocess.run(["make", "run", "PYTHON=./python"], cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == 2
+    assert ("Installing gossim" in done.stdout) == is_accepted
+    assert ("from 3.11 to 3.14" in done.stdout) != is_accepted
+
+
 @pytest.mark.parametrize("page", ["README.md", "CONTRIBUTING.md", "Makefile", ".ci/run", "mkdocs.yml"])
 def test_every_make_target_that_is_named_exists(page: str) -> None:
     makefile = text("Makefile")
@@ -80,7 +115,7 @@ def test_every_make_target_that_is_named_exists(page: str) -> None:
     assert named <= targets
     wanted = {
         "README.md": {"run", "test"},
-        "CONTRIBUTING.md": {"run", "test", "lint", "test-all", "docs", "benchmark"},
+        "CONTRIBUTING.md": {"run", "quick", "test", "lint", "test-all", "docs", "benchmark"},
         ".ci/run": {"test", "test-system"},
     }
     assert wanted.get(page, set()) <= named

@@ -9,6 +9,7 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import tomllib
 from contextlib import closing, contextmanager
@@ -28,6 +29,7 @@ from support.speed import LONGEST_S
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
 PROJECT = PYPROJECT["project"]
 PYTHONS = re.findall(r"Python :: (3\.\d+)", str(PROJECT["classifiers"]))
+PLATFORMS = ["x86_64-manylinux_2_28", "aarch64-manylinux_2_28", "aarch64-apple-darwin", "x86_64-pc-windows-msvc"]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 
 ISOLATED = {name: value for name, value in ENVIRONMENT.items() if name != "PYTHONPATH"} | {
@@ -113,6 +115,16 @@ def test_every_requirement_has_a_lowest_version_and_every_command_of_the_readme_
     assert len(lowest_versions()) > len(PROJECT["dependencies"])
     named = set(re.findall(r"gossim (\w+)", README)) & options_by_command().keys()
     assert {"tune"} <= named <= {*COMMANDS, "lab"}  # the lab has a test of its own
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("platform", PLATFORMS)
+@pytest.mark.parametrize("python", PYTHONS)
+def test_the_lock_has_wheels_for_each_python_and_platform(python, platform):
+    target = [f"--python-version={python}.0", f"--python-platform={platform}", "--only-binary=:all:"]
+    command = [sys.executable, "-m", "uv", "pip", "compile", *target, "requirements.lock"]
+    done = subprocess.run(command, cwd=ROOT, env=ISOLATED | {"MACOSX_DEPLOYMENT_TARGET": "14.0"}, capture_output=True)
+    assert done.returncode == 0, done.stderr.decode()
 
 
 @pytest.mark.slow
