@@ -162,16 +162,35 @@ class Results(_AsTable):
             `reached` a value. `estimate` is the arm's median time divided by the reference's, or the difference of the
             median losses, with the interval `low` to `high`. The `outcome` is `better`, `worse`, `unresolved` or
             `reference`, and `seeds_needed` has the fewest seeds that can give a verdict, if the run has fewer.
+            `diagnosis` has the labels of the arm's findings, and is empty for a healthy arm.
 
         Raises:
             InputError: If there is no such arm.
         """
+        from .analysis.diagnosis import diagnose, labels_by_arm
         from .analysis.verdicts.paired import RunComparison
 
-        return RunComparison(self).standings(reference)
+        standings = RunComparison(self).standings(reference)
+        labels = labels_by_arm(diagnose(self))
+        return standings.assign(diagnosis=[labels.get(arm, "") for arm in standings.index])
+
+    def diagnosis(self) -> pd.DataFrame:
+        """Return what went wrong in each arm. The table of a healthy run is empty.
+
+        Returns:
+            One row per `arm` and `kind` of finding: `failed`, `diverged`, `stalled`, `growing_distance`,
+            `discarded_updates`, `lost_weight` or `wrong_weight`. `seeds` are those in which it was found. `label`
+            describes the first of them in a few words, and `text` in full.
+        """
+        from .analysis.diagnosis import Finding, diagnose
+
+        return pd.DataFrame(diagnose(self), columns=list(Finding._fields))
 
     def sentences(self) -> list[str]:
-        """Compare the first arm with each other arm in plain sentences, with the verdicts of `standings`."""
+        """Compare the first arm with each other arm in plain sentences, with the verdicts of `standings`.
+
+        The findings of `diagnosis` follow, except errors.
+        """
         from .analysis.verdicts.sentences import sentences
 
         return sentences(self)

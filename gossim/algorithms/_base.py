@@ -135,6 +135,10 @@ class Algorithm(Frozen):
         """Return whether all workers take the same parameters after every few local steps. Figures then say so."""
         return False
 
+    def discards_by_design(self) -> bool:
+        """Return whether it is meant to drop late updates, as with `backup`. The diagnosis then accepts that."""
+        return bool(getattr(self, "backup", 0))
+
     def reads_values(self) -> bool:
         """Return whether values may decide what happens, so that the timing cannot be simulated without gradients.
 

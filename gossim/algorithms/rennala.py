@@ -60,6 +60,9 @@ class Rennala(WithErrorFeedback, WithServer):
     def steps_counted_together(self) -> int:
         return self.batch_gradients
 
+    def discards_by_design(self) -> bool:
+        return True
+
     def worker(self, w: Worker) -> Process:
         total = w.draft()
         compress = Compressor(w, self, droppable=True)

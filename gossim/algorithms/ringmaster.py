@@ -45,6 +45,9 @@ class Ringmaster(WithErrorFeedback, WithServer):
     stop: bool = True
     gradient_scale: Positive = 1.0
 
+    def discards_by_design(self) -> bool:
+        return True
+
     def worker(self, w: Worker) -> Process:
         compress = Compressor(w, self, droppable=True)
         while True:

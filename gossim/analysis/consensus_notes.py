@@ -1,4 +1,4 @@
-"""The sentences about consensus below the table of a run: what became of Σα, and what the consensus distance is."""
+"""The sentences about consensus below the table of a run: that Σα stayed 1, and what the consensus distance is."""
 
 from __future__ import annotations
 
@@ -13,38 +13,20 @@ ROUNDING_ERROR = 1e-9
 """A sum of weights that is further from 1 is not explained by rounding."""
 
 
-def weight_notes(results: RunData) -> list[str]:
-    """Say in which arms Σα stayed 1 at every probe, and in which it did not. Arms without weights are not mentioned."""
-    tasks = _weight_totals(results)
-    by_arm = tasks.groupby("arm").agg({"error": "max", "alpha_lost": "mean", "alpha_sum": "mean"})
-    by_arm = by_arm.loc[[arm for arm in results.scenario.arms if arm in by_arm.index]]
-    undefined = by_arm[by_arm["error"] == math.inf]
-    inexact = by_arm[by_arm["error"] > ROUNDING_ERROR].drop(undefined.index)
-    exact = by_arm[by_arm["error"] <= ROUNDING_ERROR]
-    kept = exact[exact["alpha_lost"] == 0]
-    lossy = exact.drop(kept.index)
-    notes = []
-    if len(kept):
-        notes.append(
-            f"Σα, the sum of the mixing weights including those in flight, stayed 1 at every probe of "
-            f"{listed(list(kept.index))} (largest error {kept['error'].max():.2g})."
-        )
-    if len(lossy):
-        ends = [f"{_format_sum(row['alpha_sum'], row['alpha_lost'])} in {arm}" for arm, row in lossy.iterrows()]
-        mean = "mean over seeds; " if results.scenario.repeats > 1 else ""
-        notes.append(
-            f"Mixing weight was lost with messages or crashed workers: Σα, including weight in flight, fell from 1 to "
-            f"{listed(ends)} ({mean}largest error of Σα + lost weight {lossy['error'].max():.2g})."
-        )
-    if len(inexact):
-        errors = [f"{error:.2g} in {arm}" for arm, error in inexact["error"].items()]
-        notes.append(f"Σα, including weight in flight and lost weight, differed from 1 by up to {listed(errors)}.")
-    if len(undefined):
-        notes.append(f"Σα was not a finite number at some probes of {listed(list(undefined.index))}.")
-    return notes
+def weight_note(results: RunData) -> str | None:
+    """Say in which arms Σα stayed 1 at every probe. The diagnosis names the arms in which it did not."""
+    by_arm = weight_totals(results).groupby("arm").agg({"error": "max", "alpha_lost": "max"})
+    kept = by_arm[(by_arm["error"] <= ROUNDING_ERROR) & (by_arm["alpha_lost"] == 0)]
+    if kept.empty:
+        return None
+    arms = [arm for arm in results.scenario.arms if arm in kept.index]
+    return (
+        f"Σα, the sum of the mixing weights including those in flight, stayed 1 at every probe of "
+        f"{listed(arms)} (largest error {kept['error'].max():.2g})."
+    )
 
 
-def _weight_totals(results: RunData) -> pd.DataFrame:
+def weight_totals(results: RunData) -> pd.DataFrame:
     """Return for each task with weights the largest `error` of Σα + lost weight, and both at its last probe.
 
     The error is infinite if Σα is NaN. A task without weights has no lost weight either.
@@ -56,11 +38,6 @@ def _weight_totals(results: RunData) -> pd.DataFrame:
         errors = (weighted["alpha_sum"] + weighted["alpha_lost"] - 1).abs().fillna(math.inf)
         parts.append(weighted.assign(error=errors).groupby(["arm", "seed"]).agg(totals))
     return pd.concat(parts).groupby(["arm", "seed"]).agg(totals)
-
-
-def _format_sum(remaining: float, lost: float) -> str:
-    """Format a sum of weights below 1, without rounding it to 1."""
-    return f"1 − {lost:.2g}" if lost < 0.001 else f"{remaining:.3g}"
 
 
 def distance_note(results: RunData, summary: pd.DataFrame) -> str | None:

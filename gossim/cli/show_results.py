@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 def show_arms(console: Console, results: Results, with_controls: str | None) -> None:
     """Print the table of the arms, their comparison, the command `with_controls`, and the notes on consensus."""
-    from ..analysis.consensus_notes import distance_note, weight_notes
+    from ..analysis.consensus_notes import distance_note, weight_note
     from ..analysis.shown_table import shown_table
     from ..schema.violations import short
     from .tables import show, terminal_table
@@ -38,7 +38,7 @@ def show_arms(console: Console, results: Results, with_controls: str | None) -> 
     if with_controls:
         console.print("To try stronger baselines, such as well-run synchronous SGD:", highlight=False)
         console.print(f"  {with_controls}", highlight=False, markup=False, soft_wrap=True)
-    if notes := list(filter(None, [*weight_notes(results), distance_note(results, summary)])):
+    if notes := list(filter(None, [weight_note(results), distance_note(results, summary)])):
         wrapped = [textwrap.fill(note, console.width, break_on_hyphens=False) for note in notes]
         console.print("\n".join(["", *wrapped, ""]), highlight=False, markup=False)
     if checks := [entry["verified"] for entry in results.manifest["runs"] if "verified" in entry]:
@@ -48,7 +48,7 @@ def show_arms(console: Console, results: Results, with_controls: str | None) -> 
 
 
 def show_verdicts(console: Console, results: Results) -> None:
-    """Print the sentences that compare the arms."""
+    """Print the diagnosis, and the sentences that compare the arms."""
     from ..analysis.verdicts.sentences import paragraphs
 
     for paragraph in paragraphs(results):

@@ -45,12 +45,12 @@ def gpu_memory(arm: Arm, dim: int | None, total_bytes: float) -> Amounts:
     if (1 + peers) * MOST_ROWS * arm.nodes * row_bytes > total_bytes:
         held, in_window = _counted_rows(arm, row_bytes)
     if arm.problem.data is None or row_bytes < LARGE_ROW_BYTES["cuda"]:
-        stored = 2 * in_window + SHARED_ROWS  # the buffer exists twice while it grows
+        stored: float = 2 * in_window + SHARED_ROWS  # the buffer exists twice while it grows
         in_batch = BATCH_ROWS * min(arm.nodes * row_bytes, WAVE_SHARE * total_bytes)
         probed = arm.nodes
     else:
         stored = _distinct_rows(arm, peers, held) + BATCH_ROWS
-        in_batch = 0
+        in_batch = 0.0
         probed = 0
     in_probe = probed * row_bytes + min(TILE_BYTES, 8 * arm.workers * dim)
     if arm.probe.gradient_gap:  # two gradients and their difference, in float64

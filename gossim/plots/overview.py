@@ -18,7 +18,7 @@ from .alpha import draw_weights_of_arm, weight_entries, weighted_arms
 from .consensus import Disagreement, disagreement, draw_disagreement, hidden_sawteeth
 from .drawing.arm_styles import arm_look
 from .drawing.layout import entries_of, finish_sections
-from .drawing.lines import band, by_time, diverged_arms, lines
+from .drawing.lines import arm_remarks, band, by_time, lines
 from .losses import shown_loss
 from .metrics import label_measure
 from .names import as_label, as_text
@@ -202,14 +202,14 @@ def _arm_entries(results: RunData, shown: list[str], drawn: set[str], panels: li
     """Return the legend of the curves: the arms, and the target. A single worker among clusters is marked."""
     arms = results.scenario.arms
     has_clusters = any(arm.workers > 1 for arm in arms.values())
-    diverged = diverged_arms(results)
+    remarks = arm_remarks(results)
     entries: dict[str, Any] = {}
     for arm in shown:
         label = f"{arm} (1 worker)" if has_clusters and arms[arm].workers == 1 else arm
-        if arm in diverged:
-            label = f"{label}: diverged"
-        if arm in drawn or arm in diverged:
-            entries[as_label(label)] = mpl.lines.Line2D([], [], **arm_look(results, arm), linewidth=points(2.5))
+        if arm in drawn or remarks[arm]:
+            entries[as_label(label + remarks[arm])] = mpl.lines.Line2D(
+                [], [], **arm_look(results, arm), linewidth=points(2.5)
+            )
     if target := results.scenario.target:
         label = f"target {target.goal:g}"
         entries |= {text: line for text, line in entries_of(panels).items() if text == label}

@@ -10,9 +10,10 @@ from string import Template
 
 from plotly.offline import get_plotlyjs
 
+from ..analysis.diagnosis import diagnose
 from ..analysis.shown_table import ShownTable, shown_table
 from ..analysis.summary import summarise
-from ..analysis.verdicts.sentences import sentences
+from ..analysis.verdicts.sentences import verdict_sentences
 from ..deprecated import warn_deprecated
 from ..errors import InputError
 from ..files.atomic import write_text
@@ -60,7 +61,8 @@ def page(results: RunData, lead: str = "", lead_charts: Sequence[Chart] = ()) ->
         "lead": lead,
         "about": html.escape(_run_info_line(results)),
         "table": html_table(shown_table(summarise(results), results.scenario)),
-        "sentences": "".join(f"<li>{html.escape(sentence)}</li>" for sentence in sentences(results)),
+        "sentences": "".join(f"<li>{html.escape(sentence)}</li>" for sentence in verdict_sentences(results)),
+        "diagnosis": _diagnosis_section(results),
         "animation": asset("animation.html") if animation_data else "",
         "beside": chart_containers(side_charts),
         "charts": chart_containers(static_charts),
@@ -107,6 +109,14 @@ def film_page(results: RunData) -> str:
 def asset(name: str) -> str:
     """Return the contents of an HTML, CSS or JavaScript file of this package."""
     return (files(__package__) / name).read_text(encoding="utf-8")
+
+
+def _diagnosis_section(results: RunData) -> str:
+    """Return the section with the findings of the diagnosis, or an empty string for a healthy run."""
+    items = "".join(f"<li>{html.escape(finding.sentence)}</li>" for finding in diagnose(results))
+    if not items:
+        return ""
+    return f'<section aria-labelledby="diagnosis-name"><h2 id="diagnosis-name">Diagnosis</h2><ul>{items}</ul></section>'
 
 
 def _run_info_line(results: RunData) -> str:

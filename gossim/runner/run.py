@@ -7,7 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from ..analysis.controls.arms import reject_with_controls
+from ..analysis.diagnosis import log_diagnosis
 from ..analysis.export.trackers import write_logs
+from ..errors import RunError
 from ..process.call_cache import one_call
 from ..profiling import NullStopwatch, Stopwatch
 from ..results import Results
@@ -77,7 +79,7 @@ def run(
         cluster: Where to run instead of on local processes: `auto`, the address of a Ray cluster, or a custom
             `Cluster`.
         figures: Whether to write figures to `out`.
-        quiet: Whether to suppress the scenario's warnings.
+        quiet: Whether to suppress the scenario's warnings, and those of `Results.diagnosis`.
         real: Whether to run each worker as a separate process, in real time, instead of simulating it. A script needs
             the same guard as for `jobs`.
         verify: Whether to replay a real run and check that the parameters match.
@@ -119,7 +121,14 @@ def run(
         )
     if plan.identity.real and not quiet:
         log_warnings(real_run_warnings(plan.scenario.arms))
-    results = plan.execute(progress or NoProgress())
+    try:
+        results = plan.execute(progress or NoProgress())
+    except RunError as error:
+        if error.results is not None and not quiet:  # a finding may name the cause
+            log_diagnosis(error.results)
+        raise
+    if not quiet:
+        log_diagnosis(results)
     if plan.directory and figures:
         with watch.share("writing"):
             draw_run(results, plan.directory)

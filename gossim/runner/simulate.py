@@ -309,3 +309,8 @@ def add_totals(summary: Summary, entry: dict[str, Any]) -> None:
     steps = summary.gradient_steps
     entry["messages_per_step"] = summary.messages_sent / steps if steps else None
     add_warnings(entry, WarningKind.OVERLOAD, overload_warnings(summary))
+    add_warnings(entry, WarningKind.MISTAKE, summary.mistakes)
+    if summary.discarded:
+        entry["discarded"] = summary.discarded._asdict()
+    if summary.waits:
+        entry["waits"] = [wait._asdict() for wait in summary.waits]

@@ -9,6 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from ..analysis.diagnosis import log_diagnosis
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import default_sweep_jobs, likely_device, require_feasible_points
 from ..estimates.recorded_values import DEFAULT_BYTES, values_budget_of
@@ -188,7 +189,10 @@ class _Table:
         error = (
             None if raised is None else str(raised) if isinstance(raised, InputError | RunError) else error_line(raised)
         )
-        self.directory.add(point, store.results() if store else None, error)
+        results = store.results() if store else None
+        if results is not None:
+            log_diagnosis(results, f"{point}: ")
+        self.directory.add(point, results, error)
         self.progress.point(point, error)
         begun_s = time.monotonic()
         if begun_s >= self.due_s:

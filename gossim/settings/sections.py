@@ -315,6 +315,12 @@ class Settings(Frozen):
         sizes = self.problem.batch_size
         return int(sizes[worker] if isinstance(sizes, tuple) else sizes)
 
+    @property
+    def is_iid(self) -> bool:
+        """Whether all workers draw their samples from one distribution. Problems without data count as IID."""
+        data = self.problem and self.problem.data
+        return not data or data.partition.is_iid
+
     def work_s(self, worker: int) -> float | None:
         """Return a worker's time per gradient if it is derived from the number of samples. Raises InputError."""
         time_s = self.compute.time_s

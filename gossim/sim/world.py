@@ -13,14 +13,15 @@ from ..program.program import PROBED_ROWS
 from ..settings import Settings
 from ..units import PER_SECOND, ticks
 from .collectives.registry import AllReduces
-from .core.summary import Summary
+from .core.summary import Summary, Wait
 from .core.timeline import ActivityKind
 from .network.link_load import node_links, other_links, pair_traffic
 from .network.traffic import total
 from .network.transport import Machines
 from .nodes.checked_worker import worker_class
-from .nodes.failures import start_job, waiting_place
+from .nodes.failures import start_job
 from .nodes.server import Server
+from .nodes.waits import long_waits, waiting_place
 from .nodes.worker import Worker
 from .state.accounting import Stalls, accounting_totals, traffic_cost
 from .state.context import Context
@@ -87,6 +88,10 @@ class World:
         self.servers: list[Server] = []
         self.allreduces = AllReduces(self.context, self.workers)
         self._build(one)
+        self._waits: list[Wait] | None = None  # at the end of the run
+        # The first probe shows the workers' own starts, even if they exchange parameters at time 0.
+        self._starts = [self.program.copy(node.row) for node in (*self.workers, *self.servers) if self.context.starts]
+        self.context.on_worker_ended = self._finish_if_all_ended
         if not settings.faults:  # otherwise a recovering worker may need the initial parameters
             self.program.rows.release(INITIAL_ROW)
         if "goodput" in settings.accounts:
@@ -199,6 +204,9 @@ class World:
             other_links=list(other_links(network, workers)),
             timeline=self.timeline.columns(),
             logs=self.context.logs.columns(),
+            discarded=self.context.updates.summary(network.exchanges, workers),
+            waits=long_waits(self.workers) if self._waits is None else self._waits,
+            mistakes=list(self.context.mistakes),
         )
 
     def alpha_in_flight(self) -> Any:
@@ -233,12 +241,35 @@ class World:
         return accounting_totals(self.context.settings, self.network, time_s, down_s + stalled_s + repeated_s)
 
     def _probe_and_reschedule(self, time_s: float) -> None:
+        if self.clock.peek() == math.inf and self._have_all_ended():
+            self._finish(time_s)
+            return
         self._probe(time_s)
         if self.clock.peek() == math.inf:
             raise RunError(self._deadlock(time_s))
         if self._probe_number == PROBES_WITHOUT_GRADIENT:
             self._require_gradients(time_s)
         self._schedule_probe()
+
+    def _have_all_ended(self) -> bool:
+        """Return whether some workers have finished, and all others have failed permanently."""
+        finished = self.context.finished_workers
+        if not finished or (finished < len(self.workers) and not self.context.settings.faults):
+            return False
+        return all(worker.finished or worker.gone for worker in self.workers)
+
+    def _finish_if_all_ended(self) -> None:
+        """End the run once no worker's code is running, and their last messages have been handled."""
+        if self._have_all_ended():
+            self.network.on_idle = self._finish_if_all_ended
+            self.clock.after_all(self.clock.now_s, self._finish_if_idle)
+
+    def _finish_if_idle(self) -> None:
+        if self._is_over():
+            self._finish(self.clock.now_s)
+
+    def _is_over(self) -> bool:
+        return self._have_all_ended() and self.network.is_idle and all(server.is_idle for server in self.servers)
 
     def _deadlock(self, time_s: float) -> str:
         """Describe a state in which no event is pending, with the line at which the first waiting worker stands."""
@@ -247,14 +278,14 @@ class World:
             f"'{self.context.algorithm.name}' is deadlocked"
         )
         for worker in self.workers:
-            if place := waiting_place(getattr(worker, "running", None)):
+            if place := waiting_place(worker):
                 return f"{message}; worker {worker.index} waits at {place}"
         return message
 
     def _finish_at_time_limit(self, time_s: float) -> None:
         is_stuck = self.clock.peek() == math.inf and not self.finished
         self._finish(time_s)
-        if is_stuck and any(waiting_place(getattr(worker, "running", None)) for worker in self.workers):
+        if is_stuck and any(waiting_place(worker) for worker in self.workers):
             warn_once(self._deadlock(time_s))
 
     def _require_gradients(self, time_s: float) -> None:
@@ -273,6 +304,7 @@ class World:
         self.finished = True
         if self.clock.now > self._probed_at:
             self._probe(time_s)
+        self._waits = long_waits(self.workers)
         for worker in self.workers:
             worker.activity.enter(worker.activity.kind)
 
@@ -280,7 +312,7 @@ class World:
         """Return whether the run has finished, or has reached a limit that finishes it before any time passes."""
         budget_s = self._budget_s()
         is_spent = budget_s < math.inf and ticks(budget_s) <= self.clock.now
-        return self.finished or is_spent or self.steps.are_over
+        return self.finished or is_spent or self.steps.are_over or self._is_over()
 
     def _budget_s(self) -> float:
         settings = self.context.settings
@@ -289,7 +321,7 @@ class World:
     def _probe(self, time_s: float) -> None:
         self._probed_at = self.clock.now
         self.steps.update_staleness()
-        rows = [node.row for node in (*self.workers, *self.servers)]
+        rows = [*self._starts] or [node.row for node in (*self.workers, *self.servers)]
         if self.context.output is not None:
             rows.append(self.context.output.row)
         stats = ProbeStats(
@@ -307,3 +339,5 @@ class World:
             is_last=self._ends_now(),
         )
         self.program.probe_copies(rows, stats)
+        while self._starts:
+            self.program.rows.release(self._starts.pop())

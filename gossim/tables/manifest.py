@@ -9,7 +9,7 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
-from pydantic import AllowInfNan, ConfigDict
+from pydantic import AllowInfNan, ConfigDict, Field
 
 from ..errors import InputError
 from ..files.json_files import read_mapping
@@ -22,6 +22,28 @@ Status = Literal["running", "complete", "interrupted", "failed"]
 
 StringMap = dict[str, str]
 Number = Annotated[float, AllowInfNan(True)]
+
+
+class StoredWait(Frozen):
+    """The fields of `gossim.sim.core.summary.Wait`."""
+
+    model_config = ConfigDict(extra="allow")
+
+    workers: str
+    since_s: float
+    usual_s: float
+    awaited: str
+    place: str
+
+
+class StoredDiscards(Frozen):
+    """The fields of `gossim.sim.core.summary.Discarded`."""
+
+    model_config = ConfigDict(extra="allow")
+
+    updates: Annotated[int, Field(ge=1)]
+    used: Annotated[int, Field(ge=0)]
+    never_counted: Annotated[tuple[int, ...], AS_TUPLE]
 
 
 class Entry(Frozen):
@@ -38,6 +60,8 @@ class Entry(Frozen):
     messages_lost: Number | None = None
     messages_per_step: Number | None = None
     spectral_factor: Number | None = None
+    waits: Annotated[tuple[StoredWait, ...], AS_TUPLE] = ()
+    discarded: StoredDiscards | None = None
 
 
 class Manifest(Frozen):
@@ -129,6 +153,7 @@ class WarningKind(StrEnum):
     """What a warning about a task concerns. Code branches on this, and never on the text."""
 
     OVERLOAD = "overload"
+    MISTAKE = "mistake"
     RESTART = "restart"
     REAL_RUN = "real_run"
 

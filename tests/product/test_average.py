@@ -188,3 +188,22 @@ def test_the_figures_of_time_are_drawn_if_workers_differ():
 def test_weights_are_drawn_only_if_they_differ():
     assert "alpha" in gossim.average(X0, rounds=3, algorithm="gosgd_push").plot()
     assert "alpha" not in gossim.average(X0, rounds=3, algorithm="sgp").plot()
+
+
+class AveragesFirst(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            w.x = yield from w.gossip(w.x)
+            yield from w.compute_gradient()
+
+
+@pytest.mark.parametrize(
+    "algorithm",
+    ["adpsgd", {"name": "easgd", "period": 1, "moving_rate": 0.2}, AveragesFirst],
+    ids=["pairs", "server", "own"],
+)
+def test_the_first_probe_shows_the_start(algorithm):
+    x0 = np.arange(8) * 10.0
+    values = gossim.average(x0, "complete", 2, algorithm).values()[:, :, 0]
+    assert (values[0] == x0).all()
+    assert values[1].var() < 0.8 * x0.var()

@@ -105,7 +105,7 @@ class ControlRules:
                     self.arms[name] = sections
             except (InputError, RunError) as error:
                 self.notes.append(f"the control {name} is left out: {error_summary(error)}")
-        if not _is_iid(self.cluster):
+        if not self.cluster.is_iid:
             fewer = [name for name, sections in self.arms.items() if "workers" in sections]
             self.notes += [f"the data are not IID, but the control {name} still gets all of them" for name in fewer]
         return Controls(self.arms, self.notes)
@@ -127,7 +127,7 @@ class ControlRules:
     def without_slow(self) -> Sections | None:
         """Leave out the slow workers. If their data differ from the others', these data are left out with them."""
         sections = self.on_fast_workers()
-        if sections is None or _is_iid(self.cluster):
+        if sections is None or self.cluster.is_iid:
             return sections
         if drawn_stragglers(self.cluster):
             raise InputError("the slow workers are drawn for each seed, and hold data that the others lack")
@@ -159,7 +159,7 @@ class ControlRules:
             return None
         if not any(_has_more_momentum(arm, optimizer.momentum) for arm in self.scenario.arms.values()):
             return None
-        names = SYNCHRONOUS if _is_iid(self.cluster) else (SYNC_BEST,)
+        names = SYNCHRONOUS if self.cluster.is_iid else (SYNC_BEST,)
         candidates = [self.arms[name] for name in names if name in self.arms]
         if not candidates:
             return None
@@ -168,11 +168,6 @@ class ControlRules:
         factor = 2 * (1 - NESTEROV["momentum"]) / (1 - optimizer.momentum)
         rate = round_significant(factor * float(np.mean(optimizer.learning_rate)), 2)
         return plain_copy(fastest) | {"optimizer": NESTEROV | {"learning_rate": rate}}
-
-
-def _is_iid(cluster: Settings) -> bool:
-    data = cluster.problem and cluster.problem.data
-    return not data or data.partition.is_iid
 
 
 def _without_charges(cluster: Settings, absent: Collection[int]) -> Sections:

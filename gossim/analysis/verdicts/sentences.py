@@ -11,6 +11,7 @@ from ...formatting import counted, format_seconds
 from ...settings import Settings
 from ...tables.run_data import RunData
 from ..controls.arms import CONTROLS, NO_COMMUNICATION, SYNC_NESTEROV, unequal_sections
+from ..diagnosis import Finding, labels_by_arm, unraised
 from ..shown_table import VISIBLE_CHARGE
 from ..significance import ROUNDING, Verdict, median
 from ..summary import TIME_TO_TARGET
@@ -26,37 +27,47 @@ def sentences(results: RunData) -> list[str]:
 
     It compares the time to the model if the scenario has a target, and the final loss otherwise. If the losses of two
     arms are not comparable, it uses the first comparable metric. If there is no such metric, the arm is omitted.
-    Further sentences say why a final average is not charged, and what the controls show.
+    Further sentences say why a final average is not charged, what the controls show, and what the diagnosis has found.
     """
+    return [*verdict_sentences(results), *(finding.sentence for finding in unraised(results))]
+
+
+def verdict_sentences(results: RunData) -> list[str]:
+    """Return the `sentences` without those of the diagnosis, whose findings a verdict only mentions."""
     comparison = RunComparison(results)
-    return [*_verdicts(comparison).values(), *_further_sentences(comparison)]
+    return [*_verdicts(comparison, unraised(results)).values(), *_further_sentences(comparison)]
 
 
 def paragraphs(results: RunData) -> list[str]:
     """Return the `sentences` as a command prints them.
 
-    The verdict against the synchronous baseline comes first, and each verdict is followed by the remarks on its arms.
+    The diagnosis comes first, and then the verdict against the synchronous baseline. Each verdict is followed by the
+    remarks on its arms.
     """
     comparison = RunComparison(results)
-    verdicts = _verdicts(comparison)
+    findings = unraised(results)
+    verdicts = _verdicts(comparison, findings)
     first = next(iter(results.scenario.arms))
     baseline = synchronous_baseline(results.scenario)
     unsaid = remarks(results)
-    shown = []
+    shown = [f"Diagnosis of {finding.sentence}" for finding in findings]
     for arm in sorted(verdicts, key=lambda name: name != baseline):
         about_arms = [unsaid.pop(name) for name in (first, arm) if name in unsaid]
         shown.append(" ".join([verdicts[arm], *about_arms]))
     return [*shown, *unsaid.values(), *_further_sentences(comparison)]
 
 
-def _verdicts(comparison: RunComparison) -> dict[str, str]:
+def _verdicts(comparison: RunComparison, findings: list[Finding]) -> dict[str, str]:
     """Return the sentence that compares the first arm with each other arm, by that arm, in the order of the medians."""
     first = next(iter(comparison.scenario.arms))
     comparable_arms = comparison.comparable_arms(first)
-    return {
-        arm: _Pair(comparison, first, arm, measure, len(comparable_arms)).sentence()
-        for arm, measure in comparable_arms.items()
-    }
+    labels = labels_by_arm(findings)
+    verdicts = {}
+    for arm, measure in comparable_arms.items():
+        verdicts[arm] = _Pair(comparison, first, arm, measure, len(comparable_arms)).sentence()
+        if cautions := [f"in {name}, {labels[name]}" for name in (first, arm) if name in labels]:
+            verdicts[arm] += f" Caution: {'; '.join(cautions)}."
+    return verdicts
 
 
 def _further_sentences(comparison: RunComparison) -> list[str]:

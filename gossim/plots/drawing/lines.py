@@ -9,6 +9,7 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.collections import PolyCollection
 
+from ...analysis.diagnosis import diagnose, labels_by_arm
 from ...analysis.summary import format_counts
 from ...tables.run_data import RunData
 from ..names import as_label
@@ -61,19 +62,28 @@ def by_steps(results: RunData, frame: pd.DataFrame, measure: str, count: str = "
 def lines(results: RunData, curves: pd.DataFrame, axes: Axes, x: str, y: str) -> None:
     """Plot `y` against `x` from curves aligned by `by_time` or `by_steps`, and add legend entries for diverged arms."""
     by_arm = dict(list(curves.groupby("arm")))
+    remarks = arm_remarks(results)
     for index, arm in enumerate(arm for arm in results.scenario.arms if arm in by_arm):
         seeds = by_arm[arm].pivot(index=x, columns="seed", values=y).dropna()
         look = arm_look(results, arm)
         grid = seeds.index.to_numpy(float)
         values = seeds.to_numpy(float).T
         marks: dict[str, Any] = {"markevery": ((index % 8 + 1) / 60, 0.14)} if len(grid) > 1 else {"clip_on": False}
-        axes.plot(grid, values.mean(axis=0), **look, **marks, linewidth=points(2.5), label=as_label(arm))
+        axes.plot(grid, values.mean(axis=0), **look, **marks, linewidth=points(2.5), label=as_label(arm + remarks[arm]))
         if len(values) > 1:
             _draw_error_band(axes, grid, values, (*look["color"], min(0.2, 0.5 / len(by_arm))))
     for arm in diverged_arms(results):
-        axes.plot([], [], **arm_look(results, arm), linewidth=points(2.5), label=as_label(f"{arm}: diverged"))
+        axes.plot([], [], **arm_look(results, arm), linewidth=points(2.5), label=as_label(arm + remarks[arm]))
     if curves[x].max() > 0:
         axes.set_xlim(0, curves[x].max())
+
+
+def arm_remarks(results: RunData) -> dict[str, str]:
+    """Return what follows each arm's name in a legend: its diagnosis, unless it has only lost weight."""
+    findings = diagnose(results)
+    troubled = {finding.arm for finding in findings if finding.kind != "lost_weight"}
+    labels = labels_by_arm(findings)
+    return {arm: f": {labels[arm]}" if arm in troubled else "" for arm in results.scenario.arms}
 
 
 def _draw_error_band(axes: Axes, grid: np.ndarray, values: np.ndarray, colour: tuple[float, ...]) -> None:

@@ -121,6 +121,14 @@ class Membership(Averaging):
         self._elect_if_orphaned()
         self._close_if_complete()
 
+    def leave(self, worker: Member) -> None:
+        self.awaited.pop(worker, None)
+        self.settled.pop(worker, None)
+        if not self.round.closed.triggered and worker not in self.round.arrived:
+            self.round.entered.pop(worker, None)
+        self._elect_if_orphaned()
+        self._close_if_complete()
+
     def _is_orphaned(self) -> bool:
         return bool(self.joining) and not self.settled and not self.round.closed.triggered
 
@@ -223,6 +231,7 @@ class AllReduceMean(Membership):
 
     def _too_late(self, round_: AllReduceRound, worker: Member, row: int, meanwhile: bool = False) -> None:
         round_.late[worker] = None
+        self.context.updates.discard(worker.index)
         worker.give_back(row)
         if not meanwhile:
             worker.activity.enter("sending")

@@ -39,6 +39,7 @@ def mean_row(context: Context, rows: Mapping[Member, int], weighted: bool, decod
     """
     # Sum in the order of the workers, so that rounding does not depend on the order of arrival.
     arrived = sorted(rows, key=lambda worker: worker.index)
+    context.updates.average([worker.index for worker in arrived])
     program = context.program
     mean = program.rows.allocate()
     weights = [worker.alpha if weighted else worker.counts_for for worker in arrived]
@@ -88,6 +89,9 @@ class Averaging(ABC):
     @abstractmethod
     def enter(self, worker: Member) -> Any:
         """Register `worker` for the round whose work it starts now, and return that round."""
+
+    def leave(self, worker: Member) -> None:  # noqa: B027 (only an all-reduce with a barrier can do without a member)
+        """Stop waiting for `worker`, which is up but takes no further part."""
 
     def computes(self, worker: Member) -> None:  # noqa: B027 (most all-reduces do not overlap)
         """Record that `worker` has started the last gradient before it arrives.

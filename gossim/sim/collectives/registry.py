@@ -64,7 +64,8 @@ class AllReduces:
         allreduce = self.by_members.get(())
         if not isinstance(allreduce, MeanOfValues):
             self._require_exact_links()
-            allreduce = MeanOfValues(self.context, [worker for worker in self.workers if worker.takes_part])
+            members = [worker for worker in self.workers if worker.takes_part and not worker.finished]
+            allreduce = MeanOfValues(self.context, members)
             self.by_members[()] = allreduce
         return allreduce
 
@@ -85,3 +86,8 @@ class AllReduces:
         for group in list(self.by_members.values()):
             group.crashed(worker)
         self.groups.crashed(worker)
+
+    def finished(self, worker: Member) -> None:
+        """Remove a `worker` whose code has returned from every all-reduce."""
+        for group in list(self.by_members.values()):
+            group.leave(worker)

@@ -38,6 +38,8 @@ class MeanOfValues(AllReduceMean):
 
     Only the calls that match that of the longest-running member are averaged; see `gossim.sim.state.call_sites`. A
     worker that has made another call repeats it in the next round, or keeps its own value if that call will not recur.
+    A recovered worker also keeps its own value if the others leave the place of its call while it waits there, as they
+    do at the end of a warm-up.
     """
 
     def __init__(self, context: Context, members: Sequence[Member]):
@@ -46,6 +48,9 @@ class MeanOfValues(AllReduceMean):
         self._calls: dict[Member, MeanCall] = {}  # of the open round
         self._left_out: set[Member] = set()  # of the last round that has closed
         self._timeout_s = 0.0
+        self._recovered: dict[Member, simpy.Process] = {}  # the processes of the members that have failed before
+        if context.call_sites is not None:
+            context.call_sites.on_call = self._release_abandoned
         self._noticed = 0  # the tick at which the last failure is noticed
 
     def mean(self, worker: Member, call: MeanCall, timeout_s: float) -> Generator[simpy.Event, Any, int | None]:
@@ -59,7 +64,15 @@ class MeanOfValues(AllReduceMean):
             yield self.round.done
         while True:
             self._calls[worker] = call
-            mean: int = yield self.arrive(self.enter(worker), worker, self.context.program.copy(call.row))
+            process = self.context.clock.active_process
+            if call.call is not None and call.call.crashed_at >= 0 and process is not None:
+                self._recovered[worker] = process
+            try:
+                mean: int = yield self.arrive(self.enter(worker), worker, self.context.program.copy(call.row))
+            except simpy.Interrupt as interrupt:
+                if interrupt.cause is not self:  # a crash
+                    raise
+                return None
             if worker not in self._left_out:
                 del worker.drafts[mean]
                 return mean
@@ -77,7 +90,22 @@ class MeanOfValues(AllReduceMean):
             return True
         return sites.is_expected(call.call, [member.index for member in self.awaited])
 
+    def _release_abandoned(self) -> None:
+        """Let the recovered workers continue that wait at a place which the others have left for good."""
+        sites = self.context.call_sites
+        for worker, process in list(self._recovered.items()):
+            call = self._calls.get(worker)
+            members = [member.index for member in self.awaited]
+            if sites is None or call is None or call.call is None or not sites.is_abandoned(call.call, members):
+                continue
+            del self._recovered[worker], self._calls[worker]
+            self.context.program.rows.release(self.round.arrived.pop(worker))
+            worker.round = max(member.round for member in self.awaited)
+            process.interrupt(self)
+            self.leave(worker)
+
     def _close(self, round_: AllReduceRound) -> None:
+        self._recovered.clear()
         calls = self._matching_calls()
         for worker in [worker for worker in round_.arrived if worker not in calls]:
             self._left_out.add(worker)
@@ -114,6 +142,7 @@ class MeanOfValues(AllReduceMean):
 
     def crashed(self, worker: Member) -> None:
         self._calls.pop(worker, None)
+        self._recovered.pop(worker, None)
         self._left_out.discard(worker)
         if worker in self.awaited:
             del self.awaited[worker]

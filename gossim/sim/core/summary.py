@@ -62,6 +62,38 @@ class LinkLoad(NamedTuple):
     bytes_per_s: float
 
 
+class Discarded(NamedTuple):
+    """The updates that arrived, but were not used: messages, and contributions to an all-reduce.
+
+    Attributes:
+        updates: Their number.
+        used: The number of updates that were used.
+        never_counted: The workers that had updates discarded, and none used.
+    """
+
+    updates: int
+    used: int
+    never_counted: list[int]
+
+
+class Wait(NamedTuple):
+    """Workers that are blocked in the same way at the end of a run, and for longer than any worker was before.
+
+    Attributes:
+        workers: Names them, as in `workers 1, 2`.
+        since_s: The simulated time at which the first of them began to wait.
+        usual_s: The longest wait that any worker has completed, or the mean step of the slowest if that is longer.
+        awaited: What they wait for, as a phrase that starts with `for`, or an empty string if that is unknown.
+        place: The file and the line of the algorithm at which they wait, or an empty string.
+    """
+
+    workers: str
+    since_s: float
+    usual_s: float
+    awaited: str
+    place: str
+
+
 class Summary(NamedTuple):
     """Everything that the timing plane recorded for one task, except the probes. `World.summary` creates it.
 
@@ -81,6 +113,9 @@ class Summary(NamedTuple):
             also be empty if none of these links is overloaded.
         timeline: The recorded intervals, as one list per field of `Interval`.
         logs: What the nodes have logged, as the columns `time_s`, `worker`, `name` and `value`.
+        discarded: The updates that were not used, or None if there are none.
+        waits: The workers that are blocked for an unusually long time.
+        mistakes: Warnings about how the algorithm's code uses a worker.
     """
 
     duration_s: float
@@ -97,3 +132,6 @@ class Summary(NamedTuple):
     other_links: list[LinkLoad]
     timeline: dict[str, list[Any]]
     logs: dict[str, list[Any]]
+    discarded: Discarded | None
+    waits: list[Wait]
+    mistakes: list[str]

@@ -13,6 +13,9 @@ from .clock import Clock
 
 ActivityKind = Literal["computing", "waiting", "sending", "down", "message"]
 
+WAITS = ("waiting", "sending")
+"""The activities in which a worker is blocked by other nodes."""
+
 TIMELINE_INTERVALS = 20_000
 """The maximum number of intervals that are recorded for the first seed of each arm."""
 
@@ -90,23 +93,43 @@ class Timeline:
 
 
 class Activity:
-    """The current activity of one worker, and the ticks that it has spent on each kind."""
+    """The current activity of one worker, and the ticks that it has spent on each kind.
 
-    __slots__ = ("computing", "down", "kind", "sending", "since", "timeline", "waiting", "worker")
+    `entered` is the tick of the last call of `enter`. `longest_wait` is the longest time between two such calls in
+    which the worker waited for other nodes.
+    """
+
+    __slots__ = (
+        "computing",
+        "down",
+        "entered",
+        "kind",
+        "longest_wait",
+        "sending",
+        "since",
+        "timeline",
+        "waiting",
+        "worker",
+    )
 
     def __init__(self, timeline: Timeline, worker: int):
         self.timeline = timeline
         self.worker = worker
         self.kind: ActivityKind = "waiting"
         self.since = timeline.clock.now
+        self.entered = self.since
+        self.longest_wait = 0
         self.computing = self.waiting = self.sending = self.down = 0
 
     def enter(self, kind: ActivityKind) -> None:
         """Switch to the activity `kind`. While the timeline is being recorded, this always starts a new interval."""
         timeline = self.timeline
+        now = timeline.clock.now
+        if self.kind in WAITS and now - self.entered > self.longest_wait:
+            self.longest_wait = now - self.entered
+        self.entered = now
         if kind == self.kind and timeline.full:
             return
-        now = timeline.clock.now
         if now > self.since:
             setattr(self, self.kind, getattr(self, self.kind) + now - self.since)
             timeline.add(self.worker, self.kind, self.since, now)

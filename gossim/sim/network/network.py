@@ -70,6 +70,7 @@ class Network:
         self.add_noise: Callable[[Message], None] | None = None
         self.on_sent: Callable[[], None] | None = None
         self.on_lost: Callable[[Message], None] | None = None
+        self.on_idle: Callable[[], None] | None = None  # called when the last transfer has ended
         self.bytes_carried: float = 0  # bytes that have crossed their links
         self.messages_sent = self.messages_lost = 0
         self.alpha_lost: Any = 0
@@ -101,6 +102,11 @@ class Network:
         if sender not in self._latencies:
             self._latencies[sender] = section.of_worker(sender)
         return self._latencies[sender]
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether no message or request is on its way."""
+        return not self._transfers
 
     @property
     def changes(self) -> bool:
@@ -292,3 +298,5 @@ class Network:
         transfer.over = True
         del self._transfers[transfer]
         callback()
+        if self.on_idle and self.is_idle:
+            self.on_idle()

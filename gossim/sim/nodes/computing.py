@@ -171,10 +171,37 @@ class Computing(Recovering):
 
         Unless a computation is under way, the worker is recorded as waiting from now on.
         """
-        has_finished = self.step_plan is None and max(self.compute_span[1], self.busy_until) <= self.context.clock.now
-        if has_finished and self.activity.kind == "computing":
+        if self._is_idle() and self.up:
             self.activity.enter("waiting")
         return super().news()
+
+    def wait(self, seconds: float) -> simpy.Event:
+        """Return an event that occurs after `seconds`. Use `yield`, as in `yield computed | w.wait(0.1)`.
+
+        The worker is recorded as waiting, from now on or from the end of the computation that is under way.
+        """
+        clock = self.context.clock
+        pause = super().wait(seconds)
+        if clock.active_node() == self.index:  # a request handler does not hold up the worker
+            if self._is_idle():
+                self._begin_pause()
+            elif self.step_plan is None and self._computing_until() < clock.now + ticks(seconds):
+                clock.at_last(self._computing_until(), self._pause_if_computed)
+        return pause
+
+    def _computing_until(self) -> int:
+        return max(self.compute_span[1], self.busy_until)
+
+    def _is_idle(self) -> bool:
+        return self.step_plan is None and self._computing_until() <= self.context.clock.now
+
+    def _begin_pause(self) -> None:
+        if self.activity.kind != "waiting":  # consecutive pauses are one wait
+            self.activity.enter("waiting")
+
+    def _pause_if_computed(self) -> None:
+        if self.activity.kind == "computing" and self._is_idle():
+            self.activity.enter("waiting")
 
     def _end_of_gradient(self, share: float | None = None) -> int:
         """Return the tick at which the next gradient finishes, or other work that takes this `share` of its time.

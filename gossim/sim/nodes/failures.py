@@ -1,16 +1,17 @@
-"""Runs a worker's process, and stops and restarts it when the worker fails and recovers."""
+"""Runs a worker's process until it returns, and stops and restarts it when the worker fails and recovers."""
 
 from __future__ import annotations
 
 import heapq
 import math
 from collections.abc import Generator, Iterator
-from typing import Any
+from functools import partial
+from typing import Any, cast
 
 import simpy
 
 from ...cluster.faults import Outage, outages_of
-from ...errors import RunError, is_engine, place_of
+from ...errors import RunError
 from ...units import ticks
 from ..state.restarts import Restarts
 from .worker import Worker
@@ -35,12 +36,16 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
     """Stop and restart all workers at each outage. An outage during loading restarts the loading."""
     clock = restarts.clock
     outages = heapq.merge(*map(_outages, workers))
-    running = [clock.process_of(worker.index, _run_worker(worker)) for worker in workers]
+    for worker in workers:
+        _start_process(worker, _run_worker(worker))
     outage = next(outages, None)
     while outage:
         yield clock.until(max(clock.now, ticks(outage.down_s)))
-        for worker, process in zip(workers, running, strict=True):
-            process.interrupt()
+        workers[0].context.finished_workers = 0
+        for worker in workers:
+            if worker.running.is_alive:
+                worker.running.interrupt()
+            worker.finished = False
             worker.crash(permanently=False)
             worker.allreduces.crashed(worker)
         workers[0].allreduces.by_members.clear()
@@ -55,7 +60,7 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
         yield clock.until(ready)
         for worker in workers:
             worker.up = worker.takes_part = True
-        running = [clock.process_of(worker.index, _run_worker(worker)) for worker in workers]
+            _start_process(worker, _run_worker(worker))
         restarts.since = clock.now
 
 
@@ -64,16 +69,34 @@ def _start_worker(worker: Worker) -> None:
     outages = _outages(worker)
     first = next(outages, None)
     if first is None:
-        worker.running = context.clock.process_of(
-            worker.index, context.recipe.algorithm_of(worker.index).worker(worker)
-        )
+        _start_process(worker, context.recipe.algorithm_of(worker.index).worker(worker))
     else:
         context.clock.process(_run_with_outages(worker, first, outages))
 
 
+def _start_process(worker: Worker, code: Generator[simpy.Event, Any, None]) -> None:
+    worker.running = worker.context.clock.process_of(worker.index, code)
+    worker.running.callbacks.append(partial(_process_ended, worker, worker.crashed_at))
+
+
+def _process_ended(worker: Worker, crashed_at: int | None, process: simpy.Event) -> None:
+    """Let the others continue without a worker whose code has returned. `crashed_at` is its last crash before that."""
+    if not process.ok or not worker.up or worker.crashed_at != crashed_at or process is not worker.running:
+        return
+    context = worker.context
+    worker.finished = True
+    context.finished_workers += 1
+    worker.activity.enter("waiting")
+    worker.allreduces.finished(worker)
+    if context.awaited_round > worker.told_round:
+        for other in cast(list[Worker], worker.peers.workers):
+            other.skip_finished_senders()
+    context.on_worker_ended()
+
+
 def lose_worker(worker: Worker, permanently: bool = True) -> None:
-    """Crash a worker at the current instant."""
-    if worker.gone:
+    """Crash a worker at the current instant, unless it has finished."""
+    if worker.gone or worker.finished:
         return
     if worker.running.is_alive:
         worker.running.defused = True  # the interrupt need not be caught
@@ -82,6 +105,7 @@ def lose_worker(worker: Worker, permanently: bool = True) -> None:
         worker.context.stalls.mark(worker.index, is_down=True)
     worker.crash(permanently)
     worker.allreduces.crashed(worker)
+    worker.context.on_worker_ended()
 
 
 def _run_with_outages(
@@ -89,9 +113,11 @@ def _run_with_outages(
 ) -> Generator[simpy.Event, Any, None]:
     """Start the worker's process, and stop and restart it at its outages."""
     clock = worker.context.clock
-    worker.running = clock.process_of(worker.index, _run_worker(worker))
+    _start_process(worker, _run_worker(worker))
     while outage:
         yield clock.until(max(clock.now, ticks(outage.down_s)))
+        if worker.finished:
+            return
         lose_worker(worker, permanently=outage.up_s == math.inf)
         if worker.gone:
             if all(other.gone for other in worker.peers.workers):
@@ -105,7 +131,7 @@ def _run_with_outages(
         worker.up = True
         worker.returns = outage.parameters
         worker.activity.enter("waiting")
-        worker.running = clock.process_of(worker.index, _run_worker(worker))
+        _start_process(worker, _run_worker(worker))
         outage = next(later_outages, None)
 
 
@@ -119,14 +145,3 @@ def _run_worker(worker: Worker) -> Generator[simpy.Event, Any, None]:
         yield from algorithm.worker(worker)
     except simpy.Interrupt:
         """The worker crashed, so the local state of its process is lost."""
-
-
-def waiting_place(process: simpy.Process | None) -> str:
-    """Return the file and the line of the algorithm at which a process waits, or "" if it has ended."""
-    place = ""
-    generator: Any = process and process._generator
-    while getattr(generator, "gi_frame", None):
-        if not is_engine(generator.gi_frame):
-            place = place_of(generator.gi_frame)
-        generator = generator.gi_yieldfrom
-    return place

@@ -52,7 +52,7 @@ class Gossiping(WithGradients):
         """Exchange a value with the neighbours, and return Σ_j W_ij v_j. Use `yield from`.
 
         The worker waits for the message of each neighbour in this round, and then increments `round`. If a message is
-        lost or its sender is down, its weight goes to the worker's own value.
+        lost, or its sender is down or has finished, its weight goes to the worker's own value.
 
         Args:
             value: A vector, a scalar or a number.
@@ -75,7 +75,7 @@ class Gossiping(WithGradients):
             own_weight = self.context.topology.own_weight(self.index, self._round)
             self._tell_values(values, size_bytes, call)
             yield from self._wait_for_round(weights, timeout_s, is_exact=True)
-            if sites is not None and weights:
+            if (sites is not None or self.context.finished_workers) and weights:
                 yield from self._pause_if_isolated(weights, size_bytes or sum(map(self.size_of, values)))
             messages = self._take_gossip(weights)
             self.round += 1
@@ -91,13 +91,13 @@ class Gossiping(WithGradients):
         return tuple(results) if more else results[0]
 
     def _pause_if_isolated(self, senders: Collection[int], size_bytes: int) -> Generator[simpy.Event, Any, None]:
-        """Wait for the time of a message if all senders are down, and the last round has ended at this instant too.
+        """Wait for the time of a message if no sender is active, and the last round has ended at this instant too.
 
         A worker that only averages would otherwise keep simulated time from advancing.
         """
         clock = self.context.clock
         others = (self.peers.workers[sender] for sender in senders if sender != self.index)
-        if self._averaged_at == clock.now and not any(other.takes_part for other in others):
+        if self._averaged_at == clock.now and not any(other.takes_part and not other.finished for other in others):
             network = self.context.network
             latency_s = max(network.latency_s(sender, self.index) for sender in senders if sender != self.index)
             yield clock.wait(latency_s + size_bytes / network.rates(self.index).down)
@@ -110,6 +110,7 @@ class Gossiping(WithGradients):
         scalars = tuple([isinstance(value, Scalar) for value in values])
         if size_bytes is None:
             size_bytes = sum(map(self.size_of, values))
+        self.told_round = self._round
         for peer in self.neighbours():
             copies = tuple(map(context.program.copy, rows))
             message = Message(self.index, peer, copies, None, context.clock.now, self._round, None, call, self, scalars)
@@ -121,7 +122,7 @@ class Gossiping(WithGradients):
     def _arrive(self, message: Message) -> None:
         assert message.round is not None
         self.rounds.land(message.sender, message.round)
-        if not self.up or message.round < self._round:
+        if not self.up or self.finished or message.round < self._round:
             self.context.network.lose(message)
             return
         self._inbox.append(message)

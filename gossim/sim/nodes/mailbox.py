@@ -95,9 +95,17 @@ class Mailbox(Valued):
             self._news.succeed()
         return self._news
 
+    @property
+    def awaits_news(self) -> bool:
+        """Whether the last event that `news` returned has not occurred yet."""
+        return self._news is not None and not self._news.triggered
+
     def take_in(self, message: Message) -> None:
-        """Put an arriving message into the mailbox. It is lost if the node is down."""
-        if not self.up:
+        """Put an arriving message into the mailbox. It is lost if the node is down.
+
+        A worker that has finished keeps only the messages that carry weight.
+        """
+        if not self.up or (self.finished and message.alpha is None):
             self.context.network.lose(message)
         else:
             if self.mailbox:

@@ -24,6 +24,7 @@ class Messaging(Mailbox):
     """The part of a worker that sends rows, and the optional mixing weight α. No method takes simulated time."""
 
     activity: Activity
+    told_round = -1  # the round of the last message that it has sent as part of a round
     version = 0  # of the server parameters that the worker last loaded
 
     def __init__(self, context: Context, index: int, alpha: Any, peers: Peers):
@@ -101,6 +102,8 @@ class Messaging(Mailbox):
         """
         receiver: Any = self.peers.node(message.receiver)
         total_bytes = self._total_bytes(message, size_bytes)
+        if message.round is not None:
+            self.told_round = message.round
         if self.busy_until or self.context.may_miss_messages:
             self._post(message, total_bytes, receiver, receiver.take_in)
         else:  # the common case, in which that only passes the message on

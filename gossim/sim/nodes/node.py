@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Sequence
 from functools import cached_property
 from itertools import repeat
-from typing import Any, cast
+from typing import Any, Self, TypeVar, cast
 
 import numpy as np
 import simpy
@@ -18,6 +18,8 @@ from ..state.context import Context
 from ..state.protocols import Peers
 from ..vectors.values import Scalar, Vector, as_value
 from .byzantine import Corruption
+
+State = TypeVar("State")
 
 ROW_TYPES = (int, np.integer)
 """The types of a row. An algorithm may have kept its rows in an array."""
@@ -32,6 +34,7 @@ class Node:
     """
 
     up, gone = True, False  # gone: failed permanently
+    finished = False  # the algorithm's method `worker` has returned
     takes_part = True  # false while it is down or recovering
     crashed_at: int | None = None  # the tick of its last crash
     compressions = 0  # the number of random compressions so far
@@ -89,6 +92,19 @@ class Node:
     def handlers(self) -> dict[simpy.Process, None]:
         """The request handlers that are running."""
         return {}
+
+    @cached_property
+    def _states(self) -> dict[object, object]:
+        return {}
+
+    def state(self, kind: Callable[[Self], State]) -> State:
+        """Return the algorithm's state of this kind on this node. The first call creates it as `kind(node)`.
+
+        Request handlers can reach it, unlike the local variables of `worker`. It is lost when the node fails.
+        """
+        if kind not in self._states:
+            self._states[kind] = kind(self)
+        return cast(State, self._states[kind])
 
     def draft(self, row: int | Vector | None = None) -> int:
         """Allocate a scratch row and return it. Release it with `drop`.
@@ -218,6 +234,7 @@ class Node:
     def discard(self, message: Message) -> None:
         """Discard a message. Its content is counted as lost."""
         self.in_hand.pop(message, None)
+        self.context.updates.discard(message.sender)
         self.context.network.lose(message)
 
     def _total_bytes(self, message: Message, size_bytes: int | None = None) -> int:

@@ -53,8 +53,10 @@ class Recovering(Asking):
             context.network.lose(message)
         self.in_hand.clear()
         self.rounds.forget()
-        if self.asked is not None and not self.asked.triggered:
-            self.asked.succeed(None)
+        self._states.clear()
+        self._mixed_round = -1
+        if self.request is not None:
+            self.request.expire()
         context.network.crashed(self.index)
         if permanently:
             self._lose_weight()

@@ -59,13 +59,17 @@ class RoundLedger:
         if number >= self.number:
             self.heard.setdefault(number, set()).add(sender)
         if number == self.number and sender in self.awaited:
-            del self.awaited[sender]
-            if len(self.awaited) <= self.missing and self.arrival is not None and not self.arrival.triggered:
-                self.arrival.succeed()
+            self.skip(sender)
         if self.latest is not None:
             self.latest[sender] = max(number, self.latest.get(sender, -1))
             if self.advance is not None and not self.advance.triggered:
                 self.advance.succeed()
+
+    def skip(self, sender: int) -> None:
+        """Stop waiting for an awaited sender."""
+        del self.awaited[sender]
+        if len(self.awaited) <= self.missing and self.arrival is not None and not self.arrival.triggered:
+            self.arrival.succeed()
 
     def begin(self, number: int, senders: Iterable[int], missing: int = 0) -> None:
         """Start waiting for this round's messages from `senders`, except for the `missing` slowest."""

@@ -11,9 +11,16 @@ import simpy
 from ..network.message import Message
 from .messaging import Messaging
 
+REPEATED_ROUND = (
+    "`w.mix` was called twice in the same round, so it may return messages of the wrong call, or wait forever; "
+    "write `w.round += 1` after it"
+)
+
 
 class Rounds(Messaging):
     """The part of a worker that exchanges messages with its neighbours in rounds. The algorithm increments `round`."""
+
+    _mixed_round = -1  # the round of its last call of `mix`
 
     def tell(self, *rows: int, size_bytes: int | None = None) -> None:
         """Send copies of rows to all neighbours, as messages of the current round.
@@ -56,7 +63,7 @@ class Rounds(Messaging):
         is_exact: bool = False,
     ) -> Generator[simpy.Event, Any, None]:
         self.activity.enter("waiting")
-        self.rounds.begin(self._round - overlap, senders, missing)
+        self._begin_round(self._round - overlap, senders, missing)
         if self.rounds.awaited:
             yield from self._wait_for_awaited(timeout_s, is_exact)
         if overlap or missing:
@@ -68,7 +75,23 @@ class Rounds(Messaging):
 
         Collect the messages with `gathered`.
         """
-        self.rounds.begin(self.round, senders)
+        self._begin_round(self.round, senders)
+
+    def _begin_round(self, number: int, senders: Iterable[int], missing: int = 0) -> None:
+        context = self.context
+        self.rounds.begin(number, senders, missing)
+        if number > context.awaited_round:
+            context.awaited_round = number
+        if context.finished_workers:
+            self.skip_finished_senders()
+
+    def skip_finished_senders(self) -> None:
+        """Stop waiting for the senders that have finished without sending a message for the awaited round."""
+        rounds = self.rounds
+        for sender in list(rounds.awaited):
+            other = cast(Rounds, self.peers.node(sender))
+            if other.finished and other.told_round < rounds.number:
+                rounds.skip(sender)
 
     def gathered(self, wait: bool, timeout_s: float | None = None) -> Generator[simpy.Event, Any, list[Message] | None]:
         """Return what is in the mailbox, like `gather`, if all expected messages have arrived. Use `yield from`.
@@ -109,6 +132,9 @@ class Rounds(Messaging):
         Returns:
             A pair `(W_ij, message)` for each sender j, sorted by sender.
         """
+        if self._round == self._mixed_round:
+            self.context.mistakes[REPEATED_ROUND] = None
+        self._mixed_round = self._round
         weights = self.weights() if weights is None else weights
         may_repeat = self.context.may_miss_messages
         taken: list[Message] = []

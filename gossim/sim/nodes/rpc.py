@@ -65,7 +65,7 @@ def _is_handler(kind: type, name: str) -> bool:
 class Asking(Rounds):
     """The part of a worker that sends requests to other nodes and waits for their replies."""
 
-    asked: simpy.Event | None = None
+    request: Request | None = None  # the last one that it has sent
 
     def ask(
         self,
@@ -111,16 +111,16 @@ class Asking(Rounds):
         if not meanwhile:
             self.activity.enter("waiting")
         answer = handler_for(self.context.algorithm, question)
-        asked = _Request(self, cast(Node, self.peers.node(peer)), answer, reliable, by_lot)
-        self.asked = asked.answered
+        asked = Request(self, cast(Node, self.peers.node(peer)), answer, reliable, by_lot)
+        self.request = asked
         network = self.context.network
         rows = [rows] if isinstance(rows, Value) else rows
         if rows:
             message = self.pack(peer, *rows, version=version, note=note)
             size = self._total_bytes(message) if size_bytes is None else size_bytes
-            self.transmit(message, size, asked.reach, reliable)
+            self.transmit(message, size, asked.reach, reliable, asked.close)
         else:
-            network.transfer(self.index, peer, 0, lambda: asked.reach(None), reliable=reliable)
+            network.transfer(self.index, peer, 0, lambda: asked.reach(None), asked.close, reliable)
         if timeout_s is not None:
             self.context.clock.at_deadline(timeout_s, asked.expire)
         return asked.answered
@@ -154,10 +154,16 @@ class Asking(Rounds):
         return self.ask(peer, "give_half", timeout_s=timeout_s)
 
 
-class _Request:
-    """A request from one node to another, and its reply."""
+class Request:
+    """A request from one node to another, and its reply.
 
-    __slots__ = ("answer", "answered", "asker", "by_lot", "node", "reliable", "sent")
+    Attributes:
+        answered: The event that the reply has arrived, or that the asker has stopped waiting for it.
+        is_open: Whether a reply may still arrive, even if it is late.
+        received: The reply, once it has arrived.
+    """
+
+    __slots__ = ("answer", "answered", "asker", "by_lot", "is_open", "node", "received", "reliable", "sent")
 
     def __init__(self, asker: Asking, node: Node, answer: Answer, reliable: bool, by_lot: bool):
         self.asker = asker
@@ -167,6 +173,8 @@ class _Request:
         self.by_lot = by_lot
         self.sent = asker.context.clock.now
         self.answered = asker.context.clock.event()
+        self.is_open = True
+        self.received: Message | None = None
 
     def reach(self, message: Message | None) -> None:
         """Deliver the request. With `by_lot`, simultaneous requests are served in random order."""
@@ -204,6 +212,8 @@ class _Request:
 
     def arrive(self, answer: Message) -> None:
         """Deliver the reply to the requester."""
+        self.close()
+        self.received = answer
         if self.answered.triggered and self.reliable:
             self.asker.context.network.lose(answer)
         elif self.answered.triggered:
@@ -214,8 +224,13 @@ class _Request:
 
     def fail(self) -> None:
         """Handle a request that will get no reply. Only the sender of a reliable request is notified."""
+        self.close()
         if self.reliable:
             self.expire()
+
+    def close(self) -> None:
+        """Record that nothing of this request is on its way any more."""
+        self.is_open = False
 
     def expire(self) -> None:
         """Stop waiting for the reply."""

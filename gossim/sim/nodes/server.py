@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable
-from typing import Any, TypeVar, cast
+from typing import Any
+
+import simpy
 
 from ...errors import RunError
 from ...formatting import format_workers
@@ -14,8 +16,6 @@ from ..state.context import Context
 from ..state.protocols import Peers
 from ..vectors.values import Value, Vector, as_factor, as_vector
 from .mailbox import Mailbox
-
-State = TypeVar("State")
 
 
 class Server(Mailbox):
@@ -49,18 +49,24 @@ class Server(Mailbox):
         self._gradient_s: dict[int, float] = {}
         self._pending_replies: list[Callable[[], None]] = []
         self._named_rows: dict[str, int] = {}
-        self._states: dict[object, object] = {}
         self._held: dict[int, dict[int, Message]] = {}
         self._contributors: list[int] = []  # the senders of collected gradients that count as steps
         self._waiting: dict[int, Callable[[], None]] = {}
         self._missing: set[int] = set()
+        self._serving: simpy.Process | None = None
 
     def start(self) -> None:
         """Start the algorithm's `serve`, if it has one."""
         serve: Any = getattr(self.context.algorithm, "serve", None)
         self.has_process = inspect.isgeneratorfunction(serve) and len(inspect.signature(serve).parameters) == 1
         if self.has_process:
-            self.context.clock.process(serve(self))
+            self._serving = self.context.clock.process(serve(self))
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether nothing runs on the server until a message arrives."""
+        serving = self._serving
+        return not self.handlers and (serving is None or not serving.is_alive or serving.target is self._news)
 
     def step(self, gradient: Vector, scale: float = 1.0) -> None:
         """Take one step of the scenario's optimizer, with a vector as the gradient. `scale` multiplies the rate."""
@@ -112,12 +118,6 @@ class Server(Mailbox):
         if name not in self._named_rows:
             self._named_rows[name] = self.draft()
         return self._named_rows[name]
-
-    def state(self, kind: Callable[[Server], State]) -> State:
-        """Return the algorithm's persistent state of this kind. The first call creates it as `kind(server)`."""
-        if kind not in self._states:
-            self._states[kind] = kind(self)
-        return cast(State, self._states[kind])
 
     def hold(
         self,

@@ -113,10 +113,7 @@ class Valued(Node):
         self._keep_own("learning_rate", rate)
 
     def wait(self, seconds: float) -> simpy.Event:
-        """Return an event that occurs after `seconds`. Use `yield`, as in `yield computed | w.wait(0.1)`.
-
-        This does not change the activity that the timeline records for a worker.
-        """
+        """Return an event that occurs after `seconds`. Use `yield`."""
         return self.context.clock.wait(seconds)
 
     def read(self, value: Any, *more: Any) -> Generator[simpy.Event, Any, Any]:

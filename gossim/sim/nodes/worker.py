@@ -102,8 +102,8 @@ class Worker(Gossiping):
     ) -> Generator[simpy.Event, Any, Any]:
         """Return the mean of a vector or a scalar over all workers, by an all-reduce. Use `yield from`.
 
-        It waits for every worker that is up, and leaves out those that have failed. A recovering worker joins when the
-        others reach the same call. Lost messages are retransmitted.
+        It waits for every worker that is up, and leaves out those that have failed or finished. A recovering worker
+        joins when the others reach the same call. Lost messages are retransmitted.
 
         Args:
             value: A vector, a scalar or a number. The mean of a number is a scalar.
@@ -131,7 +131,7 @@ class Worker(Gossiping):
         finally:
             self.is_at_barrier = False
         lease = own if mean is None else self.context.leases.adopt(mean)
-        if sites is not None:
+        if sites is not None or self.context.finished_workers:
             yield from self._pause_if_isolated(range(self.workers), call.size_bytes)
         pairs = zip((lease, *call.more), scalars, strict=True)
         means = [(Scalar if is_scalar else Vector).stored_in(each) for each, is_scalar in pairs]

@@ -25,6 +25,7 @@ from .protocols import DistributedAlgorithm
 from .recipe import Recipe
 from .restarts import Restarts
 from .step_count import Steps
+from .updates import Updates
 
 
 class Context:
@@ -107,6 +108,11 @@ class Context:
             else None
         )
         self.stalls: Stalls | None = None
+        self.updates = Updates()
+        self.mistakes: dict[str, None] = {}  # warnings about the algorithm's code, as an ordered set
+        self.finished_workers = 0
+        self.on_worker_ended: Callable[[], None] = lambda: None  # called when one finishes or fails
+        self.awaited_round = -1  # the latest round for whose messages a worker has waited
         self.watches = Watches(self.clock)
         self.ties = Ties(seed)
         self.turns = Turns(self.clock, self.ties)

@@ -83,6 +83,7 @@ class Peer(Answering, Protocol):
 
     up: bool
     gone: bool
+    finished: bool
     alpha: Any
     version: int
     is_at_barrier: bool

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from gossim.analysis.consensus_notes import weight_notes
+from gossim.analysis.consensus_notes import weight_note
 from support.runs import results_with
 from support.scenarios import scenario
 
@@ -24,8 +24,11 @@ def test_each_arm_gets_the_sentence_that_its_sums_support():
         for time_s, (held, lost) in enumerate(pairs)
     ]
     arms = {arm: {"algorithm": {"name": "sgd"}} for arm in sums}
-    kept, leaky, wrong, undefined = weight_notes(results_with(scenario(arms=arms), [], probes=probes))
-    assert kept.endswith("stayed 1 at every probe of kept (largest error 2.2e-16).")
-    assert "fell from 1 to 1 − 9.5e-07 in leaky (" in leaky
-    assert wrong.endswith("differed from 1 by up to 0.25 in wrong.")
-    assert undefined == "Σα was not a finite number at some probes of nan."
+    runs = [{"arm": arm, "seed": 0, "status": "complete"} for arm in sums]
+    results = results_with(scenario(arms=arms), runs, probes=probes)
+    assert weight_note(results).endswith("stayed 1 at every probe of kept (largest error 2.2e-16).")
+    found = results.diagnosis().set_index("arm")["text"]
+    assert list(found.index) == ["leaky", "wrong", "nan"]
+    assert found["leaky"].endswith("fell from 1 to 1 − 9.5e-07")
+    assert found["wrong"].endswith("differed from 1 by up to 0.25")
+    assert found["nan"] == "Σα was not a finite number at some probes"

@@ -1,0 +1,197 @@
+"""Diagnose a run from its tables and its manifest: what went wrong in each arm, whatever its algorithm."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping
+from typing import Any, Literal, NamedTuple
+
+import numpy as np
+import pandas as pd
+
+from ..formatting import format_seconds, format_workers
+from ..scenario.arm import Arm
+from ..scenario.warnings import log_warnings
+from ..tables.run_data import RunData
+from .consensus_notes import ROUNDING_ERROR, weight_totals
+
+STALLED_FACTOR = 10
+"""A worker has stalled if its last wait is this many times as long as any earlier wait, and as the slowest step."""
+
+DISCARDED_SHARE = 0.01
+"""The share of all updates from which discarded ones are reported."""
+
+GROWTH_FACTOR = 20
+"""The consensus distance diverges if it ends this many times above its peak in the first third of the run.
+
+Workers that drift apart at a constant speed, as they may without communication, stay below a factor of 3.
+"""
+
+LATE_GROWTH_FACTOR = 1.5
+"""It must also end this many times above its peak in the first three quarters. One that has levelled off does not."""
+
+ROUNDED_DISTANCE = 1e-4
+"""A consensus distance up to this may consist of rounding errors, which grow by any factor."""
+
+Kind = Literal["failed", "diverged", "stalled", "growing_distance", "discarded_updates", "lost_weight", "wrong_weight"]
+
+ERRORS = ("failed", "diverged")
+"""The kinds that a run also raises as errors."""
+
+
+class Symptom(NamedTuple):
+    """What is wrong in one task. `label` says it in a few words, and `text` in full."""
+
+    kind: Kind
+    label: str
+    text: str
+
+
+class Finding(NamedTuple):
+    """What is wrong in the `seeds` of an arm. `label` and `text` describe the first of them."""
+
+    arm: str
+    kind: Kind
+    seeds: tuple[int, ...]
+    label: str
+    text: str
+
+    @property
+    def sentence(self) -> str:
+        return f"{self.arm}: {self.text}."
+
+
+def diagnose(results: RunData) -> list[Finding]:
+    """Return the findings, in the order of the arms. A healthy run has none."""
+    weights = weight_totals(results).to_dict("index")
+    growing = _growing_distances(results)
+    by_arm: dict[str, dict[Kind, dict[int, Symptom]]] = {arm: {} for arm in results.scenario.arms}
+    ends_s = _ends_s(results)
+    for entry in sorted(results.manifest["runs"], key=lambda entry: entry["seed"]):
+        task = entry["arm"], entry["seed"]
+        symptoms = [
+            *_error(entry),
+            *_stalled(entry, ends_s.get(task, 0.0)),
+            *([growing[task]] if task in growing else []),
+            *_discarded(entry, results.scenario.arms[entry["arm"]]),
+            *(_weight(weights[task]) if task in weights else []),
+        ]
+        for symptom in symptoms:
+            by_arm[entry["arm"]].setdefault(symptom.kind, {})[entry["seed"]] = symptom
+    repeats = results.scenario.repeats
+    return [_finding(arm, by_seed, repeats) for arm, kinds in by_arm.items() for by_seed in kinds.values()]
+
+
+def labels_by_arm(findings: list[Finding]) -> dict[str, str]:
+    """Return the labels of each arm's findings as one phrase."""
+    labels: dict[str, list[str]] = {}
+    for finding in findings:
+        labels.setdefault(finding.arm, []).append(finding.label)
+    return {arm: ", ".join(phrases) for arm, phrases in labels.items()}
+
+
+def unraised(results: RunData) -> list[Finding]:
+    """Return the findings that the run has not raised as errors."""
+    return [finding for finding in diagnose(results) if finding.kind not in ERRORS]
+
+
+def log_diagnosis(results: RunData, prefix: str = "") -> None:
+    """Log the findings as warnings, except those that the run raises as errors."""
+    log_warnings([f"{prefix}arm '{finding.arm}': {finding.text}" for finding in unraised(results)])
+
+
+def _finding(arm: str, by_seed: dict[int, Symptom], repeats: int) -> Finding:
+    seed, (kind, label, text) = next(iter(by_seed.items()))
+    if repeats > 1:
+        text += f" (seed {seed}; found in {len(by_seed)} of {repeats} seeds)"
+    if len(by_seed) < repeats:
+        label += f" in {len(by_seed)} of {repeats} seeds"
+    return Finding(arm, kind, tuple(by_seed), label, text)
+
+
+def _ends_s(results: RunData) -> dict[Any, float]:
+    """Return the time of each task's last probe."""
+    pieces = results.pieces("probes", ["arm", "seed", "time_s"])
+    last = pd.concat(piece.groupby(["arm", "seed"])["time_s"].max() for piece in pieces)
+    ends_s: dict[Any, float] = last.groupby(level=[0, 1]).max().to_dict()
+    return ends_s
+
+
+def _error(entry: Mapping[str, Any]) -> Iterator[Symptom]:
+    status = entry["status"]
+    if status in ERRORS:
+        error = (entry.get("error") or status).removeprefix(f"arm '{entry['arm']}', seed {entry['seed']}: ")
+        yield Symptom(status, status, error)
+
+
+def _stalled(entry: Mapping[str, Any], end_s: float) -> Iterator[Symptom]:
+    """Name the workers that were blocked at the end of a task, and what they waited for."""
+    waits = [wait for wait in entry.get("waits", ()) if end_s - wait["since_s"] > STALLED_FACTOR * wait["usual_s"]]
+    clauses = []
+    for wait in waits:
+        place = wait["place"] and f"at {wait['place']}"
+        waiting = " ".join(filter(None, ["waiting", wait["awaited"], place and f"({place})"]))
+        clauses.append(f"{wait['workers']} made no progress from {format_seconds(wait['since_s'])} on, {waiting}")
+    if clauses:
+        label = f"{waits[0]['workers'] if len(waits) == 1 else 'workers'} stalled"
+        yield Symptom("stalled", label, "; ".join(clauses))
+
+
+def _growing_distances(results: RunData) -> dict[Any, Symptom]:
+    """Return the symptom of each task whose consensus distance grows much faster than by drift."""
+    symptoms = {}
+    pieces = results.pieces("probes", ["arm", "seed", "time_s", "consensus_distance"])
+    apart = pd.concat(piece[piece["consensus_distance"] > 0] for piece in pieces)
+    for task, probes in apart.groupby(["arm", "seed"]):
+        time_s = probes["time_s"].to_numpy()
+        distances = probes["consensus_distance"].to_numpy()
+        elapsed = (time_s - time_s[0]) / (time_s[-1] - time_s[0] or math.inf)
+        early = int(np.argmax(distances[elapsed <= 1 / 3]))
+        has_grown = distances[-1] > max(ROUNDED_DISTANCE, GROWTH_FACTOR * distances[early])
+        if has_grown and distances[-1] > LATE_GROWTH_FACTOR * distances[elapsed <= 3 / 4].max():
+            first, last = (f"{distances[at]:.3g} at {format_seconds(time_s[at])}" for at in (early, -1))
+            text = f"the consensus distance grows without bound, from {first} to {last}"
+            symptoms[task] = Symptom("growing_distance", "consensus distance grows", text)
+    return symptoms
+
+
+def _discarded(entry: Mapping[str, Any], arm: Arm) -> Iterator[Symptom]:
+    """Report discarded updates. If the algorithm is meant to drop some, only the loss of a worker's data counts."""
+    counts = entry.get("discarded")
+    if not counts:
+        return
+    total = counts["updates"] + counts["used"]
+    share = counts["updates"] / total
+    never = counts["never_counted"]
+    if arm.algorithm.discards_by_design():
+        is_reported = bool(never) and not arm.is_iid
+    else:
+        is_reported = bool(never) or share >= DISCARDED_SHARE
+    if is_reported:
+        text = f"{counts['updates']:,} of {total:,} updates arrived but were discarded"
+        if getattr(arm.algorithm, "timeout_s", None) is not None:
+            text += ", for example because they came after timeout_s"
+        if never:
+            text += f"; no update of {format_workers(never)} ever counted"
+        yield Symptom("discarded_updates", f"{_percent(share)} of updates discarded", text)
+
+
+def _weight(totals: Mapping[Any, float]) -> Iterator[Symptom]:
+    """Report mixing weight that was lost, and a sum of the weights that is wrong."""
+    lost = totals["alpha_lost"]
+    if totals["error"] == math.inf:
+        yield Symptom("wrong_weight", "Σα is not finite", "Σα was not a finite number at some probes")
+    elif totals["error"] > ROUNDING_ERROR:
+        text = f"Σα, including weight in flight and lost weight, differed from 1 by up to {totals['error']:.2g}"
+        yield Symptom("wrong_weight", "Σα is not 1", text)
+    elif lost > 0:
+        remaining = f"1 − {lost:.2g}" if lost < 0.001 else f"{totals['alpha_sum']:.3g}"
+        text = f"mixing weight was lost with messages or failed workers, so Σα fell from 1 to {remaining}"
+        yield Symptom("lost_weight", f"{_percent(lost)} of the weight lost", text)
+
+
+def _percent(share: float) -> str:
+    """Format a share between 0 and 1, without rounding it to none or all."""
+    if share < 0.01:
+        return "under 1%"
+    return "over 99%" if 0.99 < share < 1 else f"{share:.0%}"

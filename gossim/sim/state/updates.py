@@ -1,0 +1,36 @@
+"""Count the updates that arrived at another node or at an all-reduce, but were not used."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Mapping
+
+from ..core.summary import Discarded
+from ..network.traffic import Direction, Exchange
+
+
+class Updates:
+    """The discarded messages and contributions of each node, and the contributions that an all-reduce has used."""
+
+    def __init__(self) -> None:
+        self._discarded: Counter[int] = Counter()
+        self._averaged = 0
+        self._contributors: set[int] = set()
+
+    def discard(self, sender: int) -> None:
+        """Record that an update of this node has arrived, but is not used."""
+        self._discarded[sender] += 1
+
+    def average(self, workers: Collection[int]) -> None:
+        """Record that an all-reduce has used the contributions of these workers."""
+        self._averaged += len(workers)
+        self._contributors.update(workers)
+
+    def summary(self, exchanges: Mapping[Direction, Exchange], workers: int) -> Discarded | None:
+        """Return the totals, given the counters of messages, or None if nothing was discarded."""
+        if not self._discarded:
+            return None
+        counted = self._contributors | {sender for (sender, _), exchange in exchanges.items() if exchange.merged}
+        never = sorted(sender for sender in self._discarded if sender < workers and sender not in counted)
+        used = self._averaged + sum(exchange.merged for exchange in exchanges.values())
+        return Discarded(self._discarded.total(), used, never)
