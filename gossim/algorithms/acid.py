@@ -14,6 +14,7 @@ from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange
 from ._families import unfit_in_pairs
+from ._pairs import PairAverage
 
 
 @declare(Capability.FAST)
@@ -42,8 +43,7 @@ class ACiD(Compressing):
     resistance of an edge, and L is the graph Laplacian weighted by the exchange rates. `eta` overrides η. With η = 0,
     the algorithm is `adpsgd` with different exchange times.
 
-    As in `adpsgd`, each worker of a pair updates when the other's x arrives, and both use the values that were sent.
-    Probes record x as of the last event.
+    Requests that cross and replies that are late are handled as in `adpsgd`. Probes record x as of the last event.
 
     Invariant: exchanges preserve Σ (x_m + x̃_m), including messages in flight. With one worker, this is plain SGD.
     Cost per step: `exchanges_per_gradient` parameter vectors in each direction.
@@ -88,27 +88,19 @@ class ACiD(Compressing):
 
     def exchange_with(self, w: Worker, peer: int, computed: Any) -> Process:
         """Exchange parameters with `peer` while a gradient is being computed."""
+        pair = w.state(PairAverage)
+        pair.settle(self.move)
+        if pair.is_open:
+            return
         w.flow()
-        exchange = ParameterExchange(w, self)
-        sent = exchange.brought()
-        size_bytes = exchange.size_bytes
-        exchange.end()
-        asked = w.ask(peer, "exchange", [sent], self.timeout_s, by_lot=False, meanwhile=True, size_bytes=size_bytes)
-        answer = yield from w.answered(asked, computed)
-        if answer:
-            self.move(w, answer, sent)
-        for late in w.receive():
-            w.discard(late)
-        w.drop(sent)
+        asked = pair.ask(peer, "exchange", ParameterExchange(w, self), self.timeout_s, meanwhile=True)
+        yield from w.answered(asked, computed)
+        pair.settle(self.move)
 
     def exchange(self, other: Worker, message: Message, reply: Reply) -> None:
         """Handle a request on the neighbour: reply with its x, then update it."""
         other.flow()
-        exchange = ParameterExchange(other, self)
-        (sent,) = exchange.sent(other.row)
-        reply(sent, size_bytes=exchange.size_bytes)
-        self.move(other, message, sent)
-        exchange.end()
+        other.state(PairAverage).answer(message, reply, ParameterExchange(other, self), self.move)
 
     def move(self, w: Worker, message: Message, sent: int) -> None:
         """Update x ← x + ½d, x̃ ← x̃ + α̃d, where d is the received x minus the sent x in row `sent`."""

@@ -12,6 +12,7 @@ from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, unfit_in_pairs
+from ._pairs import PairAverage
 
 
 @declare(Capability.FAST)
@@ -29,14 +30,16 @@ class ADPSGD(BetweenExchanges, Compressing):
         x_i ← x_i − η g
 
     The neighbour replies immediately, even while it computes, so there is no deadlock. It moves halfway towards x_i
-    when the request arrives. Worker i adds (x_j − x_i)/2 when the reply arrives, using both values as they were sent.
-    This preserves the sum even if x_i changes in between. Simultaneous requests are served in the order in which they
-    were sent, and each preserves the mean.
+    when the request arrives. Worker i adds (x_j − x_i)/2 when the reply arrives, using both values as they were sent. A
+    neighbour that is waiting for a reply itself has already promised half of its x, and shares only the other half. Two
+    workers that ask each other thus average once.
 
-    `timeout_s` limits the wait for the reply. If the reply is late or lost, only the neighbour is updated. With
-    `local_steps` H, a worker sends a request in every H-th step, but replies at any time.
+    After `timeout_s`, a worker continues without the reply, and applies it when it arrives. It sends no further request
+    until then, or until a message of the exchange is lost. With `local_steps` H, a worker sends a request in every H-th
+    step, but replies at any time. If the workers start at different points, the first request follows the first step.
 
-    Invariant: averaging preserves the mean of all x_m, including messages in flight.
+    Invariant: averaging preserves the mean of all x_m, including messages in flight. If a reply is lost, only the
+    neighbour is updated.
     Cost per step: one parameter vector in each direction.
     Evidence: independent implementation read. facebookresearch/stochastic_gradient_push (e682064) also averages pairs
     with weight ½ and applies the stale gradient to the averaged parameters.
@@ -57,40 +60,38 @@ class ADPSGD(BetweenExchanges, Compressing):
 
     def worker(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)
+        pair = w.state(PairAverage)
+        settings = w.context.settings
+        # A neighbour can update x between two steps. They can be planned together only in a timing-only run, and only
+        # if messages take time, because the order within an instant affects their staleness.
+        can_plan = not w.context.with_gradients and settings.network and settings.network.is_bandwidth_limited
+        starts_differ = settings.problem is not None and settings.problem.starts_differ
         while True:
-            # A neighbour can update x between two steps. They can be planned together only in a timing-only run, and
-            # only if messages take time, because the order within an instant affects their staleness.
-            network = w.context.settings.network
-            can_plan = not w.context.with_gradients and network is not None and network.is_bandwidth_limited
             if can_plan:
                 yield from w.local_steps(self.local_steps - 1)
             for _ in range(0 if can_plan else self.local_steps - 1):
                 gradient = w.gradient()
                 yield w.compute()
                 w.step(gradient)
+            pair.settle(self.move)
             peer = w.random_peer(self.exchanges_of(w))
-            if peer is None:
+            if peer is None or pair.is_open or (starts_differ and not w.steps):
                 gradient = w.gradient()
                 yield w.compute()
             else:
-                sent = exchange.brought()
-                asked = w.ask(peer, "average", [sent], self.timeout_s, by_lot=False, size_bytes=exchange.size_bytes)
+                asked = pair.ask(peer, "average", exchange, self.timeout_s)
                 gradient = w.gradient()
                 computed = w.compute()
-                answer = yield from w.answered(asked, computed)
-                if answer:
-                    w.combine(w.row, (1.0, w.row), (0.5, answer.row), (-0.5, sent))
-                    w.use_up(answer)
-                w.drop(sent)
+                yield from w.answered(asked, computed)
+                pair.settle(self.move)
                 yield computed
-            for late in w.receive():
-                w.discard(late)
             w.step(gradient)
 
     def average(self, other: Worker, message: Message, reply: Reply) -> None:
         """Handle a request on the neighbour: reply with its x, then move it halfway towards the sender's."""
-        exchange = ParameterExchange(other, self)
-        reply(*exchange.sent(other.row), size_bytes=exchange.size_bytes)
-        exchange.average(other.row, [(0.5, message)])
-        exchange.end()
-        other.use_up(message)
+        other.state(PairAverage).answer(message, reply, ParameterExchange(other, self), self.move)
+
+    def move(self, w: Worker, message: Message, sent: int) -> None:
+        """Update x ← x + ½d, where d is the received x minus the sent x in row `sent`."""
+        w.combine(w.row, (1.0, w.row), (0.5, message.row), (-0.5, sent))
+        w.use_up(message)
