@@ -29,10 +29,17 @@ OPTIMIZER_ON_SERVER = "runs the optimizer on its server"
 
 WAITS_FOR_ALL = "starts before the participants are known, so it cannot be combined with faults, timeout_s or backup"
 
+TOLERATE_FAILURES = "gosgd_push, and adpsgd or dpsgd with a timeout_s, continue without failed workers"
+
+
+def may_fail(settings: Settings) -> bool:
+    """Return whether a worker may have to continue without another one."""
+    return settings.workers > 1 and bool(settings.faults)
+
 
 def may_lose_answers(settings: Settings) -> bool:
     """Return whether a worker may wait for a message that never arrives."""
-    return settings.loses_messages or (settings.workers > 1 and bool(settings.faults))
+    return settings.loses_messages or may_fail(settings)
 
 
 def unfit_in_pairs(settings: Settings, timeout_s: float | None, static: bool = False) -> str | None:
@@ -54,6 +61,14 @@ def unfit_to_store_copies(settings: Settings) -> str | None:
         rule = "changes from round to round, but a worker stores the parameters of fixed neighbours"
         return f"the topology '{settings.topology.name}' {rule}"
     return settings.topology.unfit_to_average()
+
+
+def stored_copy_cautions(settings: Settings) -> list[str]:
+    """Return the warnings for workers that average with stored copies of their neighbours' parameters."""
+    if not may_fail(settings):
+        return []
+    effect = "the last copy of a failed neighbour keeps its weight, which holds the others near that point"
+    return [f"{effect} for as long as it is down; {TOLERATE_FAILURES}"]
 
 
 @declare(Capability.STANDARD_COLLECTIVE)
@@ -256,12 +271,18 @@ class InRounds(Compressing):
         return self.unfit_topology(settings)
 
     def cautions(self, settings: Settings) -> list[str]:
-        if not settings.loses_messages:
-            return []
-        effect = "rounds go on after a lost message, so averaging no longer preserves the mean"
-        if self.weighted:
-            effect += ", and the lost weight makes the steps η/w grow without bound"
-        return [f"{effect}; network.resend prevents this"]
+        cautions = []
+        if settings.loses_messages:
+            effect = "rounds go on after a lost message, so averaging no longer preserves the mean"
+            if self.weighted:
+                effect += ", and the lost weight makes the steps η/w grow without bound"
+            cautions.append(f"{effect}; network.resend prevents this")
+        if self.weighted and may_fail(settings):
+            cautions.append(
+                "weight that is sent to a failed worker is lost, which makes the steps η/w grow until training "
+                f"diverges; {TOLERATE_FAILURES}"
+            )
+        return cautions
 
     def unfit_topology(self, settings: Settings) -> str | None:
         return settings.topology.unfit_to_average(self.undirected)

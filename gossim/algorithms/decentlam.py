@@ -3,6 +3,7 @@ from __future__ import annotations
 from typing import Literal
 
 from ..schema.fields import Fraction01
+from ..settings import Settings
 from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
 from ._base import Process
@@ -17,7 +18,7 @@ class DecentLaM(BetweenExchanges, InRounds):
         algorithm: {name: decentlam, beta: 0.9}
 
     Use it for gossip with momentum, where the bias of ordinary momentum matters, as with large batches; it has its own
-    momentum, so give the optimizer none.
+    momentum, so give the optimizer none, and it can diverge on a directed or changing graph.
 
     With β = `beta`, and m = 0 initially:
 
@@ -39,6 +40,17 @@ class DecentLaM(BetweenExchanges, InRounds):
 
     name: Literal["decentlam"] = "decentlam"
     beta: Fraction01 = 0.9
+
+    def cautions(self, settings: Settings) -> list[str]:
+        cautions = super().cautions(settings)
+        topology = settings.topology
+        if self.beta and settings.workers > 1 and (topology.is_directed or not topology.is_static):
+            graph = "is directed" if topology.is_directed else "changes from round to round"
+            cautions.append(
+                f"its momentum includes the averaging step, which can make the workers diverge at any learning rate "
+                f"because the topology '{topology.name}' {graph}; use a fixed undirected graph, or qg_dsgdm"
+            )
+        return cautions
 
     def worker(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)

@@ -14,7 +14,7 @@ from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
 from ..sim.vectors.values import Vector
 from ._base import Process
-from ._families import BetweenExchanges, unfit_to_store_copies
+from ._families import BetweenExchanges, stored_copy_cautions, unfit_to_store_copies
 
 
 @declare(Capability.FAST)
@@ -73,11 +73,12 @@ class EventTriggered(BetweenExchanges):
         return unfit_to_store_copies(settings)
 
     def cautions(self, settings: Settings) -> list[str]:
-        if not settings.loses_messages:
-            return []
-        return [
-            "a lost message leaves an outdated copy until the sender's next broadcast; network.resend prevents this"
-        ]
+        cautions = stored_copy_cautions(settings)
+        if settings.loses_messages:
+            cautions.append(
+                "a lost message leaves an outdated copy until the sender's next broadcast; network.resend prevents this"
+            )
+        return cautions
 
     def without_effect(self) -> dict[str, str]:
         return (

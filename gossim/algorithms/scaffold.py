@@ -13,6 +13,7 @@ from ..sim.state.capabilities import Capability, declare
 from ..sim.vectors.values import Vector
 from ._base import Process
 from ._clients import SamplesClients
+from ._families import may_fail
 
 
 @declare(Capability.FAST)
@@ -63,6 +64,12 @@ class Scaffold(SamplesClients):
 
     def unfit(self, settings: Settings) -> str | None:
         return self.unfit_sampling(settings) if settings.workers > 1 else None
+
+    def cautions(self, settings: Settings) -> list[str]:
+        if not may_fail(settings):
+            return []
+        effect = "the server's c keeps the last c_i of a failed client, which biases the others' steps"
+        return [f"{effect} for as long as it is down; local_sgd with clients_per_round keeps no such state"]
 
     def worker(self, w: Worker) -> Process:
         if w.alone:

@@ -33,6 +33,14 @@ def test_swift_averages_with_the_last_received_parameters(period):
         x[m] -= ETA * gradient
 
 
+def test_swift_can_send_before_its_gradient():
+    run = Run({"name": "swift", "order": "send_first"}, network=IMMEDIATE)
+    x, count = run.start.copy(), [0] * M
+    for m in itertools.islice(ends(7), K * M):
+        x[m] = RING[m] @ x - ETA * taken(run.problem, m, count[m], x[m])  # every neighbour has sent its present x
+        count[m] += 1
+
+
 TREES = {
     "ring": [[(0, 1), (1, 2), (0, 4), (4, 3)]] * 2,
     "complete": [[(0, 1), (1, 2), (1, 3), (2, 4)], [(4, 3), (3, 2), (3, 1), (2, 0)]],
