@@ -14,6 +14,7 @@ from ..problems.scoring.metrics import of_mean_model, part_of
 from ..schema.violations import short
 from ..settings import Settings
 from .arm import Arm
+from .overrides import plain_copy
 from .shared import Shared
 
 Labelled = Iterable[tuple[object, Settings]]
@@ -27,6 +28,11 @@ class Compared(Shared):
 
     arms: dict[str, Arm]
     _trust: Trust = PrivateAttr(default=OWN)
+    _written: dict[str, Any] = PrivateAttr(default_factory=dict)
+
+    def written(self) -> dict[str, Any]:
+        """Return the mapping from which this scenario was parsed, without defaults."""
+        return plain_copy(self._written)
 
     def unlike(self, measure: str, among: Iterable[str] | None = None) -> str:
         """Describe why `measure` is not comparable between arms, because they are scored on different objectives.

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import PurePath
 from typing import Any
 
+from ..cluster.selection import share
 from ..errors import closest, synonym
 from ..problems import DATA, MODELS
 from ..schema.places import KeyPath, key_paths
@@ -65,6 +66,8 @@ def with_hint(error: Violation, kind: str, shared: Mapping[str, Any], arms: Mapp
     if path == ("problem", "data", "name") and reader in DATA:
         example = short({"name": reader, "file": error.value})
         return error._replace(rule=f"unknown name; for a file, write `data: {example}`")
+    if path == ("algorithm", "clients_per_round") and kind == NOT_A_NUMBER and isinstance(error.value, float):
+        return error._replace(rule=error.rule + _count_hint(error.value, sections.get("workers")))
     hint = _value_hint(kind, path, error.value) or _example_hint(path, sections)
     return error._replace(rule=error.rule + hint)
 
@@ -140,6 +143,15 @@ def _value_hint(kind: str, path: KeyPath, value: Any) -> str:
     if kind == NOT_A_LIST and type(value) is int and ".".join(path) not in EXAMPLES and len(path) > 1:
         return f", as in [{short(value)}]"
     return ""
+
+
+def _count_hint(fraction: float, workers: Any) -> str:
+    """Return the hint for a fraction in place of a number of workers. `workers` has not been validated."""
+    hint = "; it is a count, not a fraction"
+    if 0 < fraction < 1 and isinstance(workers, int) and workers > 0:
+        count = max(1, share(float(fraction), workers))
+        hint += f": for {fraction:g} of {workers} workers, write {count}"
+    return hint
 
 
 def _example_hint(path: KeyPath, sections: Mapping[str, Any]) -> str:

@@ -44,7 +44,6 @@ class Scenario(Compared):
     Every arm runs with the same seeds: `seed`, `seed + 1`, and so on, `repeats` in total.
     """
 
-    _written: dict[str, Any] = PrivateAttr(default_factory=dict)
     _derivation: tuple[dict[str, Any], tuple[Mapping[str, Any], ...]] | None = PrivateAttr(default=None)
 
     def __eq__(self, other: object) -> bool:
@@ -104,10 +103,6 @@ class Scenario(Compared):
             name: {"algorithm": arm.pop("algorithm"), **difference(arm, data)} for name, arm in arms.items()
         }
         return data
-
-    def written(self) -> dict[str, Any]:
-        """Return the mapping from which this scenario was parsed, without defaults."""
-        return plain_copy(self._written)
 
     def derivation(self) -> tuple[dict[str, Any], tuple[Mapping[str, Any], ...]]:
         """Return the mapping that was loaded, and the changes of each `override` that led from it to this scenario."""

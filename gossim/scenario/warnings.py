@@ -26,6 +26,7 @@ from ..readers.matrices.labels import LabelsWorkers, label_conflicts
 from ..schema.violations import Violation
 from .arm import Arm
 from .compared import SPLIT_LOSSES, Compared
+from .overrides import get_path
 from .unused import empty_selections, rules, unused_settings
 
 
@@ -43,6 +44,7 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
         *_in_arms(scenario, _without_effect),
         *_in_arms(scenario, _bucket_warnings),
         *_in_arms(scenario, _counted_flops),
+        *_single_clients(scenario),
         *_surplus_prices(scenario),
         *_restart_warnings(scenario),
         *_topology_warnings(scenario),
@@ -191,6 +193,17 @@ def _counted_flops(arm: Arm) -> Iterator[Violation]:
     if isinstance(time_s, ByOperations) and not time_s.flops_per_sample:
         rule = "torch counts matrix products, convolutions and attention; efficiency must account for everything else"
         yield Violation(("compute", "time_s", "flops_per_s"), time_s.flops_per_s, rule)
+
+
+def _single_clients(scenario: Compared) -> Iterator[Violation]:
+    """Warn about `clients_per_round: 1.0`, which other tools read as the fraction for all clients."""
+    for name, arm in scenario.arms.items():
+        if arm.workers == 1 or standard_parameter(arm.algorithm, "clients_per_round", None) != 1:
+            continue
+        written = {str(key): sections for key, sections in scenario.written()["arms"].items()}
+        if isinstance(get_path(written[name], "algorithm.clients_per_round"), float):
+            rule = f"is a count, not a fraction, so one client trains; write {arm.workers} for all, or 1 for one"
+            yield Violation(("arms", name, "algorithm", "clients_per_round"), 1.0, rule)
 
 
 def _surplus_prices(scenario: Compared) -> Iterator[Violation]:

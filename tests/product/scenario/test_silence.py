@@ -214,3 +214,19 @@ def test_arms_are_compared_if_and_only_if_they_have_the_same_loss_at_the_same_po
     differ = first != pytest.approx(second)
     assert bool(parsed.unlike("train_loss")) == differ
     assert any("its own objective" in warning for warning in parsed.warnings) == differ
+
+
+def fedavg(clients_per_round: float) -> Scenario:
+    return scenario(workers=20, algorithm={"name": "local_sgd", "period": 2, "clients_per_round": clients_per_round})
+
+
+def test_the_fraction_for_all_clients_causes_a_warning() -> None:
+    (warning,) = fedavg(1.0).warnings
+    assert "clients_per_round = 1.0: is a count, not a fraction, so one client trains; write 20 for all" in warning
+    assert fedavg(1).warnings == fedavg(2.0).warnings == []
+
+
+@pytest.mark.parametrize(("fraction", "count"), [(0.1, 2), (0.33, 7), (0.001, 1)])
+def test_a_fraction_of_the_clients_is_rejected_with_its_count(fraction: float, count: int) -> None:
+    with pytest.raises(ScenarioError, match=f"is a count, not a fraction: for {fraction} of 20 workers, write {count}"):
+        fedavg(fraction)
