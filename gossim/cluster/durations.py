@@ -13,7 +13,7 @@ from pydantic import AfterValidator, ConfigDict, PrivateAttr, model_validator
 from ..errors import RunError, nearest
 from ..formatting import counted
 from ..readers.from_file import Reading, cache_by_file, try_reading
-from ..readers.step_logs.checks import step_log_warnings
+from ..readers.step_logs.checks import mixed_batch_sizes, step_log_warnings
 from ..readers.text.column_units import stated_units, unit_validator
 from ..readers.text.numerals import POSITIVE
 from ..readers.text.table import Table
@@ -178,7 +178,8 @@ def _read_column(file: str, column: str, usual: str | None, unit: str | None) ->
         table.notes.append(f"{file}: dropped: {counted(given.count(False), 'row')} without a value in {column}")
     factor = table.factor(column, usual, unit, assume=True) if usual else 1.0
     numbers = tuple(number * factor for number in table.numbers(column, POSITIVE))
-    return Reading(numbers, [*table.notes, *(step_log_warnings(table, column) if usual == "s" else ())])
+    warnings = [*step_log_warnings(table, column), *mixed_batch_sizes(table)] if usual == "s" else []
+    return Reading(numbers, [*table.notes, *warnings])
 
 
 @cache_by_file

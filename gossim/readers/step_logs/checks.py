@@ -3,16 +3,24 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Hashable, Iterator, Sequence
+import re
+from collections.abc import Collection, Hashable, Iterator, Sequence
 from itertools import pairwise
 
 import numpy as np
 
+from ...formatting import listed
+from ..hints import HintStyle
+from ..text.header import fold_name
+from ..text.numerals import readings
 from ..text.table import Table
 
 WORKERS = ("rank", "worker", "node", "host", "gpu", "device")
 STEPS = ("step", "global_step", "iteration", "iter", "batch_idx")
 PHASES = ({"forward", "backward"}, {"fwd", "bwd"})
+
+BATCH_SIZE = re.compile(r"batch.?(size|sz)|\b([gm]?bs|bsz)\b")
+"""Matches a part of the folded name of a column of batch sizes."""
 
 RISING = 4
 """The minimum number of increases that suggests timestamps. By chance, 1 in 120 logs of five steps only increases."""
@@ -54,6 +62,27 @@ def step_log_warnings(
             yield f"{table.file}: {name} separates forward from backward, but each row is read as a step; add them up"
             return
     yield from _repeated_step(table, workers)
+
+
+def mixed_batch_sizes(table: Table, used: Collection[str] = (), format_hint: HintStyle | None = None) -> Iterator[str]:
+    """Yield a warning for each column that has several batch sizes.
+
+    Args:
+        table: The rows that are steps.
+        used: The names of the columns that already select or separate the rows.
+        format_hint: How the setting `where` is written, or None if the reader does not have it.
+    """
+    for place, name in enumerate(table.names):
+        if name in used or not BATCH_SIZE.search(fold_name(name)):
+            continue
+        sizes = [size for size in dict.fromkeys(table.strings(place)) if readings(size)]
+        if len(sizes) < 2:
+            continue
+        remedy = f"add {format_hint('where', f'{name}={sizes[0]}')}" if format_hint else "remove the other rows"
+        yield (
+            f"{table.file}: {name} has the values {listed(sizes)}, but all times are read as steps with the same "
+            f"batch size; to keep only one, {remedy}"
+        )
 
 
 def rises_like_a_clock(workers: Sequence[Hashable], times: Sequence[float]) -> bool:

@@ -11,7 +11,7 @@ from ...errors import InputError, nearest
 from ...formatting import readable_time
 from ...schema.quantities import WITH_UNIT, step_seconds
 from .by_worker import Source, StepRows, Steps, clock_in
-from .checks import rises_like_a_clock, step_log_warnings
+from .checks import mixed_batch_sizes, rises_like_a_clock, step_log_warnings
 from .clock import Comparison, Readings, compare
 from .column_choice import TOLERANCE, choose_source, clock_beside
 from .column_names import TIMED, Role, meaning_of, named, owner_and_metric, tensorboard_tag
@@ -121,6 +121,7 @@ def _check(log: StepRows, source: Source, values: Values, steps: dict[Worker, St
         log.report.warn(
             f"has one row for {stride:g} steps, so it may hide slow steps, which delay synchronous training most"
         )
+    log.report.warnings += mixed_batch_sizes(log.table.rows_where(values.given), log.used, log.format_hint)
     if not source.is_clock:
         _check_durations(log, source, values)
 

@@ -134,7 +134,7 @@ def hidden_groups(
         if not 2 <= len(values) <= min(MAX_GROUPS, len(cells) / 2) or "" in values:
             continue
         is_numbering = any({*values} == {*map(str, range(first, first + len(values)))} for first in (0, 1))
-        if not (is_numbering or not any(map(readings, values)) or re.search(r"id$|run|job", name, re.I)):
+        if not (is_numbering or not any(map(readings, values)) or re.search(r"id$|batch$|run|job", name, re.I)):
             continue
         if len({*zip(known, cells, strict=True)}) == len({*known}):  # each worker has one value
             continue

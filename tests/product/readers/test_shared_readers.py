@@ -91,6 +91,25 @@ def test_import_converts_a_log(folder, kind, text):
     assert set(pd.read_csv("steps.csv")["seconds"]) == {0.4}
 
 
+@pytest.mark.parametrize("times", ["seconds", "timestamp"])
+@pytest.mark.parametrize("name", ["batch_size", "train/microBatchSize", "bs"])
+def test_several_batch_sizes_cause_a_warning_whose_hint_selects_one(folder, name, times):
+    cells = {"seconds": [0.1, 0.1, 0.1, 0.4, 0.4, 0.4], "timestamp": [0.1, 0.2, 0.3, 0.7, 1.1, 1.5]}
+    pd.DataFrame({"step": range(6), name: [32] * 3 + [128] * 3, times: cells[times]}).to_csv("a.csv", index=False)
+    warning = f"{name} has the values 32, 128"
+    assert warning in gossim_command("import", "log", "a.csv", "--out", "steps.csv", cwd=folder).stderr
+    _, warnings = step_s(compute={"time_s": {"replay": "a.csv"}})
+    assert re.search(f"{warning}.*`where: {name}=32`", warnings)
+    time_s, warnings = step_s(compute={"time_s": {"replay": "a.csv", "where": f"{name}=32"}})
+    assert time_s == pytest.approx(0.1)
+    assert "has the values" not in warnings
+
+
+def test_a_column_batch_that_does_not_count_the_steps_causes_a_warning(folder):
+    Path("a.csv").write_text("step,batch,seconds\n0,32,0.1\n1,32,0.1\n2,128,0.4\n3,128,0.4\n")
+    assert "`where: batch=32`" in step_s(compute={"time_s": {"replay": "a.csv"}})[1]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("is_text", [False, True])
 def test_reading_a_log_takes_linear_time_and_memory(folder, is_text):
