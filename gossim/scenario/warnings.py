@@ -9,6 +9,7 @@ from typing import Any
 
 from pydantic import BaseModel
 
+from ..algorithms._aggregation import Aggregate
 from ..algorithms._base import standard_parameter
 from ..algorithms._clients import samples_clients
 from ..algorithms._starts import start_cautions
@@ -133,7 +134,10 @@ def _weight_warnings(arm: Arm) -> Iterator[Violation]:
     """Warn about given weights with which the workers do not agree, and about a rule that is ignored."""
     if arm.algorithm.sends_along_topology():
         yield from (Violation(("topology",), None, rule) for rule in arm.topology.weight_warnings(arm.workers))
-        if arm.workers > 1 and (mixing := arm.topology.ignored_mixing(arm.algorithm.weight_use())):
+        aggregate = getattr(arm.algorithm, "aggregate", None)
+        ignores_weights = isinstance(aggregate, Aggregate) and not aggregate.is_weighted
+        use = "none" if ignores_weights else arm.algorithm.weight_use()
+        if arm.workers > 1 and (mixing := arm.topology.ignored_mixing(use)):
             yield Violation(("topology", "mixing"), mixing, "has no effect, because the algorithm uses only the links")
 
 

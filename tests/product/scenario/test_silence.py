@@ -184,6 +184,15 @@ def test_a_topology_causes_a_warning_if_and_only_if_it_changes_nothing(algorithm
     assert any(warning.startswith("topology") for warning in chain.warnings) == is_ignored
 
 
+@pytest.mark.parametrize("aggregate", ["mean", "median", "trimmed_mean", {"name": "clipping", "radius": 1}])
+def test_a_mixing_rule_causes_a_warning_if_and_only_if_it_changes_nothing(aggregate):
+    problem = {"model": {"name": "quadratic", "dim": 2, "gradient_noise": 1}}
+    default = scenario(problem=problem, topology={"name": "ring"}, algorithm={"name": "dpsgd", "aggregate": aggregate})
+    lazy = default.override({"topology.mixing": "lazy"})
+    is_ignored = run(lazy).probes.equals(run(default).probes)
+    assert any(warning.startswith("topology.mixing") for warning in lazy.warnings) == is_ignored
+
+
 def local_loss(x, worker):
     return ((x - worker) ** 2).sum()
 
