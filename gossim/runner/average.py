@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any
 
 import numpy as np
 
 from ..algorithms import ALGORITHMS, Algorithm
 from ..algorithms._inspection import methods_used
-from ..errors import InputError, NeedsTorch
+from ..errors import InputError, NeedsTorch, ScenarioError
 from ..execute.planes import NUMPY
 from ..readers.matrices.entries import Entries
 from ..readers.matrices.frames import is_frame, is_series, lists_links
 from ..results import Results
 from ..scenario.scenario import Scenario
+from ..scenario.user_objects import with_names
 from ..scenario.warnings import log_warnings
 from ..schema.violations import short
 from .run import run
@@ -27,6 +29,9 @@ EVERY_ROUND = ("push_probability", "pull_probability", "period")
 ONLY_EXCHANGES = ("gossip", "all_mean")
 TAKE_TIME = {"compute", "compute_gradient", "local_steps", "loss", "wait"}
 """An algorithm whose workers use one of the former methods and none of the latter has no steps."""
+
+TIMEOUT_S = 1.0
+"""The timeout of an algorithm that cannot run without one: one round."""
 
 OWN_ARGUMENT = {"workers": "x0", "problem": "x0", "topology": "graph", "until": "rounds", "arms": "algorithm"}
 """The sections of a scenario that an argument of `average` sets."""
@@ -45,6 +50,10 @@ def average(
     are recorded after each round. With `dpsgd`, round t therefore ends with Wᵗx⁰. An asynchronous algorithm, such as
     `gosgd_push`, waits for nobody: a message that arrives after its receiver's step is merged in the next round. If an
     algorithm takes no steps and only calls `w.gossip` or `w.all_mean`, a message takes one round instead.
+
+    If messages can be lost or workers can fail, an algorithm that would be rejected without a `timeout_s` gets a
+    timeout of one round, with a warning. A worker then waits that long for a missing message and goes on without it, so
+    it averages fewer than `rounds` times, and the mean may change. For another timeout, set `timeout_s` in `algorithm`.
 
     `gossim.run(results.scenario)` gives the same numbers, up to rounding. What NumPy cannot compute, such as
     `v.map(torch.tanh)`, is computed with PyTorch.
@@ -93,7 +102,7 @@ def average(
     }
     for key, value in sections.items():
         data[key] = {**data[key], **value} if isinstance(data.get(key), dict) and isinstance(value, Mapping) else value
-    scenario = Scenario.parse(data, SOURCE)
+    scenario = _parse(with_names(data))
     (arm,) = scenario.arms.values()
     if _takes_no_steps(arm.algorithm) and "latency_s" not in (sections.get("network") or {}):
         scenario = scenario.override({"network.latency_s": 1})
@@ -103,6 +112,28 @@ def average(
     except NeedsTorch:
         pass  # outside the handler, so that an error of the second run is not chained to this one
     return run(scenario, quiet=True)
+
+
+def _parse(data: dict[str, Any]) -> Scenario:
+    """Return the scenario, with TIMEOUT_S if it is valid only with a timeout. Raises ScenarioError."""
+    try:
+        return Scenario.parse(data, SOURCE)
+    except ScenarioError:
+        arms = {name: {"algorithm": _with_timeout(arm["algorithm"])} for name, arm in data["arms"].items()}
+        with suppress(ScenarioError):  # the first error describes the call as it was written
+            scenario = Scenario.parse(data | {"arms": arms}, SOURCE)
+            log_warnings([f"algorithm: needs a timeout_s, and gets {TIMEOUT_S:g} s, which is one round"])
+            return scenario
+        raise
+
+
+def _with_timeout(section: Any) -> Any:
+    """Return an algorithm or its section with TIMEOUT_S, unless it has a timeout."""
+    if isinstance(section, Mapping):
+        return {"timeout_s": TIMEOUT_S, **section}
+    if isinstance(section, Algorithm) and getattr(section, "timeout_s", 0) is None:
+        return section.model_copy(update={"timeout_s": TIMEOUT_S})
+    return section
 
 
 def _values(x0: Any) -> Any:

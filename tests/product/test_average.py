@@ -20,6 +20,7 @@ from support.speed import LONGEST_S
 X0 = np.array([3.0, -1.0, 4.0, 1.0, 5.0, 9.0])
 RING = nx.cycle_graph(6)
 LINKS = nx.to_numpy_array(RING)
+CHURN = {"name": "churn", "mean_up_s": 9, "mean_down_s": 1, "parameters": "kept"}
 
 
 class Gossip(gossim.Algorithm):
@@ -115,6 +116,22 @@ def test_all_tables_are_those_of_run(options):
     np.testing.assert_allclose(results.values(), again.values(), rtol=0, atol=1e-12)
     for table in ("probes", "workers", "timeline", "exchanges", "pairwise", "modes", "layers"):
         pd.testing.assert_frame_equal(getattr(results, table), getattr(again, table), rtol=1e-12, atol=1e-12)
+
+
+@pytest.mark.parametrize("algorithm", ["dpsgd", {"name": "adpsgd"}, "gosgd_pull", ALGORITHMS["dpsgd"]()])
+@pytest.mark.parametrize("sections", [{"network": {"loss": 0.2}}, {"faults": [CHURN]}])
+def test_an_algorithm_that_needs_a_timeout_gets_one_round(algorithm, sections, caplog):
+    results = gossim.average(X0, algorithm=algorithm, **sections)
+    (arm,) = results.scenario.arms.values()
+    assert arm.algorithm.timeout_s == 1
+    assert "needs a timeout_s" in caplog.text
+    assert results.values()[-1].std() < X0.std() / 2
+
+
+@pytest.mark.parametrize(("algorithm", "timeout_s"), [({"name": "dpsgd", "timeout_s": 3}, 3), ("local_sgd", None)])
+def test_a_timeout_that_is_stated_or_not_needed_is_unchanged(algorithm, timeout_s):
+    (arm,) = gossim.average(X0, rounds=2, algorithm=algorithm, faults=[CHURN]).scenario.arms.values()
+    assert arm.algorithm.timeout_s == timeout_s
 
 
 def test_a_matrix_with_two_readings_gets_a_warning(caplog):
