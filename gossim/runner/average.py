@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -62,7 +62,8 @@ def average(
         x0: The value of each worker: a list or an array of shape `(workers,)` or `(workers, dim)`.
         graph: The name of a topology, a `topology` section, a networkx graph, or a square matrix. A matrix of zeros and
             ones is an adjacency matrix, in which row i lists the workers to which i sends. Any other is the mixing
-            matrix W of x ← Wx. Undirected graphs get Metropolis–Hastings weights.
+            matrix W of x ← Wx. Undirected graphs get Metropolis–Hastings weights. A list of mixing matrices is used in
+            turn, one in each round.
         rounds: The number of rounds.
         algorithm: A name, an `algorithm` section, or a subclass or an instance of `Algorithm`. A name alone
             communicates in every round: a required `push_probability`, `pull_probability` or `period` is 1.
@@ -176,6 +177,8 @@ def _topology_section(graph: Any, workers: int) -> Any:
     """Return the topology of a scenario, which reads all forms except an adjacency matrix. Raises InputError."""
     if hasattr(graph, "number_of_nodes") and len(graph) != workers:
         raise InputError(f"graph: has {len(graph):,} nodes, but x0 has values for {workers:,} workers")
+    if isinstance(graph, list | tuple) and not all(map(_is_row, graph)):
+        return _sequence_section(graph, workers)
     matrix = _numeric_matrix(graph)
     if matrix is None:
         return graph
@@ -195,6 +198,23 @@ def _topology_section(graph: Any, workers: int) -> Any:
         log_warnings([f"graph: is not symmetric, and is read as a directed graph in which {rule}"])
     links = graph.T if is_frame(graph) or hasattr(graph, "tocoo") else matrix.transposed().toarray()
     return {"name": "mixing_matrix", "matrix": links, "weighted": False}
+
+
+def _is_row(value: Any) -> bool:
+    cells = _as_lists(value)
+    return isinstance(cells, list) and not any(isinstance(cell, list) for cell in cells)
+
+
+def _sequence_section(matrices: Sequence[Any], workers: int) -> dict[str, Any]:
+    """Return the topology that uses these mixing matrices in turn. Raises InputError if one has another form."""
+    for index, item in enumerate(matrices):
+        matrix = _numeric_matrix(item)
+        if matrix is None or matrix.size != workers:
+            raise InputError(
+                f"graph[{index}]: must be a mixing matrix of {workers} × {workers} numbers, because x0 has values for "
+                f"{workers} workers; a list is either the rows of one matrix, or a sequence of matrices"
+            )
+    return {"name": "mixing_matrix", "matrix": list(matrices)}
 
 
 def _numeric_matrix(graph: Any) -> Entries | None:

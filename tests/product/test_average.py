@@ -134,6 +134,16 @@ def test_a_timeout_that_is_stated_or_not_needed_is_unchanged(algorithm, timeout_
     assert arm.algorithm.timeout_s == timeout_s
 
 
+@pytest.mark.parametrize("container", [list, tuple])
+@pytest.mark.parametrize("form", [np.array, np.ndarray.tolist, pd.DataFrame, scipy.sparse.csr_array])
+def test_a_sequence_of_matrices_is_used_in_turn(container, form):
+    first = np.kron(np.eye(3), np.full((2, 2), 0.5))
+    second = np.roll(first, (1, 1), axis=(0, 1))
+    expected = [X0, first @ X0, second @ first @ X0, first @ second @ first @ X0]
+    for graph in ([form(first), form(second)], [form(first), second]):
+        np.testing.assert_allclose(gossim.average(X0, container(graph), 3).values()[:, :, 0], expected)
+
+
 def test_a_matrix_with_two_readings_gets_a_warning(caplog):
     cycle = nx.cycle_graph(6, nx.DiGraph)
     by_matrix = gossim.average(X0, nx.to_numpy_array(cycle), rounds=3)
@@ -153,6 +163,9 @@ def test_a_matrix_with_two_readings_gets_a_warning(caplog):
         ({"graph": "rign"}, "did you mean 'ring'"),
         ({"graph": nx.path_graph(7)}, "has 7 nodes, but x0 has values for 6"),
         ({"graph": ring(5)}, "has 5 rows, but there are 6 workers"),
+        ({"graph": [ring(6), ring(5)]}, r"graph\[1\]: must be a mixing matrix of 6 × 6 numbers"),
+        ({"graph": [ring(6), [[1, 0], [1]]]}, r"graph\[1\]: must be a mixing matrix"),
+        ({"graph": [RING, ring(6)]}, r"graph\[0\]: must be a mixing matrix"),
         ({"graph": 2 * LINKS}, "neither a mixing matrix"),
         ({"graph": np.eye(6)}, "not connected"),
         ({"algorithm": "dpsg"}, "did you mean 'dpsgd'"),
