@@ -126,11 +126,22 @@ class EdgeList(MaybeDirected, FromFile):
     def _one_based_hint(self, workers: int) -> str:
         return one_based_hint({worker for link in self.read().content for worker in (link.i, link.j)}, workers)
 
+    def _gap_hint(self) -> str:
+        """Return how to renumber the nodes if their ids have gaps, and an empty string otherwise."""
+        ids = {worker for link in self.read().content for worker in (link.i, link.j)}
+        if max(ids) < len(ids):
+            return ""
+        return (
+            f"; the {len(ids)} nodes have ids up to {max(ids)}: renumber them from 0 to {len(ids) - 1}, or save the "
+            "graph as GraphML, whose nodes gossim numbers in ascending order"
+        )
+
     def multi_worker_incompatibility(self, workers: int) -> str | None:
         linked = {worker for link in self._links(workers) for worker in (link.i, link.j)}
         alone = next((worker for worker in range(workers) if worker not in linked), None)
         if alone is not None:
-            return f"worker {alone} has no link to any other of the {workers} workers{self._one_based_hint(workers)}"
+            hint = self._one_based_hint(workers) or self._gap_hint()
+            return f"worker {alone} has no link to any other of the {workers} workers{hint}"
         if self.weighted:
             try:
                 self._matrix(workers)

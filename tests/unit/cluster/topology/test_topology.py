@@ -408,6 +408,8 @@ def test_a_mistake_is_reported_with_path_value_and_rule(topology: Any, workers: 
         ("0,-1\n", {}, "links.csv, line 1: '0 -1'"),
         ("0," + "9" * 5000, {}, "links.csv, line 1: '0 999"),
         ("0,1\n1,3\n2,2\n", {}, "worker 2 has no link to any other of the 4 workers"),
+        ("407,1290\n1290,5518\n1290,8003\n", {}, "the 4 nodes have ids up to 8003: renumber them from 0 to 3"),
+        ("0,1\n1,2\n2,7\n", {}, "the 4 nodes have ids up to 7: renumber them from 0 to 3"),
         ("# nothing\n", {}, "links.csv: lists no links"),
         ("0,1\n2,1\n", {}, "worker 3 has no link to any other of the 4 workers"),
         ("0,1\n2,3\n", {}, "the 4 workers form 2 disconnected components"),
