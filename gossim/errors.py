@@ -174,6 +174,7 @@ SYNONYMS = {
     **dict.fromkeys(("ddp", "sync", "sync_sgd", "synchronous", "synchronous_sgd", "bsp", "horovod"), "allreduce"),
     **dict.fromkeys(("hogwild", "async", "async_sgd", "asynchronous", "asynchronous_sgd", "asgd"), "downpour"),
     "parameter_server": "downpour",
+    "powersgd": "low_rank",
     "diging": "gradient_tracking",
 }
 """Names that papers and other tools use, mapped to their nearest equivalents in gossim."""

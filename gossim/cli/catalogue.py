@@ -16,6 +16,7 @@ from rich.table import Table
 from ..errors import InputError, RunError, nearest
 from ..files import yaml12
 from ..files.shipped import named_scenarios, scenario_groups
+from ..scenario.hints import variant_hint
 from ..schema.describe import parameters
 
 
@@ -95,7 +96,8 @@ def explain_name(name: str, topics: list[str]) -> str:
         if name in entries
     ]
     if not sections:
-        raise InputError(f"{name}: unknown topic or name{nearest(name, set(topics).union(*registries.values()))}")
+        hint = variant_hint(name) or nearest(name, set(topics).union(*registries.values()))
+        raise InputError(f"{name}: unknown topic or name{hint}")
     return "\n\n".join(sections)
 
 

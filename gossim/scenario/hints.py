@@ -31,8 +31,22 @@ EXAMPLES: dict[str, Any] = {
 }
 """A valid value for each of these paths, which is shown if its value is missing or has another form."""
 
+VARIANTS = {
+    "fedavgm": "{name: diloco, period: 10, outer: {name: sgd, learning_rate: 1, momentum: 0.9}}",
+    "fedadam": "{name: diloco, period: 10, outer: {name: adam, learning_rate: 0.01}}",
+    "fedopt": "{name: diloco, period: 10, outer: {name: adam, learning_rate: 0.01}}",
+    "powersgd": "{name: allreduce, compression: {name: low_rank, rank: 2}, error_feedback: 1}",
+}
+"""The `algorithm` section for each published algorithm that is a built-in one with certain keys."""
+
 MAX_PLACES = 3
 """The maximum number of paths that are suggested for a misplaced key."""
+
+
+def variant_hint(name: object) -> str:
+    """Return the hint for one of VARIANTS, however it is capitalized or hyphenated, or an empty string."""
+    section = VARIANTS.get(re.sub("[-_ ]", "", str(name).lower()))
+    return f"; in a scenario, write `algorithm: {section}`" if section else ""
 
 
 def missing_sections(shared: Mapping[str, Any]) -> list[Violation]:
@@ -66,6 +80,8 @@ def with_hint(error: Violation, kind: str, shared: Mapping[str, Any], arms: Mapp
     if path == ("problem", "data", "name") and reader in DATA:
         example = short({"name": reader, "file": error.value})
         return error._replace(rule=f"unknown name; for a file, write `data: {example}`")
+    if path in (("algorithm",), ("algorithm", "name")) and (hint := variant_hint(error.value)):
+        return error._replace(rule=f"unknown name{hint}")
     if path == ("algorithm", "clients_per_round") and kind == NOT_A_NUMBER and isinstance(error.value, float):
         return error._replace(rule=error.rule + _count_hint(error.value, sections.get("workers")))
     hint = _value_hint(kind, path, error.value) or _example_hint(path, sections)

@@ -11,6 +11,7 @@ from pathlib import Path
 from ...algorithms import ALGORITHMS, Algorithm
 from ...errors import InputError, error_line, nearest
 from ...process.global_rng import import_seeded
+from ...scenario.hints import variant_hint
 from ...scenario.overrides import Sections, get_path, set_path
 from ...scenario.yaml_file import read_scenario
 
@@ -66,9 +67,8 @@ def _entrants(argument: str) -> Iterator[tuple[str, Sections]]:
     elif ":" in argument:
         yield argument.partition(":")[2], {"algorithm": {"name": argument}}
     else:
-        raise InputError(
-            f"{argument}: is not a file, a folder, an algorithm or module:Class{nearest(argument, ALGORITHMS)}"
-        )
+        hint = variant_hint(argument) or nearest(argument, ALGORITHMS)
+        raise InputError(f"{argument}: is not a file, a folder, an algorithm or module:Class{hint}")
 
 
 def _in_folder(folder: Path) -> Iterator[tuple[str, Sections]]:

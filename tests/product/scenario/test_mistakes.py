@@ -78,6 +78,17 @@ def test_a_common_name_gets_its_algorithm(name, meant):
     assert problems({f"{PUSH}.algorithm": name}).endswith(f"did you mean '{meant}'?")
 
 
+@pytest.mark.parametrize(
+    ("name", "key"), [("fedadam", "adam"), ("FedAvgM", "momentum"), ("FedOpt", "outer"), ("Power-SGD", "low_rank")]
+)
+def test_the_name_of_a_variant_gets_a_valid_section(name, key, tmp_path):
+    hint = re.search("`(algorithm: .*)`", problems({f"{PUSH}.algorithm": name}))[1]
+    assert key in hint
+    assert hint in problems({f"{PUSH}.algorithm.name": name})
+    assert hint in gossim_command("list", name, cwd=tmp_path).stderr
+    assert straggler().override({"arms": {"a": yaml.safe_load(hint)}}).warnings == []
+
+
 def test_a_bare_name_is_the_mapping_with_that_name():
     def described(form):
         problem = {"model": form("logistic"), "data": form("digits"), "batch_size": 2}
