@@ -37,6 +37,16 @@ TWO_WAY = {
 }
 """By base unit, the words which suggest that the numbers are twice those of one direction, and what they then are."""
 
+UNIT_PHRASE = re.compile(
+    r"""(?P<opening>[(\[])?
+    (?P<lead>\bin\ |\b[Uu]nits?(?::|\ of)\ )?
+    (?P<scale>[x×]?\ ?\d[\d.e^/+-]*\ ?)?
+    (?P<word>[^\W\d_]+(?:/\w+)?)(?![\w/-])
+    (?P<closing>[)\]])?""",
+    re.VERBOSE,
+)
+"""Matches a word, with what may mark it as a unit, as in `[min]`, `in hours` and `100 us`."""
+
 
 class Matrix(NamedTuple):
     """The `values` by sender (row) and receiver (column), with a zero diagonal, and the line number of each row."""
@@ -161,7 +171,7 @@ def _of_table(text: TableText, usual: str, choices: MatrixChoices) -> Reading[Ma
     require(SECONDS if usual == "s" else POSITIVE, numbers, cells, where)
     heading = " ".join(cell for line in above for cell in line.cells if cell not in side) + f" ({in_cells})"
     stated = _stated_unit(file, heading, usual, choices)
-    unit = stated or _assumed_unit(file, numbers, usual, notes, choices.format_hint)
+    unit = stated or _assumed_unit(file, heading, top, numbers, usual, notes, choices.format_hint)
     notes += _notes_on_heading(file, heading, unit, usual, choices)
     factor = UNITS[unit].factor
     rest = iter(numbers)
@@ -304,8 +314,39 @@ def _stated_unit(file: str, heading: str, usual: str, choices: MatrixChoices) ->
     return unit or next(iter(stated), None)
 
 
-def _assumed_unit(file: str, numbers: list[float], usual: str, notes: list[str], format_hint: HintStyle) -> str:
-    """Return the `usual` unit, with a note. In a scenario, it needs one only if the numbers are implausible in it."""
+def _unclear_unit(heading: str, labels: list[str], usual: str, is_implausible: bool) -> str | None:
+    """Return the phrase in a heading that seems to state another unit than the `usual` one, or None.
+
+    A phrase that may mean something else, such as `every 100 ms` or `(ticks)`, counts only if the numbers are
+    implausible in the usual unit.
+    """
+    for phrase in UNIT_PHRASE.finditer(normalise_unit(heading)):
+        unit = unit_key(phrase["word"])
+        if phrase["word"] == "US" or (unit == usual and not phrase["scale"]):
+            continue
+        is_unit = unit is not None and UNITS[unit].quantity == UNITS[usual].quantity
+        is_enclosed = phrase["opening"] and phrase["closing"]
+        is_stated = is_unit and (is_enclosed or phrase["lead"])
+        is_possible = is_enclosed or (is_unit and phrase[0] not in labels)
+        if is_stated or (is_possible and is_implausible):
+            return phrase[0].strip()
+    return None
+
+
+def _assumed_unit(
+    file: str,
+    heading: str,
+    labels: list[str],
+    numbers: list[float],
+    usual: str,
+    notes: list[str],
+    format_hint: HintStyle,
+) -> str:
+    """Return the `usual` unit, with a note. In a scenario, it needs one only if the numbers are implausible in it.
+
+    Raises:
+        InputError: If the heading seems to state another unit.
+    """
     largest = max(numbers, default=0)
     if usual == "s":
         is_implausible = largest >= LONG_S
@@ -313,6 +354,11 @@ def _assumed_unit(file: str, numbers: list[float], usual: str, notes: list[str],
     else:
         is_implausible = largest <= SLOW_BYTES_PER_S
         other = "Mbit/s" if is_implausible else "bit/s"
+    if phrase := _unclear_unit(heading, labels, usual, is_implausible):
+        raise InputError(
+            f"{file}: '{phrase}' is not a clear unit; state the unit, as with {format_hint('unit', other)}, and a "
+            f"multiple of it as with {format_hint('factor', 100)}"
+        )
     if largest and (is_implausible or format_hint.style != "key"):
         notes.append(
             f"{file}: states no unit, so {largest:g} is read as {UNITS[usual].words}; "

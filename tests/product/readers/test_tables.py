@@ -145,6 +145,27 @@ def test_ambiguous_tables_are_rejected(kind, content, said):
         described(kind, content)
 
 
+@pytest.mark.parametrize(("key", "title", "value", "unit"), [
+    ("latency_s", "latency 100 us", 5, "us"),
+    ("latency_s", "latency (x10 ms)", 0.5, "ms"),
+    ("latency_s", "latency [min]", 0.5, "min"),
+    ("latency_s", "latency in hours", 0.5, "h"),
+    ("latency_s", "latency [ticks]", 5, "ms"),
+    ("bandwidth_bytes_per_s", "in units of 100 Mbit/s", 5, "Mbit/s"),
+    ("bandwidth_bytes_per_s", "bandwidth [MB/min]", 5, "MB/s"),
+])  # fmt: skip
+def test_a_matrix_with_an_unclear_unit_is_rejected_unless_the_scenario_states_it(key, title, value, unit, folder):
+    Path("t.csv").write_text(f"{title},a,b\na,0,{value}\nb,{value},0\n")
+    with pytest.raises(ScenarioError, match="is not a clear unit"):
+        scenario(workers=2, network=LINKS | {key: {"matrix": "t.csv"}})
+    scenario(workers=2, network=LINKS | {key: {"matrix": "t.csv", "unit": unit}})
+
+
+@pytest.mark.parametrize("title", ["latency (median)", "latency (min of 10)", "latency in US", "in us-east", "Unit: s"])
+def test_other_words_above_a_matrix_leave_it_in_seconds(title):
+    assert described("matrix", f"{title}\n{KINDS['matrix'][0]}") == plain("matrix")
+
+
 @pytest.mark.parametrize("name", ["t.csv", "~/t.csv"])
 def test_a_file_is_found_next_to_its_scenario_and_in_the_home_directory(name, tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path))
