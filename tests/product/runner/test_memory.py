@@ -59,3 +59,9 @@ def test_ten_times_as_long_takes_no_more_memory(jobs: int, more: dict[str, Any],
     """From 128,000 rows to 1.3 million, of each seed; its tables and figures included."""
     short, long = (peaks_mb(tmp_path, time_s, jobs, more) for time_s in (100.0, 1000.0))
     assert all(many <= 1.1 * few for few, many in zip(short, long, strict=True)), (short, long)
+
+
+def test_the_manual_says_that_recorded_values_take_memory() -> None:
+    page = (ROOT / "docs" / "reliability.md").read_text(encoding="utf-8")
+    (promise,) = [line for line in page.splitlines() if "memory use does not grow" in line]
+    assert "recorded values" in promise
