@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from fractions import Fraction
 from functools import lru_cache
 from typing import ClassVar
@@ -46,6 +46,12 @@ class Chosen(Frozen):
         if self.workers is not None:
             return sum(worker < workers for worker in self.workers)
         return workers if self.fraction is None else share(self.fraction, workers)
+
+    def in_every_seed(self, workers: int) -> Sequence[int]:
+        """Return those of `workers` workers that are selected whatever the seed is."""
+        if self.count(workers) == workers:
+            return range(workers)
+        return [worker for worker in self.workers or () if worker < workers]
 
     def selects_no_worker(self, workers: int) -> bool:
         """Return whether the selection is empty, unless `fraction: 0` explicitly requests that."""

@@ -6,11 +6,12 @@ The estimate uses only what an algorithm declares about itself. It ignores waiti
 from __future__ import annotations
 
 import math
+import statistics
 from typing import NamedTuple
 
 from ..algorithms import Capability, capabilities_of
 from ..cluster.compute.replay import Replay
-from ..cluster.compute.stragglers import Bursty, Persistent, PerWorker
+from ..cluster.compute.stragglers import Straggler
 from ..cluster.compute.work_time import WorkTime
 from ..cluster.durations import Distribution
 from ..cluster.faults import Churn, Failures
@@ -196,22 +197,26 @@ def mean_gradient_s(arm: Arm, end_s: float) -> float:
         times_s = [float(time_s)]
     mean_s = arm.accumulate * sum(times_s) / len(times_s)
     for rule in arm.compute.stragglers:
-        share = rule.count(arm.workers) / arm.workers
-        if isinstance(rule, Bursty):
-            share *= rule.mean_length_s / (rule.mean_length_s + rule.mean_between_s)
-        if isinstance(rule, Persistent | Bursty):
-            mean_s /= 1 - share + share / rule.factor
-        elif isinstance(rule, PerWorker) and mean_s:
-            times = map(rule.of_worker, range(arm.workers))
-            rate = sum(1 / (factor * mean_s + arm.accumulate * extra_s) for factor, extra_s in times) / arm.workers
-            mean_s = 1 / ((1 - share) / mean_s + share * rate)
+        if mean_s:
+            mean_s /= _relative_speed(arm, rule, mean_s)
     return mean_s
+
+
+def _relative_speed(arm: Arm, rule: Straggler, step_s: float) -> float:
+    """Return the factor by which a rule changes the rate of steps. Only constant or recurring slow intervals count."""
+    first = rule.profile(0)
+    if not (first.is_constant or first.changes_per_s):
+        return 1.0
+    share = rule.count(arm.workers) / arm.workers * first.share
+    factors = (profile.factor + arm.accumulate * profile.extra_s / step_s for profile in rule.profiles(arm.workers))
+    return 1 - share + statistics.fmean(share / factor for factor in factors)
 
 
 def _state_changes(arm: Arm, end_s: float) -> float:
     """Estimate the total number of failures, recoveries, and starts and ends of slow intervals."""
     failures = [(rule, rule.mean_up_s + rule.mean_down_s) for rule in arm.faults if isinstance(rule, Churn)]
-    intervals = [(r, r.mean_length_s + r.mean_between_s) for r in arm.compute.stragglers if isinstance(r, Bursty)]
+    rates = [(rule, rule.profile(0).changes_per_s) for rule in arm.compute.stragglers]
+    intervals = [(rule, 2 / changes_per_s) for rule, changes_per_s in rates if changes_per_s]
     machines = [
         (r, r.mean_time_to_failure_s / r.machines_per_worker + r.repair_s)
         for r in arm.faults

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ..cluster.compute.stragglers import Persistent
 from ..cluster.topology.base import GraphSettings
 from ..formatting import readable_bytes, round_significant
 from ..limits import LAB_WORKERS
@@ -78,9 +77,9 @@ def _cluster(arm: Arm) -> Iterator[Control]:
     if arm.algorithm.sends_along_topology():
         yield from _graph_and_weights(arm)
     for number, rule in enumerate(arm.compute.stragglers):
-        if isinstance(rule, Persistent):
+        if rule.constant_factor:
             path = f"compute.stragglers.{number}.factor"
-            yield _slider("slowdown", "straggler", path, FACTORS, rule.factor, "{:g}×".format)
+            yield _slider("slowdown", "straggler", path, FACTORS, rule.constant_factor, "{:g}×".format)
             break
 
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import statistics
 from collections.abc import Iterator
 from typing import Any
 
-from ..cluster.compute.stragglers import Persistent, Temporary
 from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
 from .trace import Record, Tracer
@@ -87,12 +87,13 @@ def _cuts(arm: Arm, links: list[tuple[int, int]]) -> Iterator[Record]:
 
 def _slowdowns(arm: Arm, seed: int) -> Iterator[Record]:
     for number, rule in enumerate(arm.compute.stragglers):
-        if not isinstance(rule, Persistent | Temporary) or rule.factor <= 1:
+        profile = rule.profile(0)
+        if not rule.is_uniform or profile.extra_s or profile.share < 1 or profile.factor <= 1:
             continue
-        interval = {"from_s": getattr(rule, "from_s", 0), "until_s": getattr(rule, "until_s", None)}
+        interval = {"from_s": profile.from_s, "until_s": None if profile.until_s == math.inf else profile.until_s}
         for worker in range(arm.workers):
             if rule.applies_to(worker, arm.workers, seed, number):
-                yield {"worker": worker, "factor": rule.factor, **interval}
+                yield {"worker": worker, "factor": profile.factor, **interval}
 
 
 def _measure(scenario: Scenario, arm: Arm) -> str | None:

@@ -12,7 +12,6 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 
-from ..cluster.compute.stragglers import Persistent
 from ..tables.run_data import RunData
 from .drawing.layout import entries_of, finish_figure
 from .drawing.panels import bottom_panels, panels
@@ -101,9 +100,10 @@ def _worker_weights(results: RunData, arm: str, times: pd.Series) -> pd.DataFram
 
 
 def _stragglers(results: RunData, arm: str) -> set[int]:
-    """Return the workers that the scenario configures as persistent stragglers."""
-    rules = [rule for rule in results.scenario.arms[arm].compute.stragglers if isinstance(rule, Persistent)]
-    return {worker for rule in rules if rule.factor > 1 for worker in rule.workers or ()}
+    """Return the workers that the scenario slows down by a constant factor in every seed."""
+    settings = results.scenario.arms[arm]
+    rules = [rule for rule in settings.compute.stragglers if (rule.constant_factor or 1) > 1]
+    return {worker for rule in rules for worker in rule.in_every_seed(settings.workers)}
 
 
 def _band_colours(results: RunData, arm: str, columns: list[int | str]) -> list[tuple[float, float, float]]:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from ...cluster.compute.replay import Replay
-from ...cluster.compute.stragglers import Persistent, PerWorker
+from ...cluster.compute.stragglers import Straggler
 from ...cluster.durations import Distribution
 from ...cluster.network.latency import LatencyMatrix, Regions
 from ...cluster.network.over_time import OverTime
@@ -27,25 +27,23 @@ REGION_GAP = 4
 def relative_step_times(cluster: Settings) -> np.ndarray:
     """Return each worker's mean step time, up to a common factor.
 
-    Only what is the same in every seed counts: a log, the workload or trace, and persistent stragglers by number.
+    Only what is the same in every seed counts: a log, the workload or trace, and constant stragglers by number.
     """
     source = cluster.compute.time_s
     workers = range(cluster.workers)
+    rules = [rule for rule in cluster.compute.stragglers if rule.profile(0).is_constant]
     if isinstance(source, Replay):
         times = np.array([source.of_worker(worker).seconds.mean() for worker in workers])
     else:
         times = np.array([cluster.work_s(worker) or 1.0 for worker in workers])
-        if any(isinstance(rule, PerWorker) for rule in cluster.compute.stragglers):  # which adds seconds
+        if any(profile.extra_s for rule in rules for profile in rule.profiles(cluster.workers)):
             times *= (
                 source.quantile(0.5) if isinstance(source, Distribution) else source if isinstance(source, float) else 1
             )
-    for rule in cluster.compute.stragglers:
-        if isinstance(rule, Persistent) and rule.workers:
-            times[list(rule.workers)] *= rule.factor
-        elif isinstance(rule, PerWorker) and rule.fraction is None:
-            for worker in workers if rule.workers is None else rule.workers:
-                factor, extra_s = rule.of_worker(worker)
-                times[worker] = factor * times[worker] + extra_s
+    for rule in rules:
+        for worker in rule.in_every_seed(cluster.workers):
+            profile = rule.profile(worker)
+            times[worker] = profile.factor * times[worker] + profile.extra_s
     return times
 
 
@@ -108,14 +106,14 @@ def subcluster(cluster: Settings, members: Sequence[int], folder: Path | None) -
         return sections
     if name := _fixed_numbering(cluster):
         raise InputError(f"the workers of {name} cannot be renumbered")
-    sections["compute"] = {"stragglers": renumbered_rules(data["compute"]["stragglers"], members)}
+    sections["compute"] = {"stragglers": renumbered_stragglers(cluster.compute.stragglers, members)}
     log = cluster.compute.time_s
     if isinstance(log, Replay):
         rows = (f"{n},{time!r}\n" for n, old in enumerate(members) for time in log.of_worker(old).seconds.tolist())
         file = _store(folder, "steps", "rank,seconds\n" + "".join(rows))
         applied = {key: None for key, value in log if value is not None and key != "at_end"}  # such as warm_up
         sections["compute"]["time_s"] = applied | {"replay": file, "worker": "rank", "column": "seconds", "unit": "s"}
-    sections |= {name: renumbered_rules(data[name], members) for name in ("faults", "byzantine") if data.get(name)}
+    sections |= {name: _renumbered_rules(data[name], members) for name in ("faults", "byzantine") if data.get(name)}
     if network := _network(cluster, data["network"], members, folder):
         sections["network"] = network
     return sections
@@ -126,17 +124,15 @@ def fast_subcluster(cluster: Settings, members: Sequence[int], folder: Path | No
     sections = subcluster(cluster, members, folder)
     drawn = drawn_stragglers(cluster)
     if drawn:
-        rules = [rule.model_dump(mode="json") for rule in cluster.compute.stragglers if rule not in drawn]
-        sections["compute"] = sections.get("compute", {}) | {"stragglers": renumbered_rules(rules, members)}
+        rules = [rule for rule in cluster.compute.stragglers if rule not in drawn]
+        sections["compute"] = sections.get("compute", {}) | {"stragglers": renumbered_stragglers(rules, members)}
     return sections
 
 
-def drawn_stragglers(cluster: Settings) -> list[Persistent]:
+def drawn_stragglers(cluster: Settings) -> list[Straggler]:
     """Return the rules that slow down a random part of the workers for the whole run."""
-    rules = (rule for rule in cluster.compute.stragglers if isinstance(rule, Persistent))
-    return [
-        rule for rule in rules if rule.factor > 1 and rule.fraction and rule.count(cluster.workers) < cluster.workers
-    ]
+    rules = (rule for rule in cluster.compute.stragglers if (rule.constant_factor or 1) > 1)
+    return [rule for rule in rules if rule.fraction and rule.count(cluster.workers) < cluster.workers]
 
 
 def _fixed_numbering(cluster: Settings) -> str | None:
@@ -194,21 +190,18 @@ def _places(places: Places, members: Sequence[int]) -> dict[str, int]:
     return {name: count for name, count in zip(Places.model_fields, counts, strict=False) if count}
 
 
-def renumbered_rules(rules: list[dict[str, Any]], members: Sequence[int]) -> list[dict[str, Any]]:
+def renumbered_stragglers(rules: Iterable[Straggler], members: Sequence[int]) -> list[dict[str, Any]]:
+    """Return the straggler rules under which `members` keep their slowdowns when they are renumbered from 0."""
+    return _renumbered_rules([rule.renumbered(members).model_dump(mode="json") for rule in rules], members)
+
+
+def _renumbered_rules(rules: list[dict[str, Any]], members: Sequence[int]) -> list[dict[str, Any]]:
     """Return the straggler, fault or Byzantine rules that apply to some of `members`, with their new numbers."""
     stated = ({key: value for key, value in rule.items() if value is not None} for rule in rules)
     moved = (
         rule | {"workers": _renumbered(rule["workers"], members)} if "workers" in rule else rule for rule in stated
     )
-    return [_with_own_times(rule, members) for rule in moved if rule.get("workers") != []]
-
-
-def _with_own_times(rule: dict[str, Any], members: Sequence[int]) -> dict[str, Any]:
-    """Return a rule in which renumbered `members` keep the times that depend on their old numbers."""
-    if rule.get("name") != "per_worker":
-        return rule
-    factors, extra_s = zip(*map(PerWorker.model_validate(rule).of_worker, members), strict=True)
-    return rule | {"factor": list(factors), "extra_s": list(extra_s)}
+    return [rule for rule in moved if rule.get("workers") != []]
 
 
 def _renumbered(workers: Sequence[int], members: Sequence[int]) -> list[int]:

@@ -18,7 +18,6 @@ from ...algorithms.allreduce import AllReduce
 from ...cluster.collectives.base import Collective
 from ...cluster.collectives.buckets import DDP_BYTES
 from ...cluster.collectives.standard import HierarchicalCollective, RecursiveDoubling
-from ...cluster.compute.stragglers import Heterogeneous
 from ...cluster.topology import Complete
 from ...errors import InputError
 from ...formatting import round_significant
@@ -93,7 +92,7 @@ def best_timeout_s(arm: Arm, algorithm: dict[str, Any]) -> float:
     plain = algorithm | {"buckets": None}  # the buckets do not change who is late
     speed = allreduce_steps_per_s(arm, plain, steps)
     round_s = (arm.workers - algorithm.get("backup", 0)) / speed
-    if any(isinstance(rule, Heterogeneous) or not rule.time_independent for rule in arm.compute.stragglers):
+    if any(rule.profile(0).drawn_from or not rule.time_independent for rule in arm.compute.stragglers):
         return round_timeout_s(round_s)
     for rounds in SHORTER_TIMEOUTS:
         timeout_s = round_significant(rounds * round_s, 2)
@@ -173,7 +172,7 @@ def gains_without_drawn(cluster: Settings, workers: int) -> bool:
     if not drawn or (cluster.network and cluster.network.has_heterogeneous_links):
         return False
     remaining = workers - sum(rule.count(workers) for rule in drawn)
-    slowdown = max(rule.factor for rule in drawn)
+    slowdown = max(rule.profile(0).factor for rule in drawn)
     return remaining > max(1, workers / slowdown)
 
 

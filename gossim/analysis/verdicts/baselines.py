@@ -58,7 +58,8 @@ def _waiting(results: RunData, name: str, arm: Arm) -> str | None:
         if arm.workers - len(slow) == 1:
             return f"{named}: the other worker spends {percent} of its time waiting"
         return f"{named}: the others spend {percent} of their time waiting"
-    if any(getattr(rule, "factor", None) != 1 for rule in arm.compute.stragglers):
+    profiles = (profile for rule in arm.compute.stragglers for profile in rule.profiles(arm.workers))
+    if any(profile.factor != 1 or profile.drawn_from for profile in profiles):
         return f"the slowest worker of each round: its workers spend {percent} of their time waiting"
     return None
 

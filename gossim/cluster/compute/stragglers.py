@@ -5,8 +5,8 @@ from __future__ import annotations
 import itertools
 import math
 from collections import deque
-from collections.abc import Callable, Iterator
-from typing import Annotated, Any, ClassVar, Literal
+from collections.abc import Callable, Iterator, Sequence
+from typing import Annotated, Any, ClassVar, Literal, NamedTuple
 
 from pydantic import Discriminator, Tag, model_validator
 
@@ -17,20 +17,78 @@ from ...schema.bounds import Bounds
 from ...schema.chosen import ChosenBy
 from ...schema.fields import AS_TUPLE, Frozen, Lasting, PositiveQuantity, Probability, Quantity, must
 from ...schema.violations import broken_at
-from ..durations import NumberDistribution
+from ..durations import Distribution, NumberDistribution
 from ..selection import Chosen
 
 Slowdown = Callable[[float, float], float]
 """Maps the undisturbed compute time and the start time of a gradient to its actual duration, all in seconds."""
 
 
+class Profile(NamedTuple):
+    """How a rule slows down one selected worker: while it is slow, a gradient of time t takes factor · t + extra_s.
+
+    Attributes:
+        factor: The factor, or 1 if it is drawn.
+        extra_s: The seconds that are added to a gradient.
+        share: The share of the time, or of the gradients, in which the worker is slow between `from_s` and `until_s`.
+        from_s: The time before which the worker is never slow.
+        until_s: The time after which the worker is never slow.
+        changes_per_s: The rate at which recurring slow intervals start or end.
+        drawn_from: The distribution of the factor, if it differs between seeds.
+    """
+
+    factor: float
+    extra_s: float = 0.0
+    share: float = 1.0
+    from_s: float = 0.0
+    until_s: float = math.inf
+    changes_per_s: float = 0.0
+    drawn_from: Distribution | None = None
+
+    @property
+    def is_constant(self) -> bool:
+        """Whether the worker is always slow, by the same amount in every seed."""
+        return self.share == 1 and self.from_s == 0 and self.until_s == math.inf and self.drawn_from is None
+
+
 class Straggler(Chosen):
-    """A rule that specifies which workers are slow, and how."""
+    """A rule that specifies which workers are slow, and how.
+
+    A subclass defines `lengthen` for the simulation, and `profile` for everything else. If the slowdown depends on the
+    time, it overrides `time_independent`. If it depends on the worker's number, it overrides `is_uniform` and
+    `renumbered`.
+    """
 
     purpose: ClassVar[Purpose] = Purpose.STRAGGLERS
-    time_independent: ClassVar[bool] = True
-    """Whether the slowdown is independent of the time at which a gradient starts."""
     name: str
+
+    @property
+    def time_independent(self) -> bool:
+        """Whether the slowdown is independent of the time at which a gradient starts."""
+        return True
+
+    @property
+    def is_uniform(self) -> bool:
+        """Whether all workers have the same profile. Otherwise, only its `factor` and `extra_s` differ."""
+        return True
+
+    @property
+    def constant_factor(self) -> float | None:
+        """The factor by which every gradient of every selected worker takes longer, if there is one."""
+        profile = self.profile(0)
+        return profile.factor if self.is_uniform and profile.is_constant and not profile.extra_s else None
+
+    def profile(self, worker: int) -> Profile:
+        """Describe what `lengthen` does to a worker if it is selected."""
+        raise NotImplementedError
+
+    def profiles(self, workers: int) -> Iterator[Profile]:
+        """Yield the profile of each of `workers` workers, or only one if the rule is uniform."""
+        return map(self.profile, range(1 if self.is_uniform else workers))
+
+    def renumbered(self, members: Sequence[int]) -> Straggler:
+        """Return the rule in which worker n has the profile of worker `members[n]`. The selection is unchanged."""
+        return self
 
     def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
         """Return the slowdown function of a selected worker. `number` is the index of this rule in `stragglers`."""
@@ -44,6 +102,9 @@ class Persistent(Straggler):
     name: Literal["persistent"] = "persistent"
     factor: PositiveQuantity
 
+    def profile(self, worker: int) -> Profile:
+        return Profile(self.factor)
+
     def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
         return lambda work_s, now_s: work_s * self.factor
 
@@ -55,7 +116,6 @@ class Temporary(Straggler):
     """
 
     everyone: ClassVar[bool] = False
-    time_independent: ClassVar[bool] = False
     name: Literal["temporary"] = "temporary"
     factor: PositiveQuantity
     from_s: Quantity
@@ -66,6 +126,13 @@ class Temporary(Straggler):
         if self.until_s is not None and self.until_s <= self.from_s:
             raise broken_at(("until_s",), self.until_s, f"must be above from_s, {self.from_s:g}")
         return self
+
+    @property
+    def time_independent(self) -> bool:
+        return self.from_s == 0 and self.until_s is None
+
+    def profile(self, worker: int) -> Profile:
+        return Profile(self.factor, from_s=self.from_s, until_s=self.until_s or math.inf)
 
     def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
         until_s = math.inf if self.until_s is None else self.until_s
@@ -90,6 +157,9 @@ class RandomSlowdown(Straggler):
     probability: Probability
     factor: PositiveQuantity
 
+    def profile(self, worker: int) -> Profile:
+        return Profile(self.factor, share=self.probability)
+
     def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
         drawn = in_blocks(draw_uniform, seed, Purpose.STRAGGLERS, number, worker).__next__
         return lambda work_s, now_s: work_s * self.factor if drawn() < self.probability else work_s
@@ -104,11 +174,18 @@ class Bursty(Straggler):
     and do not depend on what the worker computes.
     """
 
-    time_independent: ClassVar[bool] = False
     name: Literal["bursty"] = "bursty"
     mean_between_s: Lasting
     mean_length_s: Lasting
     factor: PositiveQuantity
+
+    @property
+    def time_independent(self) -> bool:
+        return False
+
+    def profile(self, worker: int) -> Profile:
+        cycle_s = self.mean_length_s + self.mean_between_s
+        return Profile(self.factor, share=self.mean_length_s / cycle_s, changes_per_s=2 / cycle_s)
 
     def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
         intervals = self.intervals(seed, number, worker)
@@ -156,6 +233,9 @@ class Heterogeneous(Straggler):
 
     name: Literal["heterogeneous"] = "heterogeneous"
     factor: NumberDistribution
+
+    def profile(self, worker: int) -> Profile:
+        return Profile(1.0, drawn_from=self.factor)
 
     def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
         factor = next(self.factor.draws(seed, Purpose.STRAGGLERS, number, worker))
@@ -208,12 +288,21 @@ class PerWorker(Straggler):
                 return f"{key} has a number for worker {workers}"
         return super().describe_out_of_range(workers)
 
-    def of_worker(self, worker: int) -> tuple[float, float]:
-        """Return the factor and the extra seconds of a worker."""
-        return _number_of(self.factor, worker), _number_of(self.extra_s, worker)
+    @property
+    def is_uniform(self) -> bool:
+        return _form(self.factor) == _form(self.extra_s) == "a number"
+
+    def profile(self, worker: int) -> Profile:
+        return Profile(_number_of(self.factor, worker), _number_of(self.extra_s, worker))
+
+    def renumbered(self, members: Sequence[int]) -> Straggler:
+        factors = tuple(_number_of(self.factor, worker) for worker in members)
+        extra_s = tuple(_number_of(self.extra_s, worker) for worker in members)
+        return self.model_copy(update={"factor": factors, "extra_s": extra_s})
 
     def lengthen(self, seed: int, number: int, worker: int) -> Slowdown:
-        factor, extra_s = self.of_worker(worker)
+        factor = _number_of(self.factor, worker)
+        extra_s = _number_of(self.extra_s, worker)
         return lambda work_s, now_s: work_s * factor + extra_s
 
 

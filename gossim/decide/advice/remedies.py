@@ -6,8 +6,13 @@ from pathlib import Path
 
 import numpy as np
 
-from ...analysis.controls.subcluster import drawn_stragglers, fast_subcluster, relative_step_times, renumbered_rules
-from ...cluster.compute.stragglers import Heterogeneous, Persistent, PerWorker, Straggler
+from ...analysis.controls.subcluster import (
+    drawn_stragglers,
+    fast_subcluster,
+    relative_step_times,
+    renumbered_stragglers,
+)
+from ...cluster.compute.stragglers import Straggler
 from ...cluster.compute.work_time import WorkTime
 from ...scenario.arm import Arm
 from ...scenario.overrides import Sections
@@ -58,7 +63,8 @@ def drawn_speeds(cluster: Arm) -> list[Straggler]:
         if not rule.count(cluster.workers) or rule in drawn_stragglers(cluster):
             continue
         selects_some = rule.fraction is not None and rule.count(cluster.workers) < cluster.workers
-        if isinstance(rule, Heterogeneous) or (isinstance(rule, Persistent | PerWorker) and selects_some):
+        profile = rule.profile(0)
+        if profile.drawn_from or (profile.is_constant and selects_some):
             rules.append(rule)
     return rules
 
@@ -70,18 +76,19 @@ def fastest_drawn_factor(cluster: Arm) -> float | None:
     rule slows down count.
     """
     rules = drawn_speeds(cluster)
-    if len(rules) != 1 or not isinstance(rules[0], Heterogeneous) or rules[0].count(cluster.workers) < cluster.workers:
+    distribution = rules[0].profile(0).drawn_from if len(rules) == 1 else None
+    if distribution is None or rules[0].count(cluster.workers) < cluster.workers:
         return None
     times = relative_step_times(cluster)
     count = int((times == times.min()).sum())
     count -= sum(rule.count(count) for rule in drawn_stragglers(cluster))
-    return rules[0].factor.quantile(1 - 0.5 ** (1 / max(1, count)))
+    return distribution.quantile(1 - 0.5 ** (1 / max(1, count)))
 
 
 def fastest_drawn_machine(cluster: Arm, members: list[int], folder: Path) -> Sections:
     """Return the sections of an arm whose one member has the `fastest_drawn_factor` in every seed."""
     sections = fast_subcluster(cluster, members, folder)
     drawn = [*drawn_speeds(cluster), *drawn_stragglers(cluster)]
-    kept = [rule.model_dump(mode="json") for rule in cluster.compute.stragglers if rule not in drawn]
-    rules = [*renumbered_rules(kept, members), {"workers": [0], "factor": fastest_drawn_factor(cluster)}]
+    kept = [rule for rule in cluster.compute.stragglers if rule not in drawn]
+    rules = [*renumbered_stragglers(kept, members), {"workers": [0], "factor": fastest_drawn_factor(cluster)}]
     return sections | {"compute": sections.get("compute", {}) | {"stragglers": rules}}

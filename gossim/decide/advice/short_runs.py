@@ -16,7 +16,6 @@ import numpy as np
 import pandas as pd
 
 from ...cluster.compute.replay import Replay
-from ...cluster.compute.stragglers import Persistent
 from ...cluster.durations import Distribution
 from ...scenario.overrides import Sections
 from ...settings import Settings
@@ -89,7 +88,7 @@ def is_repeatable(cluster: Settings) -> bool:
         return False
     rates = network.bandwidth_bytes_per_s
     values = (cluster.compute.time_s, network.latency_s, rates, getattr(rates, "up", 0), getattr(rates, "down", 0))
-    is_fixed = all(isinstance(rule, Persistent) and rule.fraction is None for rule in cluster.compute.stragglers)
+    is_fixed = all(rule.constant_factor and rule.fraction is None for rule in cluster.compute.stragglers)
     return is_fixed and not any(isinstance(value, Distribution) for value in values)
 
 

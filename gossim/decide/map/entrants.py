@@ -150,6 +150,16 @@ class Entrants:
         return periodic | (timeout if "timeout_s" in allreduce else {})
 
 
+def _slowdown(arm: Arm) -> float:
+    """Return the largest factor that a straggler rule gives to all its workers in every seed, and at least 1."""
+    slowdown = 1.0
+    for rule in arm.compute.stragglers:
+        factors = {profile.factor for profile in rule.profiles(arm.workers)}
+        if len(factors) == 1:
+            slowdown = max(slowdown, *factors)
+    return slowdown
+
+
 def entrants_of(cluster: Scenario) -> Entrants:
     """Return the entrants of a cell. One that the scenario does not allow is left out with a note.
 
@@ -164,8 +174,6 @@ def entrants_of(cluster: Scenario) -> Entrants:
     if not (arm.optimizer and rate):
         raise InputError(f"{LEARNING_RATE}: must be above 0, because the rates to try are multiples of it")
     step_s = mean_gradient_s(arm, math.inf)
-    factors = [getattr(rule, "factor", 1.0) for rule in arm.compute.stragglers]
-    slowdown = max([1.0, *(factor for factor in factors if isinstance(factor, int | float))])
     average_s = average_over_links(arm).time_s
     entrants = Entrants(
         data=cluster.written(),
@@ -173,7 +181,7 @@ def entrants_of(cluster: Scenario) -> Entrants:
         workers=arm.workers,
         rate=rate,
         accumulate=arm.optimizer.accumulate,
-        slow_step_s=step_s * slowdown,
+        slow_step_s=step_s * _slowdown(arm),
         average_s=average_s,
         can_fail=bool(arm.faults or (arm.network and arm.network.can_lose_messages)),
         notes=controls.notes,
