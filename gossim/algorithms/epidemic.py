@@ -10,6 +10,7 @@ from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges
+from ._overload import overload_cautions
 
 
 @declare(Capability.FAST)
@@ -47,6 +48,9 @@ class Epidemic(BetweenExchanges, Compressing):
     def unfit(self, settings: Settings) -> str | None:
         few = settings.workers > 1 and self.peers >= settings.workers
         return f"peers = {self.peers}: must be below the number of workers, {settings.workers}" if few else None
+
+    def cautions(self, settings: Settings) -> list[str]:
+        return [*super().cautions(settings), *overload_cautions(self, settings, self.peers)]
 
     def worker(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)

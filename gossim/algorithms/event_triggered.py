@@ -15,6 +15,7 @@ from ..sim.state.capabilities import Capability, declare
 from ..sim.vectors.values import Vector
 from ._base import Process
 from ._families import BetweenExchanges, stored_copy_cautions, unfit_to_store_copies
+from ._overload import overload_cautions
 
 
 @declare(Capability.FAST)
@@ -73,7 +74,9 @@ class EventTriggered(BetweenExchanges):
         return unfit_to_store_copies(settings)
 
     def cautions(self, settings: Settings) -> list[str]:
+        share = 1.0 if self.send_probability is None else self.send_probability
         cautions = stored_copy_cautions(settings)
+        cautions += overload_cautions(self, settings, share * self.peers_each(settings))
         if settings.loses_messages:
             cautions.append(
                 "a lost message leaves an outdated copy until the sender's next broadcast; network.resend prevents this"

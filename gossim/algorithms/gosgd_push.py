@@ -3,12 +3,14 @@ from __future__ import annotations
 from typing import ClassVar, Literal
 
 from ..schema.fields import Probability
+from ..settings import Settings
 from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
 from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges
+from ._overload import overload_cautions
 
 
 @declare(Capability.FAST | Capability.ONLY_SENDS_AFTER_STEPS)
@@ -42,6 +44,9 @@ class GoSGDPush(BetweenExchanges, Compressing):
     sends_parameters: ClassVar[bool] = True
     name: Literal["gosgd_push"] = "gosgd_push"
     push_probability: Probability
+
+    def cautions(self, settings: Settings) -> list[str]:
+        return [*super().cautions(settings), *overload_cautions(self, settings, self.push_probability)]
 
     def worker(self, w: Worker) -> Process:
         exchange = ParameterExchange(w, self)

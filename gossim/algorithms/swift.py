@@ -10,6 +10,7 @@ from ._base import Process
 from ._compressing import Compressing
 from ._exchange import ParameterExchange
 from ._families import BetweenExchanges, stored_copy_cautions, unfit_to_store_copies
+from ._overload import overload_cautions
 
 
 @declare(Capability.FAST)
@@ -31,8 +32,8 @@ class SWIFT(BetweenExchanges, Compressing):
     The stale x̂ of a slow or failed neighbour keeps its weight, which slows the others' progress. With `local_steps` H,
     workers send and average in every H-th step.
 
-    With `order: send_first`, a worker sends x_i before it computes g, so that its neighbours' copies are one step newer.
-    The two orders give different results, above all on non-IID data. The default is that of the official code.
+    With `order: send_first`, a worker sends x_i before it computes g, so that its neighbours' copies are one step
+    newer. The two orders give different results, above all on non-IID data. The default is that of the official code.
 
     Invariant: averaging preserves consensus, but not the mean of all x_m. With one worker, this is plain SGD.
     Cost per step: one parameter vector to each neighbour. A worker also stores one vector per neighbour.
@@ -54,7 +55,8 @@ class SWIFT(BetweenExchanges, Compressing):
         return unfit_to_store_copies(settings)
 
     def cautions(self, settings: Settings) -> list[str]:
-        return [*super().cautions(settings), *stored_copy_cautions(settings)]
+        overload = overload_cautions(self, settings, self.peers_each(settings))
+        return [*super().cautions(settings), *stored_copy_cautions(settings), *overload]
 
     def peers_each(self, settings: Settings) -> float:
         return settings.topology.mean_degree(settings.workers)

@@ -10,6 +10,7 @@ import numpy as np
 
 from ..algorithms import ALGORITHMS, Algorithm
 from ..algorithms._inspection import methods_used
+from ..analysis.diagnosis import log_diagnosis
 from ..errors import InputError, NeedsTorch, ScenarioError
 from ..execute.planes import NUMPY
 from ..readers.matrices.entries import Entries
@@ -108,6 +109,12 @@ def average(
     if _takes_no_steps(arm.algorithm) and "latency_s" not in (sections.get("network") or {}):
         scenario = scenario.override({"network.latency_s": 1})
     log_warnings(scenario.warnings)
+    results = _run(scenario)
+    log_diagnosis(results)
+    return results
+
+
+def _run(scenario: Scenario) -> Results:
     try:
         return run(scenario, executor=NUMPY, quiet=True)
     except NeedsTorch:
