@@ -68,6 +68,7 @@ def _worker(workers: int, sizes: Sequence[int], limited: bool, folder: str, rank
             dist.barrier()
             seconds.append(time.perf_counter() - begun_s)
         found.append(((_received_bytes() - before) / REPEATS, median(seconds)))
+    dist.barrier()  # a connection that a peer has closed would be missing from the count
     dist.destroy_process_group()
     return found
 

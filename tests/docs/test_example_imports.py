@@ -178,8 +178,8 @@ def test_a_released_notebook_runs(release: str, number: int, tmp_path: Path) -> 
 @pytest.mark.parametrize(
     ("release", "command"),
     [
-        *((release, "diloco_family.py") for release in RELEASES),
-        *((release, "synchronous_or_not.py --only equal") for release in RELEASES),
+        *((release, "diloco_family.py") for release in RELEASES[:3]),  # ab76b735 has the scripts of fb5b3488
+        *((release, "synchronous_or_not.py --only equal") for release in RELEASES[:3]),
         ("d949594", "experiments.py consensus_noise"),
     ],
 )

@@ -212,6 +212,7 @@ class Rules(BaseRules):
         parameters = own + list(filter(is_free, listed))
         backups = [_backup_axis(parsed.workers, get_path(arm, BACKUP))] if name == SYNC_BACKUP else []
         timeouts = list(filter(is_free, self._timeout_axes(benchmark, parsed)))
+        timeouts = [axis for axis in timeouts if not rejection(data, axis.points[axis.start])]  # as by eager_sgd
         momenta = list(filter(is_free, self._momentum_axes(algorithm, parsed.optimizer.name)))
 
         rate = parsed.optimizer.learning_rate

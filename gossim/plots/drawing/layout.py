@@ -102,13 +102,15 @@ def finish_sections(figure: Figure, sections: Mapping[SubFigure, tuple[Mapping[s
 
 def _freeze_layout(figure: Figure, legend_height: float) -> None:
     """Wrap long labels, hide overlapping ones, and fix the panels above a legend of this height, in inches."""
-    _arrange_panels(figure, legend_height, legend_height + _wrap_long_labels(figure) / 72)
-    added_height = _wrap_long_labels(figure) / 72  # the panels have moved
+    _arrange_panels(figure, legend_height, legend_height + _wrap_long_labels(figure, legend_height) / 72)
+    added_height = _wrap_long_labels(figure, legend_height) / 72  # the panels have moved
     hidden = [_hide_overlapping_ticks(axis) for axes in _with_children(figure) for axis in (axes.xaxis, axes.yaxis)]
     if added_height or any(hidden):
         _arrange_panels(figure, legend_height, added_height)
     if label := getattr(figure, "_supxlabel", None):
         label.set_y(label.get_position()[1] + legend_height / figure.get_figheight())
+    if label := getattr(figure, "_supylabel", None):  # centred beside the panels, not beside the legend
+        label.set_y((1 + legend_height / figure.get_figheight()) / 2)
     with mpl.rc_context(NO_LAYOUT):
         figure.set_layout_engine(None)  # the layout is final and need not be computed for each file
 
@@ -140,7 +142,7 @@ def _with_children(figure: Figure) -> Iterator[Axes]:
         yield from cast("Iterable[Axes]", (axes, *axes.child_axes))
 
 
-def _wrap_long_labels(figure: Figure) -> float:
+def _wrap_long_labels(figure: Figure, legend_height: float) -> float:
     """Wrap titles and axis labels that are too long. Returns the total height of the added lines, in points."""
     added_height = 0.0
     to_points = 72 / figure.dpi
@@ -157,7 +159,7 @@ def _wrap_long_labels(figure: Figure) -> float:
         along = min(2 * min(middle, height - middle), height / rows) - 2 * margin
         for text, length in ((axes.title, across), (axes.xaxis.label, across), (axes.yaxis.label, along)):
             added_height += _wrap_label(text, length)
-    for name, length in (("_suptitle", width), ("_supxlabel", width), ("_supylabel", height)):
+    for name, length in (("_suptitle", width), ("_supxlabel", width), ("_supylabel", height - 72 * legend_height)):
         added_height += _wrap_label(getattr(figure, name), length - 2 * margin)
     return added_height
 

@@ -203,20 +203,20 @@ def test_a_run_neither_depends_on_the_generator_of_the_gpu_nor_changes_it(name):
     assert probes[0].equals(probes[1])
 
 
-def valid_drawn_scenario(seed):
+def drawn_run(seed):
+    """Return the results of a drawn scenario that is valid, and in which some worker survives."""
     random = np.random.default_rng(seed)
     while True:
-        with suppress(ScenarioError):
-            return Scenario.parse(drawn_with_accounts(random))
+        with suppress(ScenarioError, gossim.RunError):
+            return gossim.run(Scenario.parse(drawn_with_accounts(random)))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(30))
 def test_drawn_scenarios_have_the_losses_of_the_cpu(seed, pretend):
-    settings = valid_drawn_scenario(seed)
-    on_cpu = gossim.run(settings)
+    on_cpu = drawn_run(seed)
     pretend.gpu()
-    on_gpu = gossim.run(settings, device="cuda")
+    on_gpu = gossim.run(on_cpu.scenario, device="cuda")
     pd.testing.assert_frame_equal(on_gpu.probes, on_cpu.probes, rtol=1e-9, atol=1e-12)
 
 

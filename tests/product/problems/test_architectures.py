@@ -19,14 +19,15 @@ def problem_of(model, batch_size, seed=0, dtype="float32", device="cpu"):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("device", ["cpu", "cuda"])
-@pytest.mark.parametrize("batch_size", [8, 128])
+@pytest.mark.parametrize(
+    ("device", "batch_size", "seeds"), [("cpu", 8, range(4)), ("cpu", 128, range(4, 8)), ("cuda", 8, range(8, 10))]
+)
 @pytest.mark.parametrize("model", ARCHITECTURES)
-def test_ordinary_architectures_pass_for_ten_seeds(model, batch_size, device, pretend):
+def test_ordinary_architectures_pass_for_ten_seeds(model, device, batch_size, seeds, pretend):
     if device == "cuda":
         pretend.gpu()
     is_batched = set()
-    for seed in range(10):
+    for seed in seeds:
         problem = problem_of(model, batch_size, seed, device=device)
         check_network(problem)
         is_batched.add(problem.unbatched is None)

@@ -208,8 +208,8 @@ def test_push_sum_is_column_stochastic_on_any_directed_graph(data: st.DataObject
     assert column_stochastic(push_sum)
     assert row_stochastic(uniform)
     for i, j in graph.edges:
-        assert push_sum[j, i] == pytest.approx(1 / (graph.out_degree(i) + 1))
-        assert uniform[j, i] == pytest.approx(1 / (graph.in_degree(j) + 1))
+        assert push_sum.toarray()[j, i] == pytest.approx(1 / (graph.out_degree(i) + 1))
+        assert uniform.toarray()[j, i] == pytest.approx(1 / (graph.in_degree(j) + 1))
 
 
 def test_arpack_agrees_with_all_eigenvalues(pretend):
