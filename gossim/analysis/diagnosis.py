@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import Any, Literal, NamedTuple
 
@@ -78,8 +79,8 @@ def diagnose(results: RunData) -> list[Finding]:
         ]
         for symptom in symptoms:
             by_arm[entry["arm"]].setdefault(symptom.kind, {})[entry["seed"]] = symptom
-    repeats = results.scenario.repeats
-    return [_finding(arm, by_seed, repeats) for arm, kinds in by_arm.items() for by_seed in kinds.values()]
+    seeds = Counter(entry["arm"] for entry in results.manifest["runs"])
+    return [_finding(arm, by_seed, seeds[arm]) for arm, kinds in by_arm.items() for by_seed in kinds.values()]
 
 
 def labels_by_arm(findings: list[Finding]) -> dict[str, str]:
@@ -100,12 +101,12 @@ def log_diagnosis(results: RunData, prefix: str = "") -> None:
     log_warnings([f"{prefix}arm '{finding.arm}': {finding.text}" for finding in unraised(results)])
 
 
-def _finding(arm: str, by_seed: dict[int, Symptom], repeats: int) -> Finding:
+def _finding(arm: str, by_seed: dict[int, Symptom], seeds: int) -> Finding:
     seed, (kind, label, text) = next(iter(by_seed.items()))
-    if repeats > 1:
-        text += f" (seed {seed}; found in {len(by_seed)} of {repeats} seeds)"
-    if len(by_seed) < repeats:
-        label += f" in {len(by_seed)} of {repeats} seeds"
+    if seeds > 1:
+        text += f" (seed {seed}; found in {len(by_seed)} of {seeds} seeds)"
+    if len(by_seed) < seeds:
+        label += f" in {len(by_seed)} of {seeds} seeds"
     return Finding(arm, kind, tuple(by_seed), label, text)
 
 

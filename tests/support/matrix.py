@@ -122,7 +122,7 @@ def cell(name, condition):
     if not found.trains:
         return "**no**"
     if condition == "straggler":
-        return f"{found.time_s / outcome(name, 'healthy').time_s:.1f}×"
+        return f"{found.time_s / outcome('sgd', 'healthy').time_s:.1f}×"
     if condition.endswith("graph") and found.ignores_graph:
         return "–"
     return ("warned" if found.is_warned else "yes") + (f" ({found.remedy})" if found.remedy else "")

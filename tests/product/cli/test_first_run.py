@@ -73,7 +73,7 @@ def test_waiting_is_claimed_only_where_it_happens_and_lost_weight_is_reported(tm
     text = in_one_line(output)
     assert re.findall(r"(\w+) waits for the (\w+)", text) == [("bursts", "slowest")]
     last = results.probes.query("arm == 'lossy' and time_s == 20")["alpha_sum"]
-    assert f"fell from 1 to {last.mean():.3g} in lossy (mean over seeds;" in text
+    assert f"fell from 1 to {last.iloc[0]:.3g} (seed 0; found in 2 of 2 seeds)" in text
     assert "stayed 1" not in text
     assert "consensus distance" not in text
 

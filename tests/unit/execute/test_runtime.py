@@ -80,6 +80,7 @@ def test_recurrent_layers_get_their_precision_after_their_module_has_hidden_the_
 def test_a_gpu_has_the_index_of_the_current_device_so_that_all_threads_use_it(name, monkeypatch):
     monkeypatch.setattr(torch.cuda, "is_available", lambda: True)
     monkeypatch.setattr(torch.cuda, "current_device", lambda: 3)
+    monkeypatch.setattr("gossim.problems.device.gpu_failure", lambda: None)
     assert device_named(name) == torch.device("cuda", 3)
 
 
