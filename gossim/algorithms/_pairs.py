@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-import simpy
-
 from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.worker import Worker
+from ..sim.state.protocols import Event
 from ._exchange import ParameterExchange
 
 Move = Callable[[Worker, Message, int], None]
@@ -38,7 +37,7 @@ class PairAverage:
 
     def ask(
         self, peer: int, question: str, exchange: ParameterExchange, timeout_s: float | None, meanwhile: bool = False
-    ) -> simpy.Event:
+    ) -> Event:
         """Send x to the handler `question` of a neighbour, and return the event of `w.ask`."""
         self.sent = exchange.brought()
         exchange.end()

@@ -22,6 +22,9 @@ STALLED_FACTOR = 10
 DISCARDED_SHARE = 0.01
 """The share of all updates from which discarded ones are reported."""
 
+STRANDED_SHARE = 0.9
+"""The weight in the mailboxes of finished workers from which it is reported. Some is left whenever workers finish."""
+
 GROWTH_FACTOR = 20
 """The consensus distance diverges if it ends this many times above its peak in the first third of the run.
 
@@ -30,6 +33,9 @@ Workers that drift apart at a constant speed, as they may without communication,
 
 LATE_GROWTH_FACTOR = 1.5
 """It must also end this many times above its peak in the first three quarters. One that has levelled off does not."""
+
+MIN_PROBES = 5
+"""The number of probes with a positive consensus distance that are needed to see a trend."""
 
 ROUNDED_DISTANCE = 1e-4
 """A consensus distance up to this may consist of rounding errors, which grow by any factor."""
@@ -75,6 +81,7 @@ def diagnose(results: RunData) -> list[Finding]:
             *_stalled(entry, ends_s.get(task, 0.0)),
             *([growing[task]] if task in growing else []),
             *_discarded(entry, results.scenario.arms[entry["arm"]]),
+            *_stranded(entry),
             *(_weight(weights[task]) if task in weights else []),
         ]
         for symptom in symptoms:
@@ -148,12 +155,19 @@ def _growing_distances(results: RunData) -> dict[Any, Symptom]:
         distances = probes["consensus_distance"].to_numpy()
         elapsed = (time_s - time_s[0]) / (time_s[-1] - time_s[0] or math.inf)
         early = int(np.argmax(distances[elapsed <= 1 / 3]))
-        has_grown = distances[-1] > max(ROUNDED_DISTANCE, GROWTH_FACTOR * distances[early])
-        if has_grown and distances[-1] > LATE_GROWTH_FACTOR * distances[elapsed <= 3 / 4].max():
+        if len(distances) >= MIN_PROBES and _is_growing(distances, distances[early], elapsed):
             first, last = (f"{distances[at]:.3g} at {format_seconds(time_s[at])}" for at in (early, -1))
             text = f"the consensus distance grows without bound, from {first} to {last}"
             symptoms[task] = Symptom("growing_distance", "consensus distance grows", text)
     return symptoms
+
+
+def _is_growing(distances: np.ndarray, early_peak: float, elapsed: np.ndarray) -> bool:
+    """Return whether positive distances have grown far, and still grow. `elapsed` is the share of the run at each."""
+    last = distances[-1]
+    has_grown = last > max(ROUNDED_DISTANCE, GROWTH_FACTOR * early_peak)
+    is_sustained = last > distances[-3] > LATE_GROWTH_FACTOR * early_peak  # unlike a jump, as after a worker's reset
+    return bool(has_grown and is_sustained and last > LATE_GROWTH_FACTOR * distances[elapsed <= 3 / 4].max())
 
 
 def _discarded(entry: Mapping[str, Any], arm: Arm) -> Iterator[Symptom]:
@@ -175,6 +189,13 @@ def _discarded(entry: Mapping[str, Any], arm: Arm) -> Iterator[Symptom]:
         if never:
             text += f"; no update of {format_workers(never)} ever counted"
         yield Symptom("discarded_updates", f"{_percent(share)} of updates discarded", text)
+
+
+def _stranded(entry: Mapping[str, Any]) -> Iterator[Symptom]:
+    share = entry.get("stranded_weight") or 0.0
+    if share >= STRANDED_SHARE:
+        text = f"{_percent(share)} of the mixing weight was sent to workers that had finished, and was never merged"
+        yield Symptom("lost_weight", f"{_percent(share)} of the weight lost", text)
 
 
 def _weight(totals: Mapping[Any, float]) -> Iterator[Symptom]:

@@ -88,6 +88,7 @@ class World:
         self.servers: list[Server] = []
         self.allreduces = AllReduces(self.context, self.workers)
         self._build(one)
+        self._has_drained = False  # whether all workers have ended, and their last messages have arrived
         self._waits: list[Wait] | None = None  # at the end of the run
         # The first probe shows the workers' own starts, even if they exchange parameters at time 0.
         self._starts = [self.program.copy(node.row) for node in (*self.workers, *self.servers) if self.context.starts]
@@ -188,6 +189,7 @@ class World:
         workers = len(self.workers)
         kinds: tuple[ActivityKind, ...] = ("computing", "waiting", "sending", "down")
         staleness_steps, staleness_s = self.staleness()
+        unread = (message for worker in self.workers if worker.finished for message in worker.mailbox)
         uplinks, downlinks = node_links(network, workers + len(self.servers))
         return Summary(
             duration_s=self.clock.now_s,
@@ -206,6 +208,7 @@ class World:
             logs=self.context.logs.columns(),
             discarded=self.context.updates.summary(network.exchanges, workers),
             waits=long_waits(self.workers) if self._waits is None else self._waits,
+            stranded_weight=float(sum(message.alpha or 0 for message in unread) * network.unit),
             mistakes=list(self.context.mistakes),
         )
 
@@ -241,7 +244,9 @@ class World:
         return accounting_totals(self.context.settings, self.network, time_s, down_s + stalled_s + repeated_s)
 
     def _probe_and_reschedule(self, time_s: float) -> None:
-        if self.clock.peek() == math.inf and self._have_all_ended():
+        # A server may go on with timers of its own. Only a time limit could end such a run.
+        is_endless = self._has_drained and self.context.settings.until.time_s is None
+        if (is_endless or self.clock.peek() == math.inf) and self._have_all_ended():
             self._finish(time_s)
             return
         self._probe(time_s)
@@ -265,6 +270,7 @@ class World:
             self.clock.after_all(self.clock.now_s, self._finish_if_idle)
 
     def _finish_if_idle(self) -> None:
+        self._has_drained |= self.network.is_idle
         if self._is_over():
             self._finish(self.clock.now_s)
 

@@ -62,6 +62,7 @@ class Entry(Frozen):
     spectral_factor: Number | None = None
     waits: Annotated[tuple[StoredWait, ...], AS_TUPLE] = ()
     discarded: StoredDiscards | None = None
+    stranded_weight: Number | None = None
 
 
 class Manifest(Frozen):

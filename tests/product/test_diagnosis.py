@@ -58,7 +58,15 @@ def polls(w):
     yield from w.local_steps()
 
 
+def polls_for_news(w):
+    yield from w.compute_gradient()
+    while w.index and not w.receive():
+        yield w.news() | w.wait(1)
+    yield from w.local_steps()
+
+
 STALLS = {
+    polls_for_news: "workers 1, 2, 3 made no progress from 1 s on, waiting for a message (at ",
     skips_the_mean: "workers 1, 2, 3 made no progress from 1 s on, waiting for worker 0 to join an all-reduce (at ",
     stops_gossiping: "workers 0, 1, 3 made no progress from 63 s on, waiting for this round's message from worker 2",
     waits_for_news: "worker 3 made no progress from 0 s on, waiting for a message (at ",
@@ -72,6 +80,16 @@ def test_stalled_workers_are_named_with_what_they_wait_for(worker, problem):
     network = CLUSTER["network"] | {"message_bytes": 8}
     found = findings(algorithm_of(worker), network=network, **problem)
     assert found["stalled"].startswith(STALLS[worker])
+
+
+def test_a_worker_that_repeats_an_unanswered_request_has_stalled():
+    def worker(w):
+        while w.index and not (yield w.ask(0, "ignore", timeout_s=1)):
+            pass
+        yield from w.local_steps()
+
+    found = findings(algorithm_of(worker, ignore=lambda self, node, message, reply: None))
+    assert "waiting for a reply from worker 0" in found["stalled"]
 
 
 def test_a_built_in_algorithm_that_waits_for_a_failed_worker_has_stalled():
@@ -116,11 +134,13 @@ def test_workers_that_never_counted_are_named(algorithm, sections):
 
 
 VERY_SLOW = {"time_s": 1, "stragglers": [{"workers": [3], "factor": 30}]}
+RESET = {"name": "crash", "workers": [1], "at_s": 90, "back_after_s": 9.5, "parameters": "reset"}
 HEALTHY = {
     "backup workers": ({"name": "allreduce", "backup": 1}, {"compute": SLOW}),
     "a very slow worker": ("allreduce", {"compute": VERY_SLOW}),
     "the first round": ({"name": "local_sgd", "period": 30}, {"compute": SLOW}),
     "clients that sit out": ({"name": "local_sgd", "period": 5, "clients_per_round": 1}, {"workers": 30}),
+    "a late reset": ({"name": "dpsgd", "timeout_s": 1}, {"faults": [RESET]}),
     "a random walk": ("sgd", {"problem": {"model": {"name": "noise", "dim": 3}}}),
     "rare messages": ({"name": "gosgd_push", "push_probability": 0.002}, {}),
     "a warm-up": ("sgd", {"optimizer": {"learning_rate": 0.05, "schedule": {"name": "warmup", "over_steps": 100}}}),

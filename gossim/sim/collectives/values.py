@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Generator, Sequence
 from typing import Any, NamedTuple
 
@@ -38,8 +39,8 @@ class MeanOfValues(AllReduceMean):
 
     Only the calls that match that of the longest-running member are averaged; see `gossim.sim.state.call_sites`. A
     worker that has made another call repeats it in the next round, or keeps its own value if that call will not recur.
-    A recovered worker also keeps its own value if the others leave the place of its call while it waits there, as they
-    do at the end of a warm-up.
+    A recovered worker also keeps its own value if the others stop calling `all_mean` while it waits, as they do at the
+    end of a warm-up.
     """
 
     def __init__(self, context: Context, members: Sequence[Member]):
@@ -49,13 +50,18 @@ class MeanOfValues(AllReduceMean):
         self._left_out: set[Member] = set()  # of the last round that has closed
         self._timeout_s = 0.0
         self._recovered: dict[Member, simpy.Process] = {}  # the processes of the members that have failed before
+        self._called_at: Counter[Member] = Counter()  # each worker's steps at its last call
+        self._longest_gap: Counter[Member] = Counter()  # and the most steps that it has taken between two calls
         if context.call_sites is not None:
-            context.call_sites.on_call = self._release_abandoned
+            context.steps.on_step = self._release_if_abandoned
         self._noticed = 0  # the tick at which the last failure is noticed
 
     def mean(self, worker: Member, call: MeanCall, timeout_s: float) -> Generator[simpy.Event, Any, int | None]:
         """Return a row with the mean, which the caller must release, or None if the worker keeps its own value."""
         self._timeout_s = timeout_s
+        if call.call is not None:
+            self._longest_gap[worker] = max(self._longest_gap[worker], worker.taken - self._called_at[worker])
+            self._called_at[worker] = worker.taken
         if worker not in self.awaited and not self._is_expected(call):
             return None
         self.awaited[worker] = None
@@ -90,19 +96,28 @@ class MeanOfValues(AllReduceMean):
             return True
         return sites.is_expected(call.call, [member.index for member in self.awaited])
 
-    def _release_abandoned(self) -> None:
-        """Let the recovered workers continue that wait at a place which the others have left for good."""
-        sites = self.context.call_sites
-        for worker, process in list(self._recovered.items()):
-            call = self._calls.get(worker)
-            members = [member.index for member in self.awaited]
-            if sites is None or call is None or call.call is None or not sites.is_abandoned(call.call, members):
-                continue
-            del self._recovered[worker], self._calls[worker]
+    def _release_if_abandoned(self) -> None:
+        """Let the recovered workers continue if they are alone at the barrier, and all other members are overdue."""
+        if not self._recovered or len(self._recovered) < len(self.round.arrived):
+            return
+        own_gap = self._longest_gap[next(iter(self._recovered))]
+        absent = (member for member in self.awaited if member not in self._recovered)
+        if not all(self._is_overdue(member, own_gap) for member in absent):
+            return
+        latest = max(member.round for member in self.awaited)
+        released = self._recovered
+        self._recovered = {}
+        for worker, process in released.items():
+            del self._calls[worker]
             self.context.program.rows.release(self.round.arrived.pop(worker))
-            worker.round = max(member.round for member in self.awaited)
+            worker.round = latest
             process.interrupt(self)
+        for worker in released:
             self.leave(worker)
+
+    def _is_overdue(self, member: Member, other_gap: int) -> bool:
+        """Return whether a member has taken twice as many steps without a call as it, or another, has ever taken."""
+        return member.taken - self._called_at[member] > 2 * max(self._longest_gap[member], other_gap)
 
     def _close(self, round_: AllReduceRound) -> None:
         self._recovered.clear()

@@ -115,6 +115,7 @@ class Summary(NamedTuple):
         logs: What the nodes have logged, as the columns `time_s`, `worker`, `name` and `value`.
         discarded: The updates that were not used, or None if there are none.
         waits: The workers that are blocked for an unusually long time.
+        stranded_weight: The weight α of the messages that finished workers have not merged.
         mistakes: Warnings about how the algorithm's code uses a worker.
     """
 
@@ -134,4 +135,5 @@ class Summary(NamedTuple):
     logs: dict[str, list[Any]]
     discarded: Discarded | None
     waits: list[Wait]
+    stranded_weight: float
     mistakes: list[str]

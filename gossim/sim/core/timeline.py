@@ -95,8 +95,8 @@ class Timeline:
 class Activity:
     """The current activity of one worker, and the ticks that it has spent on each kind.
 
-    `entered` is the tick of the last call of `enter`. `longest_wait` is the longest time between two such calls in
-    which the worker waited for other nodes.
+    `entered` is the tick at which the worker last made progress: its activity changed, or a wait was successful.
+    `longest_wait` is the longest time for which it has waited before such progress.
     """
 
     __slots__ = (
@@ -124,17 +124,23 @@ class Activity:
     def enter(self, kind: ActivityKind) -> None:
         """Switch to the activity `kind`. While the timeline is being recorded, this always starts a new interval."""
         timeline = self.timeline
-        now = timeline.clock.now
-        if self.kind in WAITS and now - self.entered > self.longest_wait:
-            self.longest_wait = now - self.entered
-        self.entered = now
-        if kind == self.kind and timeline.full:
+        if kind != self.kind:
+            self.progress()
+        elif timeline.full:
             return
+        now = timeline.clock.now
         if now > self.since:
             setattr(self, self.kind, getattr(self, self.kind) + now - self.since)
             timeline.add(self.worker, self.kind, self.since, now)
             self.since = now
         self.kind = kind
+
+    def progress(self) -> None:
+        """Record that the worker has got what it waited for, if it did."""
+        now = self.timeline.clock.now
+        if self.kind in WAITS and now - self.entered > self.longest_wait:
+            self.longest_wait = now - self.entered
+        self.entered = now
 
     def began_late(self, ticks: int) -> int:
         """Reclassify the first `ticks` of the current computing interval as waiting.

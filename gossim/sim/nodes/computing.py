@@ -171,8 +171,10 @@ class Computing(Recovering):
 
         Unless a computation is under way, the worker is recorded as waiting from now on.
         """
+        if not self.awaits_news:
+            self.activity.progress()
         if self._is_idle() and self.up:
-            self.activity.enter("waiting")
+            self._begin_pause()
         return super().news()
 
     def wait(self, seconds: float) -> simpy.Event:
@@ -196,7 +198,7 @@ class Computing(Recovering):
         return self.step_plan is None and self._computing_until() <= self.context.clock.now
 
     def _begin_pause(self) -> None:
-        if self.activity.kind != "waiting":  # consecutive pauses are one wait
+        if self.activity.kind != "waiting":  # consecutive pauses are one interval
             self.activity.enter("waiting")
 
     def _pause_if_computed(self) -> None:

@@ -95,9 +95,12 @@ def _process_ended(worker: Worker, crashed_at: int | None, process: simpy.Event)
 
 
 def lose_worker(worker: Worker, permanently: bool = True) -> None:
-    """Crash a worker at the current instant, unless it has finished."""
-    if worker.gone or worker.finished:
+    """Crash a worker at the current instant."""
+    if worker.gone:
         return
+    if worker.finished:  # it starts again if it recovers
+        worker.finished = False
+        worker.context.finished_workers -= 1
     if worker.running.is_alive:
         worker.running.defused = True  # the interrupt need not be caught
         worker.running.interrupt()
@@ -116,8 +119,6 @@ def _run_with_outages(
     _start_process(worker, _run_worker(worker))
     while outage:
         yield clock.until(max(clock.now, ticks(outage.down_s)))
-        if worker.finished:
-            return
         lose_worker(worker, permanently=outage.up_s == math.inf)
         if worker.gone:
             if all(other.gone for other in worker.peers.workers):

@@ -79,6 +79,7 @@ class Rounds(Messaging):
 
     def _begin_round(self, number: int, senders: Iterable[int], missing: int = 0) -> None:
         context = self.context
+        self.activity.progress()
         self.rounds.begin(number, senders, missing)
         if number > context.awaited_round:
             context.awaited_round = number

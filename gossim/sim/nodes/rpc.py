@@ -108,6 +108,8 @@ class Asking(Rounds):
         Raises:
             RunError: If the algorithm has no such method.
         """
+        if self.request is not None and self.request.received is not None:
+            self.activity.progress()
         if not meanwhile:
             self.activity.enter("waiting")
         answer = handler_for(self.context.algorithm, question)

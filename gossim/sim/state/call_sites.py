@@ -11,7 +11,7 @@ from __future__ import annotations
 import inspect
 import sys
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from types import CodeType
 from typing import NamedTuple, Protocol
 
@@ -38,13 +38,9 @@ def senior_of(calls: Iterable[Call]) -> Call:
 
 
 class CallSites:
-    """The places in the algorithm's code at which the workers of one run have averaged.
-
-    `on_call` is called after each call has been recorded.
-    """
+    """The places in the algorithm's code at which the workers of one run have averaged."""
 
     def __init__(self) -> None:
-        self.on_call: Callable[[], None] | None = None
         self._partners: set[frozenset[Site]] = set()
         self._last: dict[int, Call] = {}
         # For each worker, its sites in the order of their first calls, each with the sites that have come next.
@@ -65,8 +61,6 @@ class CallSites:
         if last and last.crashed_at == call.crashed_at:
             successors[last.site].add(call.site)
         self._last[call.worker] = call
-        if self.on_call is not None:
-            self.on_call()
         return call
 
     def match(self, call: Call, other: Call) -> bool:
@@ -95,13 +89,6 @@ class CallSites:
         """Return False if the longest-running of the other `workers` has left the place of `call` for good."""
         calls = [self._last[worker] for worker in workers if worker != call.worker and worker in self._last]
         return not calls or self.recurs(call, senior_of(calls))
-
-    def is_abandoned(self, call: Call, workers: Iterable[int]) -> bool:
-        """Return whether a worker that has run for longer has been at the place of `call`, and has left it for good."""
-        senior = senior_of([call, *(self._last[worker] for worker in workers if worker in self._last)])
-        if senior.site == call.site or call.site not in self._successors[senior.worker]:
-            return False
-        return not self.recurs(call, senior)
 
     def is_in_step(self, call: Call, others: Sequence[Call]) -> bool:
         """Return False if a worker must repeat its call until its longest-running neighbour makes it too."""

@@ -14,7 +14,10 @@ from ...optimizers import Optimizer
 from ..core.timeline import Activity
 from ..network.message import Message
 
-Process = Generator[simpy.Event, Any, None]
+Event = simpy.Event
+"""What a node can wait for."""
+
+Process = Generator[Event, Any, None]
 """The sequential code of a node: a generator that yields the events for which it waits."""
 
 
@@ -84,6 +87,7 @@ class Peer(Answering, Protocol):
     up: bool
     gone: bool
     finished: bool
+    taken: int
     alpha: Any
     version: int
     is_at_barrier: bool

@@ -47,6 +47,7 @@ class Steps:
         self.taken = self.ahead = 0
         self.workers: Sequence[Stepping] = ()
         self.is_collecting: Callable[[], bool] = lambda: False
+        self.on_step: Callable[[], None] | None = None  # called after each step that was not planned
         self._update_scheduled = self._near_end = False
 
     @property
@@ -75,6 +76,8 @@ class Steps:
         """
         self.ages.stepped(self.clock, worker)
         self._count(1)
+        if self.on_step:
+            self.on_step()
 
     def end_sooner(self, steps: int) -> None:
         """Lower the step limit to `steps`, but allow at least one more step."""

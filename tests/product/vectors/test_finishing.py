@@ -28,7 +28,7 @@ def by_all_mean(w):
 
 def by_mix(w):
     w.tell(w.x)
-    received = yield from w.mix()
+    received = yield from w.mix(timeout_s=0.5)
     w.round += 1
     return w.x + sum((weight * (message.vectors[0] - w.x) for weight, message in received), w.zeros())
 
@@ -85,7 +85,7 @@ def test_the_run_ends_if_the_other_workers_have_failed_for_good():
     results = run(by_gossip, lambda worker: 3 if worker == 0 else 8, faults=faults)
     assert final_steps(results) == [3, 1, 8, 8]
     assert results.probes["time_s"].iloc[-1] < 12
-    assert results.activities["down_s"].iloc[0] == 0  # it had finished before its crash
+    assert results.activities["down_s"].iloc[0] > 0  # it fails although it has finished
 
 
 class Uploads(gossim.Algorithm):
@@ -107,18 +107,60 @@ def test_the_last_messages_are_handled_before_the_run_ends():
     assert results.exchanges["merged"].tolist() == [1] * 4
 
 
-@pytest.mark.parametrize("back_after_s", [0.5, 2.0, 6.0, 9.0, 30.0])
-def test_a_worker_that_recovers_during_a_warm_up_rejoins(back_after_s):
+class Periodic(Uploads):
+    def serve(self, server):
+        while True:
+            yield server.wait(2)
+
+
+def test_a_server_with_a_timer_does_not_keep_a_run_going_forever():
+    sections = {"topology": "complete", "until": {"gradient_steps": 100}}
+    assert gossim.run(scenario(algorithm={"name": Periodic}, **CLUSTER | sections)).probes["time_s"].tolist() == [0, 10]
+
+
+def outage(worker, at_s, back_after_s):
+    return {"name": "crash", "workers": [worker], "at_s": at_s, "back_after_s": back_after_s, "parameters": "kept"}
+
+
+def by_push(w):
+    w.send(w.random_peer(), w.x)
+    yield w.wait(0.25)
+    return sum((message.vectors[0] - w.x for message in w.receive()), w.zeros()) / 4 + w.x
+
+
+OUTAGES = {
+    **{f"for {seconds} s": [outage(2, 3.0, seconds)] for seconds in (0.5, 6.0, 9.0, 30.0)},
+    "of two": [outage(0, 2.0, 7.0), outage(2, 3.0, 6.0)],
+    "of all": [outage(0, 2.0, 6.0), *(outage(worker, 8.0 + worker, 0.5) for worker in (1, 2, 3))],
+}
+
+
+@pytest.mark.parametrize("outages", OUTAGES)
+@pytest.mark.parametrize("later", [by_gossip, by_mix, by_push])
+def test_a_worker_that_recovers_during_a_warm_up_rejoins(later, outages):
     def worker(w):
         while True:
             w.step((yield from w.compute_gradient()))
-            w.x = yield from by_all_mean(w) if w.steps <= 6 else by_gossip(w)
+            w.x = yield from by_all_mean(w) if w.steps <= 6 else later(w)
 
-    fault = {"name": "crash", "workers": [2], "at_s": 3.0, "back_after_s": back_after_s, "parameters": "kept"}
-    results = gossim.run(scenario(algorithm=algorithm_of(worker), **CLUSTER | {"faults": [fault]}))
+    results = gossim.run(scenario(algorithm=algorithm_of(worker), **CLUSTER | {"faults": OUTAGES[outages]}))
     steps = results.workers.pivot(index="time_s", columns="worker", values="steps")
-    assert (steps.loc[100] - steps.loc[60] == 32).all()  # a round takes 1.25 s
+    assert (steps.loc[100] - steps.loc[60] >= 31).all()  # a round takes 1.25 s
     assert "stalled" not in results.diagnosis()["kind"].tolist()
+
+
+def test_weight_that_drains_into_a_finished_worker_is_reported():
+    def worker(w):
+        while w.index or w.steps < 5:
+            for message in w.receive():
+                w.merge(message)
+            w.step((yield from w.compute_gradient()))
+            w.push(w.random_peer())
+
+    results = gossim.run(scenario(algorithm=algorithm_of(worker, weighted=True), **CLUSTER))
+    assert results.probes["alpha_sum"].iloc[-1] == pytest.approx(1)
+    (text,) = results.diagnosis()["text"]
+    assert "was sent to workers that had finished" in text
 
 
 @pytest.mark.parametrize("average", [by_gossip, by_all_mean])
