@@ -86,6 +86,13 @@ def test_every_locked_package_accepts_the_oldest_python() -> None:
     assert refusing == []
 
 
+def test_no_pattern_has_a_possessive_group() -> None:
+    """The oldest Pythons that we accept match them incorrectly, and the tests may not run under one of those."""
+    possessive = re.compile(r"""\brf?["'].*[^\\]\)[*+?]\+""")
+    sources = (ROOT / "gossim").rglob("*.py")
+    assert [path.name for path in sources if possessive.search(path.read_text(encoding="utf-8"))] == []
+
+
 @pytest.mark.skipif(not shutil.which("make"), reason="needs make")
 @pytest.mark.parametrize(
     ("version", "is_accepted"),

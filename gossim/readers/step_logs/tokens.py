@@ -24,7 +24,8 @@ _NUMBER = (
 _HOURS = r"h(?:ours?|rs?)?(?![a-z])"
 _MINUTES = r"m(?:inutes?|ins?)?(?![a-z])"
 _SECONDS = r"s(?:econds?|ecs?)?(?![a-z])"
-_PART = r"\d++(?:\.\d++)?+"
+# Groups are atomic, (?>…), and never possessive, (…)?+, which Python before 3.11.5 matches incorrectly (gh-106052).
+_PART = r"(?>\d+(?:\.\d+)?)"
 _AND = r",? ?(?:and )?"
 COMPOUND = (
     rf"(?=\d++(?: ?(?:{_HOURS}|{_MINUTES}|{_SECONDS}) ?| (?:{_HOURS}|{_MINUTES}), | ?(?:{_HOURS}|{_MINUTES}),? and )\d)"
@@ -33,14 +34,14 @@ COMPOUND = (
 )
 """Matches a time in several units, such as `1m30s` and `1h 2min`."""
 
-_BARE = re.compile(r"\d++(?:\.\d++)?+(?= ?[|;}]|, |$)")
+_BARE = re.compile(_PART + r"(?= ?[|;}]|, |$)")
 _AMOUNT = re.compile(rf"{COMPOUND}|\d+(?::\d\d)+(?!\d)(?:[.,]\d+)?|{_NUMBER}")
 _COUNT = re.compile(rf"{_NUMBER}(?:[kKM]\b)?")
 _PER = rf"(?:/[A-Za-z]+|(?:/| / | per )(?:\d+ ?)?(?:{STEP_WORDS}|s|sec|second|epoch|sample|token|image)\b)"
 _ATTACHED = re.compile(
     rf"[A-Za-zµμ%×][A-Za-z\d]*{_PER}?|/(?:s|sec)\b|{_PER}(?<=steps)| ?[(\[](?:[mµμun]?s|sec|min)[)\]]"
 )
-_DETACHED = re.compile(rf" +(?!(?:min|[kKmM]) +\d)([A-Za-zµμ]++)({_PER})?+(?![\w/]| ?[:=])")
+_DETACHED = re.compile(rf" +(?!(?:min|[kKmM]) +\d)([A-Za-zµμ]++)(?>({_PER})?)(?![\w/]| ?[:=])")
 _INSIDE_NUMBER = re.compile(rf"[\d.](?:[,:{_GROUPING}]|[eE][-+]?| ?(?:{_HOURS}|{_MINUTES}|{_SECONDS}),? ?)?$")
 _THOUSANDS = re.compile(r"[1-9]\d{0,2},\d{3}")
 _DECIMAL_POINT = re.compile(r"(?<![\w.])(?<!\d:)\d++\.\d++(?!\.\d)")

@@ -36,7 +36,7 @@ SPREADSHEET_DAYS = 36526, 73050
 """The numbers that spreadsheets store for the dates from 2000 to 2099."""
 
 THROUGHPUT = re.compile(r"(samples|tokens|tok|images|imgs?|examples)(/|.?per.?)s", re.IGNORECASE)
-NUMBER_AND_UNIT = re.compile(r"([-+]?\.?\d(?:[\d.,'’]|\s(?=\d))*+(?:[eE][-+]?\d+)?+)\s*([A-Za-zµμ][A-Za-z/ ]*)")
+NUMBER_AND_UNIT = re.compile(r"([-+]?\.?\d(?>(?:[\d.,'’]|\s(?=\d))*(?:[eE][-+]?\d+)?))\s*([A-Za-zµμ][A-Za-z/ ]*)")
 TIME_OF_DAY = re.compile(r"(\d+):(\d\d):(\d\d(?:[.,]\d+)?)")
 
 
