@@ -10,8 +10,8 @@ import re
 import shutil
 import subprocess
 import sys
-import tarfile
 import tomllib
+import zipfile
 from pathlib import Path
 from pkgutil import resolve_name
 
@@ -138,12 +138,12 @@ def extract(release: str, directory: Path) -> Path:
     """Write the examples of a release into `directory`, without its package. Skips the test without Git history."""
     if shutil.which("git") is None:
         pytest.skip(f"needs git to extract the examples of {release}")
-    command = ["git", "archive", release, "README.md", "analysis", "docs", "scenarios"]
+    command = ["git", "archive", "--format=zip", release, "README.md", "analysis", "docs", "scenarios"]
     archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
         pytest.skip(f"needs commit {release} in the Git history")
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extractall(directory, filter="data")
+    with zipfile.ZipFile(io.BytesIO(archive.stdout)) as files:
+        files.extractall(directory)
     return directory
 
 
