@@ -4,17 +4,21 @@ from __future__ import annotations
 
 from ..cluster.durations import Distribution
 from ..settings import Settings
-from ._families import BetweenExchanges
+from ._base import Algorithm
 
 OVERLOAD = 2.0
 """The load, as a multiple of the bandwidth, from which a warning precedes the run. Less is reported after it."""
 
 
-def overload_cautions(algorithm: BetweenExchanges, settings: Settings, messages: float) -> list[str]:
-    """Return a warning if `messages` whole vectors per exchange overload a worker's link.
+def overload_cautions(
+    algorithm: Algorithm, settings: Settings, messages: float, period: str = "local_steps", instead: str = "adpsgd"
+) -> list[str]:
+    """Return a warning if `messages` whole vectors per exchange overload a link.
 
-    It covers clusters with one bandwidth and a stated step time, whose load is known before the run.
+    It covers clusters with one bandwidth and a stated step time, whose load is known before the run. `period` names the
+    algorithm's field with the steps between exchanges, and `instead` a similar algorithm that waits.
     """
+    steps = getattr(algorithm, period)
     network = settings.network
     time_s = settings.compute.time_s
     if isinstance(time_s, Distribution):
@@ -22,14 +26,14 @@ def overload_cautions(algorithm: BetweenExchanges, settings: Settings, messages:
     if network is None or network.shared == "none" or settings.workers == 1 or getattr(algorithm, "compresses", False):
         return []
     bytes_per_s = network.bandwidth_bytes_per_s
-    if not (isinstance(bytes_per_s, float) and isinstance(time_s, float) and isinstance(algorithm.local_steps, int)):
+    if not (isinstance(bytes_per_s, float) and isinstance(time_s, float) and isinstance(steps, int)):
         return []
     parameters = (settings.problem and settings.problem.parameters()) or 0
     size_bytes = network.message_bytes or parameters * settings.number_bits // 8
-    capacity_bytes = bytes_per_s * network.efficiency * time_s * settings.accumulate * algorithm.local_steps
+    capacity_bytes = bytes_per_s * network.efficiency * time_s * settings.accumulate * steps
     if not 0 < OVERLOAD * capacity_bytes <= messages * size_bytes:
         return []
     return [
         f"never waits, and sends up to {messages * size_bytes / capacity_bytes:,.0f} times what a link can carry, so "
-        "its messages become ever older and hold training back; raise local_steps, or use adpsgd, which waits"
+        f"its messages become ever older and hold training back; raise {period}, or use {instead}, which waits"
     ]

@@ -17,6 +17,7 @@ from ..sim.state.capabilities import Capability, declare
 from ._averages import mean, norm_and_direction
 from ._base import Process
 from ._fragments import Fragment, InFragments
+from ._overload import overload_cautions
 
 
 @declare(Capability.FAST)
@@ -73,6 +74,11 @@ class DecoupledDiLoCo(InFragments):
     def unfit(self, settings: Settings) -> str | None:
         many = settings.workers > 1 and self.quorum > settings.workers
         return f"quorum = {self.quorum}: must be at most the number of workers, {settings.workers}" if many else None
+
+    def cautions(self, settings: Settings) -> list[str]:
+        broadcasts = 1 if self.grace_s else settings.workers / self.quorum  # per period, each to all workers
+        overload = overload_cautions(self, settings, broadcasts * settings.workers, period="period", instead="diloco")
+        return [*super().cautions(settings), *overload]
 
     def worker(self, w: Worker) -> Process:
         if w.alone:
