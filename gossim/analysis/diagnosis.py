@@ -166,8 +166,12 @@ def _is_growing(distances: np.ndarray, early_peak: float, elapsed: np.ndarray) -
     """Return whether positive distances have grown far, and still grow. `elapsed` is the share of the run at each."""
     last = distances[-1]
     has_grown = last > max(ROUNDED_DISTANCE, GROWTH_FACTOR * early_peak)
-    is_sustained = last > distances[-3] > LATE_GROWTH_FACTOR * early_peak  # unlike a jump, as after a worker's reset
-    return bool(has_grown and is_sustained and last > LATE_GROWTH_FACTOR * distances[elapsed <= 3 / 4].max())
+    has_grown_lately = last > LATE_GROWTH_FACTOR * distances[elapsed <= 3 / 4].max()
+    # Neither of these holds for a single jump, as after a worker's reset.
+    is_rising = last > distances[-3] > LATE_GROWTH_FACTOR * early_peak
+    third_quarter = distances[(elapsed > 1 / 2) & (elapsed <= 3 / 4)]
+    was_high = third_quarter.size > 1 and third_quarter.min() > GROWTH_FACTOR * early_peak
+    return bool(has_grown and has_grown_lately and (is_rising or was_high))
 
 
 def _discarded(entry: Mapping[str, Any], arm: Arm) -> Iterator[Symptom]:

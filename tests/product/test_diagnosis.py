@@ -98,6 +98,26 @@ def test_a_built_in_algorithm_that_waits_for_a_failed_worker_has_stalled():
     assert "waiting for worker 2 (down) to join an all-reduce" in found["stalled"]
 
 
+def test_the_crash_of_a_stalled_worker_does_not_hide_the_others():
+    def worker(w):
+        while True:
+            yield from w.compute_gradient()
+            if w.index or w.gradients < 5:
+                yield from w.all_mean(w.x)
+
+    found = findings(algorithm_of(worker), faults=[{"name": "crash", "workers": [2], "at_s": 50}])
+    assert found["stalled"].startswith("workers 1, 3 made no progress")
+
+
+def test_a_consensus_distance_that_grows_erratically_is_found():
+    def worker(w):
+        for step in range(100):
+            yield from w.compute_gradient()
+            w.x = w.x * 0 + w.index * 1.2**step * (100 if 85 < step < 92 else 1)
+
+    assert "growing_distance" in findings(algorithm_of(worker))
+
+
 def pushes_apart(w):
     while True:
         w.step((yield from w.compute_gradient()))

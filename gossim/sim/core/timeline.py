@@ -124,9 +124,11 @@ class Activity:
     def enter(self, kind: ActivityKind) -> None:
         """Switch to the activity `kind`. While the timeline is being recorded, this always starts a new interval."""
         timeline = self.timeline
-        if kind != self.kind:
+        if kind == "down":  # a wait that a crash ends was not successful
+            self.entered = timeline.clock.now
+        elif kind != self.kind:
             self.progress()
-        elif timeline.full:
+        if kind == self.kind and timeline.full:
             return
         now = timeline.clock.now
         if now > self.since:
