@@ -18,6 +18,7 @@ from pkgutil import resolve_name
 import pytest
 
 from support.commands import ENVIRONMENT, ROOT
+from support.datasets import needs_the_text_of_the_pages
 from support.processes import ran
 
 RELEASES = ("d949594", "1284bce4", "fb5b3488", "ab76b735")
@@ -170,6 +171,8 @@ def test_the_stored_imports_are_those_of_the_release(release: str, tmp_path: Pat
 @pytest.mark.parametrize("release", RELEASES)
 def test_a_released_notebook_runs(release: str, number: int, tmp_path: Path) -> None:
     """The notebooks check their own results with assertions."""
+    if number == 7:
+        needs_the_text_of_the_pages()
     (notebook,) = extract(release, tmp_path).glob(f"analysis/{number}_*.ipynb")
     run_script(tmp_path, "notebook_pages.py", str(notebook))
 

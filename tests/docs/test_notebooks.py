@@ -14,6 +14,7 @@ import nbformat
 import pytest
 
 from support.commands import ROOT
+from support.datasets import needs_the_text_of_the_pages
 from support.processes import ran
 
 NOTEBOOKS = sorted((ROOT / "analysis").glob("*.ipynb"))
@@ -102,6 +103,8 @@ def test_a_notebook_runs_and_prints_what_its_page_shows(path: Path, tmp_path: Pa
     assert done.returncode == 0, re.sub(r"\x1b\[[\d;]*m", "", done.stderr)
     assert files() == before
     assert path.read_bytes() == source
+    if path.stem.startswith("7_"):
+        needs_the_text_of_the_pages()
     printed, shown = (re.split(NUMBER, (folder / f"{path.stem}.md").read_text("utf-8")) for folder in (tmp_path, PAGES))
     assert printed[::2] == shown[::2]
     close = 0.03 if path.stem in FLOAT32 else 0

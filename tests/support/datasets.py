@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import hashlib
 import random
 from collections import UserDict
 from pathlib import Path
 
 import numpy as np
+import pytest
 import torch
 from torch import nn
 from torch.nn.functional import cross_entropy, pad
 from torch.utils.data import ConcatDataset, Dataset, TensorDataset
 
+from gossim.problems.data import DATA
 from support.engine import gradients_of
 
 CONTEXT, VOCABULARY = 64, 50
@@ -153,3 +156,10 @@ def data_parallel_loop(arm, read, steps):
             (loss_of(network, list(map(read, indices, keys))) / arm.workers).backward()
         optimizer.step()
     return network
+
+
+def needs_the_text_of_the_pages() -> None:
+    """Skip a test of exact results on `python_source`, whose text differs between versions of Python."""
+    text = DATA["python_source"].model_validate({"context": 32}).text()
+    if not hashlib.sha256(text).hexdigest().startswith("d0ebd441be16f376"):
+        pytest.skip("needs the standard library of Python 3.11.7, on whose text the results were computed")
