@@ -252,7 +252,7 @@ def test_runs_that_were_interrupted_diverged_or_are_older_can_be_compared(runs: 
     seed_probes = probes[probes["seed"] == 1]
     np.testing.assert_allclose(line(pair, axes, "push (fast)"), seed_probes[["time_s", "test_loss"]].to_numpy())
     shown = [text.get_text() for text in present(axes.get_legend()).get_texts()]
-    assert shown == ["pull (slow)", "push (slow)", "push (fast)", "target 1.5"]
+    assert shown == ["pull (slow)", "push (slow)", "push (fast): diverged in 1 of 2 seeds", "target 1.5"]
     for name in ("probes", "workers"):
         pd.read_parquet(damaged / f"{name}.parquet").iloc[:0].to_parquet(damaged / f"{name}.parquet", index=False)
     done = gossim_command("plot", runs / "slow", "--compare", damaged)
