@@ -185,6 +185,15 @@ class Command:
         same = tuple(f".{name}-" for name in {*TABLES, *OPTIONAL} - {"probes"})
         return [n for n, (name, path) in enumerate(self.changes) if not (name == "open" and path.name.startswith(same))]
 
+    def distinct_writes(self) -> list[int]:
+        """Return the first and the last of the `writes` of each kind, as to the manifests of many runs in one folder."""
+        by_kind: dict[tuple[str, int, str], list[int]] = {}
+        for number in self.writes():
+            change, path = self.changes[number]
+            stem = re.split(r"[\d-]", path.name)[0]
+            by_kind.setdefault((change, len(path.parts), stem), []).append(number)
+        return sorted({number for numbers in by_kind.values() for number in (numbers[0], numbers[-1])})
+
     def fail_at(self, number: int, how: str) -> None:
         """Run the command with a failure at its change `number`, check what it reports, and check its repetition.
 

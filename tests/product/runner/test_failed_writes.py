@@ -84,10 +84,10 @@ HOWS = ("once", "full", "killed")
 @pytest.mark.slow
 @pytest.mark.parametrize("name", COMMANDS)
 def test_a_failure_at_each_write(home, name):
-    """The kinds of failure take turns, except for a plain run, on which the other commands build."""
+    """A plain run fails at each write in each way. The other commands repeat its writes, so the ways take turns."""
     command = undisturbed(home, name)
     assert command.files_not_renamed() == []
-    for turn, number in enumerate(command.writes()):
+    for turn, number in enumerate(command.writes() if name == "run" else command.distinct_writes()):
         for how in HOWS if name == "run" else [HOWS[turn % len(HOWS)]]:
             command.fail_at(number, how)
 
