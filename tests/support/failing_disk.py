@@ -186,7 +186,7 @@ class Command:
         return [n for n, (name, path) in enumerate(self.changes) if not (name == "open" and path.name.startswith(same))]
 
     def distinct_writes(self) -> list[int]:
-        """Return the first and the last of the `writes` of each kind, as to the manifests of many runs in one folder."""
+        """Return the first and the last of the `writes` of each kind, such as the manifests of many runs."""
         by_kind: dict[tuple[str, int, str], list[int]] = {}
         for number in self.writes():
             change, path = self.changes[number]
