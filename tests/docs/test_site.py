@@ -215,14 +215,13 @@ def test_no_page_scrolls_sideways_and_nothing_is_cut(site: Path, pages: dict[str
     names = [name for name in pages if name != "404.html"]
     found = measured(site, names, (1280, 390), tmp_path)
     assert len(found) == 2 * len(names)
+    cut = {}
     for each in found:
         where = f"{each['page']} at {each['width']}"
         assert each["shown"] > 500, where
         assert each["scrolls"] <= 0, where
-        assert not each["outside"], where
-        if each["width"] == 1280:
-            assert not each["code"], where
-            assert not each["tables"], where
+        cut[where] = each["outside"] + (each["code"] + each["tables"] if each["width"] == 1280 else [])
+    assert {where: parts for where, parts in cut.items() if parts} == {}
 
 
 def test_every_page_is_in_the_navigation() -> None:
