@@ -20,7 +20,7 @@ from matplotlib.layout_engine import ConstrainedLayoutEngine
 from matplotlib.legend import Legend
 from matplotlib.lines import Line2D
 from matplotlib.text import Text
-from matplotlib.transforms import ScaledTranslation
+from matplotlib.transforms import Bbox, ScaledTranslation
 
 from ..names import drawable, from_label, shorten_text, text_width, wrap_text
 from ..style import points
@@ -113,6 +113,19 @@ def _freeze_layout(figure: Figure, legend_height: float) -> None:
         label.set_y((1 + legend_height / figure.get_figheight()) / 2)
     with mpl.rc_context(NO_LAYOUT):
         figure.set_layout_engine(None)  # the layout is final and need not be computed for each file
+    _round_positions(figure)
+
+
+def _round_positions(figure: Figure) -> None:
+    """Remove the solver's rounding errors, which differ between processes and can move a label by one pixel."""
+    digits = 8
+    for section in figure.subfigs:
+        box = section.bbox_relative
+        box.set_points(box.get_points().round(digits))
+    for axes in figure.axes:
+        is_in_layout = axes.get_in_layout()
+        axes.set_position(Bbox(axes.get_position(original=True).get_points().round(digits)))
+        axes.set_in_layout(is_in_layout)
 
 
 def _prepare_layout(figure: Figure, entries: Mapping[str, Any]) -> None:
