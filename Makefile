@@ -66,7 +66,7 @@ test-system: $(READY)
 	$(PYTEST) -m 'system and not slow'
 
 test-all: $(READY)
-	@echo "This takes about an hour of processor time. It needs Chromium, Debian's dataset-fashion-mnist, CIFAR-10, wandb,"
+	@echo "This takes hours of processor time. It needs Chromium, Debian's dataset-fashion-mnist, CIFAR-10, wandb,"
 	@echo "python3.11 to python3.14 and a GPU; the tests of what is missing are skipped, and named at the end."
 	@echo "It downloads several versions of torch, gigabytes each."
 	$(PYTEST) -m ''
