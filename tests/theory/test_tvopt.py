@@ -7,7 +7,7 @@ import pytest
 
 from support.published import ETA, K, M, Run
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:invalid escape sequence")]  # in tvopt's docstrings
 
 GRAPHS = {"ring": nx.cycle_graph(M), "star": nx.star_graph(M - 1)}
 
