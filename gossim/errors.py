@@ -69,7 +69,8 @@ class AlgorithmError(_Picklable, RunError):
 
 
 _PACKAGE = str(Path(__file__).parent)
-_ENGINE = tuple(os.path.join(_PACKAGE, part) for part in ("errors.py", "sim", "program", "optimizers"))
+_ENGINE_PARTS = ("errors.py", "sim", "program", "optimizers", "compat", os.path.join("algorithms", "_"))
+_ENGINE = tuple(os.path.join(_PACKAGE, part) for part in _ENGINE_PARTS)
 
 
 def user_place() -> str:

@@ -7,6 +7,7 @@ algorithm, so arms with the same seed are paired.
 
 from __future__ import annotations
 
+import struct
 import zlib
 from collections.abc import Callable, Iterator
 from enum import StrEnum
@@ -43,8 +44,6 @@ class Purpose(StrEnum):
     START = "start"
     OPTIMUM = "optimum"
     OBJECTIVE = "objective"
-    CELLS = "cells"
-    SITTING_OUT = "sitting_out"
     BYZANTINE = "byzantine"
     BYZANTINE_NOISE = "byzantine_noise"
     DATA = "data"
@@ -56,8 +55,6 @@ class Purpose(StrEnum):
     TOPOLOGY = "topology"
     TIES = "ties"
     DEPARTURES = "departures"
-    ROTATION = "rotation"
-    MATCHING = "matching"
     DIVISION = "division"
     INITIATOR = "initiator"
     STATISTICS = "statistics"
@@ -66,9 +63,10 @@ class Purpose(StrEnum):
     MEASURES = "measures"
     TRANSFORMS = "transforms"
     PROJECTION = "projection"
+    DRAWS = "draws"
 
 
-def _seed_sequence(seed: int, purpose: Purpose, index: tuple[int, ...]) -> np.random.SeedSequence:
+def _seed_sequence(seed: int, purpose: str, index: tuple[int, ...]) -> np.random.SeedSequence:
     # Use a checksum of the purpose instead of its position, so that adding a purpose leaves other streams unchanged.
     return np.random.SeedSequence(seed, spawn_key=(zlib.crc32(purpose.encode()), *index))
 
@@ -76,6 +74,17 @@ def _seed_sequence(seed: int, purpose: Purpose, index: tuple[int, ...]) -> np.ra
 def stream(seed: int, purpose: Purpose, *index: int) -> np.random.Generator:
     """Return a new generator at the start of the stream named (seed, purpose, index…)."""
     return np.random.Generator(np.random.PCG64(_seed_sequence(seed, purpose, index)))
+
+
+def shared_rng(seed: int, name: str, *numbers: int) -> np.random.Generator:
+    """Return a new generator that gives the same numbers on every worker, as in `shared_rng(w.seed, "pairs", w.round)`.
+
+    Args:
+        seed: The seed of the run.
+        name: What is drawn. Streams with different names are independent.
+        *numbers: Non-negative integers that select a stream of this name, such as the round.
+    """
+    return np.random.Generator(np.random.PCG64(_seed_sequence(seed, name, numbers)))
 
 
 def key(seed: int, purpose: Purpose, *index: int) -> int:
@@ -164,20 +173,43 @@ class PeerRandom(Blocks):
 
     Blocks are stored as bytes because there may be a million workers, and a numpy array of 32 numbers takes 25% more
     memory.
+
+    It also has the other methods of a `numpy.random.Generator`, such as `choice`, `integers` and `normal`. They draw
+    from a second stream, so they do not change the peers that a worker chooses.
     """
 
-    __slots__ = ("_block", "_position")
+    __slots__ = ("_block", "_generator", "_position", "_seed", "_worker")
 
     def __init__(self, seed: int, worker: int):
         super().__init__(seed, Purpose.PEERS, worker)
         self._block = b""
         self._position = 0
+        self._seed = seed
+        self._worker = worker
+        self._generator: np.random.Generator | None = None
 
-    def random(self) -> float:
-        """Return the next number."""
-        numbers = self._current_block()
+    def random(self, size: Any = None) -> Any:
+        """Return the next number, or an array of this `size`."""
+        if size is not None:
+            return self._other_draws().random(size)
+        number = self._next_number()
         self._position += 1
-        return float(numbers[self._position - 1])
+        return number
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        if not hasattr(np.random.Generator, name):
+            raise AttributeError(
+                f"`w.rng` has no method '{name}': it has those of a numpy.random.Generator, such as `w.rng.random()`, "
+                "`integers`, `choice`, `normal` and `permutation`"
+            )
+        return getattr(self._other_draws(), name)
+
+    def _other_draws(self) -> np.random.Generator:
+        if self._generator is None:
+            self._generator = stream(self._seed, Purpose.DRAWS, self._worker)
+        return self._generator
 
     def ahead_until(self, probability: float) -> tuple[int, bool]:
         """Look ahead for the first number below `probability`, without consuming any numbers.
@@ -187,7 +219,9 @@ class PeerRandom(Blocks):
                 including it. Otherwise `(count, False)`, where `count` is the number of draws left in the block, at
                 least one.
         """
-        below = self._current_block()[self._position :] < probability
+        if self._next_number() < probability:
+            return 1, True
+        below = np.frombuffer(self._block)[self._position :] < probability
         first = int(below.argmax())
         return (first + 1, True) if below[first] else (len(below), False)
 
@@ -195,9 +229,10 @@ class PeerRandom(Blocks):
         """Consume the next `count` numbers, which must be in the current block."""
         self._position += count
 
-    def _current_block(self) -> np.ndarray:
-        """Return the block that contains the next number, drawing a new one if necessary."""
+    def _next_number(self) -> float:
+        """Return the next number without consuming it, drawing a new block if necessary."""
         if FLOAT * self._position == len(self._block):
             self._block = self.take(draw_uniform).tobytes()
             self._position = 0
-        return np.frombuffer(self._block)
+        number: float = struct.unpack_from("d", self._block, FLOAT * self._position)[0]
+        return number

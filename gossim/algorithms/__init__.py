@@ -1,22 +1,34 @@
 """The built-in algorithms, and the public classes for writing a custom one.
 
 Each built-in algorithm is in a file that has the name used in scenarios. A new file in this folder is found
-automatically. Files that start with an underscore hold the base classes and helpers that the algorithms share.
+automatically. Files that start with an underscore hold the base class, its rules and the public helpers. An algorithm's
+file imports only the names in `__all__` and those of `gossim.schema`, so that a copy of it works anywhere.
 """
 
 from __future__ import annotations
 
 import pkgutil
 from collections.abc import Iterator, Mapping
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 from pydantic import WrapSerializer
 
+from ..cluster.collectives.buckets import Buckets
+from ..cluster.collectives.standard import AnyCollective, ParameterServer, RingCollective
+from ..cluster.topology import Complete, Topology, TopologySettings
+from ..cluster.topology.random_graphs import unfit_degree
+from ..cluster.topology.redrawn import RedrawnRegular
+from ..cluster.topology.spectral import acceleration, smallest_eigenvalue
+from ..errors import RunError
+from ..optimizers import SharedOptimizer
+from ..rng import shared_rng
 from ..schema.by_file import class_in_file
 from ..schema.chosen import ChosenBy
 from ..schema.plain_data import with_sorted_sets
+from ..settings import Settings
 from ..sim.collectives.base import Averaging
 from ..sim.network.message import Message
+from ..sim.nodes.group import Group, gathering
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
 from ..sim.nodes.worker import Worker
@@ -24,19 +36,46 @@ from ..sim.state.capabilities import Capability, capabilities_of, declare
 from ..sim.state.protocols import Process
 from ..sim.vectors.values import Scalar, Vector
 from . import _by_path
+from ._aggregation import AnyAggregate, Mean
 from ._base import Algorithm
-from ._compressing import Compressing, Compressor, WithErrorFeedback
-from ._compression import COMPRESSIONS
-from ._exchange import ParameterExchange
-from ._families import (
-    BetweenExchanges,
-    BiasCorrected,
-    InRounds,
-    LocalStepsWithServer,
-    Overlapping,
-    WithCollective,
-    WithServer,
+from ._blocks import BlockCosine
+from ._compression import (
+    COMPRESSIONS,
+    AnyCompression,
+    ErrorFeedback,
+    NoCompression,
+    Quantization,
+    check_fragments,
+    random_part,
 )
+from ._compression import FragmentFunction as Fragment
+from ._overload import overload_cautions, stored_copy_cautions
+from ._pairs import PairAverage
+from ._rules import unfit_to_send_changes
+
+if TYPE_CHECKING:
+    from ..compat import (
+        BetweenExchanges,
+        BiasCorrected,
+        Compressing,
+        Compressor,
+        InRounds,
+        LocalStepsWithServer,
+        Overlapping,
+        ParameterExchange,
+        WithCollective,
+        WithErrorFeedback,
+        WithServer,
+    )
+
+
+def __getattr__(name: str) -> Any:
+    """Return a public class that only the algorithms of earlier releases use."""
+    if name not in __all__:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    from .. import compat
+
+    return getattr(compat, name)
 
 
 class _LazyRegistry(Mapping[str, type[Algorithm]]):
@@ -76,27 +115,58 @@ __all__ = [
     "ALGORITHMS",
     "COMPRESSIONS",
     "Algorithm",
+    "AnyAggregate",
     "AnyAlgorithm",
+    "AnyCollective",
+    "AnyCompression",
     "Averaging",
     "BetweenExchanges",
     "BiasCorrected",
+    "BlockCosine",
+    "Buckets",
     "Capability",
+    "Complete",
     "Compressing",
     "Compressor",
+    "ErrorFeedback",
+    "Fragment",
+    "Group",
     "InRounds",
     "LocalStepsWithServer",
+    "Mean",
     "Message",
+    "NoCompression",
     "Overlapping",
+    "PairAverage",
     "ParameterExchange",
+    "ParameterServer",
     "Process",
+    "Quantization",
+    "RedrawnRegular",
     "Reply",
+    "RingCollective",
+    "RunError",
     "Scalar",
     "Server",
+    "Settings",
+    "SharedOptimizer",
+    "Topology",
+    "TopologySettings",
     "Vector",
     "WithCollective",
     "WithErrorFeedback",
     "WithServer",
     "Worker",
+    "acceleration",
     "capabilities_of",
+    "check_fragments",
     "declare",
+    "gathering",
+    "overload_cautions",
+    "random_part",
+    "shared_rng",
+    "smallest_eigenvalue",
+    "stored_copy_cautions",
+    "unfit_degree",
+    "unfit_to_send_changes",
 ]

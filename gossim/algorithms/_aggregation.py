@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Annotated, ClassVar, Literal, NamedTuple
 
-from ..cluster.collectives.standard import Collective, RingCollective
 from ..program import Program
 from ..schema.chosen import ChosenBy
 from ..schema.fields import Count, Frozen, PositiveQuantity
-from ..settings import Settings
+from ..sim.collectives.base import Decode
 
 Terms = Sequence[tuple[float, int]]
 """The vectors to aggregate, as pairs of a weight and a row. The weights sum to 1."""
@@ -47,6 +46,10 @@ class Aggregate(Frozen):
     def keeps_any_of(self, vectors: int) -> bool:
         """Return whether the rule can be applied as stated to this many vectors."""
         return True
+
+    def reduction(self, program: Program, workers: int) -> Decode | None:
+        """Return the function with which an all-reduce replaces each mean by the aggregate, or None to keep it."""
+        return RobustReduction(self, program) if self.is_robust and workers > 1 else None
 
 
 class Mean(Aggregate):
@@ -126,18 +129,3 @@ class RobustReduction:
     def __call__(self, program: Program, mean: int, terms: Terms) -> None:
         self.aggregate.write(program, mean, terms, self.centre)
         program.combine(self.centre, [(1.0, mean)])
-
-
-def unfit_to_reduce(aggregate: Aggregate, collective: Collective, vectors: int, settings: Settings) -> str | None:
-    """Return why an all-reduce of `vectors` vectors cannot aggregate them by this rule, or None if it can."""
-    if not aggregate.is_robust or settings.workers == 1:
-        return None
-    rule = None
-    if not (isinstance(collective, RingCollective) or collective.servers):
-        rule = f"needs every vector in one place, but '{collective.name}' sums them in transit; use collective: ring, "
-        rule += "which then all-gathers them, or parameter_server"
-    elif settings.problem and settings.problem.weighting == "samples":
-        rule = "counts all workers equally, so it cannot be combined with problem.weighting: samples"
-    elif not aggregate.keeps_any_of(vectors):
-        rule = f"would discard all {vectors} gradients of a round; lower trim"
-    return rule and f"aggregate = {aggregate.name}: {rule}"

@@ -2,33 +2,46 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from pydantic import model_validator
 
+from ..cluster.collectives.presets import Measured
 from ..cluster.topology import WeightUse
+from ..errors import AlgorithmError, user_place
+from ..process.call_cache import warn_once
 from ..schema.fields import Frozen
 from ..schema.periods import reject_keys_for_epochs
 from ..settings import Settings
 from ..sim.network.message import Message
+from ..sim.nodes.group import GroupOptions
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import STANDARD_FIELDS, capabilities_of
+from ..sim.state.capabilities import STANDARD_FIELDS, Capability, capabilities_of
+from ..sim.state.inspection import methods_used
 from ..sim.state.protocols import Process
-from ._inspection import methods_used
+from ..sim.state.recipe import Recipe
+from ..sim.vectors.values import Value
+from ._compression import LowRank
+from ._rehearsal import Call, rehearse
+from ._rules import ROUND_METHODS, RULES, Objection, compressions, group_options, objections
+
+SHARED = "all workers share the algorithm, so keep their state in local variables"
 
 
 class Algorithm(Frozen):
     """A distributed training algorithm. Its fields are the hyperparameters that a scenario sets.
 
-    The `name` of a built-in algorithm is a `Literal` with a default. A custom class does not define one: its name is
-    its import path, `package.module:Class`.
+    A scenario names a custom class by its import path, `package.module:Class`. A built-in algorithm, and its copy,
+    also fixes its `name` as a `Literal`. A scenario that breaks a rule of a method that it calls is then rejected;
+    for any other class, that rule gives a warning.
 
     To handle requests, define a method and pass its name to `ask`: `w.ask(peer, "average", [w.x])` calls
     `average(self, other, message, reply)` when the message reaches the node `other`.
 
-    The class attributes below describe the algorithm. Optional guarantees that speed up its runs are declared with
-    `gossim.algorithms.declare`.
+    The class attributes below describe the algorithm. The fields `clients_per_round` and `client_sampling` of a class
+    that calls `w.invitation` mean the same as in `local_sgd`.
 
     Attributes:
         weighted: Whether workers carry mixing weights α. They start at 1/M and always sum to 1, including weight that
@@ -50,9 +63,10 @@ class Algorithm(Frozen):
             `parameters` setting.
         family: The group under which `gossim list` shows it.
         waits_for: The nodes that a worker waits for, as shown by `gossim list`.
-        all_up: Whether it requires that no worker fails. Like `all_messages`, `undirected` and `static`, this is shown
-            by `gossim list`, but must be enforced by `unfit`.
+        sends_parameters: Whether its messages begin with its parameters. A `stuck` faulty worker then sends its start.
+        all_up: Whether it requires that no worker fails.
         all_messages: Whether it requires that every message eventually arrives.
+        cannot_skip: Why it has these two requirements, as a phrase like `one_rate`.
         uses_topology: Whether workers send only along the edges of the topology. If not, the topology has no effect.
         uses_weights: What it does with a mixing matrix: `average` (x ← Wx), `convex` (the same, without negative
             weights), `push_sum`, or `none`. Weights that a scenario gives are checked for this use, or rejected. A
@@ -74,6 +88,8 @@ class Algorithm(Frozen):
     waits_for: ClassVar[str] = "nobody"
     all_up: ClassVar[bool] = False
     all_messages: ClassVar[bool] = False
+    cannot_skip: ClassVar[str] = ""
+    sends_parameters: ClassVar[bool] = False
     uses_topology: ClassVar[bool] = True
     uses_weights: ClassVar[WeightUse] = "none"
     undirected: ClassVar[bool] = False
@@ -94,30 +110,83 @@ class Algorithm(Frozen):
             reject_keys_for_epochs(cls, data)
         return data
 
+    def __init_subclass__(cls, **options: Any) -> None:
+        if any(is_built_in(base) for base in cls.__bases__) and not cls.__module__.startswith("gossim."):
+            from ..compat.subclasses import give_former_bases
+
+            give_former_bases(cls)
+        super().__init_subclass__(**options)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        if name.startswith("_") and isinstance(value, Value):
+            warn_once(f"{user_place()}: `self.{name} = …`: {SHARED}")
+        super().__setattr__(name, value)
+
     def _why_frozen(self, name: str) -> str:
-        return f"{super()._why_frozen(name)}. All workers share the algorithm, so keep their state in local variables"
+        if name not in type(self).model_fields:
+            return f"{type(self).__name__}.{name}: {SHARED}"
+        return f"{super()._why_frozen(name)}. {SHARED.capitalize()}"
+
+    def _calls(self, settings: Settings) -> tuple[Call, ...]:
+        """Return the calls that the algorithm is known to make, as far as a rehearsal shows them."""
+        return rehearse(self, settings).calls
+
+    def _objections(self, settings: Settings) -> list[Objection]:
+        """Return what the rules of its methods have against these settings."""
+        return objections(self, settings, rehearse(self, settings).calls, self._calls(settings))
+
+    def _check_call(self, method: str, options: Mapping[str, Any], settings: Settings) -> list[str]:
+        """Return the warnings about a call during a run that were not given before it. Raises RunError."""
+        if method not in RULES and options.get("compression") is None and options.get("part") is None:
+            return []
+        found = objections(self, settings, [Call(method, options)])
+        if not found:
+            return []
+        known = {*(objection.text for objection in self._objections(settings)), *self.cautions(settings)}
+        new = [objection for objection in found if objection.text not in known]
+        for objection in new:
+            if objection.kind == "reject":
+                raise AlgorithmError(objection.text)
+        return [f"{user_place()}: {objection.text}" for objection in new]
 
     def unfit(self, settings: Settings) -> str | None:
         """Return why the algorithm is incompatible with these settings, or None if it is compatible.
 
-        A scenario for which this returns a message is rejected before it runs.
+        A scenario for which this returns a message is rejected before it runs. The rules of the methods that the
+        algorithm calls apply in addition.
         """
         return None
 
     def check_size(self, settings: Settings, size_bytes: int) -> None:
         """Raise InputError if the hyperparameters are incompatible with a parameter vector of `size_bytes`."""
+        if settings.workers == 1:
+            return
+        for compression in compressions(self):
+            compression.check(settings, size_bytes)
+        for group in groups_of(self, settings):
+            _check_sizes(group, settings, size_bytes)
 
     def peers_each(self, settings: Settings) -> float:
         """Return the number of neighbours to which a worker sends per round, or 0 if there are no such rounds."""
-        return 0.0
+        rounds = [call.options for call in self._calls(settings) if call.method in ROUND_METHODS]
+        if any(options.get("weights") is None for options in rounds):
+            return settings.topology.mean_degree(settings.workers)
+        return float(max((len(options["weights"]) for options in rounds), default=0))
 
     def servers_among(self, workers: int) -> int:
         """Return the number of servers in a cluster with this many workers. A single worker needs none."""
+        if samples_clients(self, workers):
+            return 1
         return self.servers if workers > 1 else 0
 
     def training_at_once(self, workers: int) -> float:
         """Return the mean number of workers that train in a round. It is below `workers` if some sit out."""
-        return workers
+        if not samples_clients(self, workers):
+            return workers
+        count: int = getattr(self, "clients_per_round")  # noqa: B009 (only some subclasses have it)
+        if getattr(self, "client_sampling", None) == "by_samples":
+            return workers * (1 - (1 - 1 / workers) ** count)  # distinct clients, if all have equally many samples
+        return count
 
     def steps_counted_together(self) -> int:
         """Return how many gradients are computed before any counts as a step. A step limit cannot stop a run sooner."""
@@ -180,6 +249,53 @@ class Algorithm(Frozen):
     def give_half(self, other: Worker, message: Message | None, reply: Reply) -> None:
         """Reply with x and half of α. This handles `w.pull`, and the request of a recovering worker for parameters."""
         reply(other.row, alpha=other.halved(), version=other.version)
+
+
+def is_built_in(cls: type) -> bool:
+    """Return whether a class is one of the built-in algorithms."""
+    package, _, module = cls.__module__.rpartition(".")
+    return package == __package__ and not module.startswith("_")
+
+
+def samples_clients(algorithm: Algorithm, workers: int) -> bool:
+    """Return whether a server draws the clients. It also does if it draws all, so that every count compares."""
+    if workers == 1 or getattr(algorithm, "clients_per_round", None) is None:
+        return False
+    return "invitation" in methods_used(type(algorithm))
+
+
+def groups_of(algorithm: Algorithm, settings: Settings) -> list[GroupOptions]:
+    """Return the options of the algorithm's all-reduces, except those of `all_mean` with its default collective."""
+    calls = algorithm._calls(settings)
+    stated = [call for call in calls if call.method == "group" or call.options.get("collective") is not None]
+    return [group_options(call.options, settings) for call in stated]
+
+
+def averages_every_gradient(algorithm: Algorithm, settings: Settings) -> bool:
+    """Return whether each gradient goes unchanged into an all-reduce of all workers, who all step with the mean."""
+    if Capability.AVERAGES_EVERY_GRADIENT in capabilities_of(algorithm):
+        return True
+    return rehearse(algorithm, settings).averages_every_gradient and "x" not in methods_used(type(algorithm))
+
+
+def waits_for_others(algorithm: Algorithm, settings: Settings) -> bool:
+    """Return whether a worker waits for messages of other nodes."""
+    waiting = (*ROUND_METHODS, "all_mean", "invitation")
+    return algorithm.waits_for != "nobody" or any(call.method in waiting for call in algorithm._calls(settings))
+
+
+def _check_sizes(group: GroupOptions, settings: Settings, size_bytes: int) -> None:
+    """Raise InputError if a vector is too short for a group's buckets, or measured times do not cover its sizes."""
+    members = min(settings.workers, group.size or len(group.members or ()) or settings.workers)
+    sizes = [size_bytes]
+    if isinstance(group.compression, LowRank):
+        sizes = list(group.compression.factorization(Recipe(settings, None, 0)).sizes_bytes(size_bytes))
+    elif group.overlap is not None:
+        largest = max(part.size_bytes for part in group.overlap.parts(size_bytes, settings.tensor_bytes))
+        sizes = [size_bytes, largest] if group.goes_on_without(settings) else [largest]
+    if members > 1 and isinstance(group.collective, Measured):
+        for size in sizes:
+            group.collective.seconds(members, size)
 
 
 def standard_parameter(algorithm: Algorithm, name: str, otherwise: Any) -> Any:

@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 import math
-from typing import NamedTuple
+from collections.abc import Sequence
+from typing import Any, ClassVar, NamedTuple
+
+from ..program import Program
+from ..sim.nodes.worker import Worker
+from ..sim.vectors.values import Vector
+from ._compression import TopK
 
 
 class Tiling(NamedTuple):
@@ -65,3 +71,61 @@ class InverseCosineFunction(NamedTuple):
 
     blocks: Blocks
     sign: bool
+
+
+class BlockCosine:
+    """The discrete cosine transform of each block of a model's tensors, as DeMo uses it.
+
+    Pass it to `w.group` as `aggregate`. The mean of the results of `largest` is then transformed back, and each
+    coefficient is the mean over only the workers that sent it.
+
+    Args:
+        w: The worker.
+        chunk: The largest side of a block; see `Blocks`.
+        sign: Whether the aggregate is replaced by its sign.
+    """
+
+    name = "cosine"
+    is_robust: ClassVar[bool] = True  # it is not linear
+    is_weighted: ClassVar[bool] = True
+
+    def __init__(self, w: Worker, chunk: int, sign: bool):
+        self._w = w
+        self._problem = w.context.settings.problem
+        has_tensors = self._problem is not None and self._problem.data is not None
+        self._blocks = Blocks(tuple(w.shapes.values()) if has_tensors else (), chunk)
+        self._sign = sign
+        self._sizes_bytes: dict[int, int] = {}
+
+    def transform(self, vector: Vector) -> Vector:
+        """Return the coefficients of a vector."""
+        return Vector.stored_in(vector.leases.apply(CosineFunction(self._blocks), [vector.lease()]))
+
+    def largest(self, coefficients: Vector, count: int) -> Vector:
+        """Return the `count` largest coefficients of each block, with their size on the network as in `top_k`."""
+        function = BlockTopKFunction(self._blocks, count)
+        kept = Vector.stored_in(coefficients.leases.apply(function, [coefficients.lease()]))
+        if count not in self._sizes_bytes:
+            self._sizes_bytes[count] = TopK(fraction=self._kept_share(count)).sent_bytes(self._w)
+        kept.size_bytes = self._sizes_bytes[count]
+        return kept
+
+    def _kept_share(self, count: int) -> float:
+        if self._problem is None:
+            return min(1.0, count / self._blocks.chunk**2)
+        tilings = self._blocks.tilings(getattr(self._problem.model, "dim", 1))
+        kept = sum(tiling.down * tiling.across * min(count, tiling.height * tiling.width) for tiling in tilings)
+        return float(kept / sum(map(math.prod, tilings)))
+
+    def keeps_any_of(self, vectors: int) -> bool:
+        return True
+
+    def reduction(self, program: Program, workers: int) -> Any:
+        return self._decode
+
+    def _decode(self, program: Program, mean: int, terms: Sequence[tuple[float, int]]) -> None:
+        for _, row in terms:
+            program.apply(row, NonzeroFunction(), (row,))
+        senders = terms[0][1]
+        program.combine(senders, terms)  # the fraction of workers that sent each coefficient
+        program.apply(mean, InverseCosineFunction(self._blocks, self._sign), (mean, senders))

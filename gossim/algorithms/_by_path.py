@@ -13,7 +13,7 @@ from ..files import trust
 from ..process.global_rng import import_seeded
 from ..schema.violations import broken_at
 from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import capabilities_of, declare
+from ..sim.state.capabilities import declare, declared_capabilities
 from ._base import Algorithm, Process
 
 _renamed_classes: dict[type[Algorithm], type[Algorithm]] = {}
@@ -40,7 +40,7 @@ def algorithm_class(path: str) -> type[Algorithm]:
         raise broken_at(("name",), path, rule) from None
     if not _is_algorithm(cls):
         raise broken_at(("name",), path, "must be a subclass of gossim.Algorithm")
-    if not inspect.isgeneratorfunction(cls.worker):
+    if not (inspect.isgeneratorfunction(cls.worker) or inspect.isgeneratorfunction(inspect.unwrap(cls.worker))):
         rule = "must have a method `worker(self, w)` that yields, as in `yield from w.compute_gradient()`"
         raise broken_at(("name",), path, rule)
     named = _named_by_path(cls, path)
@@ -63,7 +63,7 @@ def _named_by_path(cls: type[Algorithm], path: str) -> type[Algorithm]:
         named = create_model(
             cls.__name__, __base__=cls, __module__=cls.__module__, __doc__=cls.__doc__, name=(str, path)
         )
-        _renamed_classes[cls] = declare(capabilities_of(cls))(named)
+        _renamed_classes[cls] = declare(declared_capabilities(cls))(named)
     return _renamed_classes[cls]
 
 

@@ -7,19 +7,22 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from typing import Annotated, Any, Literal, NamedTuple
+from typing import Annotated, Any, ClassVar, Literal, NamedTuple
+
+from pydantic import AfterValidator, ValidationInfo
 
 from ..errors import InputError
 from ..process.call_cache import warn_once
 from ..rng import Purpose, key
 from ..schema.bounds import Bounds
 from ..schema.chosen import ChosenBy
-from ..schema.fields import AS_INTEGER, Count, Frozen, SomeProbability
+from ..schema.fields import AS_INTEGER, Count, Frozen, Probability, SomeProbability
+from ..schema.violations import broken_at
 from ..settings import Settings
 from ..sim.nodes.node import Node
 from ..sim.nodes.worker import Worker
 from ..sim.state.recipe import Recipe
-from ._low_rank import Factorization, PowerIteration
+from ._low_rank import Factorization, LowRankMean, PowerIteration
 
 
 class TopKFunction(NamedTuple):
@@ -87,6 +90,19 @@ SentPart = FragmentFunction | RandomKFunction
 """A selection of the coordinates to send, which is the same for all workers."""
 
 
+def random_part(w: Worker, fraction: float, round: int) -> RandomKFunction:
+    """Return a `part` with this fraction of the coordinates. All workers draw the same ones for the same round."""
+    return RandomKFunction(fraction, key(w.seed, Purpose.COMPRESSION, w.workers), round)  # 0 to M − 1 are per worker
+
+
+def check_fragments(parameter: str, parts: int, settings: Settings, size_bytes: int) -> None:
+    """Raise InputError if the vector has fewer coordinates than `parts`, the value of the field `parameter`."""
+    numbers = size_bytes * 8 // settings.number_bits
+    if settings.workers > 1 and parts > max(1, numbers):
+        rule = f"more than the {numbers:,} numbers of a vector of {size_bytes:,} bytes"
+        raise InputError(f"algorithm.{parameter} = {parts}: {rule}")
+
+
 def kept_count(fraction: float, numbers: int) -> int:
     """Return ⌈fraction · numbers⌉."""
     # Rounding puts a product such as 0.07 · 100 just above an integer. It must not be rounded up to the next.
@@ -100,8 +116,15 @@ def next_draw_key(w: Worker) -> tuple[int, int]:
 
 
 class Compression(Frozen):
-    """Base class for methods that reduce the transmitted size of a vector."""
+    """Base class for methods that reduce the transmitted size of a vector.
 
+    Attributes:
+        is_identity: Whether Q(v) = v.
+        has_factors: Whether an all-reduce can sum its compressed form; see `sum_in`.
+    """
+
+    is_identity: ClassVar[bool] = False
+    has_factors: ClassVar[bool] = False
     name: str
 
     def bits_of(self, numbers: int, number_bits: int) -> int:
@@ -128,6 +151,10 @@ class Compression(Frozen):
         """Return a function like `compress` for one sequence of messages. It may keep state between them."""
         return lambda row: self.compress(w, row, part)
 
+    def sum_in(self, group: Any, w: Worker, feedback: float) -> LowRankMean:
+        """Make an all-reduce sum the factors of the compressed vectors, and return what decodes its means."""
+        raise NotImplementedError
+
     def function(self, w: Worker) -> Any:
         """Return the function that the numeric plane applies, or None if Q is the identity."""
         raise NotImplementedError
@@ -139,6 +166,7 @@ class Compression(Frozen):
 class NoCompression(Compression):
     """Q(v) = v."""
 
+    is_identity: ClassVar[bool] = True
     name: Literal["none"] = "none"
 
     def bits_of(self, numbers: int, number_bits: int) -> int:
@@ -224,6 +252,7 @@ class LowRank(Compression):
     Source: Vogels, Karimireddy, Jaggi 2019, arXiv:1905.13727.
     """
 
+    has_factors: ClassVar[bool] = True
     name: Literal["low_rank"] = "low_rank"
     rank: Count
     min_compression_rate: Annotated[float, Bounds(">= 1", ge=1)] = 2.0
@@ -253,6 +282,14 @@ class LowRank(Compression):
     def for_messages(self, w: Worker, part: SentPart | None = None) -> Callable[[int], None]:
         _require_whole(part)
         return PowerIteration(w.context, self.factorization(w.context.recipe), w.draft(), w.index).approximate
+
+    def sum_in(self, group: Any, w: Worker, feedback: float) -> LowRankMean:
+        if not isinstance(group.decode, LowRankMean):
+            factorization = self.factorization(w.context.recipe)
+            group.decode = LowRankMean(w.context, factorization, feedback, w.index)
+            group.stages = factorization.sizes_bytes(w.context.message_bytes)
+        mean: LowRankMean = group.decode
+        return mean
 
     def check(self, settings: Settings, whole_bytes: int) -> None:
         factorization = self.factorization(Recipe(settings, None, 0))
@@ -287,3 +324,28 @@ COMPRESSIONS: dict[str, type[Compression]] = {
 """Every compression by the name that scenarios use."""
 
 AnyCompression = Annotated[Compression, ChosenBy("name", COMPRESSIONS)]
+"""The type of a field with any compression, for gradients and updates."""
+
+
+def require_complete(compression: Compression) -> Compression:
+    """Return a compression that is unbiased and keeps every coordinate. Raises a validation error for any other."""
+    if not isinstance(compression, NoCompression | Quantize):
+        rule = (
+            "must be quantize, or none: the parameters themselves are sent, and must arrive complete; "
+            "choco, local_sgd and diloco send updates, which support every compression"
+        )
+        raise broken_at((), compression.name, rule)
+    return compression
+
+
+def _require_compression(feedback: float, info: ValidationInfo) -> float:
+    if feedback and isinstance(info.data.get("compression"), NoCompression):
+        raise broken_at((), feedback, "needs a compression, whose error it feeds back")
+    return feedback
+
+
+Quantization = Annotated[AnyCompression, AfterValidator(require_complete)]
+"""The type of a field with a compression for parameters: `quantize` or `none`."""
+
+ErrorFeedback = Annotated[Probability, AfterValidator(_require_compression)]
+"""The type of the factor of error feedback. The field must follow the field `compression`."""

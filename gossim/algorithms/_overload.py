@@ -1,10 +1,11 @@
-"""Warn if workers that never wait send more than their links can carry."""
+"""Warnings for algorithms whose workers never wait: overloaded links, and copies of failed neighbours."""
 
 from __future__ import annotations
 
 from ..cluster.durations import Distribution
 from ..settings import Settings
 from ._base import Algorithm
+from ._rules import TOLERATE_FAILURES, compressions, may_fail
 
 OVERLOAD = 2.0
 """The load, as a multiple of the bandwidth, from which a warning precedes the run. Less is reported after it."""
@@ -23,7 +24,7 @@ def overload_cautions(
     time_s = settings.compute.time_s
     if isinstance(time_s, Distribution):
         time_s = time_s.quantile(0.5)
-    if network is None or network.shared == "none" or settings.workers == 1 or getattr(algorithm, "compresses", False):
+    if network is None or network.shared == "none" or settings.workers == 1 or compressions(algorithm):
         return []
     bytes_per_s = network.bandwidth_bytes_per_s
     if not (isinstance(bytes_per_s, float) and isinstance(time_s, float) and isinstance(steps, int)):
@@ -37,3 +38,11 @@ def overload_cautions(
         f"never waits, and sends up to {messages * size_bytes / capacity_bytes:,.0f} times what a link can carry, so "
         f"its messages become ever older and hold training back; raise {period}, or use {instead}, which waits"
     ]
+
+
+def stored_copy_cautions(settings: Settings) -> list[str]:
+    """Return the warnings for workers that average with stored copies of their neighbours' parameters."""
+    if not may_fail(settings):
+        return []
+    effect = "the last copy of a failed neighbour keeps its weight, which holds the others near that point"
+    return [f"{effect} for as long as it is down; {TOLERATE_FAILURES}"]

@@ -2,16 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 from ..sim.network.message import Message
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.worker import Worker
-from ..sim.state.protocols import Event
-from ._exchange import ParameterExchange
-
-Move = Callable[[Worker, Message, int], None]
-"""Adds (received − sent)/2 to a worker's x, given the message that it has received and the row that it has sent."""
+from ..sim.vectors.values import Vector
+from ._compression import Compression
 
 
 class PairAverage:
@@ -24,28 +19,20 @@ class PairAverage:
     It then replies with r = x_j + (s_i − s_j)/2, the average of that half with the half s_i/2 that has arrived. Every x
     thus stays a convex combination of earlier ones, and two workers that ask each other both end at their mean. For the
     same reason, a worker has only one open request at a time, and it also uses a reply that comes after its timeout.
+
+    Attributes:
+        sent: The vector s of the worker's open request, or None. Set it before `w.ask`.
     """
 
     def __init__(self, w: Worker):
         self.w = w
-        self.sent: int | None = None  # the row of its open request
+        self.sent: Vector | None = None
 
-    @property
-    def is_open(self) -> bool:
-        """Whether the worker has sent a request that `settle` has not completed."""
-        return self.sent is not None
+    def move(self, received: Vector, sent: Vector) -> None:
+        """Set x ← x + (received − sent)/2. A subclass may update further vectors."""
+        self.w.x = self.w.x + received / 2 - sent / 2
 
-    def ask(
-        self, peer: int, question: str, exchange: ParameterExchange, timeout_s: float | None, meanwhile: bool = False
-    ) -> Event:
-        """Send x to the handler `question` of a neighbour, and return the event of `w.ask`."""
-        self.sent = exchange.brought()
-        exchange.end()
-        return self.w.ask(
-            peer, question, [self.sent], timeout_s, by_lot=False, meanwhile=meanwhile, size_bytes=exchange.size_bytes
-        )
-
-    def settle(self, move: Move) -> None:
+    def settle(self) -> None:
         """Complete the open request if its reply has arrived, or if the request or the reply is lost."""
         w = self.w
         request = w.request
@@ -55,19 +42,15 @@ class PairAverage:
             if message is not request.received:  # a reply to a request from before a crash
                 w.discard(message)
         if request.received is not None:
-            move(w, request.received, self.sent)
-        w.drop(self.sent)
+            self.move(request.received.vectors[0], self.sent)
         self.sent = None
+        w.request = None  # which holds the reply
 
-    def answer(self, message: Message, reply: Reply, exchange: ParameterExchange, move: Move) -> None:
+    def answer(self, request: Message, reply: Reply, compression: Compression) -> None:
         """Reply to a neighbour's request, and update x."""
-        w = self.w
-        self.settle(move)
-        offered = w.draft(w.row)
-        if self.sent is not None:
-            w.combine(offered, (1.0, w.row), (0.5, message.row), (-0.5, self.sent))
-        (sent,) = exchange.sent(offered)
-        reply(sent, size_bytes=exchange.size_bytes)
-        move(w, message, sent)
-        exchange.end()
-        w.drop(offered)
+        self.settle()
+        received = request.vectors[0]
+        offered = self.w.x if self.sent is None else self.w.x + received / 2 - self.sent / 2
+        sent = self.w.compress(offered, compression)
+        reply(sent.lease().row, size_bytes=self.w.size_of(sent))  # as a row, it counts as merged only in `settle`
+        self.move(received, sent)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from ..settings import Settings
 from ._base import Algorithm
-from .sgd import SGD
 
 MIXING = "dpsgd, gosgd_push or local_sgd"
 
@@ -20,7 +19,7 @@ def unfit_starts(algorithm: Algorithm, settings: Settings) -> str | None:
     if settings.problem.model.learns:
         rule = f"so all workers need the same start; with their own starts, use an algorithm such as {MIXING}"
         return f"{algorithm.one_start}, {rule}" if algorithm.one_start else None
-    reason = "does not communicate" if type(algorithm) is SGD else algorithm.one_start
+    reason = "does not communicate" if algorithm.name == "sgd" else algorithm.one_start
     return f"{reason}, so it cannot average values; use one that mixes parameters, such as {MIXING}" if reason else None
 
 

@@ -1,24 +1,24 @@
 from __future__ import annotations
 
 import math
-from typing import Any, ClassVar, Literal
+from typing import Any, Literal
 
-from ..cluster.topology.spectral import acceleration
-from ..schema.fields import NonNegative, PositiveQuantity, Timeout
-from ..settings import Settings
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressing
-from ._exchange import ParameterExchange
-from ._families import unfit_in_pairs
-from ._pairs import PairAverage
+from gossim.algorithms import (
+    Algorithm,
+    Message,
+    NoCompression,
+    PairAverage,
+    Process,
+    Quantization,
+    Reply,
+    Vector,
+    Worker,
+    acceleration,
+)
+from gossim.schema import NonNegative, PositiveQuantity, Timeout
 
 
-@declare(Capability.FAST)
-class ACiD(Compressing):
+class ACiD(Algorithm):
     """A²CiD²: asynchronous pairwise gossip with continuous-time momentum, which accelerates averaging on poorly
     connected graphs.
 
@@ -52,62 +52,86 @@ class ACiD(Compressing):
     Source: Nabli, Belilovsky, Oyallon 2023, arXiv:2306.08289, algorithm 1.
     """
 
-    family: ClassVar[str] = "gossip"
-    waits_for: ClassVar[str] = "the answer, if slower than a gradient"
-    undirected: ClassVar[bool] = True
-    static: ClassVar[bool] = True
-    sends_parameters: ClassVar[bool] = True
+    family = "gossip"
+    waits_for = "the answer, if slower than a gradient"
+    sends_parameters = True
+    undirected = True
+    static = True
+
     name: Literal["acid"] = "acid"
     exchanges_per_gradient: PositiveQuantity = 1.0
     eta: NonNegative | None = None
+    compression: Quantization = NoCompression()
     timeout_s: Timeout | None = None
 
-    def unfit(self, settings: Settings) -> str | None:
-        return unfit_in_pairs(settings, self.timeout_s, static=True)
-
     def worker(self, w: Worker) -> Process:
-        w.accompany(self.constants(w)[0])
+        pair = w.state(AcceleratedPair)
+        pair.eta, pair.strength = self.constants(w)
         while True:
-            w.flow()
-            gradient = w.gradient()
-            computed = w.compute()
-            if w.alone:
-                yield computed
-            while not computed.processed:
-                gap = -math.log1p(-w.rng.random()) / self.exchanges_per_gradient
-                yield computed | w.wait(gap * w.mean_gradient_s)
-                if not computed.processed:
-                    yield from self.exchange_with(w, w.random_peer() or 0, computed)
-            w.flow()
-            w.step_both(gradient)
+            yield from self.one_step(w, pair)
 
-    def constants(self, w: Worker) -> tuple[float, float]:
-        """Return η and α̃ on this topology."""
-        eta, strength = (0.0, 0.0) if w.alone else acceleration(w.context.topology, self.exchanges_per_gradient)
-        return (eta if self.eta is None else self.eta), strength
+    def one_step(self, w: Worker, pair: AcceleratedPair) -> Process:
+        """Compute a gradient, exchange at random times meanwhile, and apply it to x and x̃. Use `yield from`."""
+        pair.flow()
+        computing = w.compute_gradient(wait=False)
+        while not (w.alone or computing.is_done):
+            gap = -math.log1p(-w.rng.random()) / self.exchanges_per_gradient
+            yield computing | w.wait(gap * w.mean_gradient_s)
+            if not computing.is_done:
+                yield from self.ask_neighbour(w, pair, computing)
+        gradient = yield from computing
+        pair.flow()
+        before = w.x
+        w.step(gradient)
+        pair.companion = pair.companion + w.x - before
 
-    def exchange_with(self, w: Worker, peer: int, computed: Any) -> Process:
-        """Exchange parameters with `peer` while a gradient is being computed."""
-        pair = w.state(PairAverage)
-        pair.settle(self.move)
-        if pair.is_open:
+    def ask_neighbour(self, w: Worker, pair: AcceleratedPair, computing: Any) -> Process:
+        """Exchange parameters with a random neighbour, unless a request is still open. Use `yield from`."""
+        peer = w.random_peer() or 0
+        pair.settle()
+        if pair.sent is not None:
             return
-        w.flow()
-        asked = pair.ask(peer, "exchange", ParameterExchange(w, self), self.timeout_s, meanwhile=True)
-        yield from w.answered(asked, computed)
-        pair.settle(self.move)
+        pair.flow()
+        pair.sent = w.compress(w.x, self.compression)
+        asked = w.ask(peer, "exchange", pair.sent, self.timeout_s, by_lot=False, meanwhile=True)
+        yield from w.answered(asked, computing)
+        pair.settle()
 
     def exchange(self, other: Worker, message: Message, reply: Reply) -> None:
         """Handle a request on the neighbour: reply with its x, then update it."""
-        other.flow()
-        other.state(PairAverage).answer(message, reply, ParameterExchange(other, self), self.move)
+        pair = other.state(AcceleratedPair)
+        pair.flow()
+        pair.answer(message, reply, self.compression)
 
-    def move(self, w: Worker, message: Message, sent: int) -> None:
-        """Update x ← x + ½d, x̃ ← x̃ + α̃d, where d is the received x minus the sent x in row `sent`."""
-        alpha = self.constants(w)[1]
-        peer_row = message.row
-        w.flow()
-        w.move_both(
-            ((1.0, w.row), (0.5, peer_row), (-0.5, sent)), ((1.0, w.companion), (alpha, peer_row), (-alpha, sent))
-        )
-        w.use_up(message)
+    def constants(self, w: Worker) -> tuple[float, float]:
+        """Return η and α̃ on this topology."""
+        eta, strength = (0.0, 0.0) if w.alone else acceleration(w.topology, self.exchanges_per_gradient)
+        return (eta if self.eta is None else self.eta), strength
+
+
+class AcceleratedPair(PairAverage):
+    """A worker's part in the exchanges, with its auxiliary vector x̃ = `companion`, η = `eta` and α̃ = `strength`."""
+
+    def __init__(self, w: Worker):
+        super().__init__(w)
+        self.companion = w.x
+        self.eta = 0.0
+        self.strength = 0.0
+        self.mixed_at_s = w.now_s
+
+    def flow(self) -> None:
+        """Mix x and x̃ for the time since they were last mixed."""
+        w = self.w
+        elapsed_s = w.now_s - self.mixed_at_s
+        self.mixed_at_s = w.now_s
+        if self.eta and elapsed_s and w.mean_gradient_s:
+            share = -math.expm1(-2 * self.eta * elapsed_s / w.mean_gradient_s) / 2
+            x = w.x
+            w.x = (1 - share) * x + share * self.companion
+            self.companion = share * x + (1 - share) * self.companion
+
+    def move(self, received: Vector, sent: Vector) -> None:
+        """Set x ← x + ½d and x̃ ← x̃ + α̃d, where d = received − sent."""
+        self.flow()
+        super().move(received, sent)
+        self.companion += self.strength * (received - sent)

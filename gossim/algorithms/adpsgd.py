@@ -1,22 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..schema.fields import Timeout
-from ..settings import Settings
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressing
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, unfit_in_pairs
-from ._pairs import PairAverage
+from gossim.algorithms import Algorithm, Message, NoCompression, PairAverage, Process, Quantization, Reply, Worker
+from gossim.schema import Period, Timeout
 
 
-@declare(Capability.FAST)
-class ADPSGD(BetweenExchanges, Compressing):
+class ADPSGD(Algorithm):
     """AD-PSGD: in every step, a worker averages with one random neighbour while it computes its gradient.
 
         algorithm: {name: adpsgd}
@@ -48,50 +38,38 @@ class ADPSGD(BetweenExchanges, Compressing):
     Source: Lian et al. 2018, arXiv:1710.06952, algorithm 1.
     """
 
-    family: ClassVar[str] = "gossip"
-    waits_for: ClassVar[str] = "the answer, if slower than a gradient"
-    undirected: ClassVar[bool] = True
-    sends_parameters: ClassVar[bool] = True
+    family = "gossip"
+    waits_for = "the answer, if slower than a gradient"
+    sends_parameters = True
+    undirected = True
+
     name: Literal["adpsgd"] = "adpsgd"
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
     timeout_s: Timeout | None = None
 
-    def unfit(self, settings: Settings) -> str | None:
-        return unfit_in_pairs(settings, self.timeout_s)
-
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
         pair = w.state(PairAverage)
-        settings = w.context.settings
-        # A neighbour can update x between two steps. They can be planned together only in a timing-only run, and only
-        # if messages take time, because the order within an instant affects their staleness.
-        can_plan = not w.context.with_gradients and settings.network and settings.network.is_bandwidth_limited
-        starts_differ = settings.problem is not None and settings.problem.starts_differ
+        problem = w.settings.problem
+        starts_differ = problem is not None and problem.starts_differ
         while True:
-            if can_plan:
-                yield from w.local_steps(self.local_steps - 1)
-            for _ in range(0 if can_plan else self.local_steps - 1):
-                gradient = w.gradient()
-                yield w.compute()
-                w.step(gradient)
-            pair.settle(self.move)
-            peer = w.random_peer(self.exchanges_of(w))
-            if peer is None or pair.is_open or (starts_differ and not w.steps):
-                gradient = w.gradient()
-                yield w.compute()
+            yield from w.local_steps(self.local_steps - 1)
+            pair.settle()
+            peer = w.random_peer(round=w.steps // self.local_steps)
+            if peer is None or pair.sent is not None or (starts_differ and not w.steps):
+                w.step((yield from w.compute_gradient()))
             else:
-                asked = pair.ask(peer, "average", exchange, self.timeout_s)
-                gradient = w.gradient()
-                computed = w.compute()
-                yield from w.answered(asked, computed)
-                pair.settle(self.move)
-                yield computed
-            w.step(gradient)
+                yield from self.step_with(w, pair, peer)
+
+    def step_with(self, w: Worker, pair: PairAverage, peer: int) -> Process:
+        """Take a step, and average with a neighbour while its gradient is computed. Use `yield from`."""
+        pair.sent = w.compress(w.x, self.compression)
+        asked = w.ask(peer, "average", pair.sent, self.timeout_s, by_lot=False)
+        computing = w.compute_gradient(wait=False)
+        yield from w.answered(asked, computing)
+        pair.settle()  # x ← x + (reply − sent)/2
+        w.step((yield from computing))
 
     def average(self, other: Worker, message: Message, reply: Reply) -> None:
         """Handle a request on the neighbour: reply with its x, then move it halfway towards the sender's."""
-        other.state(PairAverage).answer(message, reply, ParameterExchange(other, self), self.move)
-
-    def move(self, w: Worker, message: Message, sent: int) -> None:
-        """Update x ← x + ½d, where d is the received x minus the sent x in row `sent`."""
-        w.combine(w.row, (1.0, w.row), (0.5, message.row), (-0.5, sent))
-        w.use_up(message)
+        other.state(PairAverage).answer(message, reply, self.compression)

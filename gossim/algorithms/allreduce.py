@@ -1,19 +1,25 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..schema.fields import Index, Quantity
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._aggregation import AnyAggregate, Mean, RobustReduction, unfit_to_reduce
-from ._base import Process
-from ._compressing import Compressor, WithErrorFeedback
-from ._families import Overlapping
+from gossim.algorithms import (
+    Algorithm,
+    AnyAggregate,
+    AnyCollective,
+    AnyCompression,
+    Buckets,
+    ErrorFeedback,
+    Group,
+    Mean,
+    NoCompression,
+    Process,
+    RingCollective,
+    Worker,
+)
+from gossim.schema import Index, Quantity, SomeProbability, Timeout
 
 
-@declare(Capability.FAST | Capability.AVERAGES_EVERY_GRADIENT)
-class AllReduce(WithErrorFeedback, Overlapping):
+class AllReduce(Algorithm):
     """Synchronous SGD: in every round, all workers apply the mean of their gradients.
 
         algorithm: {name: allreduce, collective: ring}
@@ -50,57 +56,46 @@ class AllReduce(WithErrorFeedback, Overlapping):
     Source: the "map-reduce" baseline of GoSGD (arXiv:1611.09726); backup workers: Chen et al., arXiv:1604.00981.
     """
 
-    attaches_compressor: ClassVar[bool] = True
-    brings_back: ClassVar[bool] = True
-    clips_mean: ClassVar[bool] = True
-    counts_samples: ClassVar[bool] = True
-    family: ClassVar[str] = "synchronous"
-    one_rate: ClassVar[str] = "applies the same mean gradient on all workers"
-    one_start: ClassVar[str] = "averages gradients, not parameters"
+    family = "synchronous"
+    waits_for = "all workers"
+    uses_topology = False
+    brings_back = True
+    clips_mean = True
+    counts_samples = True
+    one_rate = "applies the same mean gradient on all workers"
+    one_start = "averages gradients, not parameters"
+
     name: Literal["allreduce"] = "allreduce"
+    collective: AnyCollective = RingCollective()
+    timeout_s: Timeout | None = None
     backup: Index = 0
+    buckets: Buckets | None = None
+    backward_share: SomeProbability = 0.67
     reduction_s_per_byte: Quantity = 0.0
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
     aggregate: AnyAggregate = Mean()
 
-    @property
-    def sums(self) -> bool:
-        return super().sums and not self.aggregate.is_robust
-
-    @property
-    def sums_factors(self) -> bool:
-        return super().sums_factors and not self.aggregate.is_robust
-
-    @property
-    def gathers(self) -> bool:
-        return super().gathers or (self.aggregate.is_robust and not self.collective.servers)
-
-    def unfit(self, settings: Settings) -> str | None:
-        if self.backup >= settings.workers:
-            return f"backup = {self.backup}: must be below the number of workers, {settings.workers}"
-        if self.aggregate.is_robust and self.buckets is not None:
-            return f"aggregate = {self.aggregate.name}: is applied to whole gradients; remove buckets"
-        reason = unfit_to_reduce(self.aggregate, self.collective, settings.workers - self.backup, settings)
-        return reason or super().unfit(settings)
-
     def worker(self, w: Worker) -> Process:
-        compress = Compressor(w, self, droppable=bool(self.backup or self.timeout_s))
-        added_s = self.reduction_s_per_byte
-        group = w.allreduce(self.averaging, self.backup, added_s, self.timeout_s, overlap=self.overlap)
-        compress.attach(group)
-        if self.aggregate.is_robust and not w.alone and group.decode is None:
-            group.decode = RobustReduction(self.aggregate, w.context.program)
-        if not group.includes(w):
-            yield group.join(w)
+        group = yield from w.group(
+            self.collective,
+            timeout_s=self.timeout_s,
+            backup=self.backup,
+            buckets=self.buckets,
+            backward_share=self.backward_share,
+            reduction_s_per_byte=self.reduction_s_per_byte,
+            compression=self.compression,
+            error_feedback=self.error_feedback,
+            aggregate=self.aggregate,
+        )
         while True:
             yield from w.checkpoint()
-            round_ = group.enter(w)
-            gradient = w.gradient()
-            computed = w.compute()
-            if self.overlap:
-                group.computes(w)
-            yield computed | round_.closed if self.backup or self.timeout_s else computed
-            compress(gradient)
-            mean = yield group.arrive(round_, w, gradient, size_bytes=compress.size_bytes)
-            if w in round_.late:
-                compress.take_back()
-            w.step(mean, own=w not in round_.late)
+            yield from self.one_step(w, group)
+
+    def one_step(self, w: Worker, group: Group) -> Process:
+        """Take the step x ← x − η · (the mean of the gradients). Use `yield from`."""
+        gradient = yield from w.compute_gradient(group=group)
+        w.step((yield from w.all_mean(gradient, group=group)))
+
+    def uses_restart(self) -> bool:
+        return self.timeout_s is None and self.collective.in_front

@@ -3,17 +3,21 @@ from __future__ import annotations
 import math
 from typing import Literal
 
-from ..schema.fields import Count, Fraction01, NonNegative, Positive, Quantity
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.server import Server
-from ..sim.state.capabilities import Capability, declare
-from ._compressing import WithErrorFeedback
-from ._families import LocalStepsWithServer
+from gossim.algorithms import (
+    Algorithm,
+    AnyCompression,
+    ErrorFeedback,
+    Message,
+    NoCompression,
+    Process,
+    Reply,
+    Server,
+    Worker,
+)
+from gossim.schema import Count, Fraction01, NonNegative, Period, Positive, Quantity, Timeout
 
 
-@declare(Capability.FAST)
-class AsyncLocalSGD(WithErrorFeedback, LocalStepsWithServer):
+class AsyncLocalSGD(Algorithm):
     """Asynchronous local SGD: workers send the update from several local steps to a server with delayed Nesterov
     momentum.
 
@@ -47,33 +51,53 @@ class AsyncLocalSGD(WithErrorFeedback, LocalStepsWithServer):
     Source: Liu et al. 2024, arXiv:2401.09135, algorithm 3 (delayed Nesterov).
     """
 
+    family = "local steps"
+    waits_for = "the server, every few steps"
+    servers = 1
+    uses_topology = False
+    one_start = "replaces the workers' parameters by those of its server"
+
     name: Literal["async_local_sgd"] = "async_local_sgd"
+    local_steps: Period
     delay: Count = 4
     server_rate: Positive = 0.7
     server_momentum: Fraction01 = 0.9
     spread: NonNegative = 0.0
     local_steps_by_speed: bool = False
     grace_s: Quantity = 0.0
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
+    timeout_s: Timeout | None = None
+
+    def worker(self, w: Worker) -> Process:
+        if w.alone:
+            yield from w.local_steps()
+        compress = w.compressor(self.compression, self.error_feedback)
+        steps = self.local_steps
+        while True:
+            start = w.x
+            began_s = w.now_s
+            yield from w.local_steps(steps)
+            gradient_s = (w.now_s - began_s) / steps
+            asked = w.ask(
+                w.server(), "arrived", compress(start - w.x), self.timeout_s, version=w.version, note=gradient_s
+            )
+            steps = w.accept((yield asked)) or steps  # the reply has the server's x, and the next steps as its note
 
     def arrived(self, server: Server, message: Message, reply: Reply) -> None:
         """Apply a worker's update on the server, and reply."""
-        eta = self.server_rate
-        beta = self.server_momentum
-        n = self.delay
-        c = self.spread
-        worker = message.sender
-        momentum = server.kept("momentum")
-        total = server.kept("total")
-        server.combine(total, (1.0, total), (1.0, message.row))
-        part = c * beta
-        if (server.version + 1) % n == 0:
-            server.combine(momentum, (beta, momentum), (1 / n, total))
-            server.combine(total)
-            part = (1 - c * n + c) * beta
-        server.combine(server.row, (1.0, server.row), (-eta * part, momentum), (-eta / n, message.row))
-        server.use_up(message)
+        state = server.state(DelayedMomentum)
+        (update,) = message.vectors
+        state.total += update
+        share = self.spread
+        if (server.version + 1) % self.delay == 0:
+            state.momentum = self.server_momentum * state.momentum + state.total / self.delay
+            state.total = server.zeros()
+            share = 1 - self.spread * self.delay + self.spread
+        server.x -= self.server_rate * (share * self.server_momentum * state.momentum + update / self.delay)
         server.version += 1
-        server.answer_together(self.grace_s, worker, reply, self.steps_for(server, worker, message.note))
+        steps = self.steps_for(server, message.sender, message.note)
+        server.answer_together(self.grace_s, message.sender, reply, steps)
 
     def steps_for(self, server: Server, worker: int, gradient_s: float) -> int:
         """Return a worker's next number of local steps, given its recent seconds per gradient."""
@@ -82,3 +106,11 @@ class AsyncLocalSGD(WithErrorFeedback, LocalStepsWithServer):
         # The tolerance offsets rounded times, so that half the speed gives exactly half the steps.
         steps = server.relative_speed(worker, gradient_s) * self.local_steps * (1 + 1e-6)
         return max(1, math.floor(steps))
+
+
+class DelayedMomentum:
+    """The server's momentum m, and the sum Δ of the updates since m was last changed."""
+
+    def __init__(self, server: Server):
+        self.momentum = server.zeros()
+        self.total = server.zeros()

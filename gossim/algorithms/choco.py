@@ -1,18 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..schema.fields import Probability
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compression import AnyCompression
-from ._families import BetweenExchanges, InRounds
+from gossim.algorithms import Algorithm, AnyCompression, Process, Worker
+from gossim.schema import Period, Probability, Timeout
 
 
-@declare(Capability.FAST)
-class Choco(BetweenExchanges, InRounds):
+class Choco(Algorithm):
     """CHOCO-SGD: neighbours keep public copies x̂ of each other's parameters, and update them with compressed
     differences.
 
@@ -42,47 +36,27 @@ class Choco(BetweenExchanges, InRounds):
     Source: Koloskova, Stich, Jaggi 2019, arXiv:1902.00340, algorithm 2.
     """
 
-    all_up: ClassVar[bool] = True
-    all_messages: ClassVar[bool] = True
-    cannot_skip: ClassVar[str] = "builds public copies from all earlier messages"
-    static: ClassVar[bool] = True
-    sends_parameters: ClassVar[bool] = False
-    composite_messages: ClassVar[str] = "sends differences that its neighbours add up"
+    family = "gossip"
+    waits_for = "its neighbours"
+    all_up = True
+    all_messages = True
+    cannot_skip = "builds public copies from all earlier messages"
+    static = True
+    composite_messages = "sends differences that its neighbours add up"
+
     name: Literal["choco"] = "choco"
     compression: AnyCompression
     consensus_step: Probability
-
-    def unfit_topology(self, settings: Settings) -> str | None:
-        if not settings.topology.is_static:
-            return (
-                f"the topology '{settings.topology.name}' changes from round to round, but choco needs fixed neighbours"
-            )
-        return super().unfit_topology(settings)
+    local_steps: Period = 1
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        public = w.draft()
-        weighted_sum = w.draft()
-        size_bytes = self.compression.sent_bytes(w)
-        compress = self.compression.for_messages(w)
+        compress = w.compressor(self.compression)
+        public = w.zeros()  # x̂_i
+        mixed = w.zeros()  # Σ_j W_ij x̂_j
         while True:
-            yield from w.local_steps(self.local_steps - 1)
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
-            change = w.draft(w.row)
-            w.combine(change, (1.0, w.row), (-1.0, public))
-            compress(change)
-            w.tell(change, size_bytes=size_bytes)
-            w.combine(public, (1.0, public), (1.0, change))
-            mixed = yield from w.mix()
-            self_weight = 1 - sum(w.weights().values())
-            w.combine(
-                weighted_sum,
-                (1.0, weighted_sum),
-                (self_weight, change),
-                *((weight, message.row) for weight, message in mixed),
-            )
-            w.use_up_all(mixed)
-            w.drop(change)
-            w.combine(w.row, (1.0, w.row), (self.consensus_step, weighted_sum), (-self.consensus_step, public))
-            w.round += 1
+            yield from w.local_steps(self.local_steps)
+            change = compress(w.x - public)
+            public += change
+            mixed += yield from w.gossip(change, timeout_s=self.timeout_s)
+            w.x += self.consensus_step * (mixed - public)

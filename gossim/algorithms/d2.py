@@ -1,17 +1,21 @@
 from __future__ import annotations
 
-import logging
-from typing import ClassVar, Literal
+from collections.abc import Generator
+from typing import Any, ClassVar, Literal
 
-from ..cluster.topology import TopologySettings
-from ..cluster.topology.spectral import smallest_eigenvalue
-from ..errors import RunError
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import BiasCorrected
+from gossim.algorithms import (
+    Algorithm,
+    NoCompression,
+    Process,
+    Quantization,
+    RunError,
+    Settings,
+    TopologySettings,
+    Vector,
+    Worker,
+    smallest_eigenvalue,
+)
+from gossim.schema import Period, Timeout
 
 MANY_LINKS = 10**6
 """Total number of links above which checking the mixing matrix takes seconds."""
@@ -26,15 +30,7 @@ AT_THE_LIMIT = (
 )
 
 
-def _is_checked_at_start(settings: Settings) -> bool:
-    """Return whether the graph is random or very large. When a run starts, its seed is known and its memory checked."""
-    return (
-        settings.topology.is_random or settings.workers * settings.topology.mean_degree(settings.workers) > MANY_LINKS
-    )
-
-
-@declare(Capability.FAST)
-class D2(BiasCorrected):
+class D2(Algorithm):
     """D²: D-PSGD with a correction from the previous step, which removes the bias caused by non-IID data.
 
         algorithm: {name: d2}
@@ -63,15 +59,51 @@ class D2(BiasCorrected):
     Source: Tang et al. 2018, arXiv:1803.07068, algorithm 1.
     """
 
+    family = "gossip"
+    waits_for = "its neighbours"
+    sends_parameters = True
+    all_up = True
+    all_messages = True
+    cannot_skip = "carries a correction from one round to the next"
+    undirected = True
+    static = True
+
     laziness: ClassVar[float] = 1.0
     """The coefficient c of the effective mixing matrix (1 − c)I + cW."""
-    name: Literal["d2"] = "d2"
 
-    def unfit_topology(self, settings: Settings) -> str | None:
-        unfit = super().unfit_topology(settings)
-        if unfit or _is_checked_at_start(settings):
-            return unfit
-        return self.unfit_matrix(settings.topology, settings.workers, seed=0)
+    name: Literal["d2"] = "d2"
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
+
+    def worker(self, w: Worker) -> Process:
+        if w.index == 0 and not w.alone:
+            self.check_graph(w)
+        psi = w.x
+        while True:
+            correction = (w.x - psi) / self.local_steps
+            for _ in range(self.local_steps):
+                yield from w.local_steps(1)
+                w.x += correction
+            psi = w.x - self.local_steps * correction
+            del correction
+            w.x += self.laziness * ((yield from self.average(w)) - w.x)
+
+    def average(self, w: Worker) -> Generator[Any, Any, Vector]:
+        """Return Σ_j W_ij x_j. Use `yield from`."""
+        return w.gossip(w.x, compression=self.compression, timeout_s=self.timeout_s)
+
+    def check_graph(self, w: Worker) -> None:
+        """Check the matrix of this seed, if it was not checked before the run."""
+        if not _is_checked_at_start(w.settings):
+            return
+        if reason := self.unfit_matrix(w.topology.settings, w.topology.workers, w.seed):
+            raise RunError(f"the algorithm '{self.name}' {reason}")
+        if self._is_at_limit(w.topology.settings, w.topology.workers, w.seed):
+            w.warn(AT_THE_LIMIT)
+
+    def unfit(self, settings: Settings) -> str | None:
+        return self.unfit_matrix(settings.topology, settings.workers, 0) if _is_checked_now(settings) else None
 
     def unfit_matrix(self, topology: TopologySettings, workers: int, seed: int) -> str | None:
         """Return why the mixing matrix of this seed does not converge, or None if it does."""
@@ -81,32 +113,21 @@ class D2(BiasCorrected):
         return f"needs λ_min(W) ≥ −1/3, and on this topology it is {smallest:.4g}; use mixing: lazy, or exact_diffusion"
 
     def cautions(self, settings: Settings) -> list[str]:
-        return [AT_THE_LIMIT] if not _is_checked_at_start(settings) and self._is_at_limit(settings, seed=0) else []
+        is_at_limit = _is_checked_now(settings) and self._is_at_limit(settings.topology, settings.workers, 0)
+        return [AT_THE_LIMIT] if is_at_limit else []
 
-    def _is_at_limit(self, settings: Settings, seed: int) -> bool:
-        if settings.workers == 1 or self.laziness < 1:
-            return False
-        return smallest_eigenvalue(settings.topology.build(settings.workers, seed).entries()) <= LIMIT + ROUNDING
+    def _is_at_limit(self, topology: TopologySettings, workers: int, seed: int) -> bool:
+        return self.laziness == 1 and smallest_eigenvalue(topology.build(workers, seed).entries()) <= LIMIT + ROUNDING
 
-    def worker(self, w: Worker) -> Process:
-        if w.index == 0 and not w.alone:  # random graphs differ between seeds
-            unfit = self.unfit_matrix(w.context.settings.topology, w.workers, w.context.seed)
-            if unfit:
-                raise RunError(f"the algorithm '{self.name}' {unfit}")
-            if _is_checked_at_start(w.context.settings) and self._is_at_limit(w.context.settings, w.context.seed):
-                logging.getLogger("gossim").warning("%s, seed %d: %s", self.name, w.context.seed, AT_THE_LIMIT)
-        before = w.draft(w.row)
-        exchange = ParameterExchange(w, self)
-        while True:
-            w.combine(before, (1.0, w.row), (-1.0, before))  # x − ψ⁻
-            gradient = yield from self.corrected_steps(w, (1.0, before))
-            self.last_step(w, gradient, (1.0, before))
-            stepped = w.draft(w.row)
-            w.combine(w.row, (1.0, w.row), (1.0, before))
-            w.drop(before)
-            before = stepped
-            exchange.tell(w.row)
-            mixed = yield from w.mix()
-            exchange.average(w.row, [(self.laziness * weight, message) for weight, message in mixed])
-            w.use_up_all(mixed)
-            w.round += 1
+
+def _is_checked_at_start(settings: Settings) -> bool:
+    """Return whether the graph is random or very large. When a run starts, its seed is known and its memory checked."""
+    links = settings.workers * settings.topology.mean_degree(settings.workers)
+    return settings.topology.is_random or links > MANY_LINKS
+
+
+def _is_checked_now(settings: Settings) -> bool:
+    """Return whether the graph has one symmetric matrix that is checked before the run."""
+    topology = settings.topology
+    is_symmetric = topology.is_static and not topology.unfit_to_average(undirected=True)
+    return settings.workers > 1 and is_symmetric and not _is_checked_at_start(settings)

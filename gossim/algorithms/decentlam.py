@@ -2,17 +2,11 @@ from __future__ import annotations
 
 from typing import Literal
 
-from ..schema.fields import Fraction01
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, InRounds
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Settings, Worker
+from gossim.schema import Fraction01, Period, Timeout
 
 
-@declare(Capability.FAST)
-class DecentLaM(BetweenExchanges, InRounds):
+class DecentLaM(Algorithm):
     """DecentLaM: D-PSGD with momentum on the combined gradient and averaging step, so that momentum adds no bias.
 
         algorithm: {name: decentlam, beta: 0.9}
@@ -38,32 +32,31 @@ class DecentLaM(BetweenExchanges, InRounds):
     Source: Yuan et al. 2021, arXiv:2104.11981, algorithm 2.
     """
 
+    family = "gossip"
+    waits_for = "its neighbours"
+    sends_parameters = True
+
     name: Literal["decentlam"] = "decentlam"
     beta: Fraction01 = 0.9
-
-    def cautions(self, settings: Settings) -> list[str]:
-        cautions = super().cautions(settings)
-        topology = settings.topology
-        if self.beta and settings.workers > 1 and (topology.is_directed or not topology.is_static):
-            graph = "is directed" if topology.is_directed else "changes from round to round"
-            cautions.append(
-                f"its momentum includes the averaging step, which can make the workers diverge at any learning rate "
-                f"because the topology '{topology.name}' {graph}; use a fixed undirected graph, or qg_dsgdm"
-            )
-        return cautions
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
-        velocity = w.draft()
+        velocity = w.zeros()
         while True:
-            before = w.draft(w.row)
-            yield from w.local_steps(self.local_steps - 1)
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
-            exchange.tell(w.row)
-            yield from exchange.mix_in(self.timeout_s)
-            w.combine(velocity, (self.beta, velocity), (1.0, before), (-1.0, w.row))
-            w.combine(w.row, (1.0, before), (-1.0, velocity))
-            w.drop(before)
-            w.round += 1
+            start = w.x
+            yield from w.local_steps(self.local_steps)
+            w.x = yield from w.gossip(w.x, compression=self.compression, skip_after_s=self.timeout_s)
+            velocity = self.beta * velocity + start - w.x
+            w.x = start - velocity
+
+    def cautions(self, settings: Settings) -> list[str]:
+        topology = settings.topology
+        if not self.beta or settings.workers == 1 or (topology.is_static and not topology.is_directed):
+            return []
+        graph = "is directed" if topology.is_directed else "changes from round to round"
+        return [
+            f"its momentum includes the averaging step, which can make the workers diverge at any learning rate "
+            f"because the topology '{topology.name}' {graph}; use a fixed undirected graph, or qg_dsgdm"
+        ]

@@ -1,27 +1,31 @@
 from __future__ import annotations
 
 import itertools
-from operator import attrgetter
-from typing import ClassVar, Literal
+from collections.abc import Sequence
+from typing import Any, Literal, NamedTuple, Self
 
 from pydantic import model_validator
 
-from ..schema.fields import Count, Fraction01, Positive, Quantity
-from ..schema.violations import broken_at
-from ..settings import Settings
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.server import Server
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._averages import mean, norm_and_direction
-from ._base import Process
-from ._fragments import Fragment, InFragments
-from ._overload import overload_cautions
+from gossim.algorithms import (
+    Algorithm,
+    AnyCompression,
+    ErrorFeedback,
+    Fragment,
+    Message,
+    NoCompression,
+    Process,
+    Reply,
+    Server,
+    Settings,
+    Vector,
+    Worker,
+    check_fragments,
+    overload_cautions,
+)
+from gossim.schema import Count, Fraction01, Period, Positive, Quantity, broken_at
 
 
-@declare(Capability.FAST)
-class DecoupledDiLoCo(InFragments):
+class DecoupledDiLoCo(Algorithm):
     """Decoupled DiLoCo: workers never wait, and a server takes an outer step when a quorum of them has sent updates.
 
         algorithm: {name: decoupled_diloco, period: 10, quorum: 2}
@@ -54,18 +58,80 @@ class DecoupledDiLoCo(InFragments):
     Source: arXiv:2604.21428.
     """
 
-    servers: ClassVar[int] = 1
-    uses_topology: ClassVar[bool] = False
-    one_start: ClassVar[str] = "averages the changes to one shared model"
+    family = "local steps"
+    servers = 1
+    uses_topology = False
+    one_start = "averages the changes to one shared model"
+
     name: Literal["decoupled_diloco"] = "decoupled_diloco"
+    period: Period
     quorum: Count
+    fragments: Count = 1
+    mix: Fraction01 = 0.0
     grace_s: Quantity = 0.0
     average: Literal["norm_and_direction", "mean"] = "norm_and_direction"
     outer_rate: Positive = 0.7
     outer_momentum: Fraction01 = 0.9
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
+
+    def worker(self, w: Worker) -> Process:
+        if w.alone:
+            yield from w.local_steps()
+        parts = [Fragment(number, self.fragments) for number in range(self.fragments)]
+        compressors = [w.compressor(self.compression, part=part) for part in parts]
+        latest = [Received(w.compress(w.x, part=part), 0, w.steps) for part in parts]
+        for number in itertools.cycle(range(self.fragments)):
+            for _ in range(self.period // self.fragments):
+                yield from w.local_steps(1)
+                self.apply_fragments(w, latest)
+            steps = w.steps - latest[number].steps
+            if steps:  # zero if the fragment has just been received
+                change = compressors[number](latest[number].theta - w.x)
+                w.ask(w.server(), "add", change, by_lot=False, meanwhile=True, note=(number, steps))
+                del change
+
+    def apply_fragments(self, w: Worker, latest: list[Received]) -> None:
+        """Mix the fragments that have arrived into θ_m, unless a newer version has already arrived."""
+        for message in sorted(w.receive(), key=lambda message: message.note[1], reverse=True):
+            number, version = message.note
+            if version > latest[number].version:
+                (theta,) = message.vectors
+                latest[number] = Received(theta, version, w.steps)
+                w.x = (
+                    w.x
+                    - (1 - self.mix) * w.compress(w.x, part=Fragment(number, self.fragments))
+                    + (1 - self.mix) * theta
+                )
+
+    def add(self, server: Server, message: Message, reply: Reply) -> None:
+        """Buffer an update on the server until its fragment has a quorum and the grace period is over."""
+        server.hold(message, message.note[0], self.quorum, self.grace_s, self.outer_step)
+
+    def outer_step(self, server: Server, number: int, messages: list[Message]) -> None:
+        """Take an outer step with the buffered updates of a fragment, and send the result to all workers."""
+        batches = server.settings.batch_sizes
+        weights = [message.note[1] * batches[message.sender] ** 2 for message in messages]
+        changes = [message.vectors[0] for message in messages]
+        if self.average == "mean":
+            change = mean(weights, changes)
+        else:
+            change = norm_and_direction(weights, changes, server.settings.number_bits)
+        velocities = server.state(Velocities).of_fragment
+        velocities[number] = self.outer_momentum * velocities.get(number, server.zeros()) + change
+        server.x -= self.outer_rate * (change + self.outer_momentum * velocities[number])
+        server.version += 1
+        theta = server.compress(server.x, part=Fragment(number, self.fragments))
+        for worker in range(server.workers):
+            server.send(worker, theta, note=(number, server.version))
 
     @model_validator(mode="after")
-    def _reject_error_feedback(self) -> DecoupledDiLoCo:
+    def _check_fields(self) -> Self:
+        if isinstance(self.period, int) and self.period % self.fragments:  # epochs are checked once converted
+            raise broken_at(("fragments",), self.fragments, f"must divide the period, {self.period}")
+        if self.fragments > 1 and self.compression.has_factors:
+            rule = "must be 1 with the compression low_rank, because a fragment may end within a matrix"
+            raise broken_at(("fragments",), self.fragments, rule)
         if self.error_feedback:
             rule = "must be 0, because a worker does not know which of its updates the server used"
             raise broken_at(("error_feedback",), self.error_feedback, rule)
@@ -75,42 +141,46 @@ class DecoupledDiLoCo(InFragments):
         many = settings.workers > 1 and self.quorum > settings.workers
         return f"quorum = {self.quorum}: must be at most the number of workers, {settings.workers}" if many else None
 
+    def check_size(self, settings: Settings, size_bytes: int) -> None:
+        check_fragments("fragments", self.fragments, settings, size_bytes)
+        super().check_size(settings, size_bytes // self.fragments)
+
     def cautions(self, settings: Settings) -> list[str]:
         broadcasts = 1 if self.grace_s else settings.workers / self.quorum  # per period, each to all workers
-        overload = overload_cautions(self, settings, broadcasts * settings.workers, period="period", instead="diloco")
-        return [*super().cautions(settings), *overload]
+        return overload_cautions(self, settings, broadcasts * settings.workers, period="period", instead="diloco")
 
-    def worker(self, w: Worker) -> Process:
-        if w.alone:
-            yield from w.local_steps()
-        fragments = [Fragment(w, self, number) for number in range(self.fragments)]
-        for fragment in itertools.cycle(fragments):
-            for _ in range(self.period // self.fragments):
-                yield from w.local_steps(1)
-                for message in sorted(w.receive(), key=attrgetter("version"), reverse=True):
-                    fragments[message.note].adopt(message)
-            steps = w.steps - fragment.since
-            if steps:  # zero if the fragment has just been received
-                change = fragment.change()
-                size_bytes = fragment.compress.size_bytes
-                note = (fragment.number, steps)
-                w.ask(w.server(), "add", [change], by_lot=False, meanwhile=True, size_bytes=size_bytes, note=note)
-                w.drop(change)
 
-    def add(self, server: Server, message: Message, reply: Reply) -> None:
-        """Buffer an update on the server until its fragment has a quorum and the grace period is over."""
-        server.hold(message, message.note[0], self.quorum, self.grace_s, self.merge)
+class Received(NamedTuple):
+    """The last value θ̂ of a fragment that a worker has received, its version, and the worker's steps at that time."""
 
-    def merge(self, server: Server, number: int, changes: list[Message]) -> None:
-        """Take an outer step with the buffered updates of a fragment, and broadcast the result."""
-        batches = server.context.settings.batch_sizes
-        weights = [change.note[1] * batches[change.sender] ** 2 for change in changes]
-        average = mean if self.average == "mean" else norm_and_direction
-        change = average(server, weights, [change.row for change in changes])
-        v = server.kept(f"velocity {number}")
-        server.combine(v, (self.outer_momentum, v), (1.0, change))
-        outer = (-self.outer_rate, change), (-self.outer_rate * self.outer_momentum, v)
-        server.combine(server.row, (1.0, server.row), *outer)
-        server.drop(change)
-        server.version += 1
-        self.broadcast(server, number)
+    theta: Vector
+    version: int
+    steps: int
+
+
+class Velocities:
+    """The server's outer momentum v of each fragment."""
+
+    def __init__(self, server: Server):
+        self.of_fragment: dict[int, Vector] = {}
+
+
+def mean(weights: Sequence[float], values: Sequence[Any]) -> Any:
+    """Return Σ w · value/Σ w."""
+    total = sum(weights)
+    terms = [weight / total * value for weight, value in zip(weights, values, strict=True)]
+    return sum(terms[1:], terms[0])
+
+
+def norm_and_direction(weights: Sequence[float], vectors: Sequence[Vector], number_bits: int) -> Any:
+    """Return (Σ w ‖v‖/Σ w) · unit(Σ w · unit(v)), or 0 if the directions cancel up to their rounding errors."""
+    direction = mean(weights, [unit(vector, 0.0) for vector in vectors])
+    rounding = 2 * len(vectors) * (2.0**-52 if number_bits == 64 else 2.0**-23)
+    return unit(direction, rounding) * mean(weights, [vector.norm() for vector in vectors])
+
+
+def unit(vector: Vector, zero_up_to: float) -> Any:
+    """Return v/‖v‖, or 0 if ‖v‖ is at most `zero_up_to`."""
+    norm = vector.norm()
+    is_long = (norm - zero_up_to).sign().clamp(min=0.0)
+    return vector * is_long / (norm + (1 - is_long))

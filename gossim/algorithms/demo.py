@@ -1,27 +1,24 @@
 from __future__ import annotations
 
-import math
-from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import ClassVar, Literal
+from typing import Literal, Self
 
 from pydantic import model_validator
 
-from ..cluster.collectives.standard import RingCollective
-from ..program import Program
-from ..schema.fields import Count, Fraction01
-from ..schema.violations import broken_at
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._blocks import Blocks, BlockTopKFunction, CosineFunction, InverseCosineFunction, NonzeroFunction
-from ._compression import TopK
-from ._families import WithCollective
+from gossim.algorithms import (
+    Algorithm,
+    AnyCollective,
+    AnyCompression,
+    BlockCosine,
+    NoCompression,
+    Process,
+    RingCollective,
+    Settings,
+    Worker,
+)
+from gossim.schema import Count, Fraction01, Timeout, broken_at
 
 
-@declare(Capability.FAST)
-class DeMo(WithCollective):
+class DeMo(Algorithm):
     """DeMo: workers keep local momenta and exchange only their largest frequency components.
 
         algorithm: {name: demo, top_k: 32}
@@ -55,79 +52,45 @@ class DeMo(WithCollective):
     Source: Peng, Quesnelle, Kingma 2024, arXiv:2411.19870.
     """
 
-    brings_back: ClassVar[bool] = True
-    family: ClassVar[str] = "synchronous"
-    one_rate: ClassVar[str] = "applies the same update on all workers"
-    one_start: ClassVar[str] = "averages updates, not parameters"
-    composite_messages: ClassVar[str] = "sends only some coefficients"
+    family = "synchronous"
+    waits_for = "all workers"
+    uses_topology = False
+    brings_back = True
+    one_rate = "applies the same update on all workers"
+    one_start = "averages updates, not parameters"
+    composite_messages = "sends only some coefficients"
+
     name: Literal["demo"] = "demo"
     beta: Fraction01 = 0.999
     top_k: Count = 32
     chunk: Count = 64
     sign: bool = True
+    collective: AnyCollective = RingCollective()
+    compression: AnyCompression = NoCompression()
+    timeout_s: Timeout | None = None
+
+    def worker(self, w: Worker) -> Process:
+        cosine = BlockCosine(w, self.chunk, self.sign)
+        group = yield from w.group(self.collective, timeout_s=self.timeout_s, aggregate=cosine)
+        momentum = w.zeros()
+        while True:
+            sent = yield from w.compute_gradient(group=group)
+            if not group.is_closed:  # a late worker leaves its momentum unchanged
+                momentum = self.beta * momentum + w.schedule_factor() * cosine.transform(sent)
+                sent = cosine.largest(momentum, self.top_k)
+                momentum -= sent
+            w.step((yield from w.all_mean(sent, group=group)))
+            del sent
 
     @model_validator(mode="after")
-    def _reject_compression(self) -> DeMo:
-        if self.compresses:
+    def _reject_compression(self) -> Self:
+        if not self.compression.is_identity:
             rule = "must be none, because demo has its own compression; set top_k and chunk"
             raise broken_at(("compression",), self.compression.name, rule)
         return self
 
-    @property
-    def gathers(self) -> bool:
-        return True
-
     def unfit(self, settings: Settings) -> str | None:
-        if not isinstance(self.collective, RingCollective):
-            rule = "must be ring or {name: ring, events: true}, because sparse updates need an all-gather"
-            return f"collective = {self.collective.name}: {rule}"
-        return super().unfit(settings)
-
-    def worker(self, w: Worker) -> Process:
-        group = w.allreduce(self.averaging, timeout_s=self.timeout_s)
-        problem = w.context.settings.problem
-        if not isinstance(group.decode, Direction):  # once for all workers, because it builds the model
-            shapes = problem.tensor_shapes() if problem and problem.data else ()
-            group.decode = Direction(Blocks(shapes, self.chunk), self.sign)
-        blocks = group.decode.blocks
-        momentum = w.draft()
-        size_bytes = self._sent_bytes(w, blocks)
-        if not group.includes(w):
-            yield group.join(w)
-        while True:
-            round_ = group.enter(w)
-            row = w.gradient()
-            computed = w.compute()
-            yield computed | round_.closed if self.timeout_s else computed
-            if not (self.timeout_s and round_.closed.triggered):
-                factor = w.optimizer.settings.schedule.at(w.optimizer.steps, w.now_s) if w.optimizer else 1.0
-                w.apply(row, CosineFunction(blocks), (row,))
-                w.combine(momentum, (self.beta, momentum), (factor, row))
-                w.apply(row, BlockTopKFunction(blocks, self.top_k), (momentum,))
-                w.combine(momentum, (1.0, momentum), (-1.0, row))
-            direction = yield group.arrive(round_, w, row, size_bytes=size_bytes)
-            w.step(direction, own=w not in round_.late)
-
-    def _sent_bytes(self, w: Worker, blocks: Blocks) -> int:
-        """Return the size of q in bytes, scaled to `network.message_bytes` if that is set."""
-        problem = w.context.settings.problem
-        if problem is None:
-            return TopK(fraction=min(1.0, self.top_k / self.chunk**2)).sent_bytes(w)
-        tilings = blocks.tilings(getattr(problem.model, "dim", 1))
-        kept = sum(tiling.down * tiling.across * min(self.top_k, tiling.height * tiling.width) for tiling in tilings)
-        return TopK(fraction=kept / sum(map(math.prod, tilings))).sent_bytes(w)
-
-
-@dataclass(frozen=True)
-class Direction:
-    """Decodes the mean of all q_m into the update direction."""
-
-    blocks: Blocks
-    sign: bool
-
-    def __call__(self, program: Program, mean: int, terms: Sequence[tuple[float, int]]) -> None:
-        for _, row in terms:
-            program.apply(row, NonzeroFunction(), (row,))
-        senders = terms[0][1]
-        program.combine(senders, terms)  # the fraction of workers that sent each coefficient
-        program.apply(mean, InverseCosineFunction(self.blocks, self.sign), (mean, senders))
+        if isinstance(self.collective, RingCollective):
+            return None
+        rule = "must be ring or {name: ring, events: true}, because sparse updates need an all-gather"
+        return f"collective = {self.collective.name}: {rule}"

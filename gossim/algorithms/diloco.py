@@ -1,24 +1,32 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Any, Literal, Self
 
 from pydantic import model_validator
 
-from ..optimizers import SharedOptimizer, optimizer_for
-from ..schema.fields import Index
-from ..schema.violations import broken_at
-from ..settings import Settings
-from ..sim.nodes.clients import Clients
-from ..sim.nodes.server import Server
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._federated import FederatedRounds
-from ._fragments import Fragment, InFragments
+from gossim.algorithms import (
+    Algorithm,
+    AnyCollective,
+    AnyCompression,
+    Buckets,
+    ErrorFeedback,
+    Fragment,
+    Group,
+    NoCompression,
+    ParameterServer,
+    Process,
+    RingCollective,
+    Server,
+    Settings,
+    SharedOptimizer,
+    Worker,
+    check_fragments,
+    unfit_to_send_changes,
+)
+from gossim.schema import Count, Fraction01, Index, Period, SomeProbability, Timeout, broken_at
 
 
-@declare(Capability.FAST)
-class DiLoCo(InFragments, FederatedRounds):
+class DiLoCo(Algorithm):
     """DiLoCo: workers take H local optimizer steps, then an outer optimizer applies their mean update.
 
         algorithm: {name: diloco, period: 10, outer: {learning_rate: 0.7, momentum: 0.9, nesterov: true}}
@@ -59,18 +67,99 @@ class DiLoCo(InFragments, FederatedRounds):
     Source: Douillard et al. 2023, arXiv:2311.08105, algorithm 1; streaming: Douillard et al. 2025, arXiv:2501.18512.
     """
 
-    attaches_compressor: ClassVar[bool] = True
-    counts_samples: ClassVar[bool] = True
-    waits_for: ClassVar[str] = "all workers, every few steps"
-    one_start: ClassVar[str] = "averages the changes to one shared model"
+    family = "local steps"
+    waits_for = "all workers, every few steps"
+    uses_topology = False
+    counts_samples = True
+    one_start = "averages the changes to one shared model"
+
     name: Literal["diloco"] = "diloco"
+    period: Period
     outer: SharedOptimizer
+    fragments: Count = 1
     overlap_steps: Index = 0
+    mix: Fraction01 = 0.0
     extra_first_steps: Index = 0
+    collective: AnyCollective = RingCollective()
+    timeout_s: Timeout | None = None
+    buckets: Buckets | None = None
+    backward_share: SomeProbability = 0.67
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
+    clients_per_round: Count | None = None
+    client_sampling: Literal["uniform", "by_samples"] = "uniform"
+
+    def worker(self, w: Worker) -> Process:
+        if self.servers_among(w.workers):
+            compress = w.compressor(self.compression, self.error_feedback)
+            while True:
+                yield from self.as_client(w, compress)
+        group = yield from w.group(
+            self.collective,
+            timeout_s=self.timeout_s,
+            buckets=self.buckets,
+            backward_share=self.backward_share,
+            compression=self.compression,
+            error_feedback=self.error_feedback,
+        )
+        parts = [Fragment(number, self.fragments) for number in range(self.fragments)]
+        outers = [w.optimizer_on(w.compress(w.x, part=part), self.outer, self.period) for part in parts]  # θ is `x`
+        taken = 0  # the steps of this round that overlapped with the last average
+        while True:
+            yield from w.checkpoint()
+            number = group.enter()  # all workers share it, also after a failure
+            extra = 0 if number else self.extra_first_steps
+            yield from w.local_steps(self.period // self.fragments - taken + extra, group=group)
+            place = number % self.fragments
+            yield from self.outer_step(w, group, parts[place], outers[place], number // self.fragments)
+            taken = self.overlap_steps
+
+    def outer_step(self, w: Worker, group: Group, part: Fragment, outer: Any, number: int) -> Process:
+        """Average one fragment, take the outer step `number` on it, and mix its θ into θ_m. Use `yield from`."""
+        sends_changes = not self.compression.is_identity
+        waits = not self.overlap_steps
+        averaging = w.all_mean(outer.x - w.x if sends_changes else w.x, group=group, part=part, wait=waits)
+        yield from w.local_steps(self.overlap_steps)
+        mean = yield from averaging
+        outer.step(mean if sends_changes else outer.x - mean, at=number)
+        if self.fragments == 1 and not self.mix:
+            w.x = outer.x
+        else:
+            w.x += (1 - self.mix) * (outer.x - w.compress(w.x, part=part))
+
+    # With `clients_per_round`, a server takes the place of the all-reduce, and holds θ.
+
+    def as_client(self, w: Worker, compress: Any) -> Process:
+        """Wait for the server's θ, train from it, and reply with θ_m or θ − θ_m. Use `yield from`."""
+        invitation = yield from w.invitation(self.period)
+        (theta,) = invitation.vectors
+        w.x = theta
+        yield from w.local_steps(self.period)
+        invitation.reply(w.x if self.compression.is_identity else compress(theta - w.x))
+
+    def serve(self, server: Server) -> Process:
+        outer = server.optimizer_on(server.x, self.outer, self.period)
+        while True:
+            yield from self.one_round(server, outer)
+
+    def one_round(self, server: Server, outer: Any) -> Process:
+        """Let the clients of a round train, and take an outer step with their mean update. Use `yield from`."""
+        number = server.version
+        by_samples = self.client_sampling == "by_samples"
+        replies = yield from server.invite(
+            self.clients_per_round, server.x, by_samples=by_samples, timeout_s=self.timeout_s
+        )
+        if replies:
+            mean = sum((weight * reply.vectors[0] for weight, reply in replies), server.zeros())
+            outer.step(server.x - mean if self.compression.is_identity else mean, at=number)
+            server.x = outer.x
+
+    # Checks.
 
     @model_validator(mode="after")
-    def _check_overlap(self) -> DiLoCo:
-        # A period in epochs is checked once it has been converted to steps.
+    def _check_fragments(self) -> Self:
+        if isinstance(self.period, int) and self.period % self.fragments:  # epochs are checked once converted
+            raise broken_at(("fragments",), self.fragments, f"must divide the period, {self.period}")
         if isinstance(self.period, int) and self.overlap_steps >= (steps := self.period // self.fragments):
             rule = f"must be below period/fragments, {steps}: the next fragment is sent after that many steps"
             raise broken_at(("overlap_steps",), self.overlap_steps, rule)
@@ -79,74 +168,52 @@ class DiLoCo(InFragments, FederatedRounds):
                 "cannot be combined with fragments, overlap_steps or mix: they communicate only after the backward pass"
             )
             raise broken_at(("buckets",), self.buckets, rule)
+        if self.fragments > 1 and self.compression.has_factors:
+            rule = "must be 1 with the compression low_rank, because a fragment may end within a matrix"
+            raise broken_at(("fragments",), self.fragments, rule)
         if self.fragments > 1 and any(part.only_matrices for part in self.outer.by_group()):
             rule = "must be 1 with an outer optimizer for matrices, because a fragment may end within a matrix"
             raise broken_at(("fragments",), self.fragments, rule)
         return self
 
-    def unfit(self, settings: Settings) -> str | None:
-        is_plain = (self.fragments, self.overlap_steps, self.outer.name, self.outer.schedule.name) == (
-            1,
-            0,
-            "sgd",
-            "constant",
-        )
-        if settings.restart and self.uses_restart() and (not is_plain or self.outer.groups):
-            return "restart: needs one fragment, no overlap_steps, and an outer sgd without a schedule or groups"
-        return super().unfit(settings)
+    @model_validator(mode="after")
+    def _sampling_requires_a_count(self) -> Self:
+        if self.client_sampling == "by_samples" and self.clients_per_round is None:
+            raise broken_at(("client_sampling",), self.client_sampling, "needs clients_per_round")
+        return self
 
-    def unfit_sampling(self, settings: Settings) -> str | None:
-        if self.fragments > 1 or self.overlap_steps or self.mix or self.extra_first_steps:
-            rule = "cannot be combined with fragments, overlap_steps, mix or extra_first_steps"
-            return f"clients_per_round = {self.clients_per_round}: {rule}, because a client trains for one whole round"
-        return super().unfit_sampling(settings)
+    def uses_restart(self) -> bool:
+        return self.timeout_s is None and self.collective.in_front
+
+    def cautions(self, settings: Settings) -> list[str]:
+        is_default_or_server = self.collective == RingCollective() or isinstance(self.collective, ParameterServer)
+        if self.servers_among(settings.workers) and not is_default_or_server:
+            return ["collective has no effect, because sampled clients send to a server"]
+        return []
+
+    def unfit(self, settings: Settings) -> str | None:
+        is_streaming = self.fragments > 1 or self.overlap_steps > 0
+        restarts = settings.restart and self.uses_restart()
+        is_plain = self.outer.name == "sgd" and self.outer.schedule.name == "constant" and not self.outer.groups
+        if restarts and (is_streaming or not is_plain):
+            return "restart: needs one fragment, no overlap_steps, and an outer sgd without a schedule or groups"
+        if not self.servers_among(settings.workers):
+            return unfit_to_send_changes(self.compression, self.timeout_s, settings)
+        if is_streaming or self.mix or self.extra_first_steps:
+            others = "fragments, overlap_steps, mix or extra_first_steps, because a client trains for one whole round"
+        elif self.buckets is not None:
+            others = "buckets"
+        elif restarts:
+            others = "restart; set a timeout_s"
+        else:
+            return None
+        return f"clients_per_round = {self.clients_per_round}: cannot be combined with {others}"
+
+    def check_size(self, settings: Settings, size_bytes: int) -> None:
+        check_fragments("fragments", self.fragments, settings, size_bytes)
+        super().check_size(settings, size_bytes // self.fragments)
 
     def agrees_after_rounds(self, settings: Settings) -> bool:
         is_whole = self.fragments == 1 and not self.overlap_steps and not self.mix
-        return type(self).worker is DiLoCo.worker and is_whole and self.averages_all_workers(settings)
-
-    def worker(self, w: Worker) -> Process:
-        if self.samples_clients(w.workers):
-            yield from self.train_as_client(w, self.period, self.compresses)
-        group = w.allreduce(self.averaging, timeout_s=self.timeout_s, overlap=self.overlap)
-        fragments = [Fragment(w, self, number) for number in range(self.fragments)]
-        fragments[0].compress.attach(group)
-        outers = [w.optimizer_on(fragment.theta, self.outer, self.period) for fragment in fragments]
-        late = 0
-        while True:
-            yield from w.checkpoint()
-            round_ = group.enter(w)
-            extra = 0 if round_.number else self.extra_first_steps
-            yield from self.local_steps(w, group, self.period // self.fragments - late + extra)
-            number = round_.number % self.fragments  # from the shared round, so that a recovered worker stays in sync
-            fragment = fragments[number]
-            outer = outers[number]
-            late = self.overlap_steps
-            sent = fragment.change() if self.compresses else fragment.copy()
-            averaged = group.arrive(round_, w, sent, size_bytes=fragment.compress.size_bytes, meanwhile=late > 0)
-            if late:
-                yield from w.local_steps(late)
-                averaged = group.wait_for(round_, w)
-            mean = yield averaged
-            change = w.draft(mean)
-            w.drop(mean)
-            if not self.compresses:
-                w.combine(change, (1.0, fragment.theta), (-1.0, change))
-            if outer:
-                outer.step(change, at=round_.number // self.fragments)  # shared step count, also after a failure
-            w.drop(change)
-            fragment.mix()
-
-    def run_server(self, server: Server, clients: Clients) -> Process:
-        context = server.context
-        outer = None
-        if context.with_gradients:
-            settings = context.recipe.in_steps(self.outer.of_worker(0), self.period)
-            outer = optimizer_for(settings, context.program, server.row, context.clock, context.recipe.shapes)
-        change = server.draft()
-        while True:
-            number = server.version
-            if (yield from self.mean_of_round(server, clients, change)) and outer:
-                if not self.compresses:
-                    server.combine(change, (1.0, server.row), (-1.0, change))
-                outer.step(change, at=number)
+        may_miss_some = self.clients_per_round is not None or self.timeout_s is not None or bool(settings.faults)
+        return type(self).worker is DiLoCo.worker and is_whole and not may_miss_some

@@ -1,23 +1,24 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal, Self
 
 from pydantic import model_validator
 
-from ..schema.fields import Positive
-from ..schema.violations import broken_at
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.server import Server
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressor, WithErrorFeedback
-from ._families import OPTIMIZER_ON_SERVER, WithServer
+from gossim.algorithms import (
+    Algorithm,
+    AnyCompression,
+    ErrorFeedback,
+    Message,
+    NoCompression,
+    Process,
+    Reply,
+    Server,
+    Worker,
+)
+from gossim.schema import Positive, Timeout, broken_at
 
 
-@declare(Capability.FAST)
-class Downpour(WithErrorFeedback, WithServer):
+class Downpour(Algorithm):
     """Downpour SGD: workers send every gradient to a parameter server and receive its current parameters.
 
         algorithm: {name: downpour, staleness_aware: true}
@@ -45,38 +46,45 @@ class Downpour(WithErrorFeedback, WithServer):
     arXiv:1511.05950; delay-adaptive: Mishchenko et al. 2022, arXiv:2206.07638.
     """
 
-    one_rate: ClassVar[str] = OPTIMIZER_ON_SERVER
+    family = "server"
+    waits_for = "the server"
+    servers = 1
+    uses_topology = False
+    one_rate = "runs the optimizer on its server"
+    one_start = "replaces the workers' parameters by those of its server"
+
     name: Literal["downpour"] = "downpour"
     gradient_scale: Positive = 1.0
     staleness_aware: bool = False
     delay_adaptive: bool = False
-
-    @model_validator(mode="after")
-    def _reject_two_staleness_corrections(self) -> Downpour:
-        if self.staleness_aware and self.delay_adaptive:
-            rule = "cannot be combined with staleness_aware: both reduce the learning rate of stale gradients"
-            raise broken_at(("delay_adaptive",), True, rule)
-        return self
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        compress = Compressor(w, self)
+        if w.alone:
+            yield from w.local_steps()
+        compress = w.compressor(self.compression, self.error_feedback)
         while True:
-            gradient = w.gradient()
-            yield w.compute()
-            if w.alone:
-                w.step(gradient)
-                continue
-            compress(gradient)
-            answer = yield w.ask(
-                w.server(), "step", [gradient], self.timeout_s, version=w.version, size_bytes=compress.size_bytes
-            )
-            w.give_back(gradient)
-            w.accept(answer)
+            gradient = compress((yield from w.compute_gradient(counts=False)))  # it counts when the server uses it
+            asked = w.ask(w.server(), "step", gradient, self.timeout_s, version=w.version)
+            del gradient
+            w.accept((yield asked))  # x ← x̃
 
     def step(self, server: Server, message: Message, reply: Reply) -> None:
         """Apply a gradient on the server, and reply with x̃."""
         stale = server.version - (message.version or 0)
-        workers = len(server.known)
-        scale = workers / max(workers, stale) if self.delay_adaptive else 1 / max(1, stale * self.staleness_aware)
-        server.step_along(message, self.gradient_scale * scale)
+        scale = 1.0
+        if self.delay_adaptive:
+            scale = server.workers / max(server.workers, stale)
+        elif self.staleness_aware:
+            scale = 1 / max(1, stale)
+        server.step(message.vectors[0], self.gradient_scale * scale, senders=[message.sender])
         server.answer(message.sender, reply)
+
+    @model_validator(mode="after")
+    def _reject_two_staleness_corrections(self) -> Self:
+        if self.staleness_aware and self.delay_adaptive:
+            rule = "cannot be combined with staleness_aware: both reduce the learning rate of stale gradients"
+            raise broken_at(("delay_adaptive",), True, rule)
+        return self

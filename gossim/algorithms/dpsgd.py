@@ -1,22 +1,27 @@
 from __future__ import annotations
 
-from typing import Literal
+from collections.abc import Generator
+from typing import Any, Literal
 
-from ..errors import RunError
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._aggregation import AnyAggregate, Mean
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, InRounds
+from gossim.algorithms import (
+    Algorithm,
+    AnyAggregate,
+    Mean,
+    NoCompression,
+    Process,
+    Quantization,
+    RunError,
+    Settings,
+    Vector,
+    Worker,
+)
+from gossim.schema import Period, Timeout
 
 MANY_LINKS = 10**5
 """The number of links above which building the graph only for a warning takes too long."""
 
 
-@declare(Capability.FAST)
-class DPSGD(BetweenExchanges, InRounds):
+class DPSGD(Algorithm):
     """D-PSGD (decentralized SGD): in every round, each worker averages with its neighbours, weighted by a mixing matrix
     W.
 
@@ -49,22 +54,41 @@ class DPSGD(BetweenExchanges, InRounds):
     Source: Lian et al. 2017, arXiv:1705.09056, algorithm 1.
     """
 
+    family = "gossip"
+    waits_for = "its neighbours"
+    sends_parameters = True
+
     name: Literal["dpsgd"] = "dpsgd"
     order: Literal["combine_then_adapt", "adapt_then_combine"] = "combine_then_adapt"
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
     aggregate: AnyAggregate = Mean()
+    timeout_s: Timeout | None = None
 
-    def unfit_topology(self, settings: Settings) -> str | None:
-        if self.aggregate.is_weighted:
-            return super().unfit_topology(settings)
-        if not self.aggregate.keeps_any_of(settings.workers):
-            return f"aggregate = {self.aggregate.name}: would discard all {settings.workers} workers; lower trim"
-        reason = settings.topology.unfit_weights(settings.workers, "none")
-        return reason and f"aggregate = {self.aggregate.name}: {reason}"
+    def worker(self, w: Worker) -> Process:
+        while True:
+            if self.order == "adapt_then_combine":
+                yield from w.local_steps(self.local_steps)
+                w.x = yield from self.average(w)
+            else:
+                yield from w.local_steps(self.local_steps - 1)
+                yield from self.combine_then_adapt(w)
+
+    def combine_then_adapt(self, w: Worker) -> Process:
+        """Take the step x ← Wx − ηg. The messages travel while the gradient is computed."""
+        averaging = self.average(w, wait=False)
+        gradient = yield from w.compute_gradient(counts=False)
+        w.x = yield from averaging
+        w.step(gradient)
+        w.count_step()
+
+    def average(self, w: Worker, wait: bool = True) -> Generator[Any, Any, Vector]:
+        """Return Σ_j W_ij x_j, or its robust counterpart. Use `yield from`."""
+        return w.gossip(
+            w.x, compression=self.compression, aggregate=self.aggregate, skip_after_s=self.timeout_s, wait=wait
+        )
 
     def cautions(self, settings: Settings) -> list[str]:
-        return [*super().cautions(settings), *self._too_few_neighbours(settings)]
-
-    def _too_few_neighbours(self, settings: Settings) -> list[str]:
         workers = settings.workers
         if self.aggregate.keeps_any_of(1) or not 0 < workers * self.peers_each(settings) <= MANY_LINKS:
             return []
@@ -75,23 +99,3 @@ class DPSGD(BetweenExchanges, InRounds):
         few = sum(not self.aggregate.keeps_any_of(1 + len(graph.weights(worker, 0))) for worker in range(workers))
         rule = "have too few neighbours for aggregate.trim, so they take the median instead"
         return [f"{few:,} of {workers:,} workers {rule}"] if few else []
-
-    def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
-        combine_first = self.order == "combine_then_adapt"
-        while True:
-            yield from w.local_steps(self.local_steps - 1)
-            if combine_first:
-                exchange.tell(w.row)
-            gradient = w.gradient()
-            yield w.compute()
-            if not combine_first:
-                w.step(gradient)
-                exchange.tell(w.row)
-            if self.aggregate.is_robust:
-                yield from exchange.aggregate_in(self.aggregate, self.timeout_s)
-            else:
-                yield from exchange.mix_in(self.timeout_s)
-            if combine_first:
-                w.step(gradient)
-            w.round += 1

@@ -1,22 +1,29 @@
 from __future__ import annotations
 
 from collections.abc import Generator
-from typing import Any, ClassVar, Literal
+from typing import Any, Literal
 
-from ..schema.fields import Quantity
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ..sim.vectors.values import Scalar, Vector
-from ._base import Process
-from ._families import WithCollective
+from gossim.algorithms import (
+    Algorithm,
+    AnyCollective,
+    AnyCompression,
+    NoCompression,
+    Process,
+    RingCollective,
+    Scalar,
+    Settings,
+    Vector,
+    Worker,
+    gathering,
+    unfit_to_send_changes,
+)
+from gossim.schema import Quantity, Timeout
 
 SMALLEST_NORM = 1e-30
 """Replaces a norm of 0 in a denominator. It is a normal number in float32."""
 
 
-@declare(Capability.FAST)
-class DynamicAveraging(WithCollective):
+class DynamicAveraging(Algorithm):
     """Federated dynamic averaging (FDA): workers average when a bound on their variance exceeds a threshold.
 
         algorithm: {name: dynamic_averaging, threshold: 0.5}
@@ -48,19 +55,18 @@ class DynamicAveraging(WithCollective):
     Source: Theologitis et al. 2025, doi:10.48786/edbt.2025.33.
     """
 
-    family: ClassVar[str] = "local steps"
-    one_start: ClassVar[str] = "measures each worker's drift from a shared average"
-    composite_messages: ClassVar[str] = "sends norms as well as vectors"
+    family = "local steps"
+    waits_for = "all workers"
+    uses_topology = False
+    one_start = "measures each worker's drift from a shared average"
+    composite_messages = "sends norms as well as vectors"
+
     name: Literal["dynamic_averaging"] = "dynamic_averaging"
     threshold: Quantity
     estimate: Literal["naive", "linear"] = "naive"
-
-    def unfit(self, settings: Settings) -> str | None:
-        if settings.faults and settings.workers > 1 and self.timeout_s is None:
-            return "must have a timeout_s if workers can fail: every step waits for all workers"
-        if not self.collective.in_front:
-            return "collective.barrier = false: is not supported, because each all-reduce decides what follows it"
-        return self.unfit_since_last(settings) or super().unfit(settings)
+    collective: AnyCollective = RingCollective()
+    compression: AnyCompression = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
         last = w.x
@@ -84,10 +90,17 @@ class DynamicAveraging(WithCollective):
 
     def average(self, w: Worker, last: Vector) -> Generator[Any, Any, Vector]:
         """Return the new average, given the last one. Use `yield from`."""
-        options: dict[str, Any] = {"timeout_s": self.timeout_s, "collective": self.averaging}
-        if self.compresses and not w.alone:
-            return last + (yield from w.all_mean(w.compress(w.x - last, self.compression), **options))
-        return (yield from w.all_mean(w.x, **options))
+        if self.compression.is_identity or w.alone:
+            return (yield from w.all_mean(w.x, timeout_s=self.timeout_s, collective=self.collective))
+        change = w.compress(w.x - last, self.compression)
+        return last + (yield from w.all_mean(change, timeout_s=self.timeout_s, collective=gathering(self.collective)))
+
+    def unfit(self, settings: Settings) -> str | None:
+        reason = unfit_to_send_changes(self.compression, self.timeout_s, settings)
+        if not (reason or self.compression.is_identity or isinstance(self.collective, RingCollective)):
+            rule = f"which can all-gather compressed vectors; '{self.collective.name}' sums them in transit"
+            return f"compression = {self.compression.name}: needs collective: ring, {rule}"
+        return reason
 
 
 def unit(vector: Vector) -> Vector:

@@ -1,17 +1,21 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressor, WithErrorFeedback
-from ._families import WithCollective
+from gossim.algorithms import (
+    Algorithm,
+    AnyCollective,
+    AnyCompression,
+    ErrorFeedback,
+    NoCompression,
+    Process,
+    RingCollective,
+    Worker,
+)
+from gossim.schema import Timeout
 
 
-@declare(Capability.FAST)
-class EagerSGD(WithErrorFeedback, WithCollective):
+class EagerSGD(Algorithm):
     """Eager-SGD: synchronous SGD with a partial all-reduce that does not wait for all workers.
 
         algorithm: {name: eager_sgd, trigger: majority}
@@ -38,31 +42,28 @@ class EagerSGD(WithErrorFeedback, WithCollective):
     Source: Li, Ben-Nun, Di Girolamo, Alistarh, Hoefler 2020, arXiv:1908.04207.
     """
 
-    attaches_compressor: ClassVar[bool] = True
-    family: ClassVar[str] = "synchronous"
-    one_rate: ClassVar[str] = "applies the same mean gradient on all workers"
-    waits_for: ClassVar[str] = "the first worker, or a random one"
-    all_up: ClassVar[bool] = True
-    one_start: ClassVar[str] = "averages gradients, not parameters"
+    family = "synchronous"
+    waits_for = "the first worker, or a random one"
+    uses_topology = False
+    all_up = True
+    cannot_skip = "keeps all workers at the same x"
+    one_rate = "applies the same mean gradient on all workers"
+    one_start = "averages gradients, not parameters"
+
     name: Literal["eager_sgd"] = "eager_sgd"
     trigger: Literal["solo", "majority"] = "majority"
-
-    def unfit(self, settings: Settings) -> str | None:
-        if settings.faults and settings.workers > 1:
-            return "keeps all workers at the same x, but a worker that fails would miss steps"
-        if self.timeout_s is not None:
-            return f"timeout_s = {self.timeout_s:g}: has no effect, because a round does not wait for late workers"
-        if not self.collective.in_front:
-            return "collective.barrier = false: is not supported, because one worker starts the round for all"
-        return super().unfit(settings)
+    collective: AnyCollective = RingCollective()
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        compress = Compressor(w, self)
-        majority = self.trigger == "majority"
-        group = w.partial_allreduce(self.averaging, majority, compress.size_bytes)
-        compress.attach(group)
+        group = yield from w.group(
+            self.collective,
+            trigger=self.trigger,
+            timeout_s=self.timeout_s,
+            compression=self.compression,
+            error_feedback=self.error_feedback,
+        )
         while True:
-            gradient = w.gradient()
-            yield w.compute()
-            compress(gradient)
-            yield group.bring(w, gradient)
+            yield from group.contribute((yield from w.compute_gradient(counts=False)))

@@ -1,22 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..schema.fields import Probability
-from ..schema.periods import Period
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.server import Server
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressing
-from ._exchange import ParameterExchange
-from ._families import WithServer
+from gossim.algorithms import Algorithm, Message, NoCompression, Process, Quantization, Reply, Server, Worker
+from gossim.schema import Period, Probability, Timeout
 
 
-@declare(Capability.FAST)
-class EASGD(Compressing, WithServer):
+class EASGD(Algorithm):
     """Asynchronous elastic averaging SGD: every τ steps, a worker and a central model on a server move towards each
     other.
 
@@ -46,39 +36,45 @@ class EASGD(Compressing, WithServer):
     Source: Zhang, Choromanska, LeCun 2015, arXiv:1412.6651, algorithm 1 (which writes ηρ for ρ, and suggests 0.9/M).
     """
 
-    sends_parameters: ClassVar[bool] = True
-    one_start: ClassVar[str] = ""
+    family = "server"
+    waits_for = "the server"
+    servers = 1
+    uses_topology = False
+    sends_parameters = True
+
     name: Literal["easgd"] = "easgd"
     period: Period
     moving_rate: Probability
     order: Literal["published", "move_first"] = "published"
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        published = self.order == "published"
-        exchange = ParameterExchange(w, self)
+        if w.alone:
+            yield from w.local_steps()
         while True:
-            if w.alone or not published:
+            if self.order == "move_first":
                 yield from w.local_steps(self.period)
-            if w.alone:
-                continue
-            before = w.draft(w.row)
-            (sent,) = exchange.sent(before)
-            answer = yield w.ask(w.server(), "move", [sent], self.timeout_s, size_bytes=exchange.size_bytes)
-            if answer:
-                w.combine(w.row, (1.0, w.row), (-self.moving_rate, sent), (self.moving_rate, answer.row))
-                w.use_up(answer)
-            for late in w.receive():
-                w.discard(late)
-            if published:
-                gradient = w.gradient(at=before)
-                yield w.compute()
-                w.step(gradient)
-            w.drop(before)
-            if published:
+                yield from self.elastic_update(w)
+            else:
+                yield from self.published_step(w)
                 yield from w.local_steps(self.period - 1)
+
+    def published_step(self, w: Worker) -> Process:
+        """Apply the elastic update, and a gradient from before it. Use `yield from`."""
+        x = w.x
+        yield from self.elastic_update(w)
+        w.step((yield from w.compute_gradient(at=x)))
+
+    def elastic_update(self, w: Worker) -> Process:
+        """Send x to the server, and move it towards the reply x̃. Use `yield from`."""
+        sent = w.compress(w.x, self.compression)
+        if reply := (yield w.ask(w.server(), "move", sent, self.timeout_s)):
+            w.x -= self.moving_rate * (sent - reply.vectors[0])
+        for late_reply in w.receive():
+            w.discard(late_reply)
 
     def move(self, centre: Server, message: Message, reply: Reply) -> None:
         """Reply with the server's x̃, then move it towards the worker's parameters."""
-        reply(centre.row)
-        centre.combine(centre.row, (1 - self.moving_rate, centre.row), (self.moving_rate, message.row))
-        centre.use_up(message)
+        reply(centre.x)
+        centre.x = (1 - self.moving_rate) * centre.x + self.moving_rate * message.vectors[0]

@@ -1,19 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..cluster.topology.redrawn import RedrawnRegular
-from ..schema.fields import Count
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, InRounds
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, RedrawnRegular, Settings, Worker
+from gossim.schema import Count, Period, Timeout
 
 
-@declare(Capability.FAST)
-class ELOracle(BetweenExchanges, InRounds):
+class ELOracle(Algorithm):
     """EL-Oracle: synchronous epidemic learning on a new random s-regular graph in every round.
 
         algorithm: {name: el_oracle, degree: 2}
@@ -39,29 +32,31 @@ class ELOracle(BetweenExchanges, InRounds):
     Source: De Vos et al. 2023, arXiv:2310.01972, algorithm 1.
     """
 
-    uses_topology: ClassVar[bool] = False
+    family = "gossip"
+    waits_for = "its neighbours"
+    sends_parameters = True
+    uses_topology = False
+
     name: Literal["el_oracle"] = "el_oracle"
     degree: Count | None = None
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
+
+    def worker(self, w: Worker) -> Process:
+        graphs = self.graphs(w.workers).build(w.workers, w.seed)
+        while True:
+            yield from w.local_steps(self.local_steps)
+            weights = graphs.weights(w.index, w.round)
+            w.x = yield from w.gossip(w.x, weights=weights, compression=self.compression, skip_after_s=self.timeout_s)
 
     def graphs(self, workers: int) -> RedrawnRegular:
         """Return the time-varying topology for this number of workers."""
         logarithm = max(1, (workers - 1).bit_length())
         return RedrawnRegular(degree=self.degree or logarithm + logarithm * workers % 2)
 
-    def unfit_topology(self, settings: Settings) -> str | None:
-        return self.graphs(settings.workers).unfit(settings.workers)
+    def unfit(self, settings: Settings) -> str | None:
+        return self.graphs(settings.workers).unfit(settings.workers) if settings.workers > 1 else None
 
     def peers_each(self, settings: Settings) -> float:
         return self.graphs(settings.workers).degree
-
-    def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
-        graphs = self.graphs(w.workers).build(w.workers, w.context.seed)
-        while True:
-            yield from w.local_steps(self.local_steps)
-            weights = graphs.weights(w.index, w.round)
-            sent = exchange.sent(w.row)
-            for peer in weights:
-                w.post(w.pack(peer, *sent, round=w.round), exchange.size_bytes)
-            yield from exchange.mix_in(self.timeout_s, weights)
-            w.round += 1

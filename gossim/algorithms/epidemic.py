@@ -1,20 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..schema.fields import Count
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressing
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges
-from ._overload import overload_cautions
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Settings, Worker, overload_cautions
+from gossim.schema import Count, Period
 
 
-@declare(Capability.FAST)
-class Epidemic(BetweenExchanges, Compressing):
+class Epidemic(Algorithm):
     """Epidemic learning: after each step, a worker sends its parameters to k random peers and averages those it has
     received.
 
@@ -40,28 +32,31 @@ class Epidemic(BetweenExchanges, Compressing):
     Source: De Vos et al. 2023, arXiv:2310.01972, algorithm 1 (EL-Local).
     """
 
-    family: ClassVar[str] = "gossip"
-    sends_parameters: ClassVar[bool] = True
+    family = "gossip"
+    sends_parameters = True
+
     name: Literal["epidemic"] = "epidemic"
     peers: Count
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+
+    def worker(self, w: Worker) -> Process:
+        while True:
+            yield from w.local_steps(self.local_steps)
+            self.exchange(w)
+
+    def exchange(self, w: Worker) -> None:
+        """Send x to random peers, and average it with what has arrived."""
+        sent = w.compress(w.x, self.compression)
+        for peer in w.random_peers(self.peers, round=w.steps // self.local_steps):
+            w.send(peer, sent)
+        received = [message.vectors[0] for message in w.receive()]
+        share = 1 / (len(received) + 1)
+        w.x = sum((share * vector for vector in received), w.x - share * len(received) * sent)
 
     def unfit(self, settings: Settings) -> str | None:
         few = settings.workers > 1 and self.peers >= settings.workers
         return f"peers = {self.peers}: must be below the number of workers, {settings.workers}" if few else None
 
     def cautions(self, settings: Settings) -> list[str]:
-        return [*super().cautions(settings), *overload_cautions(self, settings, self.peers)]
-
-    def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
-        while True:
-            yield from w.local_steps(self.local_steps - 1)
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
-            sent = exchange.sent(w.row)
-            for peer in w.random_peers(self.peers, self.exchanges_of(w)):
-                w.post(w.pack(peer, *sent), exchange.size_bytes)
-            received = [(1.0, message) for message in w.receive()]
-            exchange.average(w.row, [(1 / (len(received) + 1), message) for _, message in received])
-            w.use_up_all(received)
+        return overload_cautions(self, settings, self.peers)

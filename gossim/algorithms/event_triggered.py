@@ -1,25 +1,24 @@
 from __future__ import annotations
 
 from collections.abc import Generator
-from typing import Any, ClassVar, Literal
+from typing import Any, Literal, Self
 
 from pydantic import model_validator
 
-from ..cluster.topology import WeightUse
-from ..schema.fields import Probability, Quantity, SomeProbability
-from ..schema.violations import broken_at
-from ..settings import Settings
-from ..sim.network.message import Message
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ..sim.vectors.values import Vector
-from ._base import Process
-from ._families import BetweenExchanges, stored_copy_cautions, unfit_to_store_copies
-from ._overload import overload_cautions
+from gossim.algorithms import (
+    Algorithm,
+    Message,
+    Process,
+    Settings,
+    Vector,
+    Worker,
+    overload_cautions,
+    stored_copy_cautions,
+)
+from gossim.schema import Period, Probability, Quantity, SomeProbability, broken_at
 
 
-@declare(Capability.FAST)
-class EventTriggered(BetweenExchanges):
+class EventTriggered(Algorithm):
     """Event-triggered gossip: a worker broadcasts its parameters only when they have moved far enough.
 
         algorithm: {name: event_triggered, threshold: 0.5, consensus_step: 0.5}
@@ -51,48 +50,16 @@ class EventTriggered(BetweenExchanges):
     Source: Singh, Data, George, Diggavi 2019 (SPARQ-SGD), arXiv:1910.14280.
     """
 
-    family: ClassVar[str] = "gossip"
-    sends_parameters: ClassVar[bool] = True
-    static: ClassVar[bool] = True
-    uses_weights: ClassVar[WeightUse] = "average"
+    family = "gossip"
+    sends_parameters = True
+    static = True
+
     name: Literal["event_triggered"] = "event_triggered"
     threshold: Quantity | None = None
     threshold_decay: Quantity = 0.0
     consensus_step: SomeProbability = 1.0
     send_probability: Probability | None = None
-
-    @model_validator(mode="after")
-    def _has_one_trigger(self) -> EventTriggered:
-        if self.threshold is None and self.send_probability is None:
-            raise broken_at(("threshold",), None, "needs a threshold, or else a send_probability")
-        if self.threshold is not None and self.send_probability is not None:
-            rule = "replaces the threshold; set one of the two to null"
-            raise broken_at(("send_probability",), self.send_probability, rule)
-        return self
-
-    def unfit(self, settings: Settings) -> str | None:
-        return unfit_to_store_copies(settings)
-
-    def cautions(self, settings: Settings) -> list[str]:
-        share = 1.0 if self.send_probability is None else self.send_probability
-        cautions = stored_copy_cautions(settings)
-        cautions += overload_cautions(self, settings, share * self.peers_each(settings))
-        if settings.loses_messages:
-            cautions.append(
-                "a lost message leaves an outdated copy until the sender's next broadcast; network.resend prevents this"
-            )
-        return cautions
-
-    def without_effect(self) -> dict[str, str]:
-        return (
-            {"threshold_decay": "because there is no threshold"} if self.threshold_decay and not self.threshold else {}
-        )
-
-    def reads_values(self) -> bool:
-        return self.threshold is not None and super().reads_values()
-
-    def peers_each(self, settings: Settings) -> float:
-        return settings.topology.mean_degree(settings.workers)
+    local_steps: Period = 1
 
     def worker(self, w: Worker) -> Process:
         weights = w.weights()
@@ -113,9 +80,38 @@ class EventTriggered(BetweenExchanges):
     def triggers(self, w: Worker, drift: Vector) -> Generator[Any, Any, bool]:
         """Return whether a worker broadcasts, given x_i − x̂_i. Use `yield from`."""
         if self.threshold is None:
-            yield w.context.clock.deadline()  # like a read, so that simultaneous steps use the same copies
-            return w.rng.random() < (self.send_probability or 0.0)
+            yield w.end_of_instant()  # like a read, so that simultaneous steps use the same copies
+            return bool(w.rng.random() < (self.send_probability or 0.0))
         return bool((yield from w.read(drift.norm())) > self.threshold * w.steps**-self.threshold_decay)
+
+    @model_validator(mode="after")
+    def _has_one_trigger(self) -> Self:
+        if self.threshold is None and self.send_probability is None:
+            raise broken_at(("threshold",), None, "needs a threshold, or else a send_probability")
+        if self.threshold is not None and self.send_probability is not None:
+            rule = "replaces the threshold; set one of the two to null"
+            raise broken_at(("send_probability",), self.send_probability, rule)
+        return self
+
+    def cautions(self, settings: Settings) -> list[str]:
+        share = 1.0 if self.send_probability is None else self.send_probability
+        cautions = stored_copy_cautions(settings)
+        cautions += overload_cautions(self, settings, share * self.peers_each(settings))
+        if settings.loses_messages:
+            cautions.append(
+                "a lost message leaves an outdated copy until the sender's next broadcast; network.resend prevents this"
+            )
+        return cautions
+
+    def without_effect(self) -> dict[str, str]:
+        is_idle = self.threshold_decay and not self.threshold
+        return {"threshold_decay": "because there is no threshold"} if is_idle else {}
+
+    def reads_values(self) -> bool:
+        return self.threshold is not None and super().reads_values()
+
+    def peers_each(self, settings: Settings) -> float:
+        return settings.topology.mean_degree(settings.workers)
 
 
 def broadcast(w: Worker) -> Vector:

@@ -1,14 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..cluster.topology import TopologySettings
-from ..sim.state.capabilities import Capability, declare
-from .d2 import D2
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Worker
+from gossim.schema import Period, Timeout
 
 
-@declare(Capability.FAST)
-class ExactDiffusion(D2):
+class ExactDiffusion(Algorithm):
     """Exact diffusion: `d2` with (I + W)/2 in place of W, which allows any symmetric mixing matrix.
 
         algorithm: {name: exact_diffusion}
@@ -32,8 +30,27 @@ class ExactDiffusion(D2):
     Source: Yuan, Ying, Zhao, Sayed 2019, arXiv:1702.05122, algorithm 1.
     """
 
-    laziness: ClassVar[float] = 0.5
-    name: Literal["exact_diffusion"] = "exact_diffusion"  # type: ignore[assignment]
+    family = "gossip"
+    waits_for = "its neighbours"
+    sends_parameters = True
+    all_up = True
+    all_messages = True
+    cannot_skip = "carries a correction from one round to the next"
+    undirected = True
+    static = True
 
-    def unfit_matrix(self, topology: TopologySettings, workers: int, seed: int) -> str | None:
-        return None
+    name: Literal["exact_diffusion"] = "exact_diffusion"
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
+
+    def worker(self, w: Worker) -> Process:
+        psi = w.x
+        while True:
+            correction = (w.x - psi) / self.local_steps
+            for _ in range(self.local_steps):
+                yield from w.local_steps(1)
+                w.x += correction
+            psi = w.x - self.local_steps * correction
+            del correction
+            w.x = ((yield from w.gossip(w.x, compression=self.compression, timeout_s=self.timeout_s)) + w.x) / 2

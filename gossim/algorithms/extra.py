@@ -1,16 +1,13 @@
 from __future__ import annotations
 
-from typing import Literal
+from collections.abc import Generator
+from typing import Any, Literal
 
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import BiasCorrected
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Vector, Worker
+from gossim.schema import Period, Timeout
 
 
-@declare(Capability.FAST)
-class EXTRA(BiasCorrected):
+class EXTRA(Algorithm):
     """EXTRA: D-PSGD (combine then adapt) with a correction from the previous step, which removes the bias caused by
     non-IID data.
 
@@ -34,23 +31,39 @@ class EXTRA(BiasCorrected):
     Source: Shi, Ling, Wu, Yin 2015, arXiv:1404.6264, algorithm 1 with W̃ = (I + W)/2.
     """
 
+    family = "gossip"
+    waits_for = "its neighbours"
+    sends_parameters = True
+    all_up = True
+    all_messages = True
+    cannot_skip = "carries a correction from one round to the next"
+    undirected = True
+    static = True
+
     name: Literal["extra"] = "extra"
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
-        before = w.draft(w.row)  # ½(I + W) x + step from the previous round; initially x⁰
+        before = w.x  # ½(I + W) x plus the step, of the previous round
         while True:
-            exchange.tell(w.row)
-            at = w.draft(w.row)
-            gradient = yield from self.corrected_steps(w, (1.0, at), (-1.0, before))
-            mixed = yield from w.mix()
-            averaged = w.draft(at)
-            exchange.average(averaged, mixed)
-            w.use_up_all(mixed)
-            self.last_step(w, gradient, (1.0, at), (-1.0, before))
-            w.combine(at, (1.0, w.row), (-0.5, at), (0.5, averaged))
-            w.combine(w.row, (1.0, w.row), (1.0, averaged), (-1.0, before))
-            w.drop(averaged)
-            w.drop(before)
-            before = at
-            w.round += 1
+            before = yield from self.one_round(w, before)
+
+    def one_round(self, w: Worker, before: Vector) -> Generator[Any, Any, Vector]:
+        """Take the steps of a round, and return its value of `before`. Use `yield from`."""
+        start = w.x
+        averaging = w.gossip(start, compression=self.compression, timeout_s=self.timeout_s, wait=False)
+        for _ in range(self.local_steps - 1):
+            yield from w.local_steps(1)
+            w.x += (start - before) / self.local_steps
+        gradient = yield from w.compute_gradient(counts=False)
+        mixed = yield from averaging
+        w.step(gradient)
+        w.count_step()
+        stepped = w.x  # without the corrections
+        if self.local_steps > 1:
+            stepped -= (1 - 1 / self.local_steps) * (start - before)
+        w.x = stepped + mixed - before
+        following: Vector = stepped + (mixed - start) / 2
+        return following

@@ -1,18 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Any, Literal
 
-from ..schema.fields import Index, NonNegative, SomeProbability
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.server import Server
-from ..sim.state.capabilities import Capability, declare
-from ._compressing import Compressing
-from ._federated import ConcurrentClients
+from gossim.algorithms import Algorithm, Message, NoCompression, Process, Quantization, Reply, Server, Worker
+from gossim.schema import Count, Index, NonNegative, Period, SomeProbability, Timeout
 
 
-@declare(Capability.FAST)
-class FedAsync(Compressing, ConcurrentClients):
+class FedAsync(Algorithm):
     """FedAsync: a server mixes in each worker's parameters on arrival, with a weight that decreases with their
     staleness.
 
@@ -42,33 +36,64 @@ class FedAsync(Compressing, ConcurrentClients):
     Source: Xie, Koyejo, Gupta 2019, arXiv:1903.03934, algorithm 1.
     """
 
-    sends_change: ClassVar[bool] = False
-    sends_parameters: ClassVar[bool] = True
-    own_epochs: ClassVar[bool] = True
-    one_start: ClassVar[str] = ""
+    family = "local steps"
+    waits_for = "the server, every few steps"
+    servers = 1
+    uses_topology = False
+    sends_parameters = True
+    own_epochs = True
+
     name: Literal["fedasync"] = "fedasync"
+    local_steps: Period
     mixing_rate: SomeProbability = 0.6
     staleness: Literal["polynomial", "hinge", "constant"] = "polynomial"
     a: NonNegative = 0.5
     b: Index = 4
+    clients_per_round: Count | None = None
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
-    def without_effect(self) -> dict[str, str]:
-        has = {"polynomial": "a", "hinge": "ab", "constant": ""}[self.staleness]
-        idle = [key for key in "ab" if key not in has and getattr(self, key) != type(self).model_fields[key].default]
-        return dict.fromkeys(idle, f"because staleness is {self.staleness}")
+    def worker(self, w: Worker) -> Process:
+        if w.alone:
+            yield from w.local_steps()
+        compress = w.compressor(self.compression)
+        while True:
+            if self.clients_per_round is None:
+                yield from self.with_reply(w, compress)
+            else:
+                yield from self.when_invited(w, compress)
+
+    def with_reply(self, w: Worker, compress: Any) -> Process:
+        """Train, send y, and continue from the server's reply. Use `yield from`."""
+        yield from w.local_steps(self.local_steps)
+        w.accept((yield w.ask(w.server(), "arrived", compress(w.x), self.timeout_s, version=w.version)))
+
+    def when_invited(self, w: Worker, compress: Any) -> Process:
+        """Wait for the server's x, train from it, and send y. Use `yield from`."""
+        invitation = yield from w.invitation(self.local_steps)
+        (start,) = invitation.vectors
+        w.x = start
+        yield from w.local_steps(self.local_steps)
+        invitation.reply(compress(w.x))
+
+    def serve(self, server: Server) -> Process:
+        if self.clients_per_round is not None:
+            yield from server.keep_inviting(self.clients_per_round, self.arrived, timeout_s=self.timeout_s)
 
     def arrived(self, server: Server, message: Message, reply: Reply) -> None:
         """Move the server's parameters towards a worker's, and reply."""
-        stale = server.version - (message.version or 0)
-        worker = message.sender
-        alpha = self.mixing_rate * self.weight(stale)
-        server.combine(server.row, (1 - alpha, server.row), (alpha, message.row))
-        server.use_up(message)
+        alpha = self.mixing_rate * self.weight(server.version - (message.version or 0))
+        server.x = (1 - alpha) * server.x + alpha * message.vectors[0]
         server.version += 1
-        server.answer(worker, reply)
+        server.answer(message.sender, reply)
 
     def weight(self, stale: int) -> float:
         """Return s(τ)."""
         if self.staleness == "polynomial":
             return float((1 + stale) ** -self.a)
         return 1.0 if self.staleness == "constant" or stale <= self.b else 1 / (self.a * (stale - self.b) + 1)
+
+    def without_effect(self) -> dict[str, str]:
+        has = {"polynomial": "a", "hinge": "ab", "constant": ""}[self.staleness]
+        idle = [key for key in "ab" if key not in has and getattr(self, key) != type(self).model_fields[key].default]
+        return dict.fromkeys(idle, f"because staleness is {self.staleness}")

@@ -1,18 +1,22 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Any, Literal
 
-from ..schema.fields import Count, Positive
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.server import Server
-from ..sim.state.capabilities import Capability, declare
-from ._compressing import WithErrorFeedback
-from ._federated import ConcurrentClients
+from gossim.algorithms import (
+    Algorithm,
+    AnyCompression,
+    ErrorFeedback,
+    Message,
+    NoCompression,
+    Process,
+    Reply,
+    Server,
+    Worker,
+)
+from gossim.schema import Count, Period, Positive, Timeout
 
 
-@declare(Capability.FAST)
-class FedBuff(WithErrorFeedback, ConcurrentClients):
+class FedBuff(Algorithm):
     """FedBuff: workers send the update from several local steps to a server, which buffers K updates before it applies
     them.
 
@@ -42,18 +46,69 @@ class FedBuff(WithErrorFeedback, ConcurrentClients):
     Source: Nguyen et al. 2021, arXiv:2106.06639, algorithm 1.
     """
 
-    own_epochs: ClassVar[bool] = True
+    family = "local steps"
+    waits_for = "the server, every few steps"
+    servers = 1
+    uses_topology = False
+    own_epochs = True
+    one_start = "replaces the workers' parameters by those of its server"
+
     name: Literal["fedbuff"] = "fedbuff"
+    local_steps: Period
     buffer: Count
     server_rate: Positive = 1.0
     staleness_weight: Literal["square_root", "none"] = "square_root"
+    clients_per_round: Count | None = None
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
+    timeout_s: Timeout | None = None
+
+    def worker(self, w: Worker) -> Process:
+        if w.alone:
+            yield from w.local_steps()
+        compress = w.compressor(self.compression, self.error_feedback)
+        while True:
+            if self.clients_per_round is None:
+                yield from self.with_reply(w, compress)
+            else:
+                yield from self.when_invited(w, compress)
+
+    def with_reply(self, w: Worker, compress: Any) -> Process:
+        """Train, send Δ, and continue from the server's reply. Use `yield from`."""
+        start = w.x
+        yield from w.local_steps(self.local_steps)
+        w.accept((yield w.ask(w.server(), "arrived", compress(start - w.x), self.timeout_s, version=w.version)))
+
+    def when_invited(self, w: Worker, compress: Any) -> Process:
+        """Wait for the server's x, train from it, and send Δ. Use `yield from`."""
+        invitation = yield from w.invitation(self.local_steps)
+        (start,) = invitation.vectors
+        w.x = start
+        yield from w.local_steps(self.local_steps)
+        invitation.reply(compress(start - w.x))
+
+    def serve(self, server: Server) -> Process:
+        if self.clients_per_round is not None:
+            yield from server.keep_inviting(self.clients_per_round, self.arrived, timeout_s=self.timeout_s)
 
     def arrived(self, server: Server, message: Message, reply: Reply) -> None:
         """Buffer an update on the server, apply the buffer if it is full, and reply."""
+        buffer = server.state(Buffer)
         stale = server.version - (message.version or 0)
         weight = 1.0 if self.staleness_weight == "none" else (1 + stale) ** -0.5
-        worker = message.sender
-        server.collect(message, weight, counts=False)
-        if server.collected == self.buffer:
-            server.move_along_collected(self.server_rate)
-        server.answer(worker, reply)
+        buffer.total += weight * message.vectors[0]
+        buffer.count += 1
+        if buffer.count == self.buffer:
+            server.x -= self.server_rate / self.buffer * buffer.total
+            server.version += 1
+            buffer.total = server.zeros()
+            buffer.count = 0
+        server.answer(message.sender, reply)
+
+
+class Buffer:
+    """The weighted sum of the updates that the server has not applied yet, and their number."""
+
+    def __init__(self, server: Server):
+        self.total = server.zeros()
+        self.count = 0

@@ -1,21 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..schema.fields import Probability, Timeout
-from ..settings import Settings
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressing
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, may_lose_answers
+from gossim.algorithms import Algorithm, Message, NoCompression, Process, Quantization, Reply, Worker
+from gossim.schema import Period, Probability, Timeout
 
 
-@declare(Capability.FAST)
-class GoSGDPull(BetweenExchanges, Compressing):
+class GoSGDPull(Algorithm):
     """GoSGD, pull variant: with probability p, a worker requests a random peer's parameters and half of its mixing
     weight.
 
@@ -42,31 +33,27 @@ class GoSGDPull(BetweenExchanges, Compressing):
     Source: Blot, Picard, Cord, Thome, slides of March 2017.
     """
 
-    weighted: ClassVar[bool] = True
-    family: ClassVar[str] = "gossip"
-    waits_for: ClassVar[str] = "the answer"
-    sends_parameters: ClassVar[bool] = True
+    family = "gossip"
+    waits_for = "the answer"
+    weighted = True
+    sends_parameters = True
+
     name: Literal["gosgd_pull"] = "gosgd_pull"
     pull_probability: Probability
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
     timeout_s: Timeout | None = None
-
-    def unfit(self, settings: Settings) -> str | None:
-        if may_lose_answers(settings) and self.timeout_s is None:
-            return "must have a timeout_s if workers can fail or messages can be lost: a reply may never arrive"
-        return None
 
     def worker(self, w: Worker) -> Process:
         while True:
-            for message in w.receive():
-                w.merge(message)
-            if (yield from self.steps_until(w, self.pull_probability)):
-                peer = w.random_peer(self.exchanges_of(w))
-                answer = None if peer is None else (yield w.pull(peer, self.timeout_s))
-                if answer:
-                    w.merge(answer)
+            for late_reply in w.receive():
+                w.merge(late_reply)
+            if (yield from w.local_steps_until(self.pull_probability, every=self.local_steps)):
+                peer = w.random_peer(round=w.steps // self.local_steps)
+                if peer is not None and (reply := (yield w.pull(peer, self.timeout_s))):
+                    w.merge(reply)  # x ← (αx + α'x')/(α + α'), α ← α + α'
 
     def give_half(self, other: Worker, message: Message | None, reply: Reply) -> None:
-        """Reply with the parameters, compressed if configured, and half of the mixing weight α."""
-        exchange = ParameterExchange(other, self)
-        reply(*exchange.sent(other.row), alpha=other.halved(), size_bytes=exchange.size_bytes)
-        exchange.end()
+        """Handle `w.pull` on the peer: reply with its parameters and half of its mixing weight."""
+        other.alpha /= 2
+        reply(other.compress(other.x, self.compression), alpha=other.alpha)

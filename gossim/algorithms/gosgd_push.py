@@ -1,20 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..schema.fields import Probability
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressing
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges
-from ._overload import overload_cautions
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Settings, Worker, overload_cautions
+from gossim.schema import Period, Probability
 
 
-@declare(Capability.FAST | Capability.ONLY_SENDS_AFTER_STEPS)
-class GoSGDPush(BetweenExchanges, Compressing):
+class GoSGDPush(Algorithm):
     """GoSGD: with probability p, a worker sends its parameters and half of its mixing weight to a random peer.
 
         algorithm: {name: gosgd_push, push_probability: 0.05}
@@ -39,21 +31,24 @@ class GoSGDPush(BetweenExchanges, Compressing):
     Source: Blot, Picard, Cord, Thome, arXiv:1611.09726 and arXiv:1804.01852.
     """
 
-    weighted: ClassVar[bool] = True
-    family: ClassVar[str] = "gossip"
-    sends_parameters: ClassVar[bool] = True
+    family = "gossip"
+    weighted = True
+    sends_parameters = True
+
     name: Literal["gosgd_push"] = "gosgd_push"
     push_probability: Probability
-
-    def cautions(self, settings: Settings) -> list[str]:
-        return [*super().cautions(settings), *overload_cautions(self, settings, self.push_probability)]
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
 
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
         while True:
             for message in w.receive():
-                w.merge(message)
-            if (yield from self.steps_until(w, self.push_probability)):
-                peer = w.random_peer(self.exchanges_of(w))
+                w.merge(message)  # x ← (αx + α'x')/(α + α'), α ← α + α'
+            if (yield from w.local_steps_until(self.push_probability, every=self.local_steps)):
+                peer = w.random_peer(round=w.steps // self.local_steps)
                 if peer is not None:
-                    exchange.push(peer)
+                    w.alpha /= 2
+                    w.send(peer, w.compress(w.x, self.compression), alpha=w.alpha)
+
+    def cautions(self, settings: Settings) -> list[str]:
+        return overload_cautions(self, settings, self.push_probability)

@@ -2,17 +2,11 @@ from __future__ import annotations
 
 from typing import Literal
 
-from ..schema.periods import Rounds
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import InRounds, WithCollective, WithGlobalAverage
+from gossim.algorithms import Algorithm, AnyCollective, NoCompression, Process, Quantization, RingCollective, Worker
+from gossim.schema import Period, Rounds, Timeout
 
 
-@declare(Capability.FAST)
-class GossipPGA(WithGlobalAverage):
+class GossipPGA(Algorithm):
     """Gossip-PGA: D-PSGD in which every H-th round averages over all workers instead of the neighbours.
 
         algorithm: {name: gossip_pga, period: 10}
@@ -33,28 +27,27 @@ class GossipPGA(WithGlobalAverage):
     Source: Chen et al. 2021, arXiv:2105.09080, algorithm 1.
     """
 
+    family = "gossip"
+    waits_for = "its neighbours"
+    sends_parameters = True
+
     name: Literal["gossip_pga"] = "gossip_pga"
     period: Rounds
+    local_steps: Period = 1
+    collective: AnyCollective = RingCollective()
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
-    def unfit(self, settings: Settings) -> str | None:
-        return WithCollective.unfit(self, settings) or InRounds.unfit(self, settings)
+    def worker(self, w: Worker) -> Process:
+        group = yield from w.group(self.collective, timeout_s=self.timeout_s, compression=self.compression)
+        while True:
+            group.enter()
+            yield from w.local_steps(self.local_steps)
+            if (w.round + 1) % self.period:
+                w.x = yield from w.gossip(w.x, compression=self.compression, skip_after_s=self.timeout_s)
+            else:
+                w.x = yield from w.all_mean(w.x, group=group, keeps_rest=True)
+                w.round += 1
 
     def sends_along_topology(self) -> bool:
         return self.period != 1
-
-    def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
-        group = w.allreduce(self.averaging, timeout_s=self.timeout_s)
-        while True:
-            round_ = group.enter(w)
-            yield from w.local_steps(self.local_steps - 1)
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
-            if (w.round + 1) % self.period:
-                exchange.tell(w.row)
-                yield from exchange.mix_in(self.timeout_s)
-            else:
-                mean = yield group.arrive(round_, w, exchange.brought(), size_bytes=exchange.size_bytes)
-                exchange.take(mean)
-            w.round += 1

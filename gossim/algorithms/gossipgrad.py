@@ -1,21 +1,15 @@
 from __future__ import annotations
 
 from functools import lru_cache
-from typing import ClassVar, Literal
+from typing import Literal
 
 import numpy as np
 
-from ..rng import Purpose, stream
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, InRounds
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Worker, shared_rng
+from gossim.schema import Period, Timeout
 
 
-@declare(Capability.FAST)
-class GossipGraD(BetweenExchanges, InRounds):
+class GossipGraD(Algorithm):
     """GossipGraD: each worker sends one message per step to a rotating partner, so information reaches all workers in
     ⌈log₂ M⌉ steps.
 
@@ -43,37 +37,34 @@ class GossipGraD(BetweenExchanges, InRounds):
     Source: Daily et al. 2018, arXiv:1803.05880, dissemination with rotating partners.
     """
 
-    waits_for: ClassVar[str] = "one other"
-    uses_topology: ClassVar[bool] = False
+    family = "gossip"
+    waits_for = "one other"
+    uses_topology = False
+    sends_parameters = True
+
     name: Literal["gossipgrad"] = "gossipgrad"
-
-    def unfit_topology(self, settings: Settings) -> str | None:
-        return None
-
-    def peers_each(self, settings: Settings) -> float:
-        return 1.0
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
+        if w.alone:
+            yield from w.local_steps()
         hops = (w.workers - 1).bit_length()
         while True:
-            yield from w.local_steps(self.local_steps - 1)
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
-            if hops:
-                ring, places = ring_order(w.context.seed, w.workers, w.round // hops)
-                place = int(places[w.index])
-                hop = 2 ** (w.round % hops)
-                receiver = int(ring[(place + hop) % w.workers])
-                w.post(w.pack(receiver, *exchange.sent(w.row), round=w.round), exchange.size_bytes)
-                sender = int(ring[(place - hop) % w.workers])
-                yield from exchange.mix_in(self.timeout_s, {sender: 0.5})
-            w.round += 1
+            yield from w.local_steps(self.local_steps)
+            ring, places = ring_order(w.seed, w.workers, w.round // hops)
+            place = int(places[w.index])
+            hop = 2 ** (w.round % hops)
+            receiver = int(ring[(place + hop) % w.workers])
+            sender = int(ring[(place - hop) % w.workers])
+            w.x = yield from w.gossip(
+                w.x, weights={sender: 0.5}, peers=[receiver], compression=self.compression, skip_after_s=self.timeout_s
+            )
 
 
 @lru_cache(maxsize=8)
 def ring_order(seed: int, workers: int, rotation: int) -> tuple[np.ndarray, np.ndarray]:
     """Return the workers in ring order, and the position of each worker in the ring."""
-    ring = stream(seed, Purpose.ROTATION, rotation).permutation(workers)
+    ring = shared_rng(seed, "rotation", rotation).permutation(workers)
     return ring, np.argsort(ring)

@@ -1,16 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, InRounds
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Worker
+from gossim.schema import Period, Timeout
 
 
-@declare(Capability.FAST)
-class GradientTracking(BetweenExchanges, InRounds):
+class GradientTracking(Algorithm):
     """Gradient tracking (DIGing): neighbours average their parameters and their estimates y of the global gradient,
     which removes the bias caused by non-IID data.
 
@@ -38,15 +34,21 @@ class GradientTracking(BetweenExchanges, InRounds):
     Source: Nedić, Olshevsky, Shi 2017, arXiv:1607.03218, algorithm 1.
     """
 
-    all_up: ClassVar[bool] = True
-    all_messages: ClassVar[bool] = True
-    cannot_skip: ClassVar[str] = "accumulates gradient differences over the whole run"
-    composite_messages: ClassVar[str] = "sends two vectors in each message"
+    family = "gossip"
+    waits_for = "its neighbours"
+    sends_parameters = True
+    all_up = True
+    all_messages = True
+    cannot_skip = "accumulates gradient differences over the whole run"
+    composite_messages = "sends two vectors in each message"
+
     name: Literal["gradient_tracking"] = "gradient_tracking"
     order: Literal["combine_then_adapt", "adapt_then_combine"] = "combine_then_adapt"
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
         combine_first = self.order == "combine_then_adapt"
         y = w.zeros()
         previous = w.zeros()
@@ -57,8 +59,8 @@ class GradientTracking(BetweenExchanges, InRounds):
             exchanges = (w.steps + 1) % self.local_steps == 0
             direction = y
             if exchanges and combine_first:
-                w.x, y = yield from exchange.gossip(w.x, y)
+                w.x, y = yield from w.gossip(w.x, y, compression=self.compression, timeout_s=self.timeout_s)
             w.step(direction)
             w.count_step()
             if exchanges and not combine_first:
-                w.x, y = yield from exchange.gossip(w.x, y)
+                w.x, y = yield from w.gossip(w.x, y, compression=self.compression, timeout_s=self.timeout_s)

@@ -1,17 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..schema.fields import Count, Probability
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, WithCollective
+from gossim.algorithms import Algorithm, AnyCollective, NoCompression, Process, Quantization, RingCollective, Worker
+from gossim.schema import Count, Period, Probability, Timeout
 
 
-@declare(Capability.FAST | Capability.STANDARD_GROUP_SIZE)
-class Hierarchical(BetweenExchanges, WithCollective):
+class Hierarchical(Algorithm):
     """All-reduce within groups and gossip between groups, for clusters with fast links inside each group.
 
         algorithm: {name: hierarchical, group_size: 4, push_probability: 0.05}
@@ -35,32 +30,31 @@ class Hierarchical(BetweenExchanges, WithCollective):
     Source: no known publication; it combines `local_sgd` and `gosgd_push`.
     """
 
-    weighted: ClassVar[bool] = True
-    family: ClassVar[str] = "groups"
-    waits_for: ClassVar[str] = "its group"
-    sends_parameters: ClassVar[bool] = True
+    family = "groups"
+    waits_for = "its group"
+    uses_topology = False
+    sends_parameters = True
+    weighted = True
+
     name: Literal["hierarchical"] = "hierarchical"
     group_size: Count
     push_probability: Probability
-
-    @property
-    def gathers(self) -> bool:
-        return False
+    local_steps: Period = 1
+    collective: AnyCollective = RingCollective()
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
         first = w.index - w.index % self.group_size
         members = range(first, min(first + self.group_size, w.workers))
-        group = w.allreduce(self.collective, timeout_s=self.timeout_s, members=members)
+        group = yield from w.group(self.collective, members=members, timeout_s=self.timeout_s, weighted=True)
         while True:
             for message in w.receive():
                 w.merge(message)
-            round_ = group.enter(w)
-            yield from w.local_steps(self.local_steps - 1)
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
-            yield group.arrive(round_, w, w.draft(w.row), weighted=True)
+            yield from w.local_steps(self.local_steps, group=group)
+            w.x = yield from w.all_mean(w.x, group=group)
             if len(members) < w.workers and w.rng.random() < self.push_probability:
                 drawn = int(w.rng.random() * (w.workers - len(members)))
-                exchange.push(drawn if drawn < first else drawn + len(members))
+                peer = drawn if drawn < first else drawn + len(members)
+                w.alpha /= 2
+                w.send(peer, w.compress(w.x, self.compression), alpha=w.alpha)

@@ -1,19 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..cluster.topology import WeightUse
-from ..schema.fields import Count, Index
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, InRounds
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Settings, Worker
+from gossim.schema import Count, Index, Period, Timeout
 
 
-@declare(Capability.FAST)
-class Hop(BetweenExchanges, InRounds):
+class Hop(Algorithm):
     """Hop: D-PSGD in which a worker skips its `backup` slowest neighbours, but stays within a bounded number of rounds
     of each.
 
@@ -43,40 +36,43 @@ class Hop(BetweenExchanges, InRounds):
     Source: Luo, Lin, Zhuo, Qian 2019, arXiv:1902.01064, backup workers and token queues.
     """
 
-    undirected: ClassVar[bool] = True
-    waits_for: ClassVar[str] = "all but its slowest neighbours"
-    static: ClassVar[bool] = True
-    uses_weights: ClassVar[WeightUse] = "convex"
+    family = "gossip"
+    waits_for = "all but its slowest neighbours"
+    sends_parameters = True
+    uses_weights = "convex"
+    undirected = True
+    static = True
+
     name: Literal["hop"] = "hop"
     backup: Index = 1
     gap: Count = 4
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
+
+    def worker(self, w: Worker) -> Process:
+        weights = w.weights()
+        w.follow()
+        while True:
+            yield from w.local_steps(self.local_steps - 1)
+            yield from self.averaging_step(w, weights)
+            w.round += 1
+            yield from w.let_catch_up(weights, self.gap, self.timeout_s)
+
+    def averaging_step(self, w: Worker, weights: dict[int, float]) -> Process:
+        """Take a step that averages with all but the slowest neighbours. Use `yield from`."""
+        sent = w.compress(w.x, self.compression)
+        for peer in w.neighbours():
+            w.send(peer, sent, round=w.round)
+        gradient = yield from w.compute_gradient(counts=False)
+        mixed = yield from w.mix(self.timeout_s, missing=self.backup)
+        received = sum(weight for weight, _ in mixed)
+        total = 1 - sum(weights.values()) + received if len(mixed) < len(weights) else 1.0
+        w.x = sum((weight / total * message.vectors[0] for weight, message in mixed), w.x - received / total * sent)
+        w.step(gradient)
+        w.count_step()
 
     def unfit(self, settings: Settings) -> str | None:
         if settings.workers > 1 and self.backup >= settings.workers:
             return f"backup = {self.backup}: must be below the number of workers, {settings.workers}"
-        return super().unfit(settings)
-
-    def unfit_topology(self, settings: Settings) -> str | None:
-        if not settings.topology.is_static:
-            return (
-                f"the topology '{settings.topology.name}' changes from round to round, but gap needs fixed neighbours"
-            )
-        return super().unfit_topology(settings)
-
-    def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
-        weights = w.weights()
-        self_weight = 1 - sum(weights.values())
-        w.follow()
-        while True:
-            yield from w.local_steps(self.local_steps - 1)
-            exchange.tell(w.row)
-            gradient = w.gradient()
-            yield w.compute()
-            mixed = yield from w.mix(self.timeout_s, missing=self.backup)
-            total = self_weight + sum(weight for weight, _ in mixed) if len(mixed) < len(weights) else 1.0
-            exchange.average(w.row, [(weight / total, message) for weight, message in mixed])
-            w.use_up_all(mixed)
-            w.step(gradient)
-            w.round += 1
-            yield from w.let_catch_up(weights, self.gap, self.timeout_s)
+        return None

@@ -1,21 +1,29 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Any, Literal, Self
 
-from ..schema.fields import Quantity
-from ..schema.periods import Period
-from ..settings import Settings
-from ..sim.nodes.clients import Clients
-from ..sim.nodes.server import Server
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressor, WithErrorFeedback
-from ._federated import FederatedRounds
+from pydantic import model_validator
+
+from gossim.algorithms import (
+    Algorithm,
+    AnyCollective,
+    AnyCompression,
+    Buckets,
+    ErrorFeedback,
+    Group,
+    NoCompression,
+    ParameterServer,
+    Process,
+    RingCollective,
+    Server,
+    Settings,
+    Worker,
+    unfit_to_send_changes,
+)
+from gossim.schema import Count, Period, Quantity, SomeProbability, Timeout, broken_at
 
 
-@declare(Capability.FAST)
-class LocalSGD(WithErrorFeedback, FederatedRounds):
+class LocalSGD(Algorithm):
     """Local SGD (PerSyn, FedAvg): workers train independently and average their parameters every τ steps.
 
         algorithm: {name: local_sgd, period: 10}
@@ -53,59 +61,113 @@ class LocalSGD(WithErrorFeedback, FederatedRounds):
     Source: Blot et al. 2018 (PerSyn), arXiv:1804.01852; McMahan et al. 2017, arXiv:1602.05629.
     """
 
-    attaches_compressor: ClassVar[bool] = True
-    counts_samples: ClassVar[bool] = True
-    family: ClassVar[str] = "local steps"
-    waits_for: ClassVar[str] = "all workers, every few steps"
-    own_epochs: ClassVar[bool] = True
+    family = "local steps"
+    waits_for = "all workers, every few steps"
+    uses_topology = False
+    counts_samples = True
+    own_epochs = True
+
     name: Literal["local_sgd"] = "local_sgd"
     period: Period
     reset_optimizer: bool = False
     proximal_mu: Quantity = 0.0
+    collective: AnyCollective = RingCollective()
+    timeout_s: Timeout | None = None
+    buckets: Buckets | None = None
+    backward_share: SomeProbability = 0.67
     reduction_s_per_byte: Quantity = 0.0
-
-    def without_effect(self) -> dict[str, str]:
-        reasons = super().without_effect()
-        if self.proximal_mu and self.period == 1:
-            reasons["proximal_mu"] = "because the only step of a period starts at the average"
-        return reasons
-
-    def agrees_after_rounds(self, settings: Settings) -> bool:
-        return type(self).worker is LocalSGD.worker and self.averages_all_workers(settings)
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
+    clients_per_round: Count | None = None
+    client_sampling: Literal["uniform", "by_samples"] = "uniform"
 
     def worker(self, w: Worker) -> Process:
-        if self.samples_clients(w.workers):
-            yield from self.train_as_client(w, self.period, self.compresses, self.reset_optimizer, self.proximal_mu)
-        group = w.allreduce(self.averaging, 0, self.reduction_s_per_byte, self.timeout_s, overlap=self.overlap)
-        compress = Compressor(w, self)
-        compress.attach(group)
-        last = w.draft(w.row) if self.compresses and not w.alone else None
-        centre = w.draft(w.row) if self.proximal_mu else None
-        if centre is not None:
-            w.add_proximal_term(self.proximal_mu, centre)
+        if self.servers_among(w.workers):
+            compress = w.compressor(self.compression, self.error_feedback)
+            while True:
+                yield from self.as_client(w, compress)
+        group = yield from w.group(
+            self.collective,
+            timeout_s=self.timeout_s,
+            buckets=self.buckets,
+            backward_share=self.backward_share,
+            reduction_s_per_byte=self.reduction_s_per_byte,
+            compression=self.compression,
+            error_feedback=self.error_feedback,
+        )
         while True:
             yield from w.checkpoint()
-            if self.reset_optimizer:
-                w.reset_optimizer()
-            if centre is not None:
-                w.combine(centre, (1.0, w.row))
-            round_ = group.enter(w)
-            yield from self.local_steps(w, group, self.period)
-            sent = w.draft(w.row)
-            if last is not None:
-                w.combine(sent, (1.0, sent), (-1.0, last))
-                compress(sent)
-            mean = yield group.arrive(round_, w, sent, size_bytes=compress.size_bytes)
-            if last is not None:
-                w.combine(last, (1.0, last), (1.0, mean))
-                w.combine(w.row, (1.0, last))
-                w.drop(mean)
+            if self.compression.is_identity:
+                yield from self.train(w, group)
+                w.x = yield from w.all_mean(w.x, group=group)
             else:
-                w.take(mean)
+                start = w.x
+                yield from self.train(w, group)
+                w.x = start + (yield from w.all_mean(w.x - start, group=group))
 
-    def run_server(self, server: Server, clients: Clients) -> Process:
-        mean = server.draft()
-        terms = [(1.0, server.row), (-1.0, mean)] if self.compresses else [(1.0, mean)]
+    def train(self, w: Worker, group: Group | None = None) -> Process:
+        """Take the local steps of a round. Use `yield from`."""
+        if self.reset_optimizer:
+            w.reset_optimizer()
+        yield from w.local_steps(self.period, proximal_mu=self.proximal_mu, group=group)
+
+    # With `clients_per_round`, a server takes the place of the all-reduce.
+
+    def as_client(self, w: Worker, compress: Any) -> Process:
+        """Wait for the server's x, train from it, and reply with the result or its change. Use `yield from`."""
+        invitation = yield from w.invitation(self.period)
+        (start,) = invitation.vectors
+        w.x = start
+        yield from self.train(w)
+        invitation.reply(w.x if self.compression.is_identity else compress(start - w.x))
+
+    def serve(self, server: Server) -> Process:
         while True:
-            if (yield from self.mean_of_round(server, clients, mean, self.reduction_s_per_byte)):
-                server.combine(server.row, *terms)
+            yield from self.one_round(server)
+
+    def one_round(self, server: Server) -> Process:
+        """Let the clients of a round train, and replace x by the mean of their results. Use `yield from`."""
+        replies = yield from server.invite(
+            self.clients_per_round,
+            server.x,
+            by_samples=self.client_sampling == "by_samples",
+            timeout_s=self.timeout_s,
+            reduction_s_per_byte=self.reduction_s_per_byte,
+        )
+        if replies:
+            mean = sum((weight * reply.vectors[0] for weight, reply in replies), server.zeros())
+            server.x = mean if self.compression.is_identity else server.x - mean
+
+    # Checks.
+
+    @model_validator(mode="after")
+    def _sampling_requires_a_count(self) -> Self:
+        if self.client_sampling == "by_samples" and self.clients_per_round is None:
+            raise broken_at(("client_sampling",), self.client_sampling, "needs clients_per_round")
+        return self
+
+    def uses_restart(self) -> bool:
+        return self.timeout_s is None and self.collective.in_front
+
+    def cautions(self, settings: Settings) -> list[str]:
+        is_default_or_server = self.collective == RingCollective() or isinstance(self.collective, ParameterServer)
+        if self.servers_among(settings.workers) and not is_default_or_server:
+            return ["collective has no effect, because sampled clients send to a server"]
+        return []
+
+    def unfit(self, settings: Settings) -> str | None:
+        if not self.servers_among(settings.workers):
+            return unfit_to_send_changes(self.compression, self.timeout_s, settings)
+        if self.buckets is not None:
+            return f"clients_per_round = {self.clients_per_round}: cannot be combined with buckets"
+        if settings.restart and self.uses_restart():
+            return f"clients_per_round = {self.clients_per_round}: cannot be combined with restart; set a timeout_s"
+        return None
+
+    def without_effect(self) -> dict[str, str]:
+        is_idle = self.proximal_mu and self.period == 1
+        return {"proximal_mu": "because the only step of a period starts at the average"} if is_idle else {}
+
+    def agrees_after_rounds(self, settings: Settings) -> bool:
+        may_miss_some = self.clients_per_round is not None or self.timeout_s is not None or bool(settings.faults)
+        return type(self).worker is LocalSGD.worker and not may_miss_some

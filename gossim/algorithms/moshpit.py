@@ -1,24 +1,25 @@
 from __future__ import annotations
 
 from functools import lru_cache
-from typing import Annotated, ClassVar, Literal
+from typing import Literal
 
 import numpy as np
 
-from ..rng import Purpose, stream
-from ..schema.bounds import Bounds
-from ..schema.fields import AS_INTEGER, Probability
-from ..schema.periods import Period
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import WithCollective
+from gossim.algorithms import (
+    Algorithm,
+    AnyCollective,
+    NoCompression,
+    Process,
+    Quantization,
+    RingCollective,
+    Settings,
+    Worker,
+    shared_rng,
+)
+from gossim.schema import GroupSize, Period, Probability, Timeout
 
 
-@declare(Capability.FAST | Capability.STANDARD_GROUP_SIZE)
-class Moshpit(WithCollective):
+class Moshpit(Algorithm):
     """Moshpit SGD: every τ steps, each worker averages within a small group that changes in every round.
 
         algorithm: {name: moshpit, group_size: 2}
@@ -46,28 +47,27 @@ class Moshpit(WithCollective):
     Source: Ryabinin et al. 2021, arXiv:2103.03239.
     """
 
-    family: ClassVar[str] = "groups"
-    waits_for: ClassVar[str] = "its group"
-    sends_parameters: ClassVar[bool] = True
+    family = "groups"
+    waits_for = "its group"
+    uses_topology = False
+    sends_parameters = True
+
     name: Literal["moshpit"] = "moshpit"
-    group_size: Annotated[int, Bounds("an integer >= 2", ge=2), AS_INTEGER]
+    group_size: GroupSize
     period: Period = 1
     cells: Literal["in_order", "random"] = "in_order"
     sit_out_probability: Probability = 0.0
-
-    def unfit(self, settings: Settings) -> str | None:
-        if settings.faults and settings.workers > self.group_size and self.timeout_s is None:
-            return "must have a timeout_s if workers can fail: a recovering worker joins a later group than before"
-        return super().unfit(settings)
+    collective: AnyCollective = RingCollective()
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
         while True:
-            group = w.allreduce(self.averaging, timeout_s=self.timeout_s, members=self.members(w))
-            round_ = group.enter(w)
-            yield from w.local_steps(self.period)
-            mean = yield group.arrive(round_, w, exchange.brought(), size_bytes=exchange.size_bytes)
-            exchange.take(mean)
+            group = yield from w.group(
+                self.collective, members=self.members(w), timeout_s=self.timeout_s, compression=self.compression
+            )
+            yield from w.local_steps(self.period, group=group)
+            w.x = yield from w.all_mean(w.x, group=group, keeps_rest=True)
             if self.sit_out_probability:  # the same members rarely meet again
                 group.disband()
             w.round += 1
@@ -79,21 +79,26 @@ class Moshpit(WithCollective):
             digits += 1
         place = self.group_size ** (w.round % digits)
         if self.cells == "random":
-            line = _random_lines(w.context.seed, w.workers, self.group_size, digits)[w.round % digits][w.index]
+            line = _random_lines(w.seed, w.workers, self.group_size, digits)[w.round % digits][w.index]
         else:
             first = w.index - w.index // place % self.group_size * place
             line = list(range(first, min(w.workers, first + self.group_size * place), place))
         if not self.sit_out_probability:
             return line
-        sits_out = _draws(w.context.seed, w.workers, w.round)[line] < self.sit_out_probability
+        sits_out = _draws(w.seed, w.workers, w.round)[line] < self.sit_out_probability
         present = [member for member, absent in zip(line, sits_out, strict=True) if not absent]
         return present if w.index in present else [w.index]
+
+    def unfit(self, settings: Settings) -> str | None:
+        if settings.faults and settings.workers > self.group_size and self.timeout_s is None:
+            return "must have a timeout_s if workers can fail: a recovering worker joins a later group than before"
+        return None
 
 
 @lru_cache(maxsize=32)
 def _random_lines(seed: int, workers: int, side: int, digits: int) -> list[list[list[int]]]:
     """Return, for each axis of the grid and each worker, the workers on its line along that axis."""
-    cells = stream(seed, Purpose.CELLS).choice(side**digits, workers, replace=False).tolist()
+    cells = shared_rng(seed, "cells").choice(side**digits, workers, replace=False).tolist()
     by_axis = []
     for place in (side**digit for digit in range(digits)):
         firsts = [cell - cell // place % side * place for cell in cells]
@@ -107,4 +112,4 @@ def _random_lines(seed: int, workers: int, side: int, digits: int) -> list[list[
 @lru_cache(maxsize=32)
 def _draws(seed: int, workers: int, round: int) -> np.ndarray:
     """Return the uniform number that decides, for each worker, whether it sits out this round."""
-    return stream(seed, Purpose.SITTING_OUT, round).random(workers)
+    return shared_rng(seed, "sitting_out", round).random(workers)

@@ -1,22 +1,14 @@
 from __future__ import annotations
 
+from collections.abc import Generator
 from functools import lru_cache
-from typing import Annotated, ClassVar, Literal
+from typing import Any, Literal
 
-from ..rng import Purpose, stream
-from ..schema.bounds import Bounds
-from ..schema.fields import AS_INTEGER, Fraction01, NonNegative
-from ..schema.periods import Period
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import InRounds
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Vector, Worker, shared_rng
+from gossim.schema import Fraction01, GroupSize, NonNegative, Period, Timeout
 
 
-@declare(Capability.FAST | Capability.STANDARD_GROUP_SIZE)
-class NoLoCo(InRounds):
+class NoLoCo(Algorithm):
     """NoLoCo: DiLoCo without an all-reduce, in which random pairs of workers take the outer step and move towards each
     other.
 
@@ -42,55 +34,51 @@ class NoLoCo(InRounds):
     Source: Kolehmainen et al. 2025, arXiv:2506.10911.
     """
 
-    family: ClassVar[str] = "local steps"
-    waits_for: ClassVar[str] = "its partner, every few steps"
-    uses_topology: ClassVar[bool] = False
-    sends_parameters: ClassVar[bool] = True
-    composite_messages: ClassVar[str] = "sends two vectors in each message"
+    family = "local steps"
+    waits_for = "its partner, every few steps"
+    uses_topology = False
+    sends_parameters = True
+    composite_messages = "sends two vectors in each message"
+
     name: Literal["noloco"] = "noloco"
     period: Period = 50
     outer_momentum: Fraction01 = 0.5
     outer_rate: NonNegative = 0.7
     consensus_rate: NonNegative = 0.7
-    group_size: Annotated[int, Bounds("an integer >= 2", ge=2), AS_INTEGER] = 2
-
-    def unfit_topology(self, settings: Settings) -> str | None:
-        return None
-
-    def peers_each(self, settings: Settings) -> float:
-        return min(self.group_size, settings.workers) - 1
+    group_size: GroupSize = 2
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
-        anchor = w.draft(w.row)
-        velocity = w.draft()
-        alpha = self.outer_momentum
-        beta = self.outer_rate
-        gamma = self.consensus_rate
+        anchor = w.x  # φ
+        velocity = w.zeros()  # δ
         while True:
             yield from w.local_steps(self.period)
-            partners = partners_of(w.context.seed, w.workers, self.group_size, w.round)[w.index]
-            change = w.draft(w.row)
-            w.combine(change, (1.0, w.row), (-1.0, anchor))
-            sent = exchange.sent(change, anchor)
-            for partner in partners:
-                w.post(w.pack(partner, *sent, round=w.round), exchange.size_bytes)
-            received = yield from w.mix(self.timeout_s, dict.fromkeys(partners, 1.0))
-            share = 1 / (len(received) + 1)
-            changes = [(beta * share, row) for row in (sent[0], *(message.rows[0] for _, message in received))]
-            anchors = [(gamma * share, message.rows[1]) for _, message in received]
-            w.combine(velocity, (alpha, velocity), *changes, (gamma * (share - 1), sent[1]), *anchors)
-            w.use_up_all(received)
-            w.drop(change)
-            w.combine(anchor, (1.0, anchor), (1.0, velocity))
-            w.combine(w.row, (1.0, anchor))
+            velocity = self.outer_momentum * velocity + (yield from self.outer_step(w, anchor))
+            anchor += velocity
+            w.x = anchor
             w.round += 1
+
+    def outer_step(self, w: Worker, anchor: Vector) -> Generator[Any, Any, Vector]:
+        """Exchange Δ and φ with the partners, and return β mean(Δ) + γ (mean(φ) − φ). Use `yield from`."""
+        partners = partners_of(w.seed, w.workers, self.group_size, w.round)[w.index]
+        sent = [w.x - anchor, anchor]
+        if not w.alone:
+            sent = [w.compress(vector, self.compression) for vector in sent]
+        for partner in partners:
+            w.send(partner, *sent, round=w.round)
+        received = yield from w.mix(self.timeout_s, dict.fromkeys(partners, 1.0))
+        pairs = [sent, *(message.vectors for _, message in received)]
+        mean_change = sum(pair[0] for pair in pairs) / len(pairs)
+        mean_anchor = sum(pair[1] for pair in pairs) / len(pairs)
+        step: Vector = self.outer_rate * mean_change + self.consensus_rate * (mean_anchor - sent[1])
+        return step
 
 
 @lru_cache(maxsize=8)
 def partners_of(seed: int, workers: int, group_size: int, round: int) -> list[list[int]]:
     """Return the partners of each worker in a round."""
-    order = stream(seed, Purpose.MATCHING, round).permutation(workers).tolist()
+    order = shared_rng(seed, "matching", round).permutation(workers).tolist()
     partners: list[list[int]] = [[] for _ in order]
     for start in range(0, workers, group_size):
         group = order[start : start + group_size]

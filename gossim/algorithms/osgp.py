@@ -1,19 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..cluster.topology import WeightUse
-from ..schema.fields import Count
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, InRounds
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Worker
+from gossim.schema import Count, Period, Timeout
 
 
-@declare(Capability.FAST)
-class OSGP(BetweenExchanges, InRounds):
+class OSGP(Algorithm):
     """Overlap stochastic gradient push: `sgp` in which workers compute while their messages are in flight.
 
         algorithm: {name: osgp, overlap: 1}
@@ -44,24 +37,26 @@ class OSGP(BetweenExchanges, InRounds):
     Source: Assran et al. 2019, arXiv:1811.10792, algorithm 2.
     """
 
-    weighted: ClassVar[bool] = True
-    counts_samples: ClassVar[bool] = True
-    waits_for: ClassVar[str] = "an earlier exchange"
-    uses_weights: ClassVar[WeightUse] = "push_sum"
+    family = "gossip"
+    waits_for = "an earlier exchange"
+    weighted = True
+    counts_samples = True
+    sends_parameters = True
+    uses_weights = "push_sum"
+
     name: Literal["osgp"] = "osgp"
     overlap: Count = 1
     outstanding: Literal["one", "many"] = "one"
-
-    def unfit_topology(self, settings: Settings) -> str | None:
-        return None
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
         yield from self.with_one(w) if self.outstanding == "one" else self.with_many(w)
 
     def with_one(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
         while True:
-            exchange.spread(w.neighbours(), w.round)
+            w.spread(w.neighbours(), w.round, w.compress(w.x, self.compression))
             w.expect(w.weights())
             steps = 0
             received = None
@@ -74,10 +69,9 @@ class OSGP(BetweenExchanges, InRounds):
             w.round += 1
 
     def with_many(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
         while True:
             yield from self.scaled_steps(w)
-            exchange.spread(w.neighbours(), w.round)
+            w.spread(w.neighbours(), w.round, w.compress(w.x, self.compression))
             due = w.weights(self.overlap) if w.round >= self.overlap else {}
             for message in (yield from w.gather(due, self.timeout_s, self.overlap)):
                 w.merge(message)
@@ -86,6 +80,4 @@ class OSGP(BetweenExchanges, InRounds):
     def scaled_steps(self, w: Worker) -> Process:
         """Take `local_steps` steps of size η/w_i in terms of x."""
         for _ in range(self.local_steps):
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient, scale=w.counts_for / (w.workers * float(w.alpha)))
+            w.step((yield from w.compute_gradient()), scale=w.counts_for / (w.workers * float(w.alpha)))

@@ -1,20 +1,12 @@
 from __future__ import annotations
 
-from typing import Annotated, ClassVar, Literal
+from typing import Literal
 
-from ..schema.bounds import Bounds
-from ..schema.fields import AS_INTEGER, Index
-from ..schema.periods import Period
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import WithCollective
+from gossim.algorithms import Algorithm, AnyCollective, NoCompression, Process, Quantization, RingCollective, Worker
+from gossim.schema import GroupSize, Index, Period, Timeout
 
 
-@declare(Capability.FAST | Capability.STANDARD_GROUP_SIZE)
-class Prague(WithCollective):
+class Prague(Algorithm):
     """Prague: workers average in small random groups that are formed on demand, so a straggler delays only its group.
 
         algorithm: {name: prague, group_size: 2}
@@ -36,26 +28,28 @@ class Prague(WithCollective):
     Source: Luo, He, Zhuo, Qian 2020, arXiv:1909.08029, global division with a filter for slow workers.
     """
 
-    family: ClassVar[str] = "groups"
-    waits_for: ClassVar[str] = "its group"
-    sends_parameters: ClassVar[bool] = True
+    family = "groups"
+    waits_for = "its group"
+    uses_topology = False
+    sends_parameters = True
+
     name: Literal["prague"] = "prague"
-    group_size: Annotated[int, Bounds("an integer >= 2", ge=2), AS_INTEGER]
+    group_size: GroupSize
     period: Period = 1
     lead: Index | None = None
-
-    def unfit(self, settings: Settings) -> str | None:
-        if settings.faults and settings.workers > 1 and self.timeout_s is None:
-            return "must have a timeout_s if workers can fail: a recovering worker joins another group"
-        return super().unfit(settings)
+    collective: AnyCollective = RingCollective()
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
         while True:
             yield from w.local_steps(self.period)
-            group = yield w.find_group(self.group_size, self.lead, self.averaging, self.timeout_s)
-            round_ = group.enter(w)
-            mean = yield group.arrive(round_, w, exchange.brought(), size_bytes=exchange.size_bytes)
-            w.leave_group()
-            exchange.take(mean)
+            group = yield from w.group(
+                self.collective,
+                size=self.group_size,
+                lead=self.lead,
+                timeout_s=self.timeout_s,
+                compression=self.compression,
+            )
+            w.x = yield from w.all_mean(w.x, group=group, keeps_rest=True)
             w.round += 1

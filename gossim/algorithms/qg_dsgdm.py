@@ -2,16 +2,11 @@ from __future__ import annotations
 
 from typing import Literal
 
-from ..schema.fields import Fraction01
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, InRounds
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Worker
+from gossim.schema import Fraction01, Period, Timeout
 
 
-@declare(Capability.FAST)
-class QGDSGDm(BetweenExchanges, InRounds):
+class QGDSGDm(Algorithm):
     """Quasi-global momentum: D-PSGD whose momentum accumulates the changes of the averaged parameters instead of local
     gradients.
 
@@ -38,21 +33,21 @@ class QGDSGDm(BetweenExchanges, InRounds):
     Source: Lin et al. 2021, arXiv:2102.04761, algorithm 1.
     """
 
+    family = "gossip"
+    waits_for = "its neighbours"
+    sends_parameters = True
+
     name: Literal["qg_dsgdm"] = "qg_dsgdm"
     beta: Fraction01 = 0.9
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
-        velocity = w.draft()
+        velocity = w.zeros()
         while True:
-            before = w.draft(w.row)
-            yield from w.local_steps(self.local_steps - 1)
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
-            w.combine(w.row, (1.0, w.row), (-self.beta, velocity))
-            exchange.tell(w.row)
-            yield from exchange.mix_in(self.timeout_s)
-            w.combine(velocity, (self.beta, velocity), (1 - self.beta, before), (self.beta - 1, w.row))
-            w.drop(before)
-            w.round += 1
+            start = w.x
+            yield from w.local_steps(self.local_steps)
+            w.x -= self.beta * velocity
+            w.x = yield from w.gossip(w.x, compression=self.compression, skip_after_s=self.timeout_s)
+            velocity = self.beta * velocity + (1 - self.beta) * (start - w.x)

@@ -1,28 +1,25 @@
 from __future__ import annotations
 
-from collections.abc import Iterable
 from functools import lru_cache
-from typing import ClassVar, Literal, NamedTuple
+from typing import Literal
 
-from ..cluster.topology import Complete, Topology, WeightUse
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compression import FragmentFunction
-from ._families import BetweenExchanges, InRounds
-from ._fragments import combine_by_fragment
+from gossim.algorithms import (
+    Algorithm,
+    Complete,
+    Fragment,
+    Message,
+    NoCompression,
+    Process,
+    Quantization,
+    Settings,
+    Topology,
+    Vector,
+    Worker,
+)
+from gossim.schema import Period, Timeout
 
 
-class Relayed(NamedTuple):
-    """A row with a sum of parameters, and for each tree the number of workers that are in the sum."""
-
-    row: int
-    counts: dict[int, int]
-
-
-@declare(Capability.FAST)
-class RelaySGD(BetweenExchanges, InRounds):
+class RelaySGD(Algorithm):
     """RelaySGD: sums are relayed along a spanning tree, so each worker averages delayed parameters from all workers.
 
         algorithm: {name: relay_sgd}
@@ -54,79 +51,75 @@ class RelaySGD(BetweenExchanges, InRounds):
     Source: Vogels et al. 2021, arXiv:2110.04175.
     """
 
-    undirected: ClassVar[bool] = True
-    static: ClassVar[bool] = True
-    uses_weights: ClassVar[WeightUse] = "none"
-    composite_messages: ClassVar[str] = "sends sums over many workers"
+    family = "gossip"
+    waits_for = "its neighbours"
+    sends_parameters = True
+    undirected = True
+    static = True
+    composite_messages = "sends sums over many workers"
+
     name: Literal["relay_sgd"] = "relay_sgd"
     start_rule: Literal["counts", "initial"] = "counts"
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
+
+    def worker(self, w: Worker) -> Process:
+        if w.alone:
+            yield from w.local_steps()
+        trees = neighbours_in_trees(w.topology, w.index)
+        peers = sorted({peer for tree in trees for peer in tree})
+        received: list[Message] = []
+        initial = w.x if self.start_rule == "initial" else None
+        while True:
+            yield from w.local_steps(self.local_steps)
+            for peer in peers:
+                self.relay(w, peer, trees, [message for message in received if message.sender != peer])
+            received.clear()
+            received += [message for _, message in (yield from w.mix(self.timeout_s, dict.fromkeys(peers, 1.0)))]
+            means = {tree: _mean_along(w, tree, received, initial) for tree in range(len(trees))}
+            w.x = _joined(w, means, len(trees))
+            del means
+            w.round += 1
+
+    def relay(self, w: Worker, peer: int, trees: list[list[int]], others: list[Message]) -> None:
+        """Send a peer one message, with the sums of all trees in which it is a neighbour. The note has their counts."""
+        sums = {}
+        counts = {}
+        for tree, neighbours in enumerate(trees):
+            if peer in neighbours:
+                sums[tree], counts[tree] = _sum_along(w, tree, others)
+        sent = w.compress(_joined(w, sums, len(trees)), self.compression)
+        size_bytes = sum(self.compression.sent_bytes(w, Fragment(tree, len(trees))) for tree in sums)
+        w.send(peer, sent, size_bytes=size_bytes, note=counts, round=w.round)
 
     def unfit(self, settings: Settings) -> str | None:
         if self.start_rule == "initial" and settings.faults and settings.workers > 1:
             return "start_rule = initial: would put x⁰ in place of every worker that is down; with faults, use counts"
         if self.start_rule == "initial" and settings.loses_messages:
             return "start_rule = initial: would put x⁰ in place of every lost sum; use counts, or network.resend"
-        return super().unfit(settings)
-
-    def unfit_topology(self, settings: Settings) -> str | None:
-        topology = settings.topology
-        if topology.is_directed:
-            return f"the topology '{topology.name}' is directed, but sums are relayed in both directions"
-        if not topology.is_static:
-            return f"the topology '{topology.name}' changes from round to round, but relaying needs a fixed tree"
         return None
 
     def peers_each(self, settings: Settings) -> float:
         return min(settings.workers - 1, 4 if isinstance(settings.topology, Complete) else 2)
 
-    def worker(self, w: Worker) -> Process:
-        if w.alone:
-            yield from w.local_steps()
-        trees = neighbours_in_trees(w.context.topology, w.index)
-        peers = sorted({peer for tree in trees for peer in tree})
-        received: dict[int, Relayed] = {}
-        initial = w.draft(w.row) if self.start_rule == "initial" else None
-        while True:
-            yield from w.local_steps(self.local_steps)
-            for peer in peers:
-                self._relay(w, peer, trees, [relayed for sender, relayed in received.items() if sender != peer])
-            for relayed in received.values():
-                w.drop(relayed.row)
-            mixed = yield from w.mix(self.timeout_s, dict.fromkeys(peers, 1.0))
-            received = {message.sender: Relayed(w.draft(message.row), message.note) for _, message in mixed}
-            w.use_up_all(mixed)
-            sums = [_rows_to_sum(w, tree, received.values()) for tree in range(len(trees))]
-            means = {tree: _mean_terms(w, rows, count, initial) for tree, (rows, count) in enumerate(sums)}
-            combine_by_fragment(w, w.row, len(trees), means)
-            w.round += 1
 
-    def _relay(self, w: Worker, peer: int, trees: list[list[int]], others: list[Relayed]) -> None:
-        """Send a peer one message, with the sums of all trees in which it is a neighbour."""
-        terms = {}
-        counts = {}
-        out = w.draft()
-        for tree, neighbours in enumerate(trees):
-            if peer in neighbours:
-                rows, counts[tree] = _rows_to_sum(w, tree, others)
-                terms[tree] = [(1.0, row) for row in rows]
-        combine_by_fragment(w, out, len(trees), terms)
-        self.compression.compress(w, out)
-        size_bytes = sum(self.compression.sent_bytes(w, FragmentFunction(tree, len(trees))) for tree in terms)
-        w.post(w.pack(peer, out, round=w.round, note=counts), size_bytes)
-        w.drop(out)
+def _sum_along(w: Worker, tree: int, received: list[Message]) -> tuple[Vector, int]:
+    """Return x plus the sums that were received along a tree, and the number of workers in it."""
+    along = [message for message in received if tree in message.note]
+    return sum((message.vectors[0] for message in along), w.x), 1 + sum(message.note[tree] for message in along)
 
 
-def _rows_to_sum(w: Worker, tree: int, received: Iterable[Relayed]) -> tuple[list[int], int]:
-    """Return the rows of x and of the sums received along a tree, and the number of workers in them."""
-    along = [relayed for relayed in received if tree in relayed.counts]
-    return [w.row, *(relayed.row for relayed in along)], 1 + sum(relayed.counts[tree] for relayed in along)
+def _mean_along(w: Worker, tree: int, received: list[Message], initial: Vector | None) -> Vector:
+    """Return the mean of the workers that have arrived along a tree. `initial`, if given, stands in for the others."""
+    total, count = _sum_along(w, tree, received)
+    mean: Vector = total / count if initial is None else (total + (w.workers - count) * initial) / w.workers
+    return mean
 
 
-def _mean_terms(w: Worker, rows: list[int], count: int, initial: int | None) -> list[tuple[float, int]]:
-    """Return the terms of the mean of `count` workers. The row `initial`, if given, stands in for the other workers."""
-    if initial is None or count == w.workers:
-        return [(1 / count, row) for row in rows]
-    return [*((1 / w.workers, row) for row in rows), (1 - count / w.workers, initial)]
+def _joined(w: Worker, by_tree: dict[int, Vector], trees: int) -> Vector:
+    """Return the vector that has the fragment of each tree from `by_tree`, and is 0 elsewhere."""
+    return sum((w.compress(vector, part=Fragment(tree, trees)) for tree, vector in by_tree.items()), w.zeros())
 
 
 def neighbours_in_trees(topology: Topology, worker: int) -> list[list[int]]:

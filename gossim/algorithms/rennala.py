@@ -1,23 +1,24 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Any, Literal, Self
 
 from pydantic import model_validator
 
-from ..schema.fields import Count
-from ..schema.violations import broken_at
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.server import Server
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressor, WithErrorFeedback
-from ._families import OPTIMIZER_ON_SERVER, WithServer
+from gossim.algorithms import (
+    Algorithm,
+    AnyCompression,
+    ErrorFeedback,
+    Message,
+    NoCompression,
+    Process,
+    Reply,
+    Server,
+    Worker,
+)
+from gossim.schema import Count, Timeout, broken_at
 
 
-@declare(Capability.FAST)
-class Rennala(WithErrorFeedback, WithServer):
+class Rennala(Algorithm):
     """Rennala SGD: a server averages the first B gradients computed at its current parameters, and discards stale ones.
 
         algorithm: {name: rennala, batch_gradients: 8}
@@ -45,14 +46,75 @@ class Rennala(WithErrorFeedback, WithServer):
     Source: Tyurin, Richtárik 2023, arXiv:2305.12387, algorithm 2.
     """
 
-    one_rate: ClassVar[str] = OPTIMIZER_ON_SERVER
+    family = "server"
+    waits_for = "the server"
+    servers = 1
+    uses_topology = False
+    one_rate = "runs the optimizer on its server"
+    one_start = "replaces the workers' parameters by those of its server"
+
     name: Literal["rennala"] = "rennala"
     batch_gradients: Count
     stop: bool = False
     restart_rule: Literal["new", "old"] = "new"
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
+    timeout_s: Timeout | None = None
+
+    def worker(self, w: Worker) -> Process:
+        if w.alone:
+            yield from self.without_server(w)
+        compress = w.compressor(self.compression, self.error_feedback, can_take_back=True)
+        while True:
+            yield from self.send_gradient(w, compress)
+
+    def send_gradient(self, w: Worker, compress: Any) -> Process:
+        """Send a gradient to the server, and continue from its reply. Use `yield from`."""
+        computing = w.compute_gradient(counts=False, wait=False)  # it counts when the server uses it
+        if self.stop and not (yield from w.compute_unless_newer(computing)):
+            return
+        asked = w.ask(w.server(), "add", compress((yield from computing)), self.timeout_s, version=w.version)
+        del computing
+        answer = yield asked
+        if answer and answer.note == "dropped":
+            compress.take_back()
+        w.adopt(answer)
+
+    def add(self, server: Server, message: Message, reply: Reply) -> None:
+        """Add a gradient to the batch unless it is stale, take a step if the batch is complete, and reply."""
+        batch = server.state(Batch)
+        is_fresh = message.version == server.version
+        if is_fresh:
+            batch.add(message)
+        else:
+            server.discard(message)
+        is_complete = len(batch.senders) == self.batch_gradients
+        if is_complete and self.restart_rule == "new":
+            batch.step()
+        server.answer(message.sender, reply, note=None if is_fresh else "dropped")
+        if is_complete and self.restart_rule == "old":
+            batch.step()
+        for worker in range(server.workers) if is_complete and self.stop else ():
+            if worker != message.sender:
+                server.send(worker)
+
+    def without_server(self, w: Worker) -> Process:
+        """Run a single worker, which collects the batches itself. Use `yield from`."""
+        cycle = self.batch_gradients + (self.restart_rule == "old")  # its gradients per update
+        mean = w.zeros()
+        while True:
+            gradient = yield from w.compute_gradient(counts=False)
+            place = (w.gradients - 1) % cycle + 1
+            if place <= self.batch_gradients:
+                mean += gradient / self.batch_gradients
+            if place == self.batch_gradients:
+                w.step(mean)
+                mean = w.zeros()
+                for _ in range(self.batch_gradients):
+                    w.count_step()
 
     @model_validator(mode="after")
-    def _stop_restarts_from_new(self) -> Rennala:
+    def _stop_restarts_from_new(self) -> Self:
         if self.stop and self.restart_rule == "old":
             raise broken_at(("restart_rule",), "old", "needs stop: false, because stop sends the new x to every worker")
         return self
@@ -63,51 +125,21 @@ class Rennala(WithErrorFeedback, WithServer):
     def discards_by_design(self) -> bool:
         return True
 
-    def worker(self, w: Worker) -> Process:
-        total = w.draft()
-        compress = Compressor(w, self, droppable=True)
-        cycle = self.batch_gradients + (self.restart_rule == "old")  # the gradients of a single worker per update
-        while True:
-            gradient = w.gradient()
-            if w.alone:
-                yield w.compute()
-                place = (w.gradients - 1) % cycle + 1
-                if place <= self.batch_gradients:
-                    w.combine(total, (1.0, total), (1 / self.batch_gradients, gradient))
-                if place == self.batch_gradients:
-                    w.step(w.draft(total))
-                    w.combine(total)
-                    for _ in range(self.batch_gradients - 1):
-                        w.count_step()
-            elif self.stop and not (yield from w.compute_unless_newer()):
-                pass
-            else:
-                if not self.stop:
-                    yield w.compute()
-                compress(gradient)
-                size_bytes = compress.size_bytes
-                asked = w.ask(w.server(), "add", [gradient], self.timeout_s, version=w.version, size_bytes=size_bytes)
-                answer = yield asked
-                if answer and answer.note == "dropped":
-                    compress.take_back()
-                w.adopt(answer)
-            w.give_back(gradient)
 
-    def add(self, server: Server, message: Message, reply: Reply) -> None:
-        """Buffer a gradient unless it is stale, take a step if the batch is complete, and reply."""
-        worker = message.sender
-        complete = False
-        fresh = message.version == server.version
-        if fresh:
-            server.collect(message)
-            complete = server.collected == self.batch_gradients
-        else:
-            server.discard(message)
-        if complete and self.restart_rule == "new":
-            server.step_along_collected()
-        server.answer(worker, reply, note=None if fresh else "dropped")
-        if complete and self.restart_rule == "old":
-            server.step_along_collected()
-        for other in server.known if complete and self.stop else ():
-            if other != worker:
-                server.send(other)
+class Batch:
+    """The sum of the gradients that the server has collected at its present x, and their senders."""
+
+    def __init__(self, server: Server):
+        self.server = server
+        self.total = server.zeros()
+        self.senders: list[int] = []
+
+    def add(self, message: Message) -> None:
+        self.total += message.vectors[0]
+        self.senders.append(message.sender)
+
+    def step(self) -> None:
+        """Take a step with the mean, and start a new batch."""
+        self.server.step(self.total / len(self.senders), senders=self.senders)
+        self.total = self.server.zeros()
+        self.senders = []

@@ -1,22 +1,24 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..schema.fields import Positive
-from ..settings import Settings
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.server import Server
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressor, WithErrorFeedback
-from ._families import OPTIMIZER_ON_SERVER, WithServer
+from gossim.algorithms import (
+    Algorithm,
+    AnyCompression,
+    ErrorFeedback,
+    Message,
+    NoCompression,
+    Process,
+    Reply,
+    Server,
+    Vector,
+    Worker,
+)
+from gossim.schema import Positive, Timeout
 
 
-@declare(Capability.FAST)
-class Ringleader(WithErrorFeedback, WithServer):
+class Ringleader(Algorithm):
     """Ringleader ASGD: asynchronous SGD that weights all workers equally regardless of speed, and discards no gradient.
 
         algorithm: {name: ringleader, gradient_scale: 0.125}
@@ -42,37 +44,36 @@ class Ringleader(WithErrorFeedback, WithServer):
     Source: Maranjyan, Richtárik 2025, arXiv:2509.22860, algorithm 1.
     """
 
-    all_up: ClassVar[bool] = True
-    one_rate: ClassVar[str] = OPTIMIZER_ON_SERVER
+    family = "server"
+    waits_for = "the server"
+    servers = 1
+    uses_topology = False
+    one_rate = "runs the optimizer on its server"
+    one_start = "replaces the workers' parameters by those of its server"
+    all_up = True
+    cannot_skip = "needs a gradient from every worker in each round"
+
     name: Literal["ringleader"] = "ringleader"
     gradient_scale: Positive = 1.0
-
-    def unfit(self, settings: Settings) -> str | None:
-        if settings.faults and settings.workers > 1:
-            return "needs a gradient from every worker in each round, so it does not work if workers fail"
-        return super().unfit(settings)
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
         if w.alone:
             yield from w.local_steps()
-        compress = Compressor(w, self)
+        compress = w.compressor(self.compression, self.error_feedback)
         while True:
-            gradient = w.gradient()
-            yield w.compute()
-            compress(gradient)
-            size_bytes = compress.size_bytes
-            answer = yield w.ask(
-                w.server(), "add", [gradient], self.timeout_s, version=w.version, size_bytes=size_bytes
-            )
-            w.give_back(gradient)
-            w.adopt(answer)
+            gradient = compress((yield from w.compute_gradient(counts=False)))  # it counts when the server uses it
+            asked = w.ask(w.server(), "add", gradient, self.timeout_s, version=w.version)
+            del gradient
+            w.adopt((yield asked))
 
     def add(self, server: Server, message: Message, reply: Reply) -> None:
         """Add a gradient to the server's table, take its sender's step if that is pending, and reply."""
         table = server.state(GradientTable)
         worker = message.sender
-        table.add(worker, message.row)
-        server.use_up(message)
+        table.add(worker, message.vectors[0])
         if worker in table.due:
             table.step(worker, self.gradient_scale)
             server.answer(worker, reply)
@@ -81,46 +82,45 @@ class Ringleader(WithErrorFeedback, WithServer):
 
 
 class GradientTable:
-    """The gradient tables of the current and the next round, which share one row per worker.
+    """The gradient tables of the current and the next round, which share one mean per worker.
 
     Attributes:
         due: The workers whose step in this round is pending.
         counts: The number of each worker's gradients since its last step.
-        stepping: The row with (1/M) Σ ḡ_m of the complete table.
-        filling: The corresponding row of the incomplete table.
+        stepping: (1/M) Σ ḡ_m of the complete table.
+        filling: The same of the incomplete table.
         unused: The senders of the gradients in `stepping` that no step has used yet.
     """
 
     def __init__(self, server: Server):
         self.server = server
-        self.means = [server.draft() for _ in server.known]
-        self.stepping = server.draft()
-        self.filling = server.draft()
+        self.means = [server.zeros()] * server.workers
+        self.stepping = server.zeros()
+        self.filling = server.zeros()
         self.due: set[int] = set()
         self.counts: Counter[int] = Counter()
         self.unused: list[int] = []
 
-    def add(self, worker: int, gradient: int) -> None:
+    def add(self, worker: int, gradient: Vector) -> None:
         """Add a gradient to the mean of a worker. If that completes the table, the steps of all workers become due."""
         self.counts[worker] += 1
-        share = 1 / self.counts[worker]
-        mean = self.means[worker]
-        workers = len(self.means)
-        total = self.stepping if worker in self.due else self.filling
-        self.server.combine(total, (1.0, total), (share / workers, gradient), (-share / workers, mean))
-        self.server.combine(mean, (1 - share, mean), (share, gradient))
+        change = (gradient - self.means[worker]) / self.counts[worker]
+        self.means[worker] += change
         if worker in self.due:
+            self.stepping += change / len(self.means)
             self.unused.append(worker)
-        elif not self.due and len(self.counts) == workers:
+            return
+        self.filling += change / len(self.means)
+        if not self.due and len(self.counts) == len(self.means):
             self.due = set(self.counts)
             self.unused = list(self.counts.elements())
-            self.stepping, self.filling = self.filling, self.stepping
-            self.server.combine(self.filling)
+            self.stepping = self.filling
+            self.filling = self.server.zeros()
 
     def step(self, worker: int, scale: float) -> None:
         """Take the server step for a worker, and reset its mean for the next round."""
-        self.server.step_along_row(self.stepping, scale, self.unused)
-        self.server.combine(self.means[worker])
+        self.server.step(self.stepping, scale, senders=self.unused)
+        self.means[worker] = self.server.zeros()
         self.unused = []
         self.due.remove(worker)
         del self.counts[worker]

@@ -1,20 +1,22 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Any, Literal
 
-from ..schema.fields import Count, Positive
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.server import Server
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressor, WithErrorFeedback
-from ._families import OPTIMIZER_ON_SERVER, WithServer
+from gossim.algorithms import (
+    Algorithm,
+    AnyCompression,
+    ErrorFeedback,
+    Message,
+    NoCompression,
+    Process,
+    Reply,
+    Server,
+    Worker,
+)
+from gossim.schema import Count, Positive, Timeout
 
 
-@declare(Capability.FAST)
-class Ringmaster(WithErrorFeedback, WithServer):
+class Ringmaster(Algorithm):
     """Ringmaster ASGD: asynchronous SGD in which the server discards gradients that are R = `delay_bound` or more steps
     old.
 
@@ -39,44 +41,51 @@ class Ringmaster(WithErrorFeedback, WithServer):
     Source: Maranjyan, Tyurin, Richtárik 2025, arXiv:2501.16168, algorithms 5 (`stop`) and 4.
     """
 
-    one_rate: ClassVar[str] = OPTIMIZER_ON_SERVER
+    family = "server"
+    waits_for = "the server"
+    servers = 1
+    uses_topology = False
+    one_rate = "runs the optimizer on its server"
+    one_start = "replaces the workers' parameters by those of its server"
+
     name: Literal["ringmaster"] = "ringmaster"
     delay_bound: Count
     stop: bool = True
     gradient_scale: Positive = 1.0
-
-    def discards_by_design(self) -> bool:
-        return True
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        compress = Compressor(w, self, droppable=True)
+        if w.alone:
+            yield from w.local_steps()
+        compress = w.compressor(self.compression, self.error_feedback, can_take_back=True)
         while True:
-            gradient = w.gradient()
-            if w.alone:
-                yield w.compute()
-                w.step(gradient)
-                continue
-            if not (yield from w.compute_unless_newer()):
-                w.give_back(gradient)
-                continue
-            compress(gradient)
-            size_bytes = compress.size_bytes
-            asked = w.ask(w.server(), "step", [gradient], self.timeout_s, version=w.version, size_bytes=size_bytes)
-            answer = yield asked
-            if answer and answer.note == "dropped":
-                compress.take_back()
-            w.give_back(gradient)
-            w.adopt(answer)
+            yield from self.send_gradient(w, compress)
+
+    def send_gradient(self, w: Worker, compress: Any) -> Process:
+        """Send a gradient to the server, and continue from its reply. Use `yield from`."""
+        computing = w.compute_gradient(counts=False, wait=False)  # it counts when the server uses it
+        if not (yield from w.compute_unless_newer(computing)):
+            return
+        asked = w.ask(w.server(), "step", compress((yield from computing)), self.timeout_s, version=w.version)
+        del computing
+        answer = yield asked
+        if answer and answer.note == "dropped":
+            compress.take_back()
+        w.adopt(answer)
 
     def step(self, server: Server, message: Message, reply: Reply) -> None:
         """Apply a gradient unless it is too stale, reply, and restart workers that have reached the delay bound."""
-        worker = message.sender
-        fresh = server.version - (message.version or 0) < self.delay_bound
-        if fresh:
-            server.step_along(message, self.gradient_scale)
+        is_fresh = server.version - (message.version or 0) < self.delay_bound
+        if is_fresh:
+            server.step(message.vectors[0], self.gradient_scale, senders=[message.sender])
         else:
             server.discard(message)
-        server.answer(worker, reply, note=None if fresh else "dropped")
-        for late in server.known if self.stop else ():
-            if server.staleness(late) >= self.delay_bound:
-                server.send(late)
+        server.answer(message.sender, reply, note=None if is_fresh else "dropped")
+        for worker in range(server.workers) if self.stop else ():
+            if server.staleness(worker) >= self.delay_bound:
+                server.send(worker)
+
+    def discards_by_design(self) -> bool:
+        return True

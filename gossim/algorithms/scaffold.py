@@ -1,23 +1,13 @@
 from __future__ import annotations
 
 from collections.abc import Generator
-from typing import Any, ClassVar, Literal
+from typing import Any, Literal
 
-from ..schema.fields import PositiveQuantity
-from ..schema.periods import Period
-from ..settings import Settings
-from ..sim.nodes.clients import Clients
-from ..sim.nodes.server import Server
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ..sim.vectors.values import Vector
-from ._base import Process
-from ._clients import SamplesClients
-from ._families import may_fail
+from gossim.algorithms import Algorithm, Process, Server, Settings, Vector, Worker
+from gossim.schema import Count, Period, PositiveQuantity, Timeout
 
 
-@declare(Capability.FAST)
-class Scaffold(SamplesClients):
+class Scaffold(Algorithm):
     """SCAFFOLD: federated averaging with control variates, which correct the drift of clients with non-IID data.
 
         algorithm: {name: scaffold, period: 10}
@@ -50,38 +40,32 @@ class Scaffold(SamplesClients):
     Source: Karimireddy et al. 2020, arXiv:1910.06378.
     """
 
-    family: ClassVar[str] = "local steps"
-    waits_for: ClassVar[str] = "the server, every few steps"
-    servers: ClassVar[int] = 1
-    uses_topology: ClassVar[bool] = False
-    counts_samples: ClassVar[bool] = True
-    own_epochs: ClassVar[bool] = True
-    one_start: ClassVar[str] = "replaces the workers' parameters by those of its server"
-    composite_messages: ClassVar[str] = "sends two vectors in each message"
+    family = "local steps"
+    waits_for = "the server, every few steps"
+    servers = 1
+    uses_topology = False
+    counts_samples = True
+    own_epochs = True
+    one_start = "replaces the workers' parameters by those of its server"
+    composite_messages = "sends two vectors in each message"
+
     name: Literal["scaffold"] = "scaffold"
     period: Period
     server_rate: PositiveQuantity = 1.0
-
-    def unfit(self, settings: Settings) -> str | None:
-        return self.unfit_sampling(settings) if settings.workers > 1 else None
-
-    def cautions(self, settings: Settings) -> list[str]:
-        if not may_fail(settings):
-            return []
-        effect = "the server's c keeps the last c_i of a failed client, which biases the others' steps"
-        return [f"{effect} for as long as it is down; local_sgd with clients_per_round keeps no such state"]
+    clients_per_round: Count | None = None
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
         if w.alone:
             yield from w.local_steps()
         own = w.zeros()
         while True:
-            own = yield from self.take_part(w, Clients.of(w), own)
+            own = yield from self.when_invited(w, own)
 
-    def take_part(self, w: Worker, clients: Clients, own: Vector) -> Generator[Any, Any, Vector]:
+    def when_invited(self, w: Worker, own: Vector) -> Generator[Any, Any, Vector]:
         """Train in one round, and return the new c_i, which is all that a client stores. Use `yield from`."""
-        model = yield from clients.download(w, self.period)
-        x, c = model.vectors
+        invitation = yield from w.invitation(self.period)
+        x, c = invitation.vectors
         w.x = x
         correction = c - own
         own = w.zeros()
@@ -89,17 +73,24 @@ class Scaffold(SamplesClients):
             gradient = yield from w.compute_gradient()
             w.step(gradient + correction)
             own += gradient / self.period
-        clients.upload(w, model, w.x - x, own)
+        invitation.reply(w.x - x, own)
         return own
 
-    def run_server(self, server: Server, clients: Clients) -> Process:
+    def serve(self, server: Server) -> Process:
         c = server.zeros()
         received: dict[int, Vector] = {}
         while True:
-            for weight, update in (yield from clients.round(server.version, server.x, c)):
-                change, own = update.vectors
-                share = clients.workers[update.sender].counts_for / server.workers
+            replies = yield from server.invite(self.clients_per_round, server.x, c, timeout_s=self.timeout_s)
+            for weight, reply in replies:
+                change, own = reply.vectors
+                share = server.counts_for(reply.sender) / server.workers
                 server.x += self.server_rate * weight * change
-                c += share * (own - received.get(update.sender, server.zeros()))
-                received[update.sender] = own
-            server.version += 1
+                c += share * (own - received.get(reply.sender, server.zeros()))
+                received[reply.sender] = own
+            replies.clear()
+
+    def cautions(self, settings: Settings) -> list[str]:
+        if settings.workers == 1 or not settings.faults:
+            return []
+        effect = "the server's c keeps the last c_i of a failed client, which biases the others' steps"
+        return [f"{effect} for as long as it is down; local_sgd with clients_per_round keeps no such state"]

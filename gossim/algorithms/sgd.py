@@ -1,13 +1,10 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Algorithm, Process
+from gossim.algorithms import Algorithm, Process, Worker
 
 
-@declare(Capability.FAST)
 class SGD(Algorithm):
     """Plain SGD without communication: x ← x − η ∇L(x). With one worker, it is the baseline for all other algorithms.
 
@@ -24,9 +21,10 @@ class SGD(Algorithm):
     Source: Robbins and Monro 1951 (doi:10.1214/aoms/1177729586).
     """
 
-    counts_samples: ClassVar[bool] = True
-    family: ClassVar[str] = "alone"
-    uses_topology: ClassVar[bool] = False
+    family = "alone"
+    counts_samples = True
+    uses_topology = False
+
     name: Literal["sgd"] = "sgd"
 
     def worker(self, w: Worker) -> Process:

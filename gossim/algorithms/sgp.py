@@ -1,18 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..cluster.topology import WeightUse
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, InRounds
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Worker
+from gossim.schema import Period, Timeout
 
 
-@declare(Capability.FAST)
-class SGP(BetweenExchanges, InRounds):
+class SGP(Algorithm):
     """Stochastic gradient push: D-PSGD with push-sum averaging, for directed and time-varying graphs.
 
         algorithm: {name: sgp}
@@ -39,23 +33,23 @@ class SGP(BetweenExchanges, InRounds):
     Source: Assran et al. 2019, arXiv:1811.10792, algorithm 1.
     """
 
-    weighted: ClassVar[bool] = True
-    counts_samples: ClassVar[bool] = True
-    waits_for: ClassVar[str] = "its in-neighbours"
-    uses_weights: ClassVar[WeightUse] = "push_sum"
-    name: Literal["sgp"] = "sgp"
+    family = "gossip"
+    waits_for = "its in-neighbours"
+    weighted = True
+    counts_samples = True
+    sends_parameters = True
+    uses_weights = "push_sum"
 
-    def unfit_topology(self, settings: Settings) -> str | None:
-        return None
+    name: Literal["sgp"] = "sgp"
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
         while True:
             for _ in range(self.local_steps):
-                gradient = w.gradient()
-                yield w.compute()
-                w.step(gradient, scale=w.counts_for / (w.workers * float(w.alpha)))
-            exchange.spread(w.neighbours(), w.round)
+                w.step((yield from w.compute_gradient()), scale=w.counts_for / (w.workers * float(w.alpha)))
+            w.spread(w.neighbours(), w.round, w.compress(w.x, self.compression))  # sends x with a share of α to each
             for message in (yield from w.gather(w.weights(), self.timeout_s)):
                 w.merge(message)
             w.round += 1

@@ -1,24 +1,25 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..cluster.topology.random_graphs import unfit_degree
-from ..cluster.topology.redrawn import regular_neighbours
-from ..schema.fields import Count
-from ..settings import Settings
-from ..sim.network.message import Message
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compression import FragmentFunction
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, InRounds
-from ._fragments import check_fragments, combine_by_fragment
+from gossim.algorithms import (
+    Algorithm,
+    Fragment,
+    NoCompression,
+    Process,
+    Quantization,
+    RedrawnRegular,
+    Settings,
+    Topology,
+    Worker,
+    check_fragments,
+    unfit_degree,
+)
+from gossim.schema import Count, Period, Timeout
 
 
-@declare(Capability.FAST)
-class Shatter(BetweenExchanges, InRounds):
+class Shatter(Algorithm):
     """Shatter: a worker splits its parameters into k fragments, and sends each to different random peers in every
     round.
 
@@ -48,55 +49,56 @@ class Shatter(BetweenExchanges, InRounds):
     Source: Biswas et al. 2024, arXiv:2404.09536.
     """
 
-    uses_topology: ClassVar[bool] = False
+    family = "gossip"
+    waits_for = "its neighbours"
+    sends_parameters = True
+    uses_topology = False
+
     name: Literal["shatter"] = "shatter"
     virtual_nodes: Count = 2
     degree: Count = 4
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
-    def unfit_topology(self, settings: Settings) -> str | None:
-        return unfit_degree(settings.workers * self.virtual_nodes, self.degree, "virtual nodes")
+    def worker(self, w: Worker) -> Process:
+        if w.alone:
+            yield from w.local_steps()
+        graphs = RedrawnRegular(degree=self.degree).build(w.workers * self.virtual_nodes, w.seed)
+        while True:
+            yield from w.local_steps(self.local_steps)
+            yield from self.exchange(w, self.copies_by_receiver(w, graphs))
+            w.round += 1
+
+    def copies_by_receiver(self, w: Worker, graphs: Topology) -> dict[int, Counter[int]]:
+        """Return for each receiver of this round how many copies of each fragment it gets from `w`."""
+        parts = self.virtual_nodes
+        links: dict[int, Counter[int]] = defaultdict(Counter)
+        for number in range(parts):
+            for node in graphs.neighbours(w.index * parts + number, w.round):
+                links[node // parts][number] += 1
+        return links
+
+    def exchange(self, w: Worker, links: dict[int, Counter[int]]) -> Process:
+        """Send the fragments along these links, and average each with its received copies. Use `yield from`."""
+        fragments = [Fragment(number, self.virtual_nodes) for number in range(self.virtual_nodes)]
+        to_self = links.pop(w.index, Counter())
+        sent = w.compress(w.x, self.compression)
+        for peer, copies in links.items():  # the receiver reads only the fragments in the note
+            size_bytes = sum(self.compression.sent_bytes(w, fragments[number]) for number in copies.elements())
+            w.send(peer, sent, size_bytes=size_bytes, note=copies, round=w.round)
+        mixed = yield from w.mix(self.timeout_s, dict.fromkeys(links, 1.0))
+        for number, fragment in enumerate(fragments):
+            received = [message.vectors[0] for _, message in mixed for _ in range(message.note[number])]
+            change = sum(received, -len(received) * sent) / (1 + to_self[number] + len(received))
+            w.x += w.compress(change, part=fragment)
+
+    def unfit(self, settings: Settings) -> str | None:
+        nodes = settings.workers * self.virtual_nodes
+        return unfit_degree(nodes, self.degree, "virtual nodes") if settings.workers > 1 else None
 
     def check_size(self, settings: Settings, size_bytes: int) -> None:
         check_fragments("virtual_nodes", self.virtual_nodes, settings, size_bytes)
 
     def peers_each(self, settings: Settings) -> float:
         return min(settings.workers - 1, self.virtual_nodes * self.degree)
-
-    def worker(self, w: Worker) -> Process:
-        if w.alone:
-            yield from w.local_steps()
-        exchange = ParameterExchange(w, self)
-        parts = self.virtual_nodes
-        sizes = [self.compression.sent_bytes(w, FragmentFunction(number, parts)) for number in range(parts)]
-        while True:
-            yield from w.local_steps(self.local_steps)
-            (sent,) = exchange.sent(w.row)
-            links = self._copies_by_receiver(w)
-            to_self = links.pop(w.index, Counter())
-            for peer, copies in links.items():
-                # The full vector is passed, but the receiver reads only the fragments in the note.
-                size_bytes = sum(sizes[number] for number in copies.elements())
-                w.post(w.pack(peer, sent, round=w.round, note=copies), size_bytes)
-            mixed = yield from w.mix(self.timeout_s, dict.fromkeys(links, 1.0))
-            received = [message for _, message in mixed]
-            means = {number: _mean_terms(w.row, sent, number, to_self[number], received) for number in range(parts)}
-            combine_by_fragment(w, w.row, parts, means)
-            w.use_up_all(mixed)
-            w.round += 1
-
-    def _copies_by_receiver(self, w: Worker) -> dict[int, Counter[int]]:
-        """Return for each receiver of this round how many copies of each fragment it gets from `w`."""
-        parts = self.virtual_nodes
-        neighbours = regular_neighbours(w.workers * parts, self.degree, w.context.seed, w.round)
-        links: dict[int, Counter[int]] = defaultdict(Counter)
-        for number in range(parts):
-            for node in neighbours[w.index * parts + number]:
-                links[node // parts][number] += 1
-        return links
-
-
-def _mean_terms(row: int, sent: int, number: int, to_self: int, received: list[Message]) -> list[tuple[float, int]]:
-    """Return the (weight, row) terms of a fragment's mean. The worker sent `to_self` copies to itself."""
-    copies = [message.row for message in received for _ in range(message.note[number])]
-    share = 1 / (1 + to_self + len(copies))
-    return [(1.0, row), (-share * len(copies), sent), *((share, copy) for copy in copies)]

@@ -1,19 +1,12 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..schema.fields import Fraction01, Positive
-from ..schema.periods import Rounds
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._exchange import ParameterExchange
-from ._families import InRounds, WithCollective, WithGlobalAverage
+from gossim.algorithms import Algorithm, AnyCollective, NoCompression, Process, Quantization, RingCollective, Worker
+from gossim.schema import Fraction01, Period, Positive, Rounds, Timeout
 
 
-@declare(Capability.FAST)
-class SlowMo(WithGlobalAverage):
+class SlowMo(Algorithm):
     """SlowMo: τ steps of a base algorithm, then a global average with a slow outer momentum.
 
         algorithm: {name: slowmo, period: 10, slow_momentum: 0.5}
@@ -41,38 +34,37 @@ class SlowMo(WithGlobalAverage):
     Source: Wang, Tantia, Ballas, Rabbat 2019, arXiv:1910.00643, algorithm 1.
     """
 
-    family: ClassVar[str] = "local steps"
-    waits_for: ClassVar[str] = "its neighbours; all workers every few steps"
+    family = "local steps"
+    waits_for = "its neighbours; all workers every few steps"
+    sends_parameters = True
+
     name: Literal["slowmo"] = "slowmo"
     period: Rounds
     slow_rate: Positive = 1.0
     slow_momentum: Fraction01 = 0.7
     base: Literal["dpsgd", "local_sgd"] = "dpsgd"
-
-    def unfit(self, settings: Settings) -> str | None:
-        return WithCollective.unfit(self, settings) or (
-            InRounds.unfit(self, settings) if self.base == "dpsgd" else None
-        )
-
-    def sends_along_topology(self) -> bool:
-        return self.base == "dpsgd" and self.period != 1
+    local_steps: Period = 1
+    collective: AnyCollective = RingCollective()
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
-        group = w.allreduce(self.averaging, timeout_s=self.timeout_s)
+        group = yield from w.group(self.collective, timeout_s=self.timeout_s, compression=self.compression)
         anchor = w.x
         velocity = w.zeros()
         while True:
-            round_ = group.enter(w)
-            yield from w.local_steps(self.local_steps - 1)
-            w.step((yield from w.compute_gradient()))
+            group.enter()
+            yield from w.local_steps(self.local_steps)
             if (w.round + 1) % self.period == 0:
-                mean = yield group.arrive(round_, w, exchange.brought(), size_bytes=exchange.size_bytes)
-                w.take(mean)
+                w.x = yield from w.all_mean(w.x, group=group)
                 velocity = self.slow_momentum * velocity + anchor - w.x
                 anchor -= self.slow_rate * velocity
                 w.x = anchor
+                w.round += 1
             elif self.base == "dpsgd":
-                exchange.tell(w.row)
-                yield from exchange.mix_in(self.timeout_s)
-            w.round += 1
+                w.x = yield from w.gossip(w.x, compression=self.compression, skip_after_s=self.timeout_s)
+            else:
+                w.round += 1
+
+    def sends_along_topology(self) -> bool:
+        return self.base == "dpsgd" and self.period != 1

@@ -1,19 +1,23 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..rng import Purpose, key
-from ..schema.fields import SomeProbability
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compression import RandomK, RandomKFunction
-from ._families import WithCollective
+from gossim.algorithms import (
+    COMPRESSIONS,
+    Algorithm,
+    AnyCollective,
+    NoCompression,
+    Process,
+    Quantization,
+    RingCollective,
+    Settings,
+    Worker,
+    random_part,
+)
+from gossim.schema import SomeProbability, Timeout
 
 
-@declare(Capability.FAST)
-class SPARTA(WithCollective):
+class SPARTA(Algorithm):
     """SPARTA: after every step, all workers average a small random subset of their parameters.
 
         algorithm: {name: sparta, fraction: 0.05}
@@ -34,26 +38,25 @@ class SPARTA(WithCollective):
     Source: the public code of exo-explore/gym.
     """
 
-    family: ClassVar[str] = "local steps"
-    sends_parameters: ClassVar[bool] = True
-    composite_messages: ClassVar[str] = "sends only some coordinates"
+    family = "local steps"
+    waits_for = "all workers"
+    uses_topology = False
+    sends_parameters = True
+    composite_messages = "sends only some coordinates"
+
     name: Literal["sparta"] = "sparta"
     fraction: SomeProbability = 0.005
-
-    def check_size(self, settings: Settings, size_bytes: int) -> None:
-        super().check_size(settings, RandomK(fraction=self.fraction).size_bytes(size_bytes, settings.number_bits))
+    collective: AnyCollective = RingCollective()
+    compression: Quantization = NoCompression()
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        group = w.allreduce(self.averaging, timeout_s=self.timeout_s)
-        seed = key(w.context.seed, Purpose.COMPRESSION, w.workers)  # shared stream; 0 to M − 1 are per worker
+        group = yield from w.group(self.collective, timeout_s=self.timeout_s, compression=self.compression)
         while True:
-            round_ = group.enter(w)
+            number = group.enter()
             yield from w.local_steps(1)
-            part = RandomKFunction(self.fraction, seed, round_.number)
-            sent = w.draft(w.row)
-            w.apply(sent, part, (sent,))
-            self.compression.compress(w, sent, part)
-            mean = yield group.arrive(round_, w, w.draft(sent), size_bytes=self.compression.sent_bytes(w, part))
-            w.combine(w.row, (1.0, w.row), (1.0, mean), (-1.0, sent))
-            w.drop(mean)
-            w.drop(sent)
+            w.x = yield from w.all_mean(w.x, group=group, part=random_part(w, self.fraction, number), keeps_rest=True)
+
+    def check_size(self, settings: Settings, size_bytes: int) -> None:
+        subset = COMPRESSIONS["random_k"].model_validate({"fraction": self.fraction})
+        super().check_size(settings, subset.size_bytes(size_bytes, settings.number_bits))

@@ -1,21 +1,23 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..schema.fields import Index, Positive
-from ..settings import Settings
-from ..sim.network.message import Message
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.server import Server
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressor, WithErrorFeedback
-from ._families import OPTIMIZER_ON_SERVER, WithServer
+from gossim.algorithms import (
+    Algorithm,
+    AnyCompression,
+    ErrorFeedback,
+    Message,
+    NoCompression,
+    Process,
+    Reply,
+    Server,
+    Settings,
+    Worker,
+)
+from gossim.schema import Index, Positive, Timeout
 
 
-@declare(Capability.FAST)
-class SSP(WithErrorFeedback, WithServer):
+class SSP(Algorithm):
     """Stale synchronous parallel: Downpour SGD in which no worker gets more than `staleness` gradients ahead of the
     slowest.
 
@@ -39,36 +41,39 @@ class SSP(WithErrorFeedback, WithServer):
     Source: Ho et al. 2013, "More effective distributed ML via a stale synchronous parallel parameter server".
     """
 
-    waits_for: ClassVar[str] = "the server and the slowest worker"
-    all_messages: ClassVar[bool] = True
-    one_rate: ClassVar[str] = OPTIMIZER_ON_SERVER
+    family = "server"
+    waits_for = "the server and the slowest worker"
+    servers = 1
+    uses_topology = False
+    one_rate = "runs the optimizer on its server"
+    one_start = "replaces the workers' parameters by those of its server"
+    all_messages = True
+    cannot_skip = "counts each gradient of each worker"
+
     name: Literal["ssp"] = "ssp"
     staleness: Index | None
     gradient_scale: Positive = 1.0
-
-    def unfit(self, settings: Settings) -> str | None:
-        if settings.loses_messages:
-            return "counts each gradient of each worker: if messages can be lost, network.resend must be true"
-        return super().unfit(settings)
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
+    timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        compress = Compressor(w, self)
+        if w.alone:
+            yield from w.local_steps()
+        compress = w.compressor(self.compression, self.error_feedback)
         while True:
-            gradient = w.gradient()
-            yield w.compute()
-            if w.alone:
-                w.step(gradient)
-                continue
-            compress(gradient)
-            answer = yield w.ask(w.server(), "step", [gradient], size_bytes=compress.size_bytes)
-            w.give_back(gradient)
-            w.accept(answer)  # follows any late replies to requests from before a failure
+            asked = w.ask(w.server(), "step", compress((yield from w.compute_gradient(counts=False))))
+            w.accept((yield asked))  # follows any late replies to requests from before a failure
 
     def step(self, server: Server, message: Message, reply: Reply) -> None:
         """Apply a gradient on the server, and reply with x̃ when no worker is too far behind."""
-        worker = message.sender
-        server.step_along(message, self.gradient_scale)
+        server.step(message.vectors[0], self.gradient_scale, senders=[message.sender])
         if self.staleness is None:
-            server.answer(worker, reply)
+            server.answer(message.sender, reply)
         else:
-            server.answer_within(self.staleness, worker, reply, self.timeout_s)
+            server.answer_within(self.staleness, message.sender, reply, self.timeout_s)
+
+    def unfit(self, settings: Settings) -> str | None:
+        if settings.faults and settings.workers > 1 and self.timeout_s is None:
+            return "must have a timeout_s if workers can fail: the server would wait for the gradients of a failed one"
+        return None

@@ -1,20 +1,22 @@
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import Literal
 
-from ..cluster.topology import WeightUse
-from ..settings import Settings
-from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
-from ._base import Process
-from ._compressing import Compressing
-from ._exchange import ParameterExchange
-from ._families import BetweenExchanges, stored_copy_cautions, unfit_to_store_copies
-from ._overload import overload_cautions
+from gossim.algorithms import (
+    Algorithm,
+    NoCompression,
+    Process,
+    Quantization,
+    Settings,
+    Vector,
+    Worker,
+    overload_cautions,
+    stored_copy_cautions,
+)
+from gossim.schema import Period
 
 
-@declare(Capability.FAST)
-class SWIFT(BetweenExchanges, Compressing):
+class SWIFT(Algorithm):
     """SWIFT: wait-free gossip in which a worker averages with the latest parameters received from each neighbour.
 
         algorithm: {name: swift}
@@ -44,50 +46,47 @@ class SWIFT(BetweenExchanges, Compressing):
     Source: Bornstein et al. 2022, arXiv:2210.14026.
     """
 
-    family: ClassVar[str] = "gossip"
-    sends_parameters: ClassVar[bool] = True
-    static: ClassVar[bool] = True
-    uses_weights: ClassVar[WeightUse] = "average"
+    family = "gossip"
+    sends_parameters = True
+    static = True
+
     name: Literal["swift"] = "swift"
     order: Literal["gradient_first", "send_first"] = "gradient_first"
+    local_steps: Period = 1
+    compression: Quantization = NoCompression()
 
-    def unfit(self, settings: Settings) -> str | None:
-        return unfit_to_store_copies(settings)
+    def worker(self, w: Worker) -> Process:
+        copies = dict.fromkeys(w.weights(), w.x)
+        sent_at = dict.fromkeys(copies, -1)
+        while True:
+            yield from w.local_steps(self.local_steps - 1)
+            yield from self.averaging_step(w, copies, sent_at)
+
+    def averaging_step(self, w: Worker, copies: dict[int, Vector], sent_at: dict[int, int]) -> Process:
+        """Send x, update the copies x̂_j and their times, and take a step that averages with them. Use `yield from`."""
+        if self.order == "send_first":
+            sent = self.broadcast(w)
+        gradient = yield from w.compute_gradient(counts=False)
+        if self.order == "gradient_first":
+            sent = self.broadcast(w)
+        for message in reversed(w.receive()):
+            if message.sent > sent_at[message.sender]:  # messages may overtake each other
+                sent_at[message.sender] = message.sent
+                copies[message.sender] = message.vectors[0]
+        weights = w.weights()
+        w.x = sum((weights[peer] * copies[peer] for peer in weights), w.x - sum(weights.values()) * sent)
+        w.step(gradient)
+        w.count_step()
+
+    def broadcast(self, w: Worker) -> Vector:
+        """Send x, or its quantized copy, to all neighbours, and return it."""
+        sent = w.compress(w.x, self.compression)
+        for peer in w.neighbours():
+            w.send(peer, sent)
+        return sent
 
     def cautions(self, settings: Settings) -> list[str]:
-        overload = overload_cautions(self, settings, self.peers_each(settings))
-        return [*super().cautions(settings), *stored_copy_cautions(settings), *overload]
+        return [*stored_copy_cautions(settings), *overload_cautions(self, settings, self.peers_each(settings))]
 
     def peers_each(self, settings: Settings) -> float:
         return settings.topology.mean_degree(settings.workers)
-
-    def worker(self, w: Worker) -> Process:
-        exchange = ParameterExchange(w, self)
-        weights = w.weights()
-        received = {peer: w.draft(w.row) for peer in weights}
-        sent_at = dict.fromkeys(weights, -1)
-        peer_terms = [(weights[peer], row) for peer, row in received.items()]
-        total = sum(weights.values())
-        while True:
-            yield from w.local_steps(self.local_steps - 1)
-            if self.order == "send_first":
-                sent = _broadcast(w, exchange)
-            gradient = w.gradient()
-            yield w.compute()
-            if self.order == "gradient_first":
-                sent = _broadcast(w, exchange)
-            for message in reversed(w.receive()):
-                if message.sent > sent_at[message.sender]:  # messages may overtake each other
-                    sent_at[message.sender] = message.sent
-                    w.combine(received[message.sender], (1.0, message.row))
-                w.use_up(message)
-            w.combine(w.row, (1.0, w.row), (-total, sent), *peer_terms)
-            w.step(gradient)
-
-
-def _broadcast(w: Worker, exchange: ParameterExchange) -> int:
-    """Send x, or its quantized copy, to all neighbours, and return that row."""
-    (sent,) = exchange.sent(w.row)
-    for peer in w.neighbours():
-        w.post(w.pack(peer, sent), exchange.size_bytes)
-    return sent

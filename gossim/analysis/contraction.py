@@ -5,7 +5,6 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
-from ..algorithms import BetweenExchanges
 from ..cluster.topology.exponential import OnePeerExponential
 from ..cluster.topology.mixing import push_sum
 from ..cluster.topology.spectral import DENSE, second_modulus
@@ -89,4 +88,5 @@ def rounding_floor(arm: Arm, spread: np.ndarray) -> float:
 
 
 def _local_steps(arm: Arm) -> int:
-    return arm.algorithm.local_steps if isinstance(arm.algorithm, BetweenExchanges) else 1
+    steps = getattr(arm.algorithm, "local_steps", 1)
+    return steps if isinstance(steps, int) else 1

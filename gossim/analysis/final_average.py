@@ -14,9 +14,8 @@ from typing import Any, NamedTuple
 import pandas as pd
 from pydantic import BaseModel
 
-from ..algorithms import Capability, capabilities_of
+from ..algorithms._base import averages_every_gradient
 from ..algorithms._by_path import Unimported
-from ..algorithms._inspection import methods_used
 from ..algorithms.sgd import SGD
 from ..cluster.collectives.base import Collective
 from ..cluster.collectives.standard import Direct, Rabenseifner, RingCollective, Tree
@@ -33,6 +32,7 @@ from ..settings import AGREEMENT, Until
 from ..sim.collectives.timing import CollectiveRun
 from ..sim.state.accounting import accounting_totals
 from ..sim.state.context import Context
+from ..sim.state.inspection import methods_used
 from ..units import PER_SECOND, ticks
 
 MAX_ALL_PAIRS = 64
@@ -149,7 +149,7 @@ def _is_held(arm: Arm, measure: str, probe: Mapping[str, Any]) -> bool:
         return True
     if measure.startswith(("own_", "worst_")) or measure in AGREEMENT:
         return True
-    if Capability.AVERAGES_EVERY_GRADIENT in capabilities_of(arm.algorithm):
+    if averages_every_gradient(arm.algorithm, arm):
         return True
     if "output" in methods_used(type(arm.algorithm)):
         return True

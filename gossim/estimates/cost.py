@@ -9,7 +9,7 @@ import math
 import statistics
 from typing import NamedTuple
 
-from ..algorithms import Capability, capabilities_of
+from ..algorithms._base import averages_every_gradient, waits_for_others
 from ..cluster.compute.replay import Replay
 from ..cluster.compute.stragglers import Straggler
 from ..cluster.compute.work_time import WorkTime
@@ -170,7 +170,7 @@ def run_length(arm: Arm, size_bytes: float) -> tuple[float, float]:
 
 def _waiting_s(arm: Arm, size_bytes: float) -> float:
     """Return the time of one message if workers wait for their peers, and otherwise 0."""
-    if arm.network is None or arm.workers == 1 or arm.algorithm.waits_for == "nobody":
+    if arm.network is None or arm.workers == 1 or not waits_for_others(arm.algorithm, arm):
         return 0.0
     latency_s = arm.network.latency_s
     bytes_per_s = arm.network.bandwidth_bytes_per_s
@@ -265,7 +265,7 @@ def _footprint(arm: Arm) -> Footprint:
 def large_rows(arm: Arm, peers: float) -> float:
     """Estimate how many distinct rows `execute.large_rows` stores at its peak."""
     state = 1 + (arm.optimizer.state_vectors if arm.optimizer else 0)
-    if Capability.AVERAGES_EVERY_GRADIENT in capabilities_of(arm.algorithm):  # the workers share their state
+    if averages_every_gradient(arm.algorithm, arm):  # the workers share their state
         rows = arm.workers + 2.0 * state
     else:  # each also has a gradient, and may have sent parameters that it has since changed
         rows = arm.nodes * (state + (1.5 if peers else 1.0))

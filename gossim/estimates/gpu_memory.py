@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from ..algorithms import Capability, capabilities_of
+from ..algorithms._base import averages_every_gradient
 from ..problems.models._base import LARGE_ROW_BYTES
 from ..process.call_cache import call_cache
 from ..program import INITIAL_ROW, Combine, Probe
@@ -65,7 +65,7 @@ def gpu_memory(arm: Arm, dim: int | None, total_bytes: float) -> Amounts:
 
 def _distinct_rows(arm: Arm, peers: float, held: int) -> float:
     """Estimate the rows of a large model, of which equal ones are stored only once."""
-    if Capability.AVERAGES_EVERY_GRADIENT in capabilities_of(arm.algorithm):
+    if averages_every_gradient(arm.algorithm, arm):
         return large_rows(arm, peers)
     return max(large_rows(arm, peers), held + SHARED_ROWS)
 

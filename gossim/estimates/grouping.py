@@ -11,11 +11,11 @@ from collections.abc import Hashable, Iterator, Sequence
 from typing import NamedTuple, TypeVar
 
 from ..algorithms import Capability, capabilities_of
-from ..algorithms._inspection import methods_used
 from ..problems.models._base import LARGE_ROW_BYTES
 from ..process.call_cache import call_cache
 from ..scenario.arm import Arm
 from ..scenario.derived import parameter_bytes
+from ..sim.state.inspection import methods_used
 from .cost import cost
 
 Run = TypeVar("Run")

@@ -147,9 +147,7 @@ def _call(function: MapFunction, arguments: list[torch.Tensor]) -> torch.Tensor:
 
 
 def selected_gradients(problem: Problem, functions: Sequence[GradientFunction], x: torch.Tensor) -> torch.Tensor:
-    with torch.inference_mode(False):
-        pairs = zip(functions, x, strict=True)
-        return torch.stack([problem.selected_gradient(row.clone(), *function) for function, row in pairs])
+    return problem.selected_gradients(x, functions)
 
 
 def selected_losses(problem: Problem, functions: Sequence[LossFunction], x: torch.Tensor) -> torch.Tensor:

@@ -15,7 +15,6 @@ import torch
 from torch import nn
 
 from ..algorithms._aggregation import ClippedMeanFunction, TrimmedMeanFunction
-from ..algorithms._averages import NormFunction, ProductFunction, UnitFunction
 from ..algorithms._blocks import BlockTopKFunction, CosineFunction, InverseCosineFunction, NonzeroFunction, Tiling
 from ..algorithms._compression import (
     FragmentFunction,
@@ -209,20 +208,6 @@ def fragment(functions: Sequence[FragmentFunction], v: torch.Tensor) -> torch.Te
     return kept
 
 
-def unit(functions: Sequence[UnitFunction], v: torch.Tensor) -> torch.Tensor:
-    norms = torch.linalg.vector_norm(v, dim=1, keepdim=True)
-    (roundings,) = columns(functions, v)
-    return torch.where(norms > roundings * torch.finfo(v.dtype).eps, v / norms, 0)
-
-
-def norm(functions: Sequence[NormFunction], v: torch.Tensor) -> torch.Tensor:
-    return torch.linalg.vector_norm(v, dim=1, keepdim=True).expand_as(v)
-
-
-def product(functions: Sequence[ProductFunction], u: torch.Tensor, v: torch.Tensor) -> torch.Tensor:
-    return u * v
-
-
 def nonzero(functions: Sequence[NonzeroFunction], v: torch.Tensor) -> torch.Tensor:
     return (v != 0).to(v.dtype)
 
@@ -249,9 +234,6 @@ FUNCTIONS: dict[type, Callable[..., torch.Tensor]] = {
     PowerStepFunction: power_step,
     ProjectionFunction: projection,
     FragmentFunction: fragment,
-    UnitFunction: unit,
-    NormFunction: norm,
-    ProductFunction: product,
     NonzeroFunction: nonzero,
     CosineFunction: cosine,
     BlockTopKFunction: block_top_k,

@@ -6,6 +6,7 @@ whenever the category changes, so that times are attributed correctly. This make
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
@@ -61,9 +62,9 @@ class TimedGradients(Problem):
         with self.watch.share("gradients"):
             self.problem.descend(x, workers, steps, keep, rate)
 
-    def selected_gradient(self, x: torch.Tensor, worker: int, selection: Selection) -> torch.Tensor:
+    def selected_gradients(self, x: torch.Tensor, selections: Sequence[tuple[int, Selection]]) -> torch.Tensor:
         with self.watch.share("gradients"):
-            return self.problem.selected_gradient(x, worker, selection)
+            return self.problem.selected_gradients(x, selections)
 
     def selected_loss(self, x: torch.Tensor, worker: int, selection: Selection) -> float:
         with self.watch.share("gradients"):

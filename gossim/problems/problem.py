@@ -97,6 +97,12 @@ class Problem(ABC):
         """Return the gradient of `selected_loss`, `(dim,)`, for all of a worker's samples or for some indices."""
         raise RunError("this problem has only the gradients of minibatches")
 
+    def selected_gradients(self, x: torch.Tensor, selections: Sequence[tuple[int, Selection]]) -> torch.Tensor:
+        """Return the `selected_gradient` at each row of `x`, for pairs `(worker, selection)`."""
+        with torch.inference_mode(False):
+            pairs = zip(x, selections, strict=True)
+            return torch.stack([self.selected_gradient(row.clone(), *selected) for row, selected in pairs])
+
     def selected_loss(self, x: torch.Tensor, worker: int, selection: Selection) -> float:
         """Return the mean loss at `x` on some of a worker's samples, evaluated as at a probe."""
         raise RunError("w.loss: this problem has no loss")

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from typing import Any
+from collections.abc import Iterable, Sequence
+from typing import Any, Protocol
 
 from ..errors import AlgorithmError
 from .operations import INITIAL_ROW, Apply, Combine, Grad, LocalSteps, Op, Probe, Row
@@ -22,6 +22,16 @@ _new = tuple.__new__  # constructs a NamedTuple in half the usual time
 
 class RowError(RuntimeError):
     """A row was used after it was freed, or read before it was written. This is a bug in an algorithm."""
+
+
+class PlannedRow(Protocol):
+    """Local steps on a row that are planned, and not all emitted yet."""
+
+    def settle(self) -> None:
+        """Emit the steps that are due, because the row is about to be read."""
+
+    def give_up_row(self) -> None:
+        """Emit everything that depends on the row's present value, because it is about to be written."""
 
 
 class Rows:
@@ -114,7 +124,7 @@ class Program:
         self.rows = Rows() if rows is None else rows
         self.ops: list[Op] = []
         self.gradients = 0
-        self.behind: dict[int, Callable[[], None]] = {}  # for each row with planned steps: emits those that are due
+        self.behind: dict[int, PlannedRow] = {}
         self.probed = self._rows_per_probe = 0  # rows copied by all probes of this window, and by the last probe
         self.rows.wrote(self.rows.allocate())  # the initial row
 
@@ -198,12 +208,12 @@ class Program:
 
     def _read(self, row: int) -> None:
         if row in self.behind:
-            self.behind[row]()
+            self.behind[row].settle()
         self.rows.require_readable(row)
 
     def _write(self, row: int) -> None:
         if row in self.behind:
-            raise RowError(f"row {row} was written while its worker takes local steps: take the steps one at a time")
+            self.behind[row].give_up_row()
         self.rows.wrote(row)
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import ClassVar
 
 from ..algorithms import Algorithm, Message, Process, Reply, Worker
-from ..algorithms._families import unfit_in_pairs
 from ..settings import Settings
 
 
@@ -28,7 +27,9 @@ class PairsInCycles(Algorithm):
             return "needs cycles of equal length: a constant compute.time_s, and no stragglers"
         if settings.faults or (settings.network and settings.network.loss):
             return "cannot handle faults or lost messages; use adpsgd with a timeout_s"
-        return unfit_in_pairs(settings, None)
+        if settings.faults or settings.loses_messages or settings.topology.is_directed:
+            return "needs an undirected graph without failures or lost messages, because a pair waits for each other"
+        return None
 
     def worker(self, w: Worker) -> Process:
         cycle_s = w.context.settings.compute.time_s

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
+from ..algorithms._rules import compressions
 from ..algorithms.dynamic_averaging import DynamicAveraging
 from ..cluster.collectives.base import Link
 
@@ -59,7 +60,7 @@ def summed_deviation(probes: pd.DataFrame, arm: Arm) -> np.ndarray:
 def dynamic_averages(probes: pd.DataFrame, arm: Arm) -> np.ndarray:
     """Return the number of averages of `dynamic_averaging`: its all-reduces, less the one in each step."""
     algorithm = arm.algorithm
-    if not isinstance(algorithm, DynamicAveraging) or algorithm.compresses or arm.workers == 1 or arm.faults:
+    if not isinstance(algorithm, DynamicAveraging) or compressions(algorithm) or arm.workers == 1 or arm.faults:
         return np.full(len(probes), math.nan)
     messages = algorithm.collective.multi_worker_cost(arm.workers, 1, Link(0.0, 0.0, 0.0)).messages
     return column("messages_sent")(probes, arm) / messages - steps(probes, arm)

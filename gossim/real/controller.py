@@ -7,11 +7,12 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from functools import partial
+from functools import cached_property, partial
 from itertools import count
 from typing import Any
 
-from ..algorithms import Capability, WithCollective
+from ..algorithms import Capability
+from ..algorithms._base import averages_every_gradient, groups_of
 from ..cluster.faults import Crash
 from ..errors import ProcessLost, RunError
 from ..program import Probe, expanded
@@ -161,21 +162,25 @@ class Controller:
         continues = isinstance(event, OneStep) and (only_sends or not event.is_last)
         return SpeculativeStep(step, worker.listens) if continues else SpeculativeStep()
 
+    @cached_property
+    def _sums_every_gradient(self) -> bool:
+        groups = groups_of(self.arm.algorithm, self.arm)
+        are_sums = not any(each.compresses or each.is_robust or each.goes_on_without(self.arm) for each in groups)
+        return bool(groups) and are_sums and averages_every_gradient(self.arm.algorithm, self.arm)
+
     def _averages_ahead(self) -> bool:
         """Return whether every gradient is certain to be averaged, unchanged, with those of all other workers."""
         arm = self.arm
-        algorithm = self.arm.algorithm
         context = self.world.context
-        return (
-            Capability.AVERAGES_EVERY_GRADIENT in context.capabilities
-            and isinstance(algorithm, WithCollective)
-            and algorithm.sums
-            and not (algorithm.goes_on_without(arm) or arm.byzantine or arm.restart)
+        context.averages_ahead = (
+            self._sums_every_gradient
+            and not (arm.byzantine or arm.restart)
             and arm.workers > 1
             and not self.world.workers[0].modifies_gradients
             and not context.counts_for
             and context.message_bytes >= self.journal.like.nbytes
         )
+        return context.averages_ahead
 
     def carry(self, transfer: Transfer, arrive: Callable[[], Any]) -> None:
         link = (transfer.sender, transfer.receiver)
@@ -320,12 +325,12 @@ class Controller:
         if (
             node >= arm.workers
             or len(self.lost) + 1 == arm.workers
-            or isinstance(arm.algorithm, WithCollective)
+            or groups_of(arm.algorithm, arm)
             or self._allreduce_in_progress()
         ):
             raise ProcessLost(f"{description}, and {arm.algorithm.name} cannot continue without it")
-        if rule := arm.algorithm.unfit(arm.model_copy(update={"faults": (Crash(workers=(node,), at_s=0.0),)})):
-            raise ProcessLost(f"{description}, and {arm.algorithm.name} {rule}")
+        if reason := arm.model_copy(update={"faults": (Crash(workers=(node,), at_s=0.0),)}).unfit():
+            raise ProcessLost(f"{description}, and {arm.algorithm.name} {reason.text}")
         self.lost[node] = f"{description}; the others continued without it"
         tick = max(ticks(self.now_s), self.clock.now)
         self.contacts.live.remove(node)

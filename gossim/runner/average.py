@@ -9,7 +9,6 @@ from typing import Any
 import numpy as np
 
 from ..algorithms import ALGORITHMS, Algorithm
-from ..algorithms._inspection import methods_used
 from ..analysis.diagnosis import log_diagnosis
 from ..errors import InputError, NeedsTorch, ScenarioError
 from ..execute.planes import NUMPY
@@ -20,6 +19,7 @@ from ..scenario.scenario import Scenario
 from ..scenario.user_objects import with_names
 from ..scenario.warnings import log_warnings
 from ..schema.violations import short
+from ..sim.state.inspection import methods_used
 from .run import run
 
 SOURCE = "gossim.average"

@@ -7,10 +7,10 @@ from typing import Self
 from pydantic import model_validator
 
 from ..algorithms import ALGORITHMS, AnyAlgorithm
-from ..algorithms._byzantine import check_byzantine
-from ..algorithms._clients import samples_clients
-from ..algorithms._link_noise import check_link_noise
+from ..algorithms._base import samples_clients
+from ..algorithms._rules import Objection
 from ..algorithms._starts import unfit_starts
+from ..cluster.byzantine import Stuck, most_faulty
 from ..cluster.collectives.standard import Collective
 from ..files import trust
 from ..schema.violations import broken_at
@@ -55,12 +55,38 @@ class Arm(Settings):
         if self.algorithm.one_rate and self.optimizer is not None and not self.optimizer.one_rate:
             rule = f"'{self.algorithm.name}' {self.algorithm.one_rate}, so it needs a single learning rate"
             raise broken_at(("optimizer", "learning_rate"), list(self.optimizer.learning_rate), rule)
-        check_byzantine(self.algorithm, self)
-        check_link_noise(self.algorithm, self)
-        reason = self._unfit_weights() or unfit_starts(self.algorithm, self) or self.algorithm.unfit(self)
-        if reason:
-            raise broken_at(("algorithm",), self.algorithm.model_dump(mode="json"), reason)
+        self._check_byzantine()
+        if reason := self.unfit():
+            raise broken_at(reason.path, reason.value or self.algorithm.model_dump(mode="json"), reason.text)
         return self
+
+    def unfit(self) -> Objection | None:
+        """Return the first reason why the algorithm cannot run under these settings, or None if it can."""
+        algorithm = self.algorithm
+        of_methods = [objection for objection in algorithm._objections(self) if objection.kind == "reject"]
+        if of_settings := [objection for objection in of_methods if objection.path != ("algorithm",)]:
+            return of_settings[0]
+        if reason := self._unfit_weights() or unfit_starts(algorithm, self) or algorithm.unfit(self):
+            return Objection(reason, "reject")
+        return of_methods[0] if of_methods else None
+
+    def _check_byzantine(self) -> None:
+        faulty = most_faulty(self.byzantine, self.workers)
+        if not faulty:
+            return
+        shown = [rule.model_dump(mode="json", exclude_none=True) for rule in self.byzantine]
+        elsewhere = "; set it to [] in this arm"
+        if self.problem is None:
+            rule_text = f"has no effect without a problem, because it changes no times{elsewhere}"
+            raise broken_at(("byzantine",), shown, rule_text)
+        if faulty == self.workers:
+            raise broken_at(("byzantine",), shown, f"may leave no sound worker to measure{elsewhere * (faulty == 1)}")
+        for number, rule in enumerate(self.byzantine):
+            if isinstance(rule, Stuck) and isinstance(rule.value, tuple):
+                dim = self.problem.parameters() or self.problem.built_parameters()
+                if len(rule.value) != dim:
+                    rule_text = f"must be one number, or a list with one for each of the model's {dim:,} parameters"
+                    raise broken_at(("byzantine", number, "value"), list(rule.value), rule_text)
 
     def _unfit_weights(self) -> str | None:
         algorithm = self.algorithm

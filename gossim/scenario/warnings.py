@@ -10,8 +10,7 @@ from typing import Any
 from pydantic import BaseModel
 
 from ..algorithms._aggregation import Aggregate
-from ..algorithms._base import standard_parameter
-from ..algorithms._clients import samples_clients
+from ..algorithms._base import groups_of, standard_parameter
 from ..algorithms._starts import start_cautions
 from ..cluster.compute.replay import Replay
 from ..cluster.compute.work_time import ByOperations
@@ -143,8 +142,12 @@ def _weight_warnings(arm: Arm) -> Iterator[Violation]:
 
 def _cautions(arm: Arm) -> Iterator[Violation]:
     """Yield what the algorithm says about settings under which it runs, but may not do what is expected."""
-    for caution in (*start_cautions(arm.algorithm, arm), *arm.algorithm.cautions(arm)):
+    cautions = [*start_cautions(arm.algorithm, arm), *arm.algorithm.cautions(arm)]
+    for caution in cautions:
         yield Violation(("algorithm",), arm.algorithm.name, caution)
+    for objection in arm.algorithm._objections(arm):
+        if objection.text not in cautions:
+            yield Violation(tuple(map(str, objection.path)), objection.value or arm.algorithm.name, objection.text)
 
 
 def _without_effect(arm: Arm) -> Iterator[Violation]:
@@ -186,7 +189,7 @@ def _too_late(arm: Arm) -> Iterator[Violation]:
 
 def _bucket_warnings(arm: Arm) -> Iterator[Violation]:
     """Warn if DDP buckets are requested but the tensor sizes are unknown."""
-    if standard_parameter(arm.algorithm, "buckets", None) == "ddp" and not arm.sends_a_network:
+    if any(group.buckets == "ddp" for group in groups_of(arm.algorithm, arm)) and not arm.sends_a_network:
         rule = "the tensor sizes are unknown, so the first bucket is assumed to be 1 MiB and the others 25 MiB each"
         yield Violation(("algorithm", "buckets"), "ddp", rule)
 
@@ -299,11 +302,9 @@ def real_run_warnings(arms: Mapping[str, Arm]) -> list[str]:
     if arms:
         messages.append("the real network is used instead of the scenario's latency and bandwidth")
     for name, arm in arms.items():
-        collective = standard_parameter(arm.algorithm, "collective", None)
-        is_plain = collective is None or (collective.name in ("ring", "ring_events", "gloo") and collective.in_front)
-        if samples_clients(arm.algorithm, arm.workers):
-            continue
-        if not is_plain or standard_parameter(arm.algorithm, "buckets", None):
+        groups = groups_of(arm.algorithm, arm)
+        are_plain = (g.collective.name in ("ring", "ring_events", "gloo") and g.collective.in_front for g in groups)
+        if not all(are_plain) or any(group.buckets for group in groups):
             messages.append(
                 f"arms.{name}: torch's all-reduce of whole vectors is used; `collective` and `buckets` are ignored"
             )

@@ -9,6 +9,7 @@ from .fields import (
     Count,
     Counts,
     Fraction01,
+    GroupSize,
     Index,
     Indices,
     Lasting,
@@ -20,12 +21,14 @@ from .fields import (
     SomeProbability,
     Timeout,
 )
-from .periods import Period
+from .periods import Period, Rounds
+from .violations import broken_at
 
 __all__ = [
     "Count",
     "Counts",
     "Fraction01",
+    "GroupSize",
     "Index",
     "Indices",
     "Lasting",
@@ -35,6 +38,8 @@ __all__ = [
     "PositiveQuantity",
     "Probability",
     "Quantity",
+    "Rounds",
     "SomeProbability",
     "Timeout",
+    "broken_at",
 ]

@@ -207,3 +207,6 @@ def scalar_or_per_worker(number: Any) -> Any:
 
     per_worker = Annotated[tuple[number, ...], AS_TUPLE, Tag(FOR_EACH)]
     return Annotated[Union[Annotated[number, Tag(FOR_ALL)], per_worker], Discriminator(tag)]  # noqa: UP007
+
+
+GroupSize = Annotated[int, Bounds("an integer >= 2", ge=2), AS_INTEGER]

@@ -18,17 +18,22 @@ from .core.timeline import ActivityKind
 from .network.link_load import node_links, other_links, pair_traffic
 from .network.traffic import total
 from .network.transport import Machines
-from .nodes.checked_worker import worker_class
+from .nodes.checked_worker import unused_attributes, worker_class
 from .nodes.failures import start_job
 from .nodes.server import Server
 from .nodes.waits import long_waits, waiting_place
 from .nodes.worker import Worker
 from .state.accounting import Stalls, accounting_totals, traffic_cost
+from .state.capabilities import Capability
 from .state.context import Context
+from .state.global_draws import GlobalDraws
 from .state.probe_stats import ProbeStats, by_worker
 from .state.protocols import DistributedAlgorithm, Peers
 from .vectors.leases import MAX_UNCOLLECTED
 from .vectors.readings import Evaluate
+
+FEW_ROWS_PER_WORKER = 2
+"""If a window may free only this many rows per worker, rows are so large that memory matters more than operations."""
 
 PROBES_WITHOUT_GRADIENT = 1000
 """The probe at which a run that is limited only by steps fails if no worker has computed anything."""
@@ -135,6 +140,9 @@ class World:
         readings.evaluate = evaluate
         readings.capacity = min(readings.capacity, freed_rows)
         self.context.leases.allowance = min(MAX_UNCOLLECTED, freed_rows)
+        if freed_rows <= FEW_ROWS_PER_WORKER * len(self.workers):
+            self.context.leases.sums = []
+        draws = GlobalDraws(Capability.STATELESS not in self.context.capabilities, self.context.mistakes)
         while not self.finished:
             try:
                 step()
@@ -152,8 +160,11 @@ class World:
                 self.steps.settle()
             elif not readings.due:
                 continue
+            draws.check()
             yield program.take()
+            draws.begin()  # the numeric plane may use the global generators
             readings.resolve()
+        draws.check()
         yield program.take()
         readings.resolve()
 
@@ -209,8 +220,20 @@ class World:
             discarded=self.context.updates.summary(network.exchanges, workers),
             waits=long_waits(self.workers) if self._waits is None else self._waits,
             stranded_weight=float(sum(message.alpha or 0 for message in unread) * network.unit),
-            mistakes=list(self.context.mistakes),
+            mistakes=[*unused_attributes(self.context.algorithm), *self.context.mistakes, *self._unused_optimizer()],
         )
+
+    def _unused_optimizer(self) -> list[str]:
+        """Return a warning if the algorithm has trained without the settings of the optimizer that only a step uses."""
+        optimizer = self.context.settings.optimizer
+        if self.context.has_stepped or self.gradient_steps < 2 * len(self.workers) or not self.context.with_gradients:
+            return []
+        if optimizer is None or (optimizer.rests_at_zero_gradient and not optimizer.groups):
+            return []
+        return [
+            f"the optimizer '{optimizer.name}' has no effect apart from its learning rate, because the algorithm never "
+            "calls `w.step`; an arm that does gets its momentum, weight decay and other settings"
+        ]
 
     def alpha_in_flight(self) -> Any:
         """Return the total weight α of unmerged messages, or None if the algorithm has no weights."""

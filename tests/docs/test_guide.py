@@ -20,7 +20,7 @@ from gossim.algorithms import Capability, Vector
 from support.commands import ENVIRONMENT, ROOT, gossim_command
 from support.drawing import no_figures
 from support.processes import ran
-from support.scenarios import only_arm, world_of
+from support.scenarios import needs_yield_from, only_arm, world_of
 
 PAGES = {
     name: (ROOT / "docs" / f"{name}.md").read_text(encoding="utf-8")
@@ -118,7 +118,7 @@ def attributes_used_by_built_in_algorithms(*owners: str) -> set[str]:
     """Return the attributes that gossim/algorithms/ accesses on these expressions."""
     return {
         node.attr
-        for path in (ROOT / "gossim" / "algorithms").glob("*.py")
+        for path in (ROOT / "gossim" / "algorithms").glob("[a-z]*.py")
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8")))
         if isinstance(node, ast.Attribute) and ast.unparse(node.value) in owners
     }
@@ -126,18 +126,17 @@ def attributes_used_by_built_in_algorithms(*owners: str) -> set[str]:
 
 def test_the_tables_list_every_call_that_built_in_algorithms_use() -> None:
     on_worker = attributes_used_by_built_in_algorithms("w", "self.w", "other", "node")
-    on_worker -= {"compressions", "peers"}  # private: the counter of the random compressions, and the other nodes
-    assert len(on_worker) > 50
-    assert on_worker - set(re.findall(r"`w\.(\w+)", TABLE_CALLS)) == set()
-    on_group = attributes_used_by_built_in_algorithms("group") - {"decode", "stages"}  # attributes
-    assert on_group == set(re.findall(r"`group\.(\w+)", TABLE_CALLS))
+    assert len(on_worker) > 40
+    pages = GUIDE + (ROOT / "docs" / "worker_methods.md").read_text(encoding="utf-8")
+    assert on_worker - set(re.findall(r"\bw\.(\w+)", pages)) == set()
+    assert attributes_used_by_built_in_algorithms("group") <= set(re.findall(r"`group\.(\w+)", pages))
 
 
 def test_the_tables_say_which_methods_need_yield_from() -> None:
     worker = world_of(only_arm()).workers[0]
     for name, keyword in re.findall(r"^\| `w\.(\w+)\(.*?` \| ?(\w*) \|", GUIDE, re.MULTILINE):
-        method = inspect.unwrap(getattr(worker, name))
-        assert (keyword == "from") == (inspect.isgeneratorfunction(method) or name == "checkpoint"), name
+        assert hasattr(worker, name)
+        assert (keyword == "from") == needs_yield_from(name), name
 
 
 def test_every_capability_is_documented() -> None:

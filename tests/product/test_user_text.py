@@ -53,5 +53,5 @@ def test_the_figures_of_a_sweep_show_keys_and_values_as_written(folder):
     over = {"arms.own.algorithm.table.$^^$": [1.0, 2.0], "arms.own.algorithm.table.$__$": ["$a^^$", "b"]}
     gossim.sweep({**BASE, "target": {"train_loss": 1e9}, "arms": arms}, out="out", over=over, jobs=1)
     text = Path("out/figures/sweep.svg").read_text(encoding="utf-8")
-    assert "table.$^^$" in text
+    assert "table: $^^$" in text
     assert "$__$ = $a^^$" in text

@@ -111,7 +111,8 @@ def test_the_elastic_force_is_symmetric(
     start = total()
     while not world.finished:
         advance(world, reference)
-        if not compression or not world.network.in_flight:
+        is_settled = world.clock.peek() > world.clock.now  # a reply is used in the event after its arrival
+        if is_settled and (not compression or not world.network.in_flight):
             torch.testing.assert_close(total(), start, rtol=0, atol=1e-11)
 
 

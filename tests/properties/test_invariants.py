@@ -81,6 +81,7 @@ def test_rows_are_bounded_by_workers_and_messages(name: str, optimizer: str) -> 
         network={"latency_s": 0.3, "bandwidth_bytes_per_s": None},
     )
     world = world_of(arm)
+    world.context.leases.sums = []  # as for large rows; with small ones, a sum holds its terms
     most_in_flight = 0
     for _ in events_of(world):
         most_in_flight = max(most_in_flight, sum(len(message.rows) for message in world.network.in_flight))

@@ -5,8 +5,6 @@ from __future__ import annotations
 from typing import Any
 
 from gossim.algorithms import ALGORITHMS as REGISTRY
-from gossim.algorithms._compressing import Compressing, WithErrorFeedback
-from gossim.algorithms._families import BiasCorrected, WithCollective
 
 ALGORITHMS: dict[str, dict[str, Any]] = {
     "sgd": {"name": "sgd"},
@@ -93,7 +91,7 @@ UNRELIABLE = dict(ALGORITHMS)
 
 
 for _name, _cls in REGISTRY.items():
-    if issubclass(_cls, WithCollective):
+    if "collective" in _cls.model_fields:
         _timeout = {} if _cls.all_up else {"timeout_s": 0.4}
         UNRELIABLE[_name] = {**ALGORITHMS[_name], "collective": "ring_events", **_timeout}
     elif "timeout_s" in _cls.model_fields:
@@ -102,8 +100,8 @@ UNRELIABLE["demo"]["collective"] = {"name": "ring", "events": True}
 
 KEPT_ROWS = {
     "adpsgd": 1,  # what it sent
-    "acid": 3,  # x̃, what it sent, and x before a step
-    "easgd": 1,  # the same
+    "acid": 5,  # x̃, what it sent, x before a step, and the x and x̃ that are being mixed
+    "easgd": 2,  # what it sent, and the reply
     "local_sgd": 1,  # what it brings to the average
     "moshpit": 1,  # the same
     "hierarchical": 1,  # the same
@@ -121,18 +119,19 @@ KEPT_ROWS = {
     "fedasync": 1,  # where it began
     "async_local_sgd": 2,  # where it began; the server's sum and momentum
     "prague": 1,  # what it brings to the average
-    "sparta": 2,  # the numbers that it brings to the average, and their mean
+    "sparta": 3,  # the numbers that it brings to the average, their mean, and the merged x
     "eager_sgd": 1,  # the mean of a round, or its local gradient that waits for one
     "decoupled_diloco": 6,  # the anchors, a change that it sends; the syncer's two velocities, and changes that wait
-    "swift": 5,  # the parameters of each neighbour, among six workers
+    "swift": 6,  # the parameters of each neighbour, among six workers, and what it sent
+    "hop": 2,  # what it sent, and x before the average
     "relay_sgd": 5,  # the sums of four neighbours, and one that it sends
     "shatter": 2,  # the mean of each fragment
     "event_triggered": 9,  # x̂, the copies of five neighbours among six workers, and the terms of a step
     "dynamic_averaging": 8,  # the last average, ξ, two numbers and their copies, and the terms of a step
     "scaffold": 8,  # x, c, c_i, the correction, a gradient and the terms of a step; the server's c_i
-    "demo": 1,  # the momentum
+    "demo": 2,  # the momentum, and its largest components
     "ringleader": 2,  # on the server: the mean of its gradients, and those of both tables
-    "diloco": 3,  # the anchor, the outer velocity, what it brings
+    "diloco": 4,  # the anchor, the outer velocity, what it brings, the outer gradient
 }
 """Rows that a worker's process keeps, besides parameters, one gradient and the optimizer's state; 0 if not named."""
 
@@ -162,20 +161,20 @@ def reliable_enough(name: str, cluster: dict[str, Any]) -> dict[str, Any]:
     cls = REGISTRY[name]
     if cls.all_messages and cluster["workers"] > 1:
         cluster = {**cluster, "network": {**cluster["network"], "resend": True}}
-    if name in ("choco", "gradient_tracking", "eager_sgd", "ringleader") or issubclass(cls, BiasCorrected):
+    if cls.all_up:
         cluster = {**cluster, "faults": []}
     return cluster
 
 
-WITH_COLLECTIVE = {name for name, kind in REGISTRY.items() if issubclass(kind, WithCollective)}
+WITH_COLLECTIVE = {name for name, kind in REGISTRY.items() if "collective" in kind.model_fields}
 
 
 def can_compress(kind):
-    return issubclass(kind, Compressing)
+    return "compression" in kind.model_fields
 
 
 def can_feed_errors_back(kind):
-    return issubclass(kind, WithErrorFeedback)
+    return "error_feedback" in kind.model_fields
 
 
 OWN_PUSH = "from gossim.algorithms.gosgd_push import GoSGDPush\nclass Mine(GoSGDPush):\n    pass\n"

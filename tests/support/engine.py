@@ -54,7 +54,7 @@ def by_the_reference(arm: Any, **options: Any) -> tuple[Any, list[Any], list[Any
 
 def random_stream(seed, purpose, *index):
     """Return numpy's generator from which a run draws for a purpose, such as `peers`."""
-    return rng.stream(seed, rng.Purpose(purpose), *index)
+    return rng.shared_rng(seed, purpose, *index)
 
 
 def random_key(seed, purpose, *index):

@@ -144,10 +144,15 @@ class Pretend:
         """Call `work()` in place of the arithmetic of a run."""
         self._set("gossim.execute.batched.Batched.run", lambda *_: work())
 
-    def a_push_keeps_a_quarter(self):
+    def a_merge_averages_twice(self):
         """Change the timing plane, as another version of gossim may."""
-        real = resolve_name("gossim.sim.nodes.messaging.Messaging.halved")
-        self._set("gossim.sim.nodes.messaging.Messaging.halved", lambda worker: real(worker) and real(worker))
+        real = resolve_name("gossim.sim.nodes.messaging.Messaging.merge")
+
+        def merge(worker, message):
+            worker.combine(worker.row, (0.5, worker.row), (0.5, message.row))
+            real(worker, message)
+
+        self._set("gossim.sim.nodes.messaging.Messaging.merge", merge)
 
     def intervals(self, *intervals):
         """Give each bursty straggler these intervals: whether it is slow, and until when."""

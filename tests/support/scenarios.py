@@ -9,12 +9,14 @@ from typing import Any
 import torch
 from pydantic.fields import FieldInfo
 
+from gossim.estimates.cost import cost
 from gossim.scenario.arm import Arm
 from gossim.scenario.compared import Compared
 from gossim.scenario.overrides import set_path
 from gossim.scenario.scenario import Scenario
 from gossim.scenario.shared import Shared
 from gossim.settings import Settings
+from gossim.sim.nodes.checked_worker import GENERATOR_METHODS
 from gossim.sim.world import World
 
 CPU = torch.device("cpu")
@@ -72,3 +74,12 @@ def another_key(name, default):
 def set_at(data, path, value, source="test"):
     """Change the data of a scenario as `--set` does."""
     set_path(data, path, value, source)
+
+
+def needs_yield_from(method: str) -> bool:
+    """Return whether a method of a worker returns a generator."""
+    return method in GENERATOR_METHODS or method == "checkpoint"
+
+
+def estimated_events(arm: Arm) -> float:
+    return cost(arm).events

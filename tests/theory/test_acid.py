@@ -12,6 +12,7 @@ import scipy.linalg
 import torch
 
 from gossim import ScenarioError
+from gossim.algorithms.acid import AcceleratedPair
 from support.engine import random_stream
 from support.graphs import acid_constants
 from support.published import ETA, K, M, Run
@@ -42,8 +43,11 @@ def run(algorithm, seed, start, units):
 def both(world, reference, eta):
     """x and x̃ of all workers, brought up to the end."""
     x = np.stack([reference.rows[w.row].numpy() for w in world.workers])
-    tilde = np.stack([reference.rows[w.companion].numpy() for w in world.workers])
-    since = np.array([[(world.clock.now - w.flowed) / 1e12 / UNIT_S] for w in world.workers])
+    pairs = [w.state(AcceleratedPair) for w in world.workers]
+    rows = [pair.companion.lease().row for pair in pairs]
+    reference.run(world.program.take())
+    tilde = np.stack([reference.rows[row].numpy() for row in rows])
+    since = np.array([[(world.clock.now_s - pair.mixed_at_s) / UNIT_S] for pair in pairs])
     over = (1 - np.exp(-2 * eta * since)) / 2
     return (1 - over) * x + over * tilde, (1 - over) * tilde + over * x
 

@@ -7,6 +7,7 @@ import heapq
 import numpy as np
 import pytest
 
+import gossim
 from gossim import ScenarioError
 from gossim.testing import check_algorithm
 from support.averaging import EXACT, Quadratics, averaging, iterates, ring
@@ -84,8 +85,8 @@ def test_d2_runs_at_the_limit_with_a_warning():
 
 
 def test_d2_warns_of_a_drawn_graph_at_the_limit(caplog):
-    iterates(1, algorithm={"name": "d2"}, workers=4, topology={"name": "k_regular", "degree": 2})
-    assert "d2, seed 0: λ_min(W) is exactly −1/3" in caplog.text
+    gossim.run(scenario(algorithm={"name": "d2"}, workers=4, topology={"name": "k_regular", "degree": 2}))
+    assert "seed 0: λ_min(W) is exactly −1/3" in caplog.text
 
 
 @pytest.mark.slow

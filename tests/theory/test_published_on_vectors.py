@@ -237,7 +237,7 @@ def statements(function):
     [
         ("event_triggered", ["triggers"], event_triggered_loop),
         ("dynamic_averaging", ["variance_bound", "average"], dynamic_averaging_loop),
-        ("scaffold", ["take_part", "run_server"], scaffold_loop),
+        ("scaffold", ["when_invited", "serve"], scaffold_loop),
     ],
 )
 def test_an_algorithm_is_at_most_twice_as_long_as_its_loop(name, helpers, loop):

@@ -199,8 +199,11 @@ def test_a_topology_with_the_same_period_still_uses_all_its_links(name):
     assert len(gossim.run(asked, gradients=False).exchanges) == 8 * 3
 
 
+FIELDS = {name: kind.model_fields.get("local_steps") for name, kind in registry.ALGORITHMS.items()}
+
+
 @pytest.mark.sample("gosgd_pull")
-@pytest.mark.parametrize("name", [name for name, kind in registry.ALGORITHMS.items() if hasattr(kind, "exchanges_of")])
+@pytest.mark.parametrize("name", [name for name, field in FIELDS.items() if field and field.default == 1])
 def test_the_rules_of_every_algorithm_hold(name):
     algorithm = next(each for each in algorithms.ALGORITHMS.values() if each["name"] == name)
     check_algorithm(

@@ -37,6 +37,9 @@ CONTROLS = (*WITHOUT_COMMUNICATION, *SYNCHRONOUS)
 
 ALONE: Sections = {"algorithm": {"name": "sgd"}}
 
+MOMENTUM_NAMES = ("beta", "beta1", "beta_1", "mu")
+"""The names of a momentum among an algorithm's fields, besides those that contain the word."""
+
 NESTEROV: Sections = {"momentum": 0.9, "nesterov": True}
 """The momentum that synchronous SGD gets if it is compared with an algorithm that brings its own, such as DiLoCo."""
 
@@ -195,7 +198,7 @@ def _has_more_momentum(arm: Arm, shared: float) -> bool:
     parameters = arm.algorithm.model_dump(mode="json")
     if isinstance(parameters.get("outer"), dict):
         parameters |= parameters["outer"]
-    return any(value and ("momentum" in key or key == "beta") for key, value in parameters.items())
+    return any(value and ("momentum" in key or key in MOMENTUM_NAMES) for key, value in parameters.items())
 
 
 def require_same_objective(cluster: Settings, control: Settings) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pandas as pd
 
+from ...algorithms._base import averages_every_gradient, groups_of
 from ...algorithms.allreduce import AllReduce
 from ...formatting import format_workers
 from ...scenario.arm import Arm
@@ -20,8 +21,12 @@ NOTABLE_WAITING = 0.05
 
 def synchronous_baseline(scenario: Scenario) -> str | None:
     """Return the first arm that is an all-reduce of several workers, or None."""
-    synchronous = (name for name, arm in scenario.arms.items() if isinstance(arm.algorithm, AllReduce))
+    synchronous = (name for name, arm in scenario.arms.items() if _is_allreduce(arm))
     return next((name for name in synchronous if scenario.arms[name].workers > 1), None)
+
+
+def _is_allreduce(arm: Arm) -> bool:
+    return isinstance(arm.algorithm, AllReduce) or averages_every_gradient(arm.algorithm, arm)
 
 
 def remarks(results: RunData) -> dict[str, str]:
@@ -39,7 +44,7 @@ def remarks(results: RunData) -> dict[str, str]:
 
 def _waiting(results: RunData, name: str, arm: Arm) -> str | None:
     """Describe whom an all-reduce waits for, and how long. Returns None if its rounds may close without a worker."""
-    if not isinstance(arm.algorithm, AllReduce) or arm.algorithm.goes_on_without(arm):
+    if not _is_allreduce(arm) or any(group.goes_on_without(arm) for group in groups_of(arm.algorithm, arm)):
         return None
     pieces = [piece[piece["arm"] == name] for piece in results.pieces("activities")]
     if not any(len(piece) for piece in pieces):

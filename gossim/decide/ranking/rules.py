@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from ...algorithms import ALGORITHMS
-from ...algorithms._families import WithCollective
+from ...algorithms._base import groups_of
 from ...analysis.controls.arms import SYNC_BACKUP, SYNC_BEST, SYNCHRONOUS
 from ...analysis.controls.synchronous import with_timeout
 from ...errors import error_summary
@@ -225,8 +225,9 @@ class Rules(BaseRules):
         timeout_s = self._timeout_s(benchmark)
         if self.benchmarks[benchmark].get("faults") and "timeout_s" in type(arm.algorithm).model_fields:
             return [Axis.extended(TIMEOUT, [timeout_s / 2, timeout_s, 2 * timeout_s])]
-        waits = isinstance(arm.algorithm, WithCollective) and not arm.algorithm.goes_on_without(arm)
-        if waits and (arm.compute.stragglers or arm.workers >= MANY_WORKERS):
+        waits = any(not group.goes_on_without(arm) for group in groups_of(arm.algorithm, arm))
+        is_tunable = getattr(arm.algorithm, "timeout_s", 0) is None
+        if waits and is_tunable and (arm.compute.stragglers or arm.workers >= MANY_WORKERS):
             return [Axis.of(TIMEOUT, [timeout_s / 4, timeout_s / 2, timeout_s, None])]
         return []
 

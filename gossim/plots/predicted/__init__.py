@@ -9,8 +9,8 @@ from typing import NamedTuple
 import numpy as np
 
 from ...algorithms import Algorithm
+from ...algorithms._base import samples_clients
 from ...algorithms._by_path import Unimported
-from ...algorithms._clients import samples_clients
 from ...algorithms.adpsgd import ADPSGD
 from ...algorithms.dpsgd import DPSGD
 from ...algorithms.gosgd_push import GoSGDPush

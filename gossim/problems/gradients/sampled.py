@@ -54,14 +54,18 @@ class SampledProblem(NetworkProblem):
         if selection.minibatches:
             yield from (self.minibatch(worker, step) for step in selection.minibatches)
             return
-        share = self.assigned[worker]
-        places = np.array(selection.indices) if selection.indices else np.arange(len(share))
-        indices = share.at(0, places) if isinstance(share, RedrawnShare) else np.asarray(share[places])
+        indices = self._selected_samples(worker, selection)
         count = math.ceil(len(indices) / max(self.chunk, self.batch_sizes[worker]))
         key = self._keys([worker], [-2 - selection.number])[0]  # minibatches have the keys of steps from 0
         for number, part in enumerate(np.array_split(indices, count)):
             inputs, labels = self.samples.read(self.samples.train, part)
             yield Batch(inputs, labels, mix(key + number))
+
+    def _selected_samples(self, worker: int, selection: Selection) -> np.ndarray:
+        """Return the indices in the training data of a selection without minibatches."""
+        share = self.assigned[worker]
+        places = np.array(selection.indices) if selection.indices else np.arange(len(share))
+        return share.at(0, places) if isinstance(share, RedrawnShare) else np.asarray(share[places])
 
     def batch(self, workers: Numbers, steps: Numbers) -> Batch:
         """Return the minibatches of these workers and steps, stacked along a first dimension."""

@@ -22,10 +22,12 @@ On a CPU it depends only on the scenario and the model. On a GPU it also depends
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from copy import copy
 from typing import NamedTuple, Self
 
+import numpy as np
 import torch
 from torch.utils.weak import WeakIdKeyDictionary
 
@@ -204,6 +206,28 @@ class SupervisedProblem(SampledProblem):
                 total.add_(self._gradient_on(self.protected(x), batch), alpha=weight)
                 samples += weight
         return total.div_(samples or 1.0)
+
+    def selected_gradients(self, x: torch.Tensor, selections: Sequence[tuple[int, Selection]]) -> torch.Tensor:
+        if self.dense is None:
+            return super().selected_gradients(x, selections)
+        by_size = defaultdict(list)
+        for position, (_, selection) in enumerate(selections):
+            by_size[len(selection.indices)].append(position)
+        out = torch.empty_like(x)
+        for size, positions in by_size.items():
+            chosen = [selections[position] for position in positions]
+            if not 0 < size <= max(self.batch_sizes):  # the activations may not fit into a wave
+                out[positions] = super().selected_gradients(x[positions], chosen)
+                continue
+            samples = np.stack([self._selected_samples(*selected) for selected in chosen])
+            rows = x[positions]
+            if len(positions) == 1 and 1 in (size, *self.dense.widths):  # see `_needs_padding`
+                samples = samples.repeat(2, axis=0)
+                rows = rows.repeat(2, 1)
+            inputs, labels = self.samples.read(self.samples.train, samples.ravel())
+            inputs = main_input(inputs).unflatten(0, samples.shape)
+            out[positions] = self.dense.gradients(rows, inputs, labels.view(samples.shape))[: len(positions)]
+        return out
 
     def _gradient_on(self, x: torch.Tensor, batch: Batch) -> torch.Tensor:
         if not self.unbatched:

@@ -16,7 +16,7 @@ from typing import Any
 
 import torch
 
-from ...algorithms import Compressing
+from ...algorithms._base import groups_of
 from ...errors import InputError, ProcessLost, RunError, error_line
 from ...estimates.machine import cores
 from ...execute.planes import TrainingFactory
@@ -74,8 +74,8 @@ class RealProcesses(ThisProcess):
         if any(arm.times_of for arm in scenario.arms.values()):
             raise InputError("times_of: applies only to simulations; a real run measures its times")
         for name, arm in scenario.arms.items():
-            allreduces = 1 < arm.workers == arm.processes  # sampled clients send to a server instead
-            if isinstance(arm.algorithm, Compressing) and arm.algorithm.sums_factors and allreduces:
+            sums_factors = any(group.sums_factors for group in groups_of(arm.algorithm, arm))
+            if arm.workers > 1 and getattr(arm.algorithm, "sums_factors", sums_factors):  # a family class states it
                 raise InputError(f"arm '{name}': --real cannot all-reduce the factors of the compression low_rank")
         reject_redefined_classes(scenario)
 

@@ -124,13 +124,13 @@ class Activity:
     def enter(self, kind: ActivityKind) -> None:
         """Switch to the activity `kind`. While the timeline is being recorded, this always starts a new interval."""
         timeline = self.timeline
+        now = timeline.clock.now
         if kind == "down":  # a wait that a crash ends was not successful
-            self.entered = timeline.clock.now
-        elif kind != self.kind:
+            self.entered = now
+        elif kind != self.kind and now != self.entered:
             self.progress()
         if kind == self.kind and timeline.full:
             return
-        now = timeline.clock.now
         if now > self.since:
             setattr(self, self.kind, getattr(self, self.kind) + now - self.since)
             timeline.add(self.worker, self.kind, self.since, now)

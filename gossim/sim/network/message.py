@@ -54,6 +54,7 @@ class Message:
     values: tuple[Vector | Scalar, ...] | None = None  # once it is opened; they then own its rows
     exchange: Exchange | None = None  # the traffic counters of its sender and receiver, once sent
     arrived: int | None = None  # the tick of its arrival, if the timeline was being recorded
+    merged_at: int | None = None  # the tick at which it was merged
     after: StepPosition = BEFORE_ANY_STEP  # its position among the gradient steps when it was sent
     sent_steps: int | None = None  # the total number of gradient steps at that position, once computed
 

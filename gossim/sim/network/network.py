@@ -205,10 +205,22 @@ class Network:
     def merged(self, message: Message) -> None:
         """Record that `message` has been merged, so that its weight now belongs to its receiver."""
         del self.in_flight[message]
+        message.merged_at = self.clock.now
         if message.exchange is not None:
             message.exchange.merged += 1
             self.ages.merged(message, self.ages.now(self.clock))
             message.exchange.age_ticks += self.clock.now - message.sent
+
+    def put_back(self, message: Message) -> None:
+        """Undo `merged` if it was called at this instant. A message of vectors counts as merged when it is received."""
+        if message.merged_at != self.clock.now:
+            return
+        self.in_flight[message] = None
+        message.merged_at = None
+        if message.exchange is not None:
+            message.exchange.merged -= 1
+            self.ages.unmerged(message)
+            message.exchange.age_ticks -= self.clock.now - message.sent
 
     def lose(self, message: Message, then: Callable[[], Any] = lambda: None) -> None:
         """Discard a `message` that will never be merged: count its weight as lost, and free its rows."""
@@ -221,6 +233,8 @@ class Network:
             del self.in_flight[message]
             for row in message.rows:
                 self.release(row)
+        else:
+            self.in_flight.pop(message, None)
         then()
 
     def is_partitioned(self, sender: int, receiver: int, tick: int) -> bool:

@@ -73,6 +73,21 @@ class StalenessTracker:
         self._merged_now.setdefault(message.receiver, []).append(message.exchange)
         self._merged.append((message.exchange, message.sent_steps, message.after, by_then))
 
+    def unmerged(self, message: Message) -> None:
+        """Remove the record of a merge at the current instant."""
+        exchange = message.exchange
+        assert exchange is not None
+        for place in reversed(range(len(self._merged))):
+            counters, _, sent, _ = self._merged[place]
+            if counters is exchange and sent is message.after:
+                del self._merged[place]
+                self.kept -= 1
+                break
+        merges = self._merged_now.get(message.receiver, [])
+        others = [place for place, counters in enumerate(merges) if counters is exchange]
+        if others:
+            del merges[others[-1]]
+
     def update_staleness(self, in_flight: Iterable[Message]) -> None:
         """Add the staleness of the buffered merges to their counters, and clear the buffers.
 

@@ -1,4 +1,4 @@
-"""Workers that detect a missing `yield` or `yield from` in a user-defined algorithm.
+"""Workers that check the first call at each place in an algorithm: its `yield`, and the rules of its method.
 
 Without `yield`, a worker continues at the same instant, which gives wrong results or an endless loop. Calls on the
 worker are checked at run time. The algorithm's helper generators are checked in the source code, because without `yield
@@ -11,29 +11,35 @@ from __future__ import annotations
 import ast
 import dis
 import inspect
+import itertools
 import sys
 import textwrap
-from collections.abc import Callable
-from functools import lru_cache, wraps
+from collections.abc import Callable, Sequence
+from functools import cache, lru_cache, wraps
 from pathlib import Path
-from types import CodeType
+from types import CodeType, FrameType
 from typing import Any
 
-from ...errors import RunError
+from ...errors import RunError, place_of
 from ..state.capabilities import Capability, capabilities_of
+from ..state.inspection import accesses
 from ..state.protocols import DistributedAlgorithm
+from ..vectors.values import Vector
 from .worker import Worker
 
 EVENT_METHODS = ("compute", "wait", "news", "pull", "find_group")
 """The methods that need `yield`. `ask` is not listed, because a worker need not wait for the reply."""
 
-GENERATOR_METHODS = [
-    name for name, _ in inspect.getmembers(Worker, inspect.isgeneratorfunction) if not name.startswith("_")
-]
-"""The methods that need `yield from`."""
+RESULT_METHODS = ("compute_gradient", "read", "gossip", "all_mean", "group", "invitation")
+"""The methods that need `yield from`, and are called for their result."""
 
-INSTANT_METHODS = ("gradient", "receive", "push", "spread", "tell", "ask")
-"""Other methods whose calls are counted, so that an endless loop is detected."""
+GENERATOR_METHODS = {
+    name for name, _ in inspect.getmembers(Worker, inspect.isgeneratorfunction) if not name.startswith("_")
+}.union(RESULT_METHODS)
+"""All methods that need `yield from`."""
+
+INSTANT_METHODS = ("gradient", "receive", "push", "spread", "tell", "ask", "weights", "compress")
+"""Other methods whose calls are counted, so that an endless loop is detected, or that have rules."""
 
 PLAIN_METHODS = ("step", "send", "log")
 """The methods that return nothing, but that a newcomer may expect to take time."""
@@ -45,9 +51,13 @@ MISUSES = {
 }
 """For each keyword, the bytecode instructions that discard the result of a call or wait for it in the wrong way."""
 
-RESULT_METHODS = ("compute_gradient", "read", "gossip", "all_mean")
 DELEGATIONS = ("GET_", "RETURN_", "JUMP_", "CALL", "PRECALL")
-"""The methods that are called for their result, and the instructions that delegate to a generator or pass it on."""
+"""The instructions that delegate to a generator or pass it on."""
+
+UNRULED = {"self", "value", "more", "values", "vector", "rows", "at", "gradient", "row", "note", "message"}
+"""The arguments that no rule depends on, and that may hold vectors."""
+
+LIKE_X = {"model", "parameters", "params", "theta", "w", "weights"}
 
 MAX_CALLS_PER_INSTANT = 100_000
 """The limit on one worker's calls at one instant. Ten more calls are allowed per worker in the cluster."""
@@ -61,12 +71,16 @@ class GradientCountingWorker(Worker):
     def count_step(self) -> None:
         """Count a step. If it used extra gradients, reduce the number of steps that `until.epochs` allows."""
         context = self.context
-        extra = self.gradients + self.selected_minibatches - (self.taken + 1) - self._extra_gradients
-        if context.steps_in_epochs is not None and extra > 0:
-            self._extra_gradients += extra
-            context.steps_in_epochs -= extra
-            context.steps.end_sooner(context.steps_in_epochs)
-        super().count_step()
+        if context.steps_in_epochs is not None:
+            # In a strict class, a gradient that is dropped or lost is not part of a step.
+            started = self.selections if context.is_strict else self.taken + 1 - self.gradients
+            extra = self.selected_minibatches - started - self._extra_gradients
+            if extra > 0:
+                self._extra_gradients += extra
+                context.steps_in_epochs -= extra
+                context.steps.end_sooner(context.steps_in_epochs)
+        self.taken += 1
+        context.steps.stepped(self.index)
 
 
 class CheckedWorker(GradientCountingWorker):
@@ -74,13 +88,6 @@ class CheckedWorker(GradientCountingWorker):
 
     _instant = -1
     _calls = 0
-
-    def _is_stuck(self) -> bool:
-        """Count a call, and return whether there were too many at this instant."""
-        now = self.context.clock.now
-        self._calls = self._calls + 1 if now == self._instant else 1
-        self._instant = now
-        return self._calls > MAX_CALLS_PER_INSTANT + 10 * self.workers
 
 
 def worker_class(algorithm: DistributedAlgorithm) -> type[Worker]:
@@ -94,47 +101,114 @@ def worker_class(algorithm: DistributedAlgorithm) -> type[Worker]:
     ):
         rule = "its method `worker` must yield, as in `yield from w.compute_gradient()`"
         raise RunError(f"the algorithm '{algorithm.name}': {rule}")
-    if mistake := find_missing_yield_from(algorithm):
+    if mistake := find_missing_yield_from(type(algorithm)):
         raise RunError(f"the algorithm '{algorithm.name}': {mistake}")
     return CheckedWorker
 
 
 def _checked_method(name: str, keyword: str | None) -> Callable[..., Any]:
-    """Return the `Worker` method `name`, wrapped to check each call. `keyword`, if any, must precede it."""
+    """Return the `Worker` method `name`, wrapped to check its calls. `keyword`, if any, must precede it."""
     method = getattr(Worker, name)
 
     @wraps(method)
     def checked(worker: CheckedWorker, *arguments: Any, **options: Any) -> Any:
         caller = sys._getframe(1)
-        if keyword is not None and _is_misused(name, keyword, caller.f_code, caller.f_lasti):
-            call = f"w.{name}({'…' if arguments or options else ''})"
-            reason = "suspends the worker" if name == "read" else "takes simulated time"
-            mistake = f"`{call}` {reason}: write `{keyword} {call}`"
-            if not keyword:
-                mistake = f"`{call}` takes no simulated time: call it without `yield`"
-        elif worker._is_stuck():
-            mistake = (
-                f"worker {worker.index} keeps running at {worker.now_s:g} s, but no simulated time passes: "
-                "is a `yield` missing, as in `yield from w.compute_gradient()`?"
-            )
+        context = worker.context
+        site = name, id(caller.f_code), caller.f_lasti
+        if site not in context.checked_sites:
+            _check_site(worker, name, keyword, caller, arguments, options)
+            context.checked_sites[site] = caller.f_code  # keeps its id from being reused
+        now = context.clock.now
+        if now != worker._instant:
+            worker._instant = now
+            worker._calls = 1
         else:
-            return method(worker, *arguments, **options)
-        place = f"{Path(caller.f_code.co_filename).name}, line {caller.f_lineno}"
-        raise RunError(f"the algorithm '{worker.context.algorithm.name}': {place}: {mistake}")
+            worker._calls += 1
+            if worker._calls > MAX_CALLS_PER_INSTANT:
+                _require_progress(worker, caller)
+        return method(worker, *arguments, **options)
 
     return checked
 
 
-@lru_cache(maxsize=1024)
-def _is_misused(name: str, keyword: str, code: CodeType, offset: int) -> bool:
-    """Return whether the instruction after the call at `offset` shows that it is not preceded by `keyword`."""
-    later = (
-        each.opname for each in dis.get_instructions(code) if each.offset > offset and each.opname != "EXTENDED_ARG"
-    )
-    following = next(later, "")
+def _check_site(
+    worker: Worker, name: str, keyword: str | None, caller: FrameType, arguments: Any, options: dict[str, Any]
+) -> None:
+    """Check the first call at one place in the code. Raises RunError."""
+    call = f"w.{name}({'…' if arguments or options else ''})"
+    following = _following(caller.f_code, caller.f_lasti)
+    if keyword is not None and "wait" not in options and _is_misused(name, keyword, following[0]):
+        reason = "suspends the worker" if name == "read" else "takes simulated time"
+        mistake = f"`{call}` {reason}: write `{keyword} {call}`"
+        if not keyword:
+            mistake = f"`{call}` takes no simulated time: call it without `yield`"
+        raise RunError(f"the algorithm '{worker.context.algorithm.name}': {place_of(caller)}: {mistake}")
+    if name in ("gossip", "all_mean") and _drops_result(following) and isinstance(arguments and arguments[0], Vector):
+        advice = f"it returns the average and changes nothing, so assign it, as in `w.x = yield from {call}`"
+        worker.context.mistakes[f"{place_of(caller)}: the result of `{call}` is not used; {advice}"] = None
+    worker.context.check_call(name, options_of(name, caller, arguments, options))
+
+
+def options_of(name: str, caller: FrameType, arguments: Any, options: dict[str, Any]) -> dict[str, Any]:
+    """Return the arguments of a call of a worker's method by name, with their defaults, for the rules of that method.
+
+    `is_awaited` is false if the caller drops the result. Vectors are left out.
+    """
+    try:
+        bound = _signature(name).bind(None, *arguments, **options)
+    except TypeError as error:
+        raise TypeError(f"w.{name}(): {error}") from None
+    bound.apply_defaults()
+    named = {key: value for key, value in bound.arguments.items() if key not in UNRULED}
+    return named | {"is_awaited": _following(caller.f_code, caller.f_lasti)[0] != "POP_TOP"}
+
+
+@cache
+def _signature(name: str) -> inspect.Signature:
+    return inspect.signature(getattr(Worker, name))
+
+
+def _require_progress(worker: CheckedWorker, caller: FrameType) -> None:
+    if worker._calls > MAX_CALLS_PER_INSTANT + 10 * worker.workers:
+        raise RunError(
+            f"the algorithm '{worker.context.algorithm.name}': {place_of(caller)}: worker {worker.index} keeps running "
+            f"at {worker.now_s:g} s, but no simulated time passes: is a `yield` missing, as in "
+            "`yield from w.compute_gradient()`?"
+        )
+
+
+@lru_cache(maxsize=4096)
+def _following(code: CodeType, offset: int) -> tuple[str, ...]:
+    """Return the names of the next few instructions after the call at `offset`."""
+    later = (each.opname for each in dis.get_instructions(code) if each.offset > offset)
+    return (*itertools.islice((name for name in later if name != "EXTENDED_ARG"), 9), "")
+
+
+def _is_misused(name: str, keyword: str, following: str) -> bool:
+    """Return whether the instruction after a call shows that it is not preceded by `keyword`."""
     if name in RESULT_METHODS:
         return not following.startswith(DELEGATIONS)
     return following in MISUSES[keyword]
+
+
+def _drops_result(following: Sequence[str]) -> bool:
+    """Return whether the instructions after a call are those of a `yield from` statement."""
+    if "JUMP_BACKWARD_NO_INTERRUPT" not in following:
+        return False
+    after = following[following.index("JUMP_BACKWARD_NO_INTERRUPT") + 1 :]
+    return next((name for name in after if name != "END_SEND"), "") == "POP_TOP"
+
+
+def unused_attributes(algorithm: DistributedAlgorithm) -> list[str]:
+    """Return a warning for each attribute that the code sets on a worker in place of `w.x`, such as `w.X`."""
+    stores = [access for access in accesses(type(algorithm)) if access.is_store]
+    loaded = {access.name for access in accesses(type(algorithm)) if not access.is_store}
+    sets_x = any(access.name == "x" for access in stores) or "row" in loaded
+    return [
+        f"{access.place}: `w.{access.name} = …` has no effect on the run; the parameters are `w.x`"
+        for access in stores
+        if access.name == "X" or (access.name in LIKE_X and not sets_x)
+    ]
 
 
 _KEYWORDS = ((EVENT_METHODS, "yield"), (GENERATOR_METHODS, "yield from"), (PLAIN_METHODS, ""), (INSTANT_METHODS, None))
@@ -144,12 +218,13 @@ for _names, _keyword in _KEYWORDS:
         setattr(CheckedWorker, _name, _checked_method(_name, _keyword))
 
 
-def find_missing_yield_from(algorithm: DistributedAlgorithm) -> str | None:
+@lru_cache(maxsize=256)
+def find_missing_yield_from(algorithm: Any) -> str | None:
     """Return an error message for the first generator call that lacks `yield from`, or None.
 
     This inspects `worker` and the generators that it calls as methods of `self` or by a global name.
     """
-    functions: list[Any] = [type(algorithm).worker]
+    functions: list[Any] = [algorithm.worker]
     for function in functions:
         try:
             lines, first = inspect.getsourcelines(function)
@@ -159,7 +234,7 @@ def find_missing_yield_from(algorithm: DistributedAlgorithm) -> str | None:
         for node in ast.walk(tree):
             if isinstance(node, ast.Expr | ast.Yield | ast.YieldFrom | ast.Return) and isinstance(node.value, ast.Call):
                 name = ast.unparse(node.value.func)
-                called = _resolve_name(name, inspect.unwrap(function), type(algorithm))
+                called = _resolve_name(name, inspect.unwrap(function), algorithm)
                 if not inspect.isgeneratorfunction(called):
                     continue
                 if isinstance(node, ast.Expr | ast.Yield):

@@ -6,30 +6,17 @@ from collections import Counter
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cached_property
-from typing import Any, Protocol, cast
+from typing import Any
 
 import numpy as np
 import simpy
 
 from ...rng import Purpose, stream
+from ..core.clock import Clock
 from ..network.message import Message
 from ..state.protocols import Process
-from ..vectors.leases import Lease
-from ..vectors.values import Vector
-from .server import Server
-from .worker import Worker
-
-
-class Sampling(Protocol):
-    """An algorithm that samples clients. Its request handler `uploaded` passes each message to `Clients.deliver`."""
-
-    clients_per_round: int | None
-    timeout_s: float | None
-
-    @property
-    def draws_by_samples(self) -> bool: ...
-
-    def run_server(self, server: Server, clients: Clients) -> Process: ...
+from ..vectors.values import Vector, as_vector
+from .rpc import Answer, Reply, Request
 
 
 class Invitation:
@@ -57,19 +44,35 @@ class Invitation:
         return update
 
 
+class Invited:
+    """What a client receives from the server. `vectors` are the server's, and `reply` sends the client's update."""
+
+    def __init__(self, clients: Clients, worker: Any, message: Message):
+        self.vectors = message.vectors
+        self._clients = clients
+        self._worker = worker
+        self._invitation: Invitation = message.note
+        self._version = message.version
+
+    def reply(self, *vectors: Vector) -> None:
+        """Send vectors to the server, without waiting. Lost messages are retransmitted."""
+        worker = self._worker
+        self._invitation.is_answered = True
+        request = Request(worker, self._clients.server, self._clients.deliver, reliable=True, by_lot=True)
+        with _as_rows(worker, vectors) as rows:
+            size_bytes = sum(map(worker.size_of, vectors))
+            worker._send_request(request, rows, None, self._version, False, size_bytes, self._invitation)
+
+
 class Clients:
-    """Draws a server's clients, sends them its model and collects their updates. Get it with `Clients.of(w)`.
+    """Draws a server's clients, sends them its model and collects their updates. See `Server.invite`."""
 
-    Creating it starts the algorithm's `run_server`. Its methods send rows or vectors. The receiver must use
-    `message.vectors`, or release the message with `use_up`.
-    """
-
-    def __init__(self, server: Server):
+    def __init__(self, server: Any):
         self.server = server
-        self.clock = server.context.clock
-        self.algorithm = cast(Sampling, server.context.algorithm)
-        self.workers = cast(list[Worker], server.peers.workers)
-        self.count = self.algorithm.clients_per_round or len(self.workers)
+        self.clock: Clock = server.context.clock
+        self.workers: list[Any] = server.peers.workers
+        self.timeout_s: float | None = None
+        self.by_samples = False
         self.invited: dict[int, Invitation] = {}
         self._may_fail = bool(server.context.settings.faults or server.context.machines)
         self._draws = 0
@@ -78,12 +81,6 @@ class Clients:
         server.context.steps.is_collecting = self._is_collecting
         for worker in self.workers:
             worker.sits_out = True
-        self.clock.process(self.algorithm.run_server(server, self))
-
-    @staticmethod
-    def of(w: Worker) -> Clients:
-        """Return the clients of the worker's server."""
-        return cast(Server, w.peers.servers[0]).state(Clients)
 
     def draw(self, count: int) -> Generator[simpy.Event, Any, Counter[int]]:
         """Draw clients among the workers that are up and not invited, waiting until there is one. Use `yield from`.
@@ -95,10 +92,10 @@ class Clients:
             How often each client was drawn. Without replacement, there are fewer than `count` if too few are available.
         """
         while len(absent := self._absent()) == len(self.workers):
-            yield self.clock.deadline(self.algorithm.timeout_s or 0.0)
+            yield self.clock.deadline(self.timeout_s or 0.0)
         random = stream(self.server.context.seed, Purpose.CLIENTS, self._draws)
         self._draws += 1
-        if self.algorithm.draws_by_samples:
+        if self.by_samples:
             samples = self._samples.copy()
             samples[list(absent)] = 0
             return Counter(random.choice(len(samples), count, p=samples / samples.sum()).tolist())
@@ -123,16 +120,17 @@ class Clients:
         assert context.settings.problem is not None
         return np.array(context.settings.problem.sample_counts(len(self.workers), context.seed), dtype=float)
 
-    def invite(self, client: int, round: int, *rows: int | Vector) -> Invitation:
-        """Send rows to a client. At every multiple of `timeout_s`, the server gives up if the client has failed."""
+    def invite(self, client: int, round: int, vectors: Sequence[Vector]) -> Invitation:
+        """Send vectors to a client. At every multiple of `timeout_s`, the server gives up if the client has failed."""
         context = self.server.context
         invitation = Invitation(client, round, self.clock.event())
         self.invited[client] = invitation
-        with _as_rows(rows) as contents:
-            message = self.server.pack(client, *contents, version=self.server.version, note=invitation)
-        context.network.send(message, len(rows) * context.message_bytes, self.workers[client].take_in, reliable=True)
-        if self.algorithm.timeout_s is not None and self._may_fail:
-            self.clock.process(self._watch(invitation, self.workers[client].running, self.algorithm.timeout_s))
+        with _as_rows(self.server, vectors) as rows:
+            message = self.server.pack(client, *rows, version=self.server.version, note=invitation)
+        size_bytes = sum(map(self.server.size_of, vectors))
+        context.network.send(message, size_bytes, self.workers[client].take_in, reliable=True)
+        if self.timeout_s is not None and self._may_fail:
+            self.clock.process(self._watch(invitation, self.workers[client].running, self.timeout_s))
         return invitation
 
     def _watch(self, invitation: Invitation, process: simpy.Process, timeout_s: float) -> Process:
@@ -150,67 +148,65 @@ class Clients:
             del self.invited[invitation.client]
             invitation.ended.succeed()
 
-    def deliver(self, update: Message) -> None:
+    def deliver(self, server: Any, update: Any, reply: Reply) -> None:
         """Attach an update to its invitation. It is discarded if the server has stopped waiting for it."""
         invitation = update.note
         if invitation.ended.triggered:
-            self.server.discard(update)
+            server.discard(update)
         else:
             invitation.update = update
             self._end(invitation)
 
-    def round(self, number: int, *rows: int | Vector) -> Generator[simpy.Event, Any, list[tuple[float, Message]]]:
-        """Draw the clients of a synchronous round, send them rows, and wait for their updates. Use `yield from`.
+    def round(self, count: int, vectors: Sequence[Vector]) -> Generator[simpy.Event, Any, list[tuple[float, Message]]]:
+        """Draw the clients of a synchronous round, send them vectors, and wait for their updates. Use `yield from`.
 
         With `timeout_s`, the round closes at most that long after the first update has arrived. If the last step
         of a round reaches the step limit, the run ends when the server asks for the next round.
 
         Returns:
-            A pair `(weight, update)` for each update that was in time, sorted by client. The weights sum to 1. Release
-            the updates with `server.use_up`. The list is empty if all clients have failed.
+            A pair `(weight, update)` for each update that was in time, sorted by client. The weights sum to 1.
         """
         self._of_round = []
         steps = self.server.context.steps
         if steps.are_over:
             steps.end()
             yield self.clock.event()  # never occurs
-        drawn = yield from self.draw(self.count)
-        invitations = [self.invite(client, number, *rows) for client in sorted(drawn)]
+        drawn = yield from self.draw(count)
+        invitations = [self.invite(client, self._draws - 1, vectors) for client in sorted(drawn)]
         self._of_round = invitations
         complete = self.clock.all_of([invitation.ended for invitation in invitations])
-        if self.algorithm.timeout_s is None:
+        if self.timeout_s is None:
             yield complete
         else:
             while self.invited and not any(invitation.update for invitation in invitations):
                 yield self.clock.any_of([invitation.ended for invitation in self.invited.values()])
-            yield complete | self.clock.deadline(self.algorithm.timeout_s)
+            yield complete | self.clock.deadline(self.timeout_s)
             if self.invited:
                 yield self.clock.deadline()  # an update that arrives exactly at the timeout is in time
         for invitation in invitations:
             self._end(invitation)
         self._replaced.update(drawn)
         updates = [update for update in map(Invitation.take_update, invitations) if update]
-        by_samples = self.algorithm.draws_by_samples
-        weights = [drawn[u.sender] if by_samples else self.workers[u.sender].counts_for for u in updates]
+        weights = [drawn[u.sender] if self.by_samples else self.workers[u.sender].counts_for for u in updates]
         total = sum(weights)
         return [(weight / total, update) for weight, update in zip(weights, updates, strict=True)]
 
-    def one(self, *rows: int | Vector) -> Generator[simpy.Event, Any, Message | None]:
-        """Draw one client, send it rows, and return its update, or None if it has failed. Use `yield from`.
+    def keep_one_training(self, count: int, handler: Answer) -> Process:
+        """Send the server's x to one client after the other, and handle each update. `count` clients make a round."""
+        while True:
+            (client,) = yield from self.draw(1)
+            invitation = self.invite(client, (self._draws - 1) // count, (self.server.x,))
+            yield invitation.ended
+            self._replaced.add(client)
+            self._handle(invitation.take_update(), handler)
 
-        Run `count` processes that call this, to keep that many clients training. `count` calls make one round.
-        """
-        (client,) = yield from self.draw(1)
-        invitation = self.invite(client, (self._draws - 1) // self.count, *rows)
-        yield invitation.ended
-        self._replaced.add(client)
-        return invitation.take_update()
+    def _handle(self, update: Message | None, handler: Answer) -> None:
+        if update is not None:
+            self.server.open(update)
+            handler(self.server, update, lambda *vectors, **options: None)  # the next client gets the server's x
 
-    def download(self, w: Worker, steps: int) -> Generator[simpy.Event, Any, Message]:
-        """Let a worker sit out until the server invites it, and return that message. Use `yield from`.
-
-        The worker's learning-rate schedule continues as if it had taken `steps` steps in every earlier round.
-        """
+    def download(self, w: Any, steps: int) -> Generator[simpy.Event, Any, Invited]:
+        """Implement `Worker.invitation`."""
         w.activity.enter("waiting")
         while not w.mailbox:
             yield w.news()
@@ -219,23 +215,18 @@ class Clients:
             w.discard(message)
         if w.optimizer:
             w.optimizer.skip_to(model.note.round * steps)
+            w.skipped_steps = model.note.round * steps - w.taken
         if not model.note.ended.triggered:
             for client in self._replaced - self.invited.keys():
                 self.workers[client].sits_out = True
             self._replaced.clear()
             w.sits_out = False
-        return model
-
-    def upload(self, w: Worker, model: Message, *rows: int | Vector, size_bytes: int | None = None) -> None:
-        """Send a worker's answer to the message that `download` returned. `size_bytes` is the size of all rows."""
-        model.note.is_answered = True
-        options: dict[str, Any] = {"version": model.version, "size_bytes": size_bytes, "note": model.note}
-        with _as_rows(rows) as contents:
-            w.ask(w.server(), "uploaded", contents, reliable=True, **options)
+        w.version = model.version
+        return Invited(self, w, model)
 
 
 @contextmanager
-def _as_rows(contents: Sequence[int | Vector]) -> Iterator[list[int]]:
-    """Provide the row of each vector. Unlike a message of vectors, one of rows can still be discarded on arrival."""
-    held = [item.lease() if isinstance(item, Vector) else item for item in contents]
-    yield [item.row if isinstance(item, Lease) else item for item in held]
+def _as_rows(node: Any, vectors: Sequence[Vector]) -> Iterator[list[int]]:
+    """Provide the row of each vector. A message of rows counts as merged only once it is used, not on arrival."""
+    leases = [as_vector(vector, "an invitation or its reply", node.context.leases).lease() for vector in vectors]
+    yield [lease.row for lease in leases]

@@ -32,9 +32,12 @@ class Computing(Recovering):
     # Each worker reuses one gradient row. Rows from the shared pool would create dependencies between workers.
     _spare_row: int | None = None
     computed_s = 0.0  # total compute time of the gradients started so far
+    _is_stepped = False  # whether `step` has been called other than for local steps
+    skipped_steps = 0  # the steps of the schedule for which the worker has sat out
     _accumulate = 1
     _clip: ClipNorm | None = None
     _proximal: tuple[float, int] | None = None
+    hooks: Any = None  # an object whose `gradient`, `compute` and `step` replace these; see `gossim.compat.subclasses`
 
     def __init__(self, context: Context, index: int, alpha: Any, peers: Peers):
         super().__init__(context, index, alpha, peers)
@@ -103,14 +106,17 @@ class Computing(Recovering):
             The row of the gradient.
         """
         self._require_idle()
-        spare = self._spare_row
-        self._spare_row = None
-        row = self.context.program.rows.allocate() if spare is None else spare
+        row = self._gradient_row()
         at = self.row if at is None else at
         self._write_gradient(row, at, self.minibatches)
         self.gradients += 1
         self.drafts[row] = None
         return row
+
+    def _gradient_row(self) -> int:
+        spare = self._spare_row
+        self._spare_row = None
+        return self.context.program.rows.allocate() if spare is None else spare
 
     def _write_gradient(self, row: int, at: int, first: int) -> None:
         """Set `row` to the gradient of the step whose minibatches begin with number `first`."""
@@ -145,20 +151,26 @@ class Computing(Recovering):
             RunError: If the time is less than a picosecond.
         """
         self._require_idle()
+        return self._compute()
+
+    def _compute(self) -> simpy.Event:
         ends = self._end_of_gradient()
         self.compute_span = min(self.context.clock.now + self.pace.accumulating, ends), ends
         return Completion(self.context.clock, ends, self.index)
 
-    def compute_unless_newer(self) -> Generator[simpy.Event, Any, bool]:
+    def compute_unless_newer(self, computing: Any = None) -> Generator[simpy.Event, Any, bool]:
         """Wait for the compute time of one gradient, or until newer server parameters arrive. Use `yield from`.
 
         The worker calls `adopt` on arriving parameters, so it loads newer ones and discards older ones. Parameters that
         arrive exactly when the gradient finishes still interrupt it.
 
+        Args:
+            computing: What `compute_gradient(wait=False)` returned. By default, this method calls `compute`.
+
         Returns:
-            Whether the gradient was finished. If not, release its row with `give_back`.
+            Whether the gradient was finished. If not, and if it is a row, release it with `give_back`.
         """
-        computed = self.compute()
+        computed = self.compute() if computing is None else computing.event
         while True:
             yield computed | self.news()
             if computed.processed:
@@ -238,19 +250,24 @@ class Computing(Recovering):
         Args:
             gradient: A vector, or a row, which is released.
             own: For a row, whether it is or includes this worker's gradient. Only then is the step counted. A step
-                with a vector is never counted, because `compute_gradient` has counted it.
+                with a vector is never counted, because `compute_gradient` or `count_step` does that.
             scale: A factor on the learning rate of this step.
         """
         if not isinstance(gradient, ROW_TYPES):
             lease = as_vector(gradient, "`w.step`", self.context.leases).lease()
+            self.context.has_stepped = True
+            self._is_stepped = True
             if self.optimizer:
                 self.optimizer.step(lease.row, as_factor(scale))
             return
+        self.context.has_stepped = True
         if self.optimizer:
             self.optimizer.step(gradient, scale)
         self.give_back(gradient)
         if own:
             self.count_step()
+        else:
+            self._is_stepped = True
 
     def count_step(self) -> None:
         """Count a step for this worker. Call this when one of its gradients is applied other than by `step`."""

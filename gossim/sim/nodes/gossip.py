@@ -2,26 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Generator, Sequence
+from collections.abc import Collection, Generator, Iterable, Sequence
 from functools import cached_property
-from typing import Any, Protocol, cast
+from typing import Any, NamedTuple, cast
 
 import simpy
 
 from ...errors import AlgorithmError
 from ..network.message import Message
 from ..state.call_sites import Call
-from ..vectors.values import Scalar, Vector, as_value, as_vector
+from ..state.protocols import Aggregate, Compression
+from ..vectors.values import Scalar, Vector, as_value
 from .gradients import WithGradients
 from .mailbox import checked_size
 
+KEPT_IF_LATE = object()
+"""The note of a message that is discarded at the end of a round, and not at its arrival, if it was skipped."""
 
-class RowCompression(Protocol):
-    """A compression of `gossim.algorithms`."""
 
-    def compress(self, w: Any, row: int) -> None: ...
+class GossipOptions(NamedTuple):
+    """The keyword arguments of `Worker.gossip`."""
 
-    def sent_bytes(self, w: Any) -> int: ...
+    timeout_s: float | None
+    size_bytes: int | None
+    skip_after_s: float | None
+    compression: Compression | None
+    aggregate: Aggregate | None
+    weights: dict[int, float] | None
+    peers: Sequence[int] | None
+    wait: bool
 
 
 class Gossiping(WithGradients):
@@ -33,21 +42,18 @@ class Gossiping(WithGradients):
     def _inbox(self) -> list[Message]:
         return []
 
-    def compress(self, vector: Vector, compression: RowCompression) -> Vector:
-        """Return Q(v) for a compression, such as the field `compression` of a `Compressing` algorithm.
-
-        If the result is sent as it is, it has its compressed size.
-        """
-        leases = self.context.leases
-        row = self._copy_of(as_vector(vector, "`w.compress`", leases))
-        compression.compress(self, row)
-        size_bytes = compression.sent_bytes(self)
-        compressed = Vector.stored_in(leases.adopt(row))
-        compressed.size_bytes = size_bytes if size_bytes < self.context.message_bytes else None
-        return compressed
-
     def gossip(
-        self, value: Any, *more: Any, timeout_s: float | None = None, size_bytes: int | None = None
+        self,
+        value: Any,
+        *more: Any,
+        timeout_s: float | None = None,
+        size_bytes: int | None = None,
+        skip_after_s: float | None = None,
+        compression: Compression | None = None,
+        aggregate: Aggregate | None = None,
+        weights: dict[int, float] | None = None,
+        peers: Sequence[int] | None = None,
+        wait: bool = True,
     ) -> Generator[simpy.Event, Any, Any]:
         """Exchange a value with the neighbours, and return Σ_j W_ij v_j. Use `yield from`.
 
@@ -60,25 +66,68 @@ class Gossiping(WithGradients):
             timeout_s: The worker notices a lost message or a failed neighbour at a multiple of this time. With None, it
                 notices without delay.
             size_bytes: The total size of a message. Defaults to the sum of the sizes of the values.
+            skip_after_s: Replaces `timeout_s` in an algorithm that gossips once per round. Unless the network can lose
+                messages, the worker then also skips a neighbour that is down or in a later round while its message is
+                still on its way, and discards that message.
+            compression: Sends Q(v), and returns v_i + Σ_j W_ij (Q(v_j) − Q(v_i)), which still preserves the mean.
+            aggregate: A robust rule that replaces the weighted sum of the worker's own vector and those received.
+            weights: The weight W_ij of each sender j, in place of the topology.
+            peers: The workers to which the value is sent. Defaults to the senders in `weights`.
+            wait: If false, the value is sent now, and a later `yield from` on the result waits for the neighbours.
         """
-        values = [as_value(self.context.leases, item) for item in (value, *more)]
-        size_bytes = None if size_bytes is None else checked_size(size_bytes)
+        if timeout_s is not None and skip_after_s is not None:
+            raise AlgorithmError("`w.gossip` takes either `timeout_s` or `skip_after_s`")
+        if peers is not None and weights is None:
+            raise AlgorithmError("`peers` needs `weights`, which name the workers that send to this one")
+        if compression is not None and compression.is_identity:
+            compression = None
+        if aggregate is not None and not aggregate.is_robust:
+            aggregate = None
+        options = GossipOptions(timeout_s, size_bytes, skip_after_s, compression, aggregate, weights, peers, wait)
+        gossiping = self._gossip((value, *more), options)
+        if not wait:
+            next(gossiping)
+        return gossiping
+
+    def _gossip(self, items: Sequence[Any], options: GossipOptions) -> Generator[Any, Any, Any]:
+        """Implement `gossip`. Without `wait`, it yields None once the values have been sent."""
+        context = self.context
+        values = [as_value(context.leases, item) for item in items]
+        size_bytes = None if options.size_bytes is None else checked_size(options.size_bytes)
+        pauses = not options.wait
         if self.alone:
+            if pauses:
+                yield None
             self.round += 1
-            return tuple(values) if more else values[0]
-        yield from self._finish_losses()
-        timeout_s = (timeout_s or 0.0) if self.context.may_miss_messages else None
-        sites = self.context.call_sites
+            return tuple(values) if len(values) > 1 else values[0]
+        if self.busy_until and not pauses:
+            yield from self._finish_losses()
+        sent = values
+        if options.compression is not None:
+            sent = [self.compress(v, options.compression) if isinstance(v, Vector) else v for v in values]
+        skips = options.skip_after_s is not None
+        timeout_s = options.skip_after_s
+        if not skips and context.may_miss_messages:
+            timeout_s = options.timeout_s or 0.0
+        sites = None if skips else context.call_sites
         call = None if sites is None else sites.here(self)
         while True:
-            weights = self.weights()
-            own_weight = self.context.topology.own_weight(self.index, self._round)
-            self._tell_values(values, size_bytes, call)
-            yield from self._wait_for_round(weights, timeout_s, is_exact=True)
-            if (sites is not None or self.context.finished_workers) and weights:
-                yield from self._pause_if_isolated(weights, size_bytes or sum(map(self.size_of, values)))
+            number = self._round
+            weights, own_weight, peers = self._links(options)
+            self._tell_values(sent, peers, size_bytes, KEPT_IF_LATE if skips else call)
+            if pauses:
+                pauses = False
+                yield None
+                if self._round != number:
+                    raise AlgorithmError("take the result of `w.gossip(…, wait=False)` before the next round starts")
+            self.activity.enter("waiting")
+            self._begin_round(number, weights)
+            if self.rounds.awaited:
+                yield from self._wait_for_awaited(timeout_s, not skips)
+            if (sites is not None or context.finished_workers) and weights:
+                yield from self._pause_if_isolated(weights, size_bytes or sum(map(self.size_of, sent)))
             messages = self._take_gossip(weights)
-            self.round += 1
+            self.round = self._round + 1
             if sites is None or call is None:
                 break
             is_in_step = sites.is_in_step(call, [message.note for message in messages])
@@ -87,8 +136,18 @@ class Gossiping(WithGradients):
                 break
             for message in messages:
                 self.discard(message)
-        results = self._weighted_sums(values, messages, weights, own_weight)
-        return tuple(results) if more else results[0]
+        results = self._weighted_sums(values, sent, messages, weights, own_weight, options.aggregate)
+        return tuple(results) if len(results) > 1 else results[0]
+
+    def _links(self, options: GossipOptions) -> tuple[dict[int, float], float, Iterable[int]]:
+        """Return the weights of the senders in this round, the worker's own weight, and its receivers."""
+        weights = options.weights
+        if weights is not None:
+            return weights, 1 - sum(weights.values()), weights if options.peers is None else options.peers
+        topology = self.context.topology
+        index = self.index
+        number = self._round
+        return topology.weights(index, number), topology.own_weight(index, number), topology.neighbours(index, number)
 
     def _pause_if_isolated(self, senders: Collection[int], size_bytes: int) -> Generator[simpy.Event, Any, None]:
         """Wait for the time of a message if no sender is active, and the last round has ended at this instant too.
@@ -103,26 +162,38 @@ class Gossiping(WithGradients):
             yield clock.wait(latency_s + size_bytes / network.rates(self.index).down)
         self._averaged_at = clock.now
 
-    def _tell_values(self, values: Sequence[Vector | Scalar], size_bytes: int | None, call: Call | None) -> None:
+    def _tell_values(
+        self, values: Sequence[Vector | Scalar], peers: Iterable[int], size_bytes: int | None, note: object
+    ) -> None:
         context = self.context
+        program = context.program
         leases = [value.lease() for value in values]
-        rows = [lease.row for lease in leases]
+        rows = tuple([lease.row for lease in leases])
         scalars = tuple([isinstance(value, Scalar) for value in values])
         if size_bytes is None:
             size_bytes = sum(map(self.size_of, values))
+        # The messages share the rows, unless something overwrites them or moves them to another process.
+        needs_copies = self.corrupt or context.network.add_noise or context.machines
         self.told_round = self._round
-        for peer in self.neighbours():
-            copies = tuple(map(context.program.copy, rows))
-            message = Message(self.index, peer, copies, None, context.clock.now, self._round, None, call, self, scalars)
-            if self.corrupt:
-                self.corrupt(copies)
+        for peer in peers:
+            message = Message(self.index, peer, rows, None, context.clock.now, self._round, None, note, self, scalars)
+            if needs_copies:
+                message.rows = tuple(map(program.copy, rows))
+                self._prepare(message)
+            else:
+                for row in rows:
+                    program.rows.hold(row)
             receiver: Any = self.peers.workers[peer]
-            self._post(message, size_bytes, receiver, receiver._arrive)
+            if self.busy_until or context.may_miss_messages:
+                self._post(message, size_bytes, receiver, receiver._arrive)
+            else:
+                context.network.send(message, size_bytes, receiver._arrive)
 
     def _arrive(self, message: Message) -> None:
         assert message.round is not None
-        self.rounds.land(message.sender, message.round)
-        if not self.up or self.finished or message.round < self._round:
+        if self.context.may_miss_messages:
+            self.rounds.land(message.sender, message.round)
+        if not self.up or self.finished or (message.round < self._round and message.note is not KEPT_IF_LATE):
             self.context.network.lose(message)
             return
         self._inbox.append(message)
@@ -157,7 +228,13 @@ class Gossiping(WithGradients):
         return kept
 
     def _weighted_sums(
-        self, values: Sequence[Vector | Scalar], messages: list[Message], weights: dict[int, float], own_weight: float
+        self,
+        values: Sequence[Vector | Scalar],
+        sent: Sequence[Vector | Scalar],
+        messages: list[Message],
+        weights: dict[int, float],
+        own_weight: float,
+        aggregate: Any,
     ) -> list[Vector | Scalar]:
         scalars = tuple([isinstance(value, Scalar) for value in values])
         for message in messages:
@@ -175,7 +252,13 @@ class Gossiping(WithGradients):
             own = value.lease()
             received = [(weights[message.sender], message.rows[place]) for message in messages]
             row = program.rows.allocate()
-            program.combine(row, [(own_weight, own.row), *received])
+            if aggregate is not None and received:
+                aggregate.write(program, row, [(own_weight, own.row), *received], own.row)
+            elif sent[place] is value:
+                program.combine(row, [(own_weight, own.row), *received])
+            else:
+                total = sum([weight for weight, _ in received])
+                program.combine(row, [(1.0, own.row), (-total, sent[place].lease().row), *received])
             lease = self.context.leases.adopt(row)
             results.append(Scalar.stored_in(lease) if scalars[place] else Vector.stored_in(lease))
         for message in messages:

@@ -15,6 +15,7 @@ from ...program.expressions import GradientFunction, LossFunction, Selection
 from ..core.clock import Completion
 from ..vectors.leases import Lease
 from ..vectors.values import Scalar, Vector, as_vector
+from .group import Group
 from .local_steps import WithLocalSteps
 
 BatchChoice: TypeAlias = "str | Sequence[int]"
@@ -36,6 +37,40 @@ class Loss(Scalar):
         return self  # type: ignore[return-value]
 
 
+class PendingGradient:
+    """A gradient that is being computed. `yield from` waits for it, and returns it.
+
+    To wait for it or for another event, write `yield computing | w.news()`, and then test `is_done`.
+    """
+
+    __slots__ = ("_counts", "_gradient", "_worker", "event")
+
+    def __init__(self, worker: WithGradients, gradient: Lease, event: simpy.Event, counts: bool):
+        self._worker = worker
+        self._gradient = gradient
+        self._counts = counts
+        self.event = event
+
+    @property
+    def is_done(self) -> bool:
+        """Whether the gradient is finished."""
+        return self.event.processed
+
+    def __or__(self, other: simpy.Event) -> simpy.Event:
+        return self.event | other
+
+    def __iter__(self) -> Generator[simpy.Event, Any, Vector]:
+        yield self.event
+        if self._counts:
+            self._counts = False
+            self._worker.count_step()
+        return Vector.stored_in(self._gradient)
+
+
+def _is_same(batch: BatchChoice) -> bool:
+    return isinstance(batch, str) and batch == "same"
+
+
 class WithGradients(WithLocalSteps):
     """The part of a worker that returns gradients as vectors, and losses as scalars.
 
@@ -45,7 +80,7 @@ class WithGradients(WithLocalSteps):
 
     selected_minibatches = 0
     _selected_share = 0.0  # the same, before rounding up
-    _selections = 0
+    selections = 0  # the number of these gradients
     _last_selection: Selection | None = None  # of the last gradient, unless that used a minibatch
     _selected_at = -1  # the value of `gradients` at that time
 
@@ -61,8 +96,14 @@ class WithGradients(WithLocalSteps):
         return counts[self.index]
 
     def compute_gradient(
-        self, at: Vector | None = None, batch: BatchChoice = "next", *, counts: bool = True
-    ) -> Generator[simpy.Event, Any, Vector]:
+        self,
+        at: Vector | None = None,
+        batch: BatchChoice = "next",
+        *,
+        counts: bool = True,
+        wait: bool = True,
+        group: Group | None = None,
+    ) -> Any:
         """Wait for the compute time of a gradient, and return it. Use `yield from`.
 
         Every batch except `"same"` counts as one step when the gradient is finished, whether or not `step` follows.
@@ -75,30 +116,59 @@ class WithGradients(WithLocalSteps):
                 augmented, leave the sequence of minibatches alone, and take time in proportion to their size. For a
                 problem without data, `"all"` is the gradient without noise.
             counts: If false, no step is counted. Call `count_step` when the gradient is applied.
+            wait: If false, the computation starts now, and the result is a `PendingGradient`. It counts as a step when
+                `yield from` takes its result.
+            group: The group that averages the gradient. The worker enters its next round now, and the group's buckets
+                overlap with the backward pass. The worker stops computing if the round closes without it. The step
+                counts when `all_mean` has used the gradient.
         """
+        if wait:
+            return self._compute_gradient(at, batch, counts, group)
+        if group is not None:
+            raise AlgorithmError("`w.compute_gradient` takes either a `group` or `wait=False`")
+        gradient, computed = self._start_gradient(at, batch)
+        return PendingGradient(self, gradient, computed, counts and not _is_same(batch))
+
+    def _compute_gradient(
+        self, at: Vector | None, batch: BatchChoice, counts: bool, group: Group | None
+    ) -> Generator[simpy.Event, Any, Vector]:
+        counts = counts and not _is_same(batch)
+        if group is not None:
+            group.enter_unless_in_round()
+        gradient, computed = self._start_gradient(at, batch)
+        if group is not None:
+            yield group.await_gradient(gradient.row, computed, counts)
+        else:
+            yield computed
+            if counts:
+                self.count_step()
+        return Vector(gradient.leases, ((1.0, gradient),))
+
+    def _start_gradient(self, at: Vector | None, batch: BatchChoice) -> tuple[Lease, simpy.Event]:
+        """Return a gradient, and the event that it is finished."""
         self._require_idle()
         context = self.context
+        if context.leases.sums:
+            context.leases.add_up_sums()
+        if context.sets_own_steps and not self._is_stepped and self.optimizer:
+            self.optimizer.skip_to(self.taken + self.skipped_steps)
         point = None if at is None else as_vector(at, "`at`", context.leases).lease()
         point_row = self.row if point is None else point.row
-        name = batch if isinstance(batch, str) else ""
-        if name == "next":
-            row = context.program.rows.allocate()
-            self._write_gradient(row, point_row, self.minibatches)
-            gradient = context.leases.adopt(row)
+        if isinstance(batch, str) and batch == "next":
+            if self.hooks:
+                row = self.hooks.gradient() if at is None else self.hooks.gradient(at=point_row)
+                del self.drafts[row]
+                return context.leases.adopt(row), self.hooks.compute()
+            row = self._gradient_row()
+            self._write_gradient(row, point_row, self.gradients * self._accumulate)
             self.gradients += 1
-            computed = self.compute()
-        else:
-            selection = self._select(batch)
-            gradient = self._gradient_on(selection, point_row)
-            share = self._share_of(selection)
-            if name != "same":
-                self._remember(selection, share)
-            computed = Completion(context.clock, self._end_of_gradient(share), self.index)
-        del point
-        yield computed
-        if counts and name != "same":
-            self.count_step()
-        return Vector.stored_in(gradient)
+            return context.leases.adopt(row), self._compute()
+        selection = self._select(batch)
+        gradient = self._gradient_on(selection, point_row)
+        share = self._share_of(selection)
+        if not _is_same(batch):
+            self._remember(selection, share)
+        return gradient, Completion(context.clock, self._end_of_gradient(share), self.index)
 
     def _gradient_on(self, selection: Selection, at: int) -> Lease:
         program = self.context.program
@@ -115,7 +185,7 @@ class WithGradients(WithLocalSteps):
     def _remember(self, selection: Selection, share: float) -> None:
         self._last_selection = selection
         self._selected_at = self.gradients
-        self._selections += 1
+        self.selections += 1
         self._selected_share += share
         self.selected_minibatches = math.ceil(round(self._selected_share, 6))
 
@@ -151,11 +221,11 @@ class WithGradients(WithLocalSteps):
     def _select(self, batch: BatchChoice) -> Selection:
         """Return the samples that `batch` names. Raises AlgorithmError."""
         if not isinstance(batch, str):
-            return Selection(indices=self._checked_indices(batch), number=self._selections)
+            return Selection(indices=self._checked_indices(batch), number=self.selections)
         if batch == "next":
             return self._minibatches_from(self.minibatches)
         if batch == "all":
-            return Selection(number=self._selections)
+            return Selection(number=self.selections)
         if batch != "same":
             raise AlgorithmError(f"batch = {batch!r}: is not a batch{nearest(batch, BATCHES)}, or a list of indices")
         if self._last_selection is not None and self._selected_at == self.gradients:
@@ -172,7 +242,7 @@ class WithGradients(WithLocalSteps):
         if not isinstance(indices, Sequence):
             raise AlgorithmError(f"batch = {batch!r:.60}: must be one of {', '.join(BATCHES)}, or a list of indices")
         count = self._sample_count()
-        wrong = [i for i in indices if isinstance(i, bool) or not (isinstance(i, Integral) and 0 <= int(i) < count)]
+        wrong = [i for i in indices if not (_is_integer(i) and 0 <= i < count)]
         if wrong or not indices:
             got = f"has {wrong[0]!r:.60}" if wrong else "is empty"
             raise AlgorithmError(
@@ -190,3 +260,7 @@ class WithGradients(WithLocalSteps):
         if self.context.sample_counts is None:
             return 1.0
         return (len(selection.indices) or self._sample_count()) / self.context.samples_per_step[self.index]
+
+
+def _is_integer(value: object) -> bool:
+    return type(value) is int or (isinstance(value, Integral) and not isinstance(value, bool))

@@ -9,6 +9,7 @@ import simpy
 
 from ...rng import PeerRandom
 from .companion import WithCompanion
+from .group import Group
 from .planned_steps import OneStep, PlannedSteps
 
 
@@ -19,20 +20,52 @@ class WithLocalSteps(WithCompanion):
     sits_out = False  # whether it is not among the sampled clients, so that probes ignore its outdated parameters
     listens = False  # whether an arriving message interrupts the local steps
 
-    def local_steps(self, count: int | None = None) -> Generator[simpy.Event, Any, None]:
+    def local_steps(
+        self, count: int | None = None, *, proximal_mu: float = 0.0, group: Group | None = None
+    ) -> Generator[simpy.Event, Any, None]:
         """Take local steps: compute a gradient, wait for its compute time, and apply it. Use `yield from`.
 
         Args:
             count: The number of steps. With None, the worker never stops.
+            proximal_mu: Adds (μ/2) ‖x − x⁰‖² to the loss during these steps, where x⁰ is x at their start.
+            group: The group that averages the result. The worker enters its next round now, and the group's buckets
+                overlap with the last step.
         """
+        if proximal_mu:
+            yield from self._proximal_steps(count, proximal_mu, group)
+            return
+        if group is not None:
+            group.enter_unless_in_round()
+        overlaps = group is not None and group.options.buckets is not None and bool(count)
+        if count and overlaps:
+            count -= 1
         self.listens = False
         while count is None or count > 0:
             steps = self._begin_steps(count)
             yield steps
             taken = self._end_steps(steps)
             count = None if count is None else count - taken
+        if group is not None and overlaps:
+            stepper = self.hooks or self
+            gradient = stepper.gradient()
+            computed = stepper.compute()
+            group.overlap_with_gradient()
+            yield computed
+            stepper.step(gradient)
 
-    def local_steps_until(self, probability: float) -> Generator[simpy.Event, Any, bool]:
+    def _proximal_steps(self, count: int | None, mu: float, group: Group | None) -> Generator[simpy.Event, Any, None]:
+        centre = self.x.lease()
+        proximal = self._proximal
+        plain = self.optimizer.plain if self.optimizer else None
+        self.add_proximal_term(mu, centre.row)
+        try:
+            yield from WithLocalSteps.local_steps(self, count, group=group)
+        finally:
+            self._proximal = proximal
+            if self.optimizer:
+                self.optimizer.plain = plain
+
+    def local_steps_until(self, probability: float, every: int = 1) -> Generator[simpy.Event, Any, bool]:
         """Take local steps until a random draw succeeds or a message arrives. Use `yield from`.
 
         The worker takes at least one step, and draws one number from `rng` after each. If it is the only worker, it
@@ -40,22 +73,26 @@ class WithLocalSteps(WithCompanion):
 
         Args:
             probability: The probability of stopping after each step.
+            every: If it is above 1, the worker takes exactly this many steps, and then draws one number.
 
         Returns:
-            True if the draw succeeded, False if the worker stopped because its mailbox has a message.
+            Whether the draw succeeded.
         """
+        if every != 1:
+            yield from WithLocalSteps.local_steps(self, every)
+            return bool(self.rng.random() < probability)
         if self.alone:
-            yield from self.local_steps()
+            yield from WithLocalSteps.local_steps(self)
         self.listens = True
         while True:
             until, will_stop = self.rng.ahead_until(probability)
             steps = self._begin_steps(1 if self.mailbox else until)
             yield steps
             taken = self._end_steps(steps)
-            if isinstance(steps, PlannedSteps):
+            if isinstance(steps, PlannedSteps) and steps.draws is None:
                 self.rng.skip(taken)
                 stops = will_stop and taken == until
-            else:  # a request handler may have drawn from `rng` during the step
+            else:  # a request handler may have drawn from `rng` during the last step
                 stops = self.rng.random() < probability
             if stops:
                 return True
@@ -65,30 +102,42 @@ class WithLocalSteps(WithCompanion):
     def _begin_steps(self, limit: int | None) -> PlannedSteps | OneStep:
         """Start as many steps as can be planned together, from one to `limit`, and return their event."""
         self._require_idle()
+        if self.context.leases.sums:
+            self.context.leases.add_up_sums()
         max_plannable_steps = self.context.steps.max_plannable_steps(self)
         known = min(self.pace.ahead(), limit or max_plannable_steps, max_plannable_steps) if max_plannable_steps else 0
         if known and self.busy_until <= self.context.clock.now:
             self.activity.enter("computing")
             self.step_plan = PlannedSteps(self, known)
             return self.step_plan
-        gradient = self.gradient()
+        gradient = (self.hooks or self).gradient()
         return OneStep(self, self._end_of_gradient(), gradient, limit == 1)
 
     def _end_steps(self, steps: PlannedSteps | OneStep) -> int:
         """Finish these steps and return their number."""
         if isinstance(steps, PlannedSteps):
             self.pace.skip(steps.planned)
+            self.context.has_stepped = True
             return steps.planned
-        self.step(steps.gradient)
+        (self.hooks or self).step(steps.gradient)
         return 1
 
     def heard(self) -> None:
         if self.step_plan is not None and self.listens:
             self.step_plan.cut()
 
+    def before_handler(self) -> None:
+        """Take the draws of the finished steps, because the handler may use `rng`."""
+        plan = self.step_plan
+        if plan is not None and self.listens and plan.draws is None:
+            plan.cut()
+            plan.draws = plan.planned - 1
+            self.rng.skip(plan.draws)
+
     def stop_stepping(self) -> None:
-        if self.step_plan is not None:
-            taken = self.step_plan.abandon()
+        plan = self.step_plan
+        if plan is not None:
+            taken = plan.abandon()
             self.pace.skip(taken + 1)
-            if self.listens:
+            if self.listens and plan.draws is None:
                 self.rng.skip(taken)

@@ -11,7 +11,7 @@ from ...errors import AlgorithmError
 from ...limits import MESSAGE_BYTES
 from ...program import Row
 from ..network.message import Message
-from ..vectors.values import Value, as_value
+from ..vectors.values import Value, Vector, as_value
 from .valued import Valued
 
 
@@ -30,6 +30,7 @@ class Mailbox(Valued):
         size_bytes: int | None = None,
         note: Any = None,
         reliable: bool = False,
+        round: int | None = None,
     ) -> None:
         """Send vectors and scalars in one message, without waiting. The peer gets them as `message.vectors`.
 
@@ -41,6 +42,7 @@ class Mailbox(Valued):
             size_bytes: The total size of the message. Defaults to the sum of the sizes of the values.
             note: Any Python value, which the peer gets as `message.note`. It does not add to the size.
             reliable: Whether the message is retransmitted if the network loses it.
+            round: The round to which the message belongs, if the peer waits for it with `mix` or `gather`.
         """
         if isinstance(note, Value):
             raise AlgorithmError(
@@ -48,23 +50,45 @@ class Mailbox(Valued):
             )
         if alpha is not None and not self.context.algorithm.weighted:
             raise AlgorithmError("a message can carry `alpha` only if the algorithm's class sets `weighted = True`")
-        if alpha is not None and not isinstance(alpha, Real):
+        if not (alpha is None or type(alpha) is float or isinstance(alpha, Real)):
             raise AlgorithmError(f"alpha = {alpha!r:.60}: must be a Python number, such as `w.alpha / 2`")
+        if reliable and round is not None:
+            raise AlgorithmError("a message of a `round` cannot be `reliable`; set network.resend instead")
+        context = self.context
         receiver = self._receiver(peer)
-        contents = [value if isinstance(value, Row) else as_value(self.context.leases, value) for value in values]
-        message = self.pack(receiver.index, *contents, alpha=alpha, note=note)
-        message.scalars = message.scalars or (False,) * len(values)
+        if len(values) == 1 and type(values[0]) is Vector and values[0].leases is context.leases:  # the common case
+            rows = (self._copy_of(values[0]),)
+            now = context.clock.now
+            message = Message(self.index, receiver.index, rows, alpha, now, round, None, note, self, (False,))
+            message.size_bytes = self.size_of(values[0])
+            self._prepare(message)
+        elif Row in map(type, values):
+            contents = [value if isinstance(value, Row) else as_value(context.leases, value) for value in values]
+            message = self.pack(receiver.index, *contents, alpha=alpha, round=round, note=note)
+            message.scalars = message.scalars or (False,) * len(values)
+        else:
+            message = Message(self.index, receiver.index, (), alpha, context.clock.now, round, None, note, self)
+            self._load(message, [as_value(context.leases, value) for value in values])
+            self._prepare(message)
         size_bytes = self._total_bytes(message) if size_bytes is None else checked_size(size_bytes)
-        if receiver is self:
-            self.context.network.in_flight[message] = None
+        if round is not None:
+            self._send_in_round(message, size_bytes, receiver)
+        elif receiver is self:
+            context.network.in_flight[message] = None
             self.take_in(message)
         else:
             self.transmit(message, size_bytes, receiver.take_in, reliable)
 
+    def _send_in_round(self, message: Message, size_bytes: int, receiver: Mailbox) -> None:
+        raise AlgorithmError("only a worker can send a message of a `round`")
+
     def _receiver(self, peer: object) -> Mailbox:
         """Return the node with the index `peer`. Raises AlgorithmError if it cannot receive a message."""
-        count = len(self.peers.workers) + len(self.peers.servers)
-        if not ((type(peer) is int or isinstance(peer, Integral)) and 0 <= int(peer) < count):
+        workers = self.peers.workers
+        if type(peer) is int and 0 <= peer < len(workers):
+            return cast(Mailbox, workers[peer])
+        count = len(workers) + len(self.peers.servers)
+        if not (isinstance(peer, Integral) and 0 <= int(peer) < count):
             hint = ": `w.random_peer()` returns None if the worker has no neighbour" if peer is None else ""
             raise AlgorithmError(f"the peer must be an index from 0 to {count - 1}, but is {peer!r:.60}{hint}")
         receiver = cast(Mailbox, self.peers.node(int(peer)))

@@ -2,22 +2,19 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Sequence
 from functools import cached_property, partial
-from typing import Any, Protocol
+from typing import Any, cast
 
 from ...cluster.topology.mixing import ROUNDING
-from ...errors import RunError
+from ...errors import AlgorithmError, RunError
 from ..core.timeline import Activity
 from ..network.message import Message
 from ..state.context import Context
 from ..state.protocols import Peers
+from ..vectors.values import Vector
 from .mailbox import Mailbox
 from .round_ledger import RoundLedger
-
-TINY_WEIGHT = 2.0**-600
-"""A weight below this triggers a check of whether all weights are close to underflow."""
 
 
 class Messaging(Mailbox):
@@ -48,20 +45,24 @@ class Messaging(Mailbox):
         """
         return self.context.topology.weights(self.index, self._round - before)
 
-    def push(self, peer: int, row: int | None = None, size_bytes: int | None = None) -> None:
+    def push(self, peer: int, row: Vector | int | None = None, size_bytes: int | None = None) -> None:
         """Halve α, and send x with the other half to a peer.
 
         The sender does not wait, and does not learn whether the message arrives.
 
         Args:
             peer: The index of the receiving worker.
-            row: A row to send instead of x, such as a quantized copy.
+            row: A vector or a row to send instead of x, such as a quantized copy.
             size_bytes: The transmitted size of each row. Defaults to that of a full parameter vector.
         """
         self.post(self.pack(peer, self.row if row is None else row, alpha=self.halved()), size_bytes)
 
     def spread(
-        self, peers: Sequence[int], round: int | None = None, row: int | None = None, size_bytes: int | None = None
+        self,
+        peers: Sequence[int],
+        round: int | None = None,
+        row: Vector | int | None = None,
+        size_bytes: int | None = None,
     ) -> None:
         """Split α into equal parts: keep one, and send one with x to each of `peers`.
 
@@ -81,8 +82,6 @@ class Messaging(Mailbox):
         for peer, part in zip(peers, parts, strict=True):
             self.post(self.pack(peer, self.row if row is None else row, alpha=part, round=round), size_bytes)
         self.alpha = kept
-        if kept is not None and kept < TINY_WEIGHT:
-            enlarge_weights(self.context, self.peers.workers)
 
     def _shares(self, peers: Sequence[int], round: int | None) -> list[float]:
         """Return the share of α that W gives to each peer. A random graph is known only once the run has started."""
@@ -117,6 +116,12 @@ class Messaging(Mailbox):
         receiver.rounds.depart(message.sender, message.round)
         lost = partial(receiver.rounds.lose, message.sender, message.round)
         self.transmit(message, size_bytes, deliver, False, lost)
+
+    def _send_in_round(self, message: Message, size_bytes: int, receiver: Any) -> None:
+        if not isinstance(receiver, Messaging) or receiver is self:
+            raise AlgorithmError("a message of a `round` must go to another worker")
+        self.told_round = cast(int, message.round)
+        self._post(message, size_bytes, receiver, receiver.take_in)
 
     def merge(self, message: Message) -> None:
         """Merge a message by weight: x ← (αx + α'x')/(α + α'), α ← α + α'. Its rows are released."""
@@ -153,8 +158,6 @@ class Messaging(Mailbox):
         """Halve α and return the other half. Returns None if the algorithm has no mixing weights."""
         if self.alpha is not None:
             self.alpha = self.alpha / 2
-            if self.alpha < TINY_WEIGHT:
-                enlarge_weights(self.context, self.peers.workers)
         return self.alpha
 
     def _note_arrival(self, message: Message, number: int) -> None:
@@ -197,27 +200,3 @@ class Messaging(Mailbox):
         for message in messages:
             self.use_up(message)
         return newer
-
-
-class Weighted(Protocol):
-    """A worker or a message, which holds a mixing weight."""
-
-    alpha: Any
-
-
-def enlarge_weights(context: Context, workers: Sequence[Weighted]) -> None:
-    """Rescale all mixing weights if so much weight was lost that they could underflow.
-
-    Only the ratios of the weights matter. The factor is a power of two, so they are preserved exactly.
-    """
-    if context.steps.taken < context.weights_due:
-        return
-    network = context.network
-    holders: list[Weighted] = [*workers, *network.in_flight]
-    context.weights_due = context.steps.taken + len(holders)  # so that checking costs no more than the steps
-    total = sum(float(holder.alpha) for holder in holders)
-    if isinstance(holders[0].alpha, float) and 0 < total < 2.0**-100:
-        factor = 2.0 ** -math.frexp(total)[1]
-        network.unit /= factor
-        for holder in holders:
-            holder.alpha *= factor

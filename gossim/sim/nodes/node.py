@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import repeat
 from typing import Any, Self, TypeVar, cast
 
@@ -18,6 +18,7 @@ from ..state.context import Context
 from ..state.protocols import Peers
 from ..vectors.values import Scalar, Vector, as_value
 from .byzantine import Corruption
+from .weights import TINY_WEIGHT, enlarge_weights
 
 State = TypeVar("State")
 
@@ -174,14 +175,24 @@ class Node:
                 break
         else:
             message.rows = tuple(map(context.program.copy, rows))
+        self._prepare(message)
+        return message
+
+    def _prepare(self, message: Message) -> None:
+        """Corrupt the message of a faulty worker, and check for underflow if it carries a tiny weight."""
         if self.corrupt:
             self.corrupt(message.rows)
-        return message
+        if message.alpha is not None and message.alpha < TINY_WEIGHT:
+            # The sender may not have subtracted the weight yet.
+            self.context.clock.at_deadline(0, partial(enlarge_weights, self.context, self.peers.workers))
 
     def _fill(self, message: Message, contents: Sequence[Any]) -> None:
         """Give a message copies of vectors, scalars, numbers or rows, and their size. An `int` is a number here."""
         leases = self.context.leases
         values = [self.vector(item) if isinstance(item, Row) else as_value(leases, item) for item in contents]
+        self._load(message, values)
+
+    def _load(self, message: Message, values: Sequence[Vector | Scalar]) -> None:
         message.rows = tuple([self._copy_of(value) for value in values])
         message.scalars = tuple([isinstance(value, Scalar) for value in values])
         message.size_bytes = sum(map(self.size_of, values))
@@ -204,7 +215,9 @@ class Node:
     def open(self, message: Message) -> tuple[Vector | Scalar, ...]:
         """Return the values of a message that has arrived. They take over its rows, and it counts as merged."""
         if message.values is None:
-            cast(Node, self.peers.node(message.receiver)).in_hand.pop(message, None)
+            if message.receiver != self.index:
+                return cast(Node, self.peers.node(message.receiver)).open(message)
+            self.in_hand.pop(message, None)
             if message not in self.context.network.in_flight:
                 raise AlgorithmError(
                     "this message has been released: use `message.vectors` before you merge or release it"
@@ -225,6 +238,8 @@ class Node:
     def use_up(self, message: Message) -> None:
         """Release the rows of a message that has been used."""
         if message.values is not None:
+            if message.merged_at is None and message in self.context.network.in_flight:  # it was put back
+                self.context.network.merged(message)
             return
         self.in_hand.pop(message, None)
         for row in message.rows:
@@ -235,6 +250,8 @@ class Node:
         """Discard a message. Its content is counted as lost."""
         self.in_hand.pop(message, None)
         self.context.updates.discard(message.sender)
+        if message.values is not None:
+            self.context.network.put_back(message)
         self.context.network.lose(message)
 
     def _total_bytes(self, message: Message, size_bytes: int | None = None) -> int:
@@ -267,6 +284,9 @@ class Node:
         self.in_hand[message] = None  # so that a crash loses it
         network.in_flight[message] = None
         self.context.clock.at(self.busy_until, send_unless_crashed)
+
+    def before_handler(self) -> None:
+        """Called before a request handler runs on this node."""
 
     def run_handler(self, handling: Generator[simpy.Event, Any, object], failed: Callable[[], None]) -> None:
         """Run a request handler that is a generator. A crash of the node stops it and calls `failed`."""

@@ -5,8 +5,8 @@ their end instead of one per step. Observers still see the worker as if each ste
 its step count first brings both up to date (`settle`). If the worker listens for messages, an arrival ends the planned
 steps after the current gradient (`cut`). A crash loses that gradient (`abandon`).
 
-Steps are planned only for algorithms that declare `Capability.PLANNED_STEPS`, and thereby guarantee that nothing
-modifies a worker in the middle of them.
+If other code overwrites the worker's parameters, the planned steps also end after the current one, whose gradient is
+then evaluated before that write (`give_up_row`).
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class PlannedSteps(Completion):
     after the planned steps have ended, so nothing else may draw from it until then.
     """
 
-    __slots__ = ("done", "first", "origin", "planned", "worker")
+    __slots__ = ("done", "draws", "first", "gradient", "origin", "planned", "worker")
 
     def __init__(self, worker: StepTaker, count: int):
         context = worker.context
@@ -68,13 +68,15 @@ class PlannedSteps(Completion):
         self.worker = worker
         self.planned = count
         self.done = 0
+        self.draws: int | None = None  # the numbers taken from the worker's `rng`, if they were taken early
+        self.gradient: int | None = None  # the row of the last step's gradient, after `give_up_row`
         self.first = worker.gradients
         self.origin = context.clock.now - (int(pace.sums[pace.place - 1]) if pace.place else 0)
         super().__init__(context.clock, self._end_tick(count - 1), worker.index)
         worker.gradients += 1  # the first gradient starts now
         context.steps.ahead += count
         if context.with_gradients:  # a run without gradients has no rows
-            context.program.behind[worker.row] = self.settle
+            context.program.behind[worker.row] = self
 
     def settle(self) -> None:
         """Add the steps that have finished by now to the program and to the step count."""
@@ -95,6 +97,16 @@ class PlannedSteps(Completion):
             self.worker.context.steps.ahead -= self.planned - self.done - 1
             self.planned = self.done + 1
             Cut(self, self._end_tick(self.done))
+
+    def give_up_row(self) -> None:
+        """End the planned steps after the current one, and evaluate its gradient at the present parameters."""
+        self.cut()
+        worker = self.worker
+        program = worker.context.program
+        del program.behind[worker.row]
+        if self.done < self.planned:
+            self.gradient = program.rows.allocate()
+            program.grad(self.gradient, worker.row, worker.index, self.first + self.done)
 
     def abandon(self) -> int:
         """Cancel the current step and all later ones. Returns the number of completed steps."""
@@ -124,7 +136,9 @@ class PlannedSteps(Completion):
         begin = self.done
         count = over - self.done
         self.done = over  # first, because counting the steps may call `cut`
-        if worker.optimizer and worker.optimizer.plain:
+        if worker.optimizer and self.gradient is not None:
+            worker.optimizer.step(self.gradient)
+        elif worker.optimizer and worker.optimizer.plain:
             program = worker.context.program
             program.local_steps(worker.row, worker.index, self.first + begin, count, *worker.optimizer.plain)
             worker.optimizer.steps += count
@@ -138,13 +152,16 @@ class PlannedSteps(Completion):
 
     def _detach(self) -> None:
         self.worker.step_plan = None
-        self.worker.context.program.behind.pop(self.worker.row, None)
+        program = self.worker.context.program
+        program.behind.pop(self.worker.row, None)
+        if self.gradient is not None:
+            program.rows.release(self.gradient)
 
 
 class Cut(Completion):
     """The early end of planned steps. It resumes the process that waits for them."""
 
-    __slots__ = ("stretch",)
+    __slots__ = ("step_plan",)
 
     def __init__(self, step_plan: PlannedSteps, tick: int):
         super().__init__(step_plan.worker.context.clock, tick, step_plan.worker.index)

@@ -60,12 +60,11 @@ class Rounds(Messaging):
         timeout_s: float | None,
         overlap: int = 0,
         missing: int = 0,
-        is_exact: bool = False,
     ) -> Generator[simpy.Event, Any, None]:
         self.activity.enter("waiting")
         self._begin_round(self._round - overlap, senders, missing)
         if self.rounds.awaited:
-            yield from self._wait_for_awaited(timeout_s, is_exact)
+            yield from self._wait_for_awaited(timeout_s)
         if overlap or missing:
             # Messages that arrive at the same instant are taken together, regardless of their order.
             yield self.context.clock.deadline()

@@ -12,16 +12,15 @@ The handler sees only the message, not the requesting node, so that node can als
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable, Generator, Sequence
-from functools import cache
-from types import FunctionType, GeneratorType
+from types import GeneratorType
 from typing import Any, cast
 
 import simpy
 
 from ...errors import RunError, nearest
 from ..network.message import Message
+from ..state.inspection import handler_names
 from ..state.protocols import DistributedAlgorithm
 from ..vectors.values import Value
 from .node import Node
@@ -45,27 +44,11 @@ def handler_for(algorithm: DistributedAlgorithm, question: str) -> Answer:
     return answer
 
 
-@cache
-def handler_names(kind: type) -> frozenset[str]:
-    """Return the names of the public methods that take a node, a message and a reply."""
-    return frozenset(name for name in dir(kind) if not name.startswith("_") and _is_handler(kind, name))
-
-
-def _is_handler(kind: type, name: str) -> bool:
-    method = inspect.getattr_static(kind, name)
-    if not isinstance(method, FunctionType):
-        return False
-    try:
-        inspect.signature(method).bind("self", "node", "message", "reply")
-    except TypeError:
-        return False
-    return True
-
-
 class Asking(Rounds):
     """The part of a worker that sends requests to other nodes and waits for their replies."""
 
-    request: Request | None = None  # the last one that it has sent
+    request: Request | None = None  # the last one that it has sent, until a reply of vectors has arrived in time
+    was_answered = False  # whether its last request has got a reply
 
     def ask(
         self,
@@ -108,12 +91,27 @@ class Asking(Rounds):
         Raises:
             RunError: If the algorithm has no such method.
         """
-        if self.request is not None and self.request.received is not None:
+        answer = handler_for(self.context.algorithm, question)
+        asked = Request(self, cast(Node, self.peers.node(peer)), answer, reliable, by_lot)
+        return self._send_request(asked, rows, timeout_s, version, meanwhile, size_bytes, note)
+
+    def _send_request(
+        self,
+        asked: Request,
+        rows: Sequence[Any] | Value,
+        timeout_s: float | None,
+        version: int | None,
+        meanwhile: bool,
+        size_bytes: int | None,
+        note: Any,
+    ) -> simpy.Event:
+        if self.was_answered:
+            self.was_answered = False
             self.activity.progress()
         if not meanwhile:
             self.activity.enter("waiting")
-        answer = handler_for(self.context.algorithm, question)
-        asked = Request(self, cast(Node, self.peers.node(peer)), answer, reliable, by_lot)
+        peer = asked.node.index
+        reliable = asked.reliable
         self.request = asked
         network = self.context.network
         rows = [rows] if isinstance(rows, Value) else rows
@@ -127,17 +125,18 @@ class Asking(Rounds):
             self.context.clock.at_deadline(timeout_s, asked.expire)
         return asked.answered
 
-    def answered(self, asked: simpy.Event, computed: simpy.Event) -> Generator[simpy.Event, Any, Message | None]:
+    def answered(self, asked: simpy.Event, computed: Any) -> Generator[simpy.Event, Any, Message | None]:
         """Wait for the reply to a request while a gradient is being computed. Use `yield from`.
 
         Args:
             asked: The event that `ask` returned.
-            computed: The event that `compute` returned. After it, the worker is idle until the reply arrives.
+            computed: What `compute_gradient(wait=False)` returned, or the event of `compute`. After it, the worker is
+                idle until the reply arrives.
 
         Returns:
             The reply, or None if the request timed out.
         """
-        yield asked | computed
+        yield asked | getattr(computed, "event", computed)
         if not asked.triggered:
             self.activity.enter("waiting")
         return (yield asked)
@@ -190,6 +189,7 @@ class Request:
         if self.node.takes_part:
             if message is not None and message.scalars is not None:
                 self.node.open(message)
+            self.node.before_handler()
             handling = self.answer(self.node, message, self.reply)
             if isinstance(handling, GeneratorType):
                 self.node.run_handler(handling, self.fail)
@@ -216,6 +216,8 @@ class Request:
         """Deliver the reply to the requester."""
         self.close()
         self.received = answer
+        is_last = self.asker.request is self
+        self.asker.was_answered |= is_last
         if self.answered.triggered and self.reliable:
             self.asker.context.network.lose(answer)
         elif self.answered.triggered:
@@ -223,6 +225,8 @@ class Request:
         else:
             self.asker._hand_over(answer)
             self.answered.succeed(answer)
+            if is_last and answer.values is not None:  # the request would keep its vectors alive
+                self.asker.request = None
 
     def fail(self) -> None:
         """Handle a request that will get no reply. Only the sender of a reliable request is notified."""

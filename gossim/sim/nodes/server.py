@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Generator, Sequence
 from typing import Any
 
 import simpy
@@ -14,7 +14,8 @@ from ...optimizers import optimizer_for
 from ..network.message import Message
 from ..state.context import Context
 from ..state.protocols import Peers
-from ..vectors.values import Value, Vector, as_factor, as_vector
+from ..vectors.values import Scalar, Value, Vector, as_factor, as_vector
+from .clients import Clients
 from .mailbox import Mailbox
 
 
@@ -46,6 +47,7 @@ class Server(Mailbox):
         self.clocks = dict.fromkeys(range(settings.workers), 0)
         self.collected = 0
         self._gradients_used = 0  # by the optimizer so far
+        self._received = 0  # messages whose vectors it has used
         self._gradient_s: dict[int, float] = {}
         self._pending_replies: list[Callable[[], None]] = []
         self._named_rows: dict[str, int] = {}
@@ -68,11 +70,101 @@ class Server(Mailbox):
         serving = self._serving
         return not self.handlers and (serving is None or not serving.is_alive or serving.target is self._news)
 
-    def step(self, gradient: Vector, scale: float = 1.0) -> None:
-        """Take one step of the scenario's optimizer, with a vector as the gradient. `scale` multiplies the rate."""
+    def step(self, gradient: Vector, scale: float = 1.0, senders: Sequence[int] | None = None) -> None:
+        """Take one step of the scenario's optimizer, with a vector as the gradient, and increment `version`.
+
+        The learning-rate schedule advances by one step per M gradients.
+
+        Args:
+            gradient: The gradient.
+            scale: A factor on the learning rate of this step.
+            senders: The sender of each gradient that this step uses for the first time. Each counts as a step of that
+                worker, which must have computed it with `counts=False`. By default, each message that the server has
+                received counts as one gradient for the schedule, up to M in one step.
+        """
         lease = as_vector(gradient, "`server.step`", self.context.leases).lease()
-        self._step(lease.row, as_factor(scale), self.workers)
+        if senders is not None:
+            count = len(senders)
+        elif self._received:
+            count = min(self.workers, max(0, self._received - self._gradients_used))
+        else:
+            count = self.workers
+        self._step(lease.row, as_factor(scale), count)
         self.version += 1
+        for worker in senders or ():
+            self.clocks[worker] += 1
+            self.peers.workers[worker].count_step()
+
+    def open(self, message: Message) -> tuple[Vector | Scalar, ...]:
+        if message.values is None and message.receiver == self.index and message.rows:
+            self._received += 1
+        return super().open(message)
+
+    def _schedule_position(self) -> float:
+        if self.context.sets_own_steps and not self._gradients_used:
+            return max(0, self._received - 1) // self.workers
+        return self._gradients_used / self.workers
+
+    def counts_for(self, worker: int) -> float:
+        """Return the sample weight of a worker; see `Worker.counts_for`."""
+        weights = self.context.counts_for
+        return 1.0 if weights is None else weights[worker]
+
+    def invite(
+        self,
+        count: int | None,
+        *vectors: Vector,
+        by_samples: bool = False,
+        timeout_s: float | None = None,
+        reduction_s_per_byte: float = 0.0,
+    ) -> Generator[simpy.Event, Any, list[tuple[float, Message]]]:
+        """Run one round: send vectors to random clients, wait for their updates, and increment `version`.
+
+        Use `yield from`. Clients are drawn among the workers that are up, and wait in `Worker.invitation`. The others
+        neither compute nor send. Lost messages are retransmitted. The consensus distance is taken over the clients.
+
+        Args:
+            count: The number of clients, or None for all workers.
+            *vectors: What each client receives.
+            by_samples: Whether to draw with replacement, in proportion to the clients' samples. A client that is drawn
+                twice trains once, and counts twice. Otherwise, clients are drawn uniformly without replacement.
+            timeout_s: The round closes at most this long after its first update. At every multiple of this time, the
+                server also gives up on clients that have failed.
+            reduction_s_per_byte: The time that summing the updates takes per byte.
+
+        Returns:
+            A pair `(weight, message)` for each update that was in time, sorted by client. The weights sum to 1, and
+            follow `problem.weighting`. The list is empty if all clients have failed.
+        """
+        clients = self._clients("invite", count, by_samples, timeout_s)
+        updates = yield from clients.round(count or self.workers, vectors)
+        if reduction_s_per_byte:
+            yield self.wait(reduction_s_per_byte * len(updates) * self.context.message_bytes)
+        for _, update in updates:
+            self.open(update)
+        self.version += 1
+        return updates
+
+    def keep_inviting(
+        self, count: int, handler: Callable[..., object], timeout_s: float | None = None
+    ) -> Generator[simpy.Event, Any, None]:
+        """Keep `count` clients training: after each update, send x to a random idle worker. Use `yield from`.
+
+        Args:
+            count: The number of clients that train at a time.
+            handler: A request handler, which is called with each update. Its replies are not sent.
+            timeout_s: At every multiple of this time, the server replaces the clients that have failed.
+        """
+        clients = self._clients("keep_inviting", count, False, timeout_s)
+        clock = self.context.clock
+        yield clock.all_of([clock.process(clients.keep_one_training(count, handler)) for _ in range(count)])
+
+    def _clients(self, method: str, count: int | None, by_samples: bool, timeout_s: float | None) -> Clients:
+        self.context.check_call(method, {"count": count, "by_samples": by_samples, "timeout_s": timeout_s})
+        clients = self.state(Clients)
+        clients.by_samples = by_samples
+        clients.timeout_s = timeout_s
+        return clients
 
     def staleness(self, worker: int) -> int:
         """Return the number of server updates since parameters were last sent to `worker`."""
@@ -109,6 +201,7 @@ class Server(Mailbox):
         """Apply the mean of `count` gradients. The schedule advances by one step per M gradients."""
         if not self._one_rate:
             raise RunError("a server uses one learning rate, but optimizer.learning_rate has several")
+        self.context.has_stepped = True
         if self.optimizer:
             self.optimizer.step(gradient, scale, at=self._gradients_used / self.context.settings.workers)
         self._gradients_used += count
@@ -142,6 +235,8 @@ class Server(Mailbox):
         Raises:
             RunError: If too few workers are left for the quorum.
         """
+        if message.values is not None:
+            self.context.network.put_back(message)
         held = self._held.setdefault(place, {})
         earlier = held.pop(message.sender, None)
         held[message.sender] = message

@@ -10,13 +10,18 @@ from typing import Any, cast
 import numpy as np
 import simpy
 
+from ...cluster.topology import Topology
 from ...errors import AlgorithmError, user_place
 from ...limits import NAME_CHARACTERS
-from ...optimizers import Optimizer, Shapes
+from ...optimizers import Optimizer, OptimizerSettings, Shapes, optimizer_for
 from ...process.call_cache import warn_once
 from ...program import Row
+from ...settings import Settings
+from ..state.protocols import Compression, Part
 from ..vectors.values import Scalar, Value, Vector, as_number, as_value, as_vector
+from .compressor import VectorCompressor, compressed
 from .node import Node
+from .vector_optimizer import VectorOptimizer
 
 CANNOT_READ = (
     "this run cannot read values: its timing is simulated apart from its gradients, as without a `problem` and with "
@@ -40,11 +45,14 @@ class Valued(Node):
         """The parameters, as an immutable vector. Assign to it to set them."""
         if self._own and "x" in self._own:
             return cast(Vector, self._own["x"])
-        return self.vector(self.row)
+        leases = self.context.leases
+        return Vector(leases, ((1.0, leases.adopt(leases.program.copy(self.row))),))
 
     @x.setter
     def x(self, vector: Vector) -> None:
-        if isinstance(vector, Row) and not self.context.leases.count:
+        if type(vector) is Vector and vector.leases is self.context.leases:
+            vector.write_to(self.row)
+        elif isinstance(vector, Row) and not self.context.leases.count:
             self._keep_own("x", vector)
         else:
             as_vector(vector, "`w.x`", self.context.leases).write_to(self.row)
@@ -85,6 +93,21 @@ class Valued(Node):
     # These are not properties, so that an algorithm may keep attributes of its own under the same names.
 
     @cached_property
+    def seed(self) -> int:
+        """The seed of the run."""
+        return self.context.seed
+
+    @cached_property
+    def settings(self) -> Settings:
+        """The sections of the scenario, as `Algorithm.unfit` receives them."""
+        return self.context.settings
+
+    @cached_property
+    def topology(self) -> Topology:
+        """The graph of all workers, with `neighbours(worker, round)` and `weights(worker, round)`."""
+        return self.context.topology
+
+    @cached_property
     def shapes(self) -> Shapes:
         """The shape of each of the model's trainable tensors, by name, in the order in which a vector holds them."""
         if self.context.settings.problem is None:
@@ -103,14 +126,78 @@ class Valued(Node):
             return cast(float, self._own["learning_rate"])
         if self.optimizer is None:
             return math.nan
-        settings = self.optimizer.settings
-        return float(settings.learning_rate * settings.schedule.at(self.optimizer.steps, self.now_s))
+        return float(self.optimizer.settings.learning_rate * self.schedule_factor())
 
     @learning_rate.setter
     def learning_rate(self, rate: float) -> None:
         if self.context.leases.count:
             raise AlgorithmError("`w.learning_rate` is set by the scenario: scale one step with `w.step(v, scale=…)`")
         self._keep_own("learning_rate", rate)
+
+    def schedule_factor(self) -> float:
+        """Return the factor by which the schedule multiplies the learning rate of the next step."""
+        if self.optimizer is None:
+            return 1.0
+        return self.optimizer.settings.schedule.at(self._schedule_position(), self.now_s)
+
+    def _schedule_position(self) -> float:
+        return self.optimizer.steps if self.optimizer else 0
+
+    def optimizer_on(self, row: Vector | int, settings: OptimizerSettings, every: int = 1) -> Any:
+        """Return an additional optimizer that starts at a vector, such as the outer optimizer of DiLoCo.
+
+        The result is a `VectorOptimizer`. Its state is lost when the worker fails, and is part of its checkpoints.
+
+        Args:
+            row: The vector. Given a row, the result is an optimizer of that row, or None in a timing-only run.
+            settings: The hyperparameters, such as a field of the type `SharedOptimizer`.
+            every: The number of local steps for each of its steps, which matters for a schedule in epochs.
+        """
+        if isinstance(row, Vector):
+            own = self.draft(row)
+            return VectorOptimizer(self, own, self.optimizer_on(own, settings, every))
+        context = self.context
+        if not (context.with_gradients and context.settings.optimizer):
+            return None
+        own_settings = context.recipe.in_steps(settings.of_worker(self.index % self.workers), every)
+        optimizer = optimizer_for(own_settings, context.program, row, context.clock, context.recipe.shapes)
+        self.drafts.update(dict.fromkeys(optimizer.rows))
+        return optimizer
+
+    def compress(self, vector: Vector, compression: Compression | None = None, part: Part | None = None) -> Vector:
+        """Return Q(v) for a compression, such as a field of the type `AnyCompression`.
+
+        If the result is sent as it is, it has its compressed size. For error feedback, use `compressor`.
+
+        Args:
+            vector: The vector v.
+            compression: The compression Q. By default, Q(v) = v.
+            part: The coordinates to keep, a `Fragment` or a `random_part`. All others become 0, and are not sent.
+        """
+        vector = as_vector(vector, "`w.compress`", self.context.leases)
+        if part is None and (compression is None or getattr(compression, "is_identity", False)):
+            return vector if vector.size_bytes is None else Vector(vector.leases, vector.terms)
+        return compressed(self, vector, compression, part)
+
+    def compressor(
+        self,
+        compression: Compression,
+        error_feedback: float = 0.0,
+        part: Part | None = None,
+        can_take_back: bool = False,
+    ) -> VectorCompressor:
+        """Return a function that compresses one sequence of vectors, and keeps its state between them.
+
+        With β = `error_feedback` and e = 0 initially, `compress(v)` computes e ← βe + v, returns Q(e), and sets
+        e ← e − Q(e). `low_rank` starts from its previous factors. A single worker compresses nothing. `part` is as in
+        `compress`. With `can_take_back`, it stores a second vector, so that `compress.take_back()` can undo the last
+        change of e.
+        """
+        return VectorCompressor(self, compression, error_feedback, part, can_take_back)
+
+    def end_of_instant(self) -> simpy.Event:
+        """Return an event that occurs once everything else that is due at this instant has happened. Use `yield`."""
+        return self.context.clock.deadline()
 
     def wait(self, seconds: float) -> simpy.Event:
         """Return an event that occurs after `seconds`. Use `yield`."""
@@ -161,6 +248,10 @@ class Valued(Node):
             self.context.readings.deliver(value, partial(logs.set, position))
         else:
             logs.add(self.now_s, self.index, name, as_number(bool(value) if isinstance(value, np.bool_) else value))
+
+    def warn(self, text: str) -> None:
+        """Report a warning at the end of the run. The same text is reported once."""
+        self.context.mistakes[text] = None
 
     def print(self, *items: Any) -> None:
         """Print the time, the node and `items`, with the numbers of vectors and scalars, as soon as they are known.

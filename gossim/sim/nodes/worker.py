@@ -17,16 +17,18 @@ import simpy
 
 from ...cluster.collectives.buckets import Overlap
 from ...cluster.collectives.standard import Collective, RingCollective, RingGather
-from ...optimizers import Optimizer, OptimizerSettings, optimizer_for
+from ...errors import AlgorithmError
 from ...rng import PeerRandom
 from ..collectives.base import Averaging
 from ..collectives.partial import PartialMean
 from ..collectives.registry import AllReduces
 from ..collectives.values import MeanCall
 from ..state.context import Context
-from ..state.protocols import Peers
-from ..vectors.values import Scalar, Vector, as_value
+from ..state.protocols import Aggregate, Compression, Part, Peers
+from ..vectors.values import Scalar, Vector, as_value, as_vector
+from .clients import Clients, Invited
 from .gossip import Gossiping
+from .group import BACKWARD_SHARE, Group, GroupOptions, gathering
 
 
 @cache
@@ -46,7 +48,7 @@ class Worker(Gossiping):
         row: The row that holds its parameters x.
         alpha: Its mixing weight α, or None if the algorithm is not `weighted`.
         gradients: The number of gradients that it has started.
-        rng: Its random number generator. `rng.random()` returns a number in [0, 1).
+        rng: Its random number generator. It has the methods of a `numpy.random.Generator`.
         version: The version of the server parameters that it last loaded.
         companion: The row of the auxiliary vector x̃, after `accompany`.
         optimizer: Its optimizer, or None in a timing-only run.
@@ -98,7 +100,15 @@ class Worker(Gossiping):
         return [others[place] for place in places]
 
     def all_mean(
-        self, value: Any, *more: Any, timeout_s: float | None = None, collective: Collective | None = None
+        self,
+        value: Any,
+        *more: Any,
+        timeout_s: float | None = None,
+        collective: Collective | None = None,
+        group: Group | None = None,
+        part: Part | None = None,
+        keeps_rest: bool = False,
+        wait: bool = True,
     ) -> Generator[simpy.Event, Any, Any]:
         """Return the mean of a vector or a scalar over all workers, by an all-reduce. Use `yield from`.
 
@@ -110,7 +120,118 @@ class Worker(Gossiping):
             *more: Further values, which travel in the same all-reduce. The result is then a tuple.
             timeout_s: The time that the workers take to notice a failure. With None, they notice it at once.
             collective: The collective algorithm. Defaults to a ring, which all-gathers compressed vectors.
+            group: The result of `group`, whose options replace the three arguments above. `value` must be a vector.
+                The following arguments need a group.
+            part: The coordinates to average, a `Fragment` or a `random_part`. The mean is 0 in all others.
+            keeps_rest: Whether to add what the worker has not sent: the other coordinates, and the error of its
+                compression. Averaging parameters then preserves their mean.
+            wait: If false, the vector is contributed now, and a later `yield from` on the result waits for the mean.
         """
+        if group is None:
+            if part is not None or keeps_rest or not wait:
+                raise AlgorithmError("`part`, `keeps_rest` and `wait=False` need a `group`; see `w.group`")
+            return self._all_mean(value, more, timeout_s, collective)
+        if more or timeout_s is not None or collective is not None:
+            raise AlgorithmError("with a `group`, `w.all_mean` takes one vector, and its options from `w.group`")
+        vector = as_vector(value, "`w.all_mean` with a group", self.context.leases)
+        averaging = group.mean(vector, part, keeps_rest, wait)
+        if not wait:
+            next(averaging)
+        return averaging
+
+    def group(
+        self,
+        collective: Collective | None = None,
+        *,
+        members: Sequence[int] | None = None,
+        timeout_s: float | None = None,
+        backup: int = 0,
+        buckets: Any = None,
+        backward_share: float = BACKWARD_SHARE,
+        reduction_s_per_byte: float = 0.0,
+        compression: Compression | None = None,
+        error_feedback: float = 0.0,
+        aggregate: Aggregate | None = None,
+        weighted: bool = False,
+        trigger: str | None = None,
+        size: int | None = None,
+        lead: int | None = None,
+    ) -> Generator[simpy.Event, Any, Group]:
+        """Join an all-reduce, and return the `Group` to pass to `all_mean`. Use `yield from`.
+
+        The same members share one all-reduce, and must give the same options. In an algorithm that `brings_back` its
+        workers, a recovering worker waits here until it has received the others' parameters.
+
+        Args:
+            collective: The collective algorithm, which determines the duration. Defaults to a ring.
+            members: The indices of the members. Defaults to all workers.
+            timeout_s: A round closes at most this long after its first vector has arrived. Members that are down are
+                then no longer awaited. With None, a round waits for all members, even if they are down.
+            backup: The number of slowest members that a round does not wait for.
+            buckets: Overlaps the all-reduce with the backward pass of the `compute_gradient` or `local_steps` that gets
+                this group: a number of buckets (an integer), their size in bytes (a float), or `"ddp"`.
+            backward_share: The share of a gradient's compute time that the backward pass takes.
+            reduction_s_per_byte: The time that the summation takes per byte.
+            compression: Each member sends Q(v). A ring then all-gathers the vectors, or sums the factors of `low_rank`.
+            error_feedback: As in `compressor`. The memory of a member that is late stays unchanged.
+            aggregate: A robust rule that replaces the mean.
+            weighted: Whether to weight the vectors by α. The mean then replaces x, and the members average their α.
+            trigger: Starts a round without waiting for all: at the first contribution (`"solo"`), or at that of a
+                random worker (`"majority"`). Use `Group.contribute` instead of `all_mean`.
+            size: Joins a random group of this size for one round. Workers without a group are divided on demand.
+            lead: With `size`, workers that are more than this many rounds behind the caller are not assigned.
+        """
+        options = GroupOptions(
+            collective or _ring(RingCollective, self.context.network.settings.has_jitter_or_loss),
+            members,
+            timeout_s,
+            backup,
+            buckets,
+            backward_share,
+            reduction_s_per_byte,
+            compression,
+            error_feedback,
+            aggregate,
+            weighted,
+            trigger,
+            size,
+            lead,
+        )
+        if members is not None and self.index not in members:
+            raise AlgorithmError(f"worker {self.index} is not among the `members` of its group")
+        used = gathering(options.collective) if options.gathers else options.collective
+        if trigger is not None:
+            partial = self.partial_allreduce(used, trigger == "majority")
+            group = Group(self, options, partial)
+            partial.size_bytes = group.size_bytes()
+            return group
+        if size is not None:
+            return Group(self, options, (yield Worker.find_group(self, size, lead, used, timeout_s)))
+        averaging = self.allreduce(used, backup, reduction_s_per_byte, timeout_s, members, options.overlap)
+        group = Group(self, options, averaging)
+        if self.context.algorithm.brings_back and not averaging.includes(self):
+            yield averaging.join(self)
+        return group
+
+    def invitation(self, steps: int) -> Generator[simpy.Event, Any, Invited]:
+        """Sit out until the server invites this worker, and return the invitation. Use `yield from`.
+
+        It has the server's `vectors`, and a method `reply(*vectors)` that sends the worker's update. See
+        `Server.invite`.
+
+        Args:
+            steps: The local steps of a round. The learning-rate schedule continues as if the worker had taken them in
+                every earlier round.
+        """
+        if not self.peers.servers:
+            raise AlgorithmError("`w.invitation` needs a server: set `servers = 1` in the algorithm's class")
+        server: Any = self.peers.servers[0]
+        invited: Invited = yield from server.state(Clients).download(self, steps)
+        return invited
+
+    def _all_mean(
+        self, value: Any, more: Sequence[Any], timeout_s: float | None, collective: Collective | None
+    ) -> Generator[simpy.Event, Any, Any]:
         values = [as_value(self.context.leases, item) for item in (value, *more)]
         if self.alone:
             return tuple(values) if more else values[0]
@@ -203,9 +324,25 @@ class Worker(Gossiping):
         """Leave the group that `find_group` assigned."""
         self.allreduces.groups.leave(self)
 
-    def checkpoint(self) -> Iterable[simpy.Event]:
-        """Mark the point between two rounds at which the scenario's `restart` saves and loads. Use `yield from`."""
+    def checkpoint(self, *vectors: Vector) -> Iterable[Any]:
+        """Mark the point between two rounds at which the scenario's `restart` saves and loads. Use `yield from`.
+
+        A checkpoint holds x, and the state of all optimizers and compressors. It also holds the given `vectors`, and
+        returns them as a tuple: after a restart, these are the saved ones.
+        """
+        if vectors:
+            return self._checkpoint_with(vectors)
         return self.context.restarts.between_rounds(self) if self.context.restarts else ()
+
+    def _checkpoint_with(self, vectors: Sequence[Vector]) -> Generator[simpy.Event, Any, Sequence[Vector]]:
+        if not self.context.restarts:
+            return vectors
+        rows = [self.draft(as_vector(vector, "`w.checkpoint`", self.context.leases)) for vector in vectors]
+        yield from self.context.restarts.between_rounds(self)
+        saved = tuple(map(self.vector, rows))
+        for row in rows:
+            self.drop(row)
+        return saved
 
     def take(self, row: int) -> None:
         """Set x ← `row`, and release the row."""
@@ -215,17 +352,3 @@ class Worker(Gossiping):
     def server(self) -> int:
         """Return the index of the algorithm's server, for `ask`. A run with one worker has no server."""
         return self.workers
-
-    def optimizer_on(self, row: int, settings: OptimizerSettings, every: int = 1) -> Optimizer | None:
-        """Return an additional optimizer that updates `row`, or None in a timing-only run.
-
-        Its state is lost when the worker fails. To continue a step-based schedule after a failure, pass `at` to its
-        `step`. It is expected to take one step for `every` local steps, which matters for a schedule in epochs.
-        """
-        if not self.optimizer:
-            return None
-        context = self.context
-        own = context.recipe.in_steps(settings.of_worker(self.index), every)
-        optimizer = optimizer_for(own, context.program, row, context.clock, context.recipe.shapes)
-        self.drafts.update(dict.fromkeys(optimizer.rows))
-        return optimizer

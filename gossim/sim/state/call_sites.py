@@ -50,8 +50,10 @@ class CallSites:
         """Return the call that `worker` is making, from the generator that calls this method."""
         places = []
         frame = sys._getframe(1).f_back
-        while frame is not None and frame.f_code.co_flags & inspect.CO_GENERATOR:
+        while frame is not None:
             if frame.f_globals.get("__package__") != "gossim.sim.nodes":  # these frames differ between workers
+                if not frame.f_code.co_flags & inspect.CO_GENERATOR:
+                    break
                 places.append((frame.f_code, frame.f_lineno))
             frame = frame.f_back
         call = Call(-1 if worker.crashed_at is None else worker.crashed_at, worker.index, tuple(places))

@@ -1,7 +1,7 @@
 """Capabilities: what an algorithm class guarantees, so that gossim can run it faster or check its parameters.
 
-They are declared with a decorator instead of class attributes, for two reasons. An attribute could collide with a field
-of a user-defined algorithm, and it would be inherited by subclasses whose code no longer gives the guarantee.
+gossim infers them from the code, for built-in and custom algorithms alike. A class may also declare one that its code
+does not show. That takes a decorator, because an attribute would be inherited by subclasses with other code.
 """
 
 from __future__ import annotations
@@ -9,7 +9,10 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable
 from enum import Flag, auto
-from typing import Any, NamedTuple, TypeVar
+from functools import lru_cache
+from typing import Any, Literal, NamedTuple, TypeVar, get_origin
+
+from .inspection import accesses, has_waiting_handlers, is_self_contained, methods_used
 
 AlgorithmClass = TypeVar("AlgorithmClass", bound=type)
 
@@ -24,8 +27,8 @@ class Capability(Flag):
     PLANNED_STEPS = auto()
     """Consecutive local steps may be simulated as one event, which is faster.
 
-    No other code may modify a worker or use its `rng` during `w.local_steps` or `w.local_steps_until`, and these steps
-    do not call `w.gradient` or `w.step`. If the run is limited by `until.epochs`, this also requires `EPOCHS_BY_STEPS`.
+    These steps do not call `w.gradient` or `w.step`, and no other code may compute on the worker during them. If the
+    run is limited by `until.epochs`, this also requires `EPOCHS_BY_STEPS`.
     """
 
     NO_YIELD_CHECKS = auto()
@@ -41,7 +44,7 @@ class Capability(Flag):
     """
 
     FAST = PLANNED_STEPS | NO_YIELD_CHECKS | STATELESS | EPOCHS_BY_STEPS
-    """The four capabilities above. Every built-in algorithm declares them."""
+    """The four capabilities above."""
 
     ONLY_SENDS_AFTER_STEPS = auto()
     """When `w.local_steps_until` returns True, the worker only sends messages and leaves its parameters unchanged.
@@ -82,6 +85,10 @@ STANDARD_FIELDS = {
 """For each field that gossim interprets, the capability that gives it its standard meaning."""
 
 
+OBSERVING_STEPS = {"activity", "computed_s", "context", "mean_gradient_s", "optimizer", "pace", "peers", "taken"}
+"""The attributes through which an algorithm could notice that local steps are planned."""
+
+
 class _Declaration(NamedTuple):
     """The capabilities that a class declared, and its `worker` method at that time."""
 
@@ -109,9 +116,45 @@ def declare(capabilities: Capability) -> Callable[[AlgorithmClass], AlgorithmCla
     return decorate
 
 
-def capabilities_of(algorithm: object) -> Capability:
-    """Return the capabilities that an algorithm, or an algorithm class, declares or inherits."""
+def is_strict(algorithm: object) -> bool:
+    """Return whether the class that defines the algorithm's `worker` also fixes its `name`.
+
+    This holds for the built-in algorithms, their copies, and subclasses that change only fields. A scenario that breaks
+    a rule of a method is rejected for them. Any other class may have run that scenario in an earlier release, and gets
+    a warning.
+    """
     cls: Any = algorithm if isinstance(algorithm, type) else type(algorithm)
+    return _fixes_name(next(base for base in cls.__mro__ if "worker" in vars(base)))
+
+
+def _fixes_name(cls: Any) -> bool:
+    fields = getattr(cls, "model_fields", {})
+    return "name" in inspect.get_annotations(cls) and get_origin(fields["name"].annotation) is Literal
+
+
+@lru_cache(maxsize=256)
+def _inferred(cls: type) -> Capability:
+    """Return the capabilities that the code of a class shows."""
+    capabilities = Capability(0)
+    used = methods_used(cls)
+    if not used & {"ask", "pull"}:
+        capabilities |= Capability.ONLY_SENDS_AFTER_STEPS
+    if not is_self_contained(cls):
+        return capabilities
+    replaces_methods = any(each.is_store and each.name in ("gradient", "compute", "step") for each in accesses(cls))
+    if not (used & OBSERVING_STEPS or replaces_methods or has_waiting_handlers(cls)):
+        capabilities |= Capability.PLANNED_STEPS
+    return capabilities if "context" in used else capabilities | Capability.STATELESS
+
+
+def capabilities_of(algorithm: object) -> Capability:
+    """Return the capabilities that an algorithm, or an algorithm class, declares, inherits or shows by its code."""
+    cls: Any = algorithm if isinstance(algorithm, type) else type(algorithm)
+    return declared_capabilities(cls) | _inferred(cls)
+
+
+def declared_capabilities(cls: Any) -> Capability:
+    """Return the capabilities that a class declares or inherits. One with a fixed `name` has standard fields."""
     capabilities = Capability(0)
     redefined = Capability(0)
     for base in cls.__mro__:
@@ -123,6 +166,8 @@ def capabilities_of(algorithm: object) -> Capability:
                 valid |= declaration.capabilities if base is cls else Capability.EPOCHS_BY_STEPS
             capabilities |= declaration.capabilities & valid
         for name, capability in STANDARD_FIELDS.items():
+            if name in getattr(base, "model_fields", ()) and _fixes_name(base):
+                capabilities |= capability & ~redefined
             if name in vars(base) or name in inspect.get_annotations(base):
                 redefined |= capability
     return capabilities

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import cached_property
+from typing import Any
 
 from ...cluster.network.section import NetworkSettings
 from ...problems.starts import start_functions
@@ -20,7 +21,8 @@ from ..vectors.leases import Lease, Leases
 from ..vectors.readings import Logs, Readings
 from .accounting import Stalls
 from .call_sites import CallSites
-from .capabilities import Capability, capabilities_of
+from .capabilities import Capability, capabilities_of, is_strict
+from .inspection import methods_used
 from .protocols import DistributedAlgorithm
 from .recipe import Recipe
 from .restarts import Restarts
@@ -98,8 +100,12 @@ class Context:
         # A step may use several gradients. `until.epochs` then allows fewer steps, which is found out during the run.
         by_steps = Capability.EPOCHS_BY_STEPS in self.capabilities
         self.steps_in_epochs = None if by_steps else settings.gradients_in_epochs()
+        self.is_strict = is_strict(algorithm)
         # Planned steps bypass the worker's methods and defer updates of its state, which user code could observe.
-        can_plan = Capability.PLANNED_STEPS in self.capabilities and self.steps_in_epochs is None
+        can_plan = Capability.PLANNED_STEPS in self.capabilities and (self.is_strict or self.steps_in_epochs is None)
+        # If a request can arrive at the instant of a step, their order decides the staleness of its message.
+        asks_workers = "ask" in methods_used(type(algorithm)) and not algorithm.servers
+        can_plan = can_plan and (links.is_bandwidth_limited or not asks_workers)
         stepwise = stepwise or machines is not None or not can_plan
         self.steps = Steps(self.clock, self.network, gradient_steps, stepwise, finish)
         self.restarts = (
@@ -110,6 +116,12 @@ class Context:
         self.stalls: Stalls | None = None
         self.updates = Updates()
         self.mistakes: dict[str, None] = {}  # warnings about the algorithm's code, as an ordered set
+        self.checked_sites: dict[tuple[str, int, int], object] = {}  # see `gossim.sim.nodes.checked_worker`
+        self.has_stepped = False  # whether any node has taken a step of the scenario's optimizer
+        # If the algorithm applies the learning rate itself, the schedule follows the counted steps.
+        used = methods_used(type(algorithm))
+        self.sets_own_steps = "step" not in used and bool(used & {"learning_rate", "schedule_factor"})
+        self.averages_ahead = False  # whether real processes all-reduce each gradient without waiting for a command
         self.finished_workers = 0
         self.on_worker_ended: Callable[[], None] = lambda: None  # called when one finishes or fails
         self.awaited_round = -1  # the latest round for whose messages a worker has waited
@@ -119,6 +131,10 @@ class Context:
         self.lottery = Lottery(self.clock, self.ties)
         self.counts_for = _counts_for(settings, seed) if with_gradients else None
         self.weights_due = 0  # the number of steps at which `enlarge_weights` checks again
+
+    def check_call(self, method: str, options: Mapping[str, Any]) -> None:
+        """Apply the rules of a method to a call that the check before the run may have missed. Raises RunError."""
+        self.mistakes.update(dict.fromkeys(self.algorithm._check_call(method, options, self.settings)))
 
     @cached_property
     def samples_per_step(self) -> list[int]:

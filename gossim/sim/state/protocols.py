@@ -5,7 +5,7 @@ They avoid import cycles: instead of importing a class that depends on it, a mod
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from typing import Any, ClassVar, Protocol
 
 import simpy
@@ -44,6 +44,44 @@ class DistributedAlgorithm(Protocol):
     def servers_among(self, workers: int) -> int: ...
 
     def worker(self, w: Any) -> Process: ...
+
+    def _check_call(self, method: str, options: Mapping[str, Any], settings: Any) -> list[str]: ...
+
+
+Part = Any
+"""A selection of coordinates, which is a function for `Program.apply` with a method `sent_bytes(node)`."""
+
+
+class Compression(Protocol):
+    """A compression of `gossim.algorithms`."""
+
+    is_identity: ClassVar[bool]
+    has_factors: ClassVar[bool]
+
+    @property
+    def name(self) -> str: ...
+
+    def compress(self, w: Any, row: int, part: Part | None = None) -> None: ...
+
+    def for_messages(self, w: Any, part: Part | None = None) -> Callable[[int], None]: ...
+
+    def sent_bytes(self, w: Any, part: Part | None = None) -> int: ...
+
+    def sum_in(self, group: Any, w: Any, feedback: float) -> Any: ...
+
+
+class Aggregate(Protocol):
+    """A rule of `gossim.algorithms` that turns several vectors into one."""
+
+    is_robust: ClassVar[bool]
+    is_weighted: ClassVar[bool]
+
+    @property
+    def name(self) -> str: ...
+
+    def keeps_any_of(self, vectors: int) -> bool: ...
+
+    def reduction(self, program: Any, workers: int) -> Any: ...
 
 
 class Planned(Protocol):

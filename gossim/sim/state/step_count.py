@@ -81,7 +81,14 @@ class Steps:
 
     def end_sooner(self, steps: int) -> None:
         """Lower the step limit to `steps`, but allow at least one more step."""
+        self.stepwise = True
+        self._cut_plans()
         self.limit = min(self.limit, max(steps, self.taken + 1))
+
+    def _cut_plans(self) -> None:
+        for worker in self.workers if self.ahead else ():
+            if worker.step_plan is not None:
+                worker.step_plan.cut()
 
     def stepped_at(self, ends: np.ndarray, origin: int) -> None:
         """Record that planned steps have ended at these ticks after the `origin`."""
@@ -118,9 +125,7 @@ class Steps:
         self.taken = self.taken + steps
         if self.limit < math.inf and not self._near_end and self._unplanned_steps() <= 3 * len(self.workers):
             self._near_end = True
-            for worker in self.workers:
-                if worker.step_plan is not None:
-                    worker.step_plan.cut()
+            self._cut_plans()
         if before < self.limit <= self.taken:
             self.clock.after_all(self.clock.now_s, self._finish_unless_collecting)
         if (

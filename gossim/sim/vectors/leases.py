@@ -11,7 +11,7 @@ from __future__ import annotations
 import gc
 import threading
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from ...program import Program
@@ -57,6 +57,7 @@ class Leases:
         count: The number of leases whose rows have not been released.
         allowance: The number of leases that may be added before the next collection, apart from doubling.
         in_cycles: The rows of leases that the garbage collector has ended.
+        sums: If rows are large, weak references to the vectors that are sums of several rows; see `add_up_sums`.
         shapes: Returns the shapes of the model's tensors, by name.
         is_real: Whether real processes execute the program. They cannot receive a user's function.
     """
@@ -68,6 +69,7 @@ class Leases:
         self.count = 0
         self.allowance = MAX_UNCOLLECTED
         self.in_cycles: list[int] = []
+        self.sums: list[Callable[[], Any]] | None = None
         self._clock = clock
         self._seed = seed
         self._calls: Counter[tuple[int, int]] = Counter()  # by node and function
@@ -93,6 +95,15 @@ class Leases:
         out = self.program.rows.allocate()
         self.program.apply(out, function, [lease.row for lease in operands])
         return self.adopt(out)
+
+    def add_up_sums(self) -> None:
+        """Compute the sums that an algorithm keeps beyond this instant, so that each holds one row, not its terms."""
+        sums = self.sums or []
+        self.sums = []
+        for reference in sums:
+            vector = reference()
+            if vector is not None:
+                vector.lease()
 
     def next_key(self, function: int) -> int:
         """Return the seed for the running node's next call of a user's function. Other nodes do not affect it."""

@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import inspect
 import math
+import operator
+import weakref
 import zlib
 from collections.abc import Callable
 from numbers import Real
@@ -42,11 +44,28 @@ HINTS = {
 """What to write instead of some attributes of a tensor."""
 
 
+UFUNCS: dict[str, Callable[..., Any]] = {
+    "add": operator.add,
+    "subtract": operator.sub,
+    "multiply": operator.mul,
+    "divide": operator.truediv,
+    "power": operator.pow,
+    "negative": operator.neg,
+    "absolute": operator.abs,
+    "square": lambda value: value * value,
+    "sqrt": operator.methodcaller("sqrt"),
+    "sign": operator.methodcaller("sign"),
+    "maximum": lambda first, second: _compute(Code.MAXIMUM, first, second),
+    "minimum": lambda first, second: _compute(Code.MINIMUM, first, second),
+    **dict.fromkeys(("less", "less_equal", "greater", "greater_equal", "equal", "not_equal"), operator.lt),
+}
+"""The functions of NumPy that accept values. A comparison raises the error that says to read the value."""
+
+
 class Value:
     """The operations that vectors and scalars share. The result is a vector if any operand is one."""
 
     __slots__ = ("leases",)
-    __array_ufunc__ = None  # a NumPy number then leaves `number * value` to this class
     leases: Leases
 
     def parts(self) -> tuple[Expression, tuple[Lease, ...]]:
@@ -154,6 +173,16 @@ class Value:
 
     __getitem__ = __setitem__ = __iter__ = __len__ = __array__ = _is_no_tensor
 
+    def __array_ufunc__(self, ufunc: Any, method: str, *operands: Any, **options: Any) -> Any:
+        """Compute a function of NumPy, such as `np.sign(v)`. NumPy also calls this for `np.float64(2) * v`."""
+        if ufunc.__name__ not in UFUNCS or method != "__call__" or options:
+            raise AlgorithmError(
+                f"NumPy's `{ufunc.__name__}` cannot take a {type(self).__name__.lower()}: use torch inside "
+                "`v.map(function)`, as in `v.map(torch.tanh)`"
+            )
+        function = UFUNCS[ufunc.__name__]
+        return function(*[item if isinstance(item, Value) else as_number(_item_of(item)) for item in operands])
+
     @classmethod
     def __torch_function__(cls, function: Any, *_: object, **options: object) -> NoReturn:
         raise AlgorithmError(
@@ -190,13 +219,15 @@ class Vector(Value):
         size_bytes: Its size on the network if it is compressed, otherwise None.
     """
 
-    __slots__ = ("is_inlined", "size_bytes", "terms")
+    __slots__ = ("__weakref__", "is_inlined", "size_bytes", "terms")
 
     def __init__(self, leases: Leases, terms: Terms, size_bytes: int | None = None):
         self.leases = leases
         self.terms = terms
         self.size_bytes = size_bytes
         self.is_inlined = False  # whether its terms are part of another sum
+        if leases.sums is not None and len(terms) > 1:
+            leases.sums.append(weakref.ref(self))
 
     @classmethod
     def stored_in(cls, lease: Lease) -> Vector:
@@ -277,9 +308,14 @@ class Vector(Value):
             return Vector(self.leases, last + self.terms)
         return Vector(self.leases, self.terms + last)
 
-    def norm(self) -> Scalar:
-        """Return the Euclidean norm."""
-        return self._reduced(Code.NORM)
+    def norm(self, p: float = 2) -> Scalar:
+        """Return the p-norm (Σ |v_i|^p)^(1/p), by default the Euclidean norm. `p` must be positive, or `math.inf`."""
+        if p == 2:
+            return self._reduced(Code.NORM)
+        if not (isinstance(p, Real) and p > 0):
+            raise AlgorithmError(f"`norm` takes a positive number or `math.inf`, but got {p!r:.60}")
+        norm: Scalar = self.abs().max() if p == math.inf else (self.abs() ** p).sum() ** (1 / p)
+        return norm
 
     def dot(self, other: Vector) -> Scalar:
         """Return the inner product with another vector."""
@@ -359,6 +395,11 @@ _VECTOR = Expression((Code.VECTOR,), ())
 _SCALAR = Expression((Code.SCALAR,), ())
 
 FROM_ANOTHER_RUN = "this vector belongs to another run: keep state in the variables of `worker`, not in the class"
+
+
+def _item_of(number: Any) -> Any:
+    """Return a NumPy number as a Python number, and anything else as it is."""
+    return number.item() if getattr(number, "shape", None) == () else number
 
 
 def _is_exact(factor: float) -> bool:
@@ -478,8 +519,10 @@ def _not_a_value(thing: object, need: str) -> str:
     """Return the message for something that was used in place of a value, with the likely correction."""
     if isinstance(thing, Row):
         return ROW_AS_OPERAND
+    if hasattr(type(thing), "is_done"):
+        return f"{need}, but got a gradient that is still being computed: get its result with `yield from`"
     if inspect.isgenerator(thing):
-        return f"{need}, but got a generator: `yield from` is missing before the call of `{thing.__name__}`"
+        return f"{need}, but got a generator: `yield from` is missing before the call of `{thing.__name__.lstrip('_')}`"
     if hasattr(type(thing), "vectors"):
         return f"{need}, but got a message: write `message.vectors[0]`"
     if isinstance(thing, Scalar | Real):

@@ -18,7 +18,7 @@ from support.on_vectors import algorithm_of
 from support.scenarios import only_arm
 from support.speed import LONGEST_S
 
-NEED_TORCH = {"demo", "decoupled_diloco"}
+NEED_TORCH = {"demo"}
 RANDOM = np.random.default_rng(0)
 POINTS = RANDOM.normal(size=(4, 3)).tolist()
 HESSIANS = [(root @ root.T).tolist() for root in RANDOM.normal(size=(4, 3, 3))]

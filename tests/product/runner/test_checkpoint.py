@@ -141,7 +141,7 @@ def test_a_task_restarts_if_the_replay_differs_from_its_checkpoint(tmp_path, pre
     """Another gossim may give other events. What had ended is kept."""
 
     cut_off(asked(), tmp_path / "cut", 2.0)
-    pretend.a_push_keeps_a_quarter()
+    pretend.a_merge_averages_twice()
     (entry,) = gossim.run(asked(), out=tmp_path / "cut").manifest["runs"]
     gossim.run(asked(), out=tmp_path / "whole")
     assert table_bytes(tmp_path / "cut") == table_bytes(tmp_path / "whole")

@@ -64,20 +64,19 @@ def test_a_finished_run_is_not_repeated() -> None:
 
 
 @pytest.mark.usefixtures("stored")
-def test_an_unfinished_run_resumes_from_its_checkpoint_and_equals_an_uninterrupted_run() -> None:
+def test_an_unfinished_run_keeps_its_finished_task_and_equals_an_uninterrupted_run() -> None:
     progress = Stopped(NEVER)
     resumed = gossim.run("unfinished.yaml", out="unfinished", progress=progress)
     assert progress.before == [("allreduce", 0)]
     assert progress.began == [("push", 0), ("local", 0)]
-    ((_, gradient_steps, _),) = progress.resumed_after
-    assert 300 < gradient_steps < 800  # of 900
+    (restarted,) = [entry for entry in resumed.manifest["runs"] if entry["arm"] == "push"]
+    assert restarted["warnings"][0].startswith("restarted from the beginning")  # `gosgd_push` emits other operations
     assert (resumed.manifest["status"], resumed.manifest["continued_by"]) == ("complete", ["99.0"])
     uninterrupted = gossim.run("unfinished.yaml")
     is_stored = resumed.probes["consensus_variance"].isna()  # that version did not record it
-    assert is_stored.tolist() == [True] * 26 + [False] * 26
+    assert is_stored.tolist() == (resumed.probes["arm"] == "allreduce").tolist()
     uninterrupted.probes.loc[is_stored, "consensus_variance"] = float("nan")
-    with pytest.raises(gossim.InputError, match="values were not recorded"):  # only those after the checkpoint were
-        resumed.values("push")
+    assert (resumed.values("push") == uninterrupted.values("push")).all()
     assert (resumed.values("local") == uninterrupted.values("local")).all()
     for table in ALL_TABLES.keys() - {"parameters"}:  # the stored rows may come from another type of processor
         pd.testing.assert_frame_equal(getattr(resumed, table), getattr(uninterrupted, table), rtol=1e-9, atol=1e-12)

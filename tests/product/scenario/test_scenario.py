@@ -380,7 +380,7 @@ def test_yaml_merge_keys_are_read() -> None:
         ({"algorithm": {"name": "dpsgd"}, "topology": {"name": "star", "mixing": "uniform"}}, "not doubly stochastic"),
         (
             {"algorithm": {"name": "adpsgd"}, "topology": "static_exponential"},
-            "is directed, but a pair averages in both directions",
+            "is directed, but this algorithm needs links in both directions",
         ),
         (
             {

@@ -138,7 +138,7 @@ def test_there_is_a_probe_at_every_interval_and_at_the_end() -> None:
 def test_negative_and_non_finite_durations_are_rejected() -> None:
     for seconds in (-1.0, float("inf"), float("nan")):
         with pytest.raises(RunError, match="is not a duration"):
-            world_of(only_arm()).workers[0].wait(seconds)
+            _ = world_of(only_arm()).workers[0].wait(seconds)
     arm = only_arm(compute={"time_s": {"distribution": "gamma", "a": 1e-9}})
     with pytest.raises(RunError, match=r"gamma drew 0.0, which is not a duration"):
         probes_of(world_of(arm))

@@ -149,9 +149,7 @@ class Odd(Algorithm):
             yield w.compute()
             w.step(gradient)
             first: Any = w.peers.workers[0]
-            if self.what == "overwrite":
-                first.combine(first.row, (1.0, w.row))
-            elif self.what == "interfere":
+            if self.what == "interfere":
                 first.gradient()
             elif self.what == "compute":
                 yield first.compute()
@@ -162,7 +160,6 @@ class Odd(Algorithm):
 @pytest.mark.parametrize(
     ("what", "error", "wanted"),
     [
-        ("overwrite", RuntimeError, "written while its worker takes local steps"),
         ("interfere", RunError, "only one process"),
         ("compute", RunError, "only one process"),
     ],

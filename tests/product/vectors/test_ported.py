@@ -80,13 +80,16 @@ CASES = {
     "case", [pytest.param(case, marks=[] if case == "quantized" else pytest.mark.slow) for case in CASES]
 )
 @pytest.mark.parametrize("variant", VARIANTS)
-def test_vectors_give_the_parameters_steps_times_and_bytes_of_rows(variant, case, monkeypatch):
+def test_vectors_give_the_parameters_steps_times_and_bytes_of_rows(variant, case):
     fields, sections = CASES[case]
     name = VARIANTS[variant]["name"]
     arm = only_arm(algorithm=VARIANTS[variant] | fields, topology="ring", probe={"every_s": 0.07}, **sections)
     _, stats, rows = trajectory(arm)
-    monkeypatch.setattr(ALGORITHMS[name], "worker", ON_ROWS[name])
-    _, released_stats, released_rows = trajectory(arm)
+
+    class OnRows(ALGORITHMS[name]):
+        worker = ON_ROWS[name]
+
+    _, released_stats, released_rows = trajectory(arm.model_copy(update={"algorithm": OnRows(**dict(arm.algorithm))}))
     assert stats == released_stats
     torch.testing.assert_close(rows, released_rows, rtol=0, atol=1e-12)
 

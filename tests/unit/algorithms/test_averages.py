@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 import torch
 
-from gossim.algorithms._averages import norm_and_direction
+from gossim.algorithms.decoupled_diloco import norm_and_direction
 from support.algorithms import ALGORITHMS
 from support.scenarios import only_arm
 from support.several import DIM, scattered
@@ -19,7 +19,7 @@ def averaged(changes: np.ndarray) -> np.ndarray:
     reference.run(world.program.take())
     for row, change in zip(rows, changes, strict=True):
         reference.rows[row] = torch.tensor(change)
-    found = norm_and_direction(server, [1.0] * len(rows), rows)
+    found = server.draft(norm_and_direction([1.0] * len(rows), [server.vector(row) for row in rows], 64))
     reference.run(world.program.take())
     return reference.rows[found].numpy()
 

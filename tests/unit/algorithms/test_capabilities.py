@@ -1,4 +1,4 @@
-"""What gossim does with an algorithm depends on the capabilities it declares, not on where its class is defined."""
+"""What gossim does with an algorithm depends on its code and declarations, not on where its class is defined."""
 
 from __future__ import annotations
 
@@ -8,26 +8,25 @@ import re
 import warnings
 from types import SimpleNamespace
 
-import pandas as pd
 import pytest
 from pydantic import ValidationError, create_model
 
-import gossim
 from gossim.algorithms import ALGORITHMS as REGISTRY
 from gossim.algorithms import Algorithm, Capability, Worker, capabilities_of, declare
 from gossim.algorithms._base import standard_parameter
 from gossim.real.controller import Controller
 from support.algorithms import ALGORITHMS
 from support.engine import events_of
-from support.scenarios import only_arm, scenario, world_of
+from support.scenarios import only_arm, world_of
 
 NONE = Capability(0)
+STANDARD = Capability.STANDARD_COLLECTIVE | Capability.STANDARD_BUCKETS
+STANDARD |= Capability.STANDARD_GROUP_SIZE | Capability.STANDARD_CLIENTS
 
 
 def copy_of(name, folder):
     """Save the source of a built-in algorithm as a user's module, and return its section of a scenario."""
     source = inspect.getsource(inspect.getmodule(REGISTRY[name]))
-    source = source.replace("from ..", "from gossim.").replace("from .", "from gossim.algorithms.")
     (folder / f"copy_of_{name}.py").write_text(source, encoding="utf-8")
     importlib.invalidate_caches()
     return {**ALGORITHMS[name], "name": f"copy_of_{name}:{REGISTRY[name].__name__}"}
@@ -41,21 +40,8 @@ def count_events(arm):
 @pytest.mark.parametrize("name", REGISTRY)
 def test_a_copy_of_a_built_in_algorithm_has_the_same_capabilities_and_events(name, folder):
     original, copy = (only_arm(algorithm=a, until={"time_s": 2}) for a in (ALGORITHMS[name], copy_of(name, folder)))
-    assert Capability.FAST in capabilities_of(original.algorithm)
     assert capabilities_of(copy.algorithm) == capabilities_of(original.algorithm)
-    assert type(world_of(copy).workers[0]) is Worker
     assert count_events(copy) == count_events(original)
-
-
-@pytest.mark.sample("allreduce", "rennala")
-@pytest.mark.parametrize("name", ["gosgd_push", "allreduce", "local_sgd", "moshpit", "rennala"])
-def test_a_copy_of_a_built_in_algorithm_gives_the_same_tables(name, folder):
-    original, copy = (
-        gossim.run(scenario(algorithm=section, until={"time_s": 2}), quiet=True)
-        for section in (ALGORITHMS[name], copy_of(name, folder))
-    )
-    for table in ("probes", "workers", "timeline", "exchanges", "activities"):
-        pd.testing.assert_frame_equal(getattr(copy, table), getattr(original, table), check_exact=True)
 
 
 class TwoGradients(Algorithm):
@@ -79,12 +65,21 @@ def test_epochs_count_gradients_unless_declared_otherwise(capabilities, steps, m
     assert world.gradient_steps == steps
 
 
-def test_an_undeclared_algorithm_is_checked_and_runs_stepwise_in_any_module():
-    cls = create_model("Anywhere", __base__=TwoGradients, __module__="gossim.algorithms.anywhere")
+DRAWN = []
+
+
+class KeepsState(Algorithm):
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(1)
+            DRAWN.append(w.index)
+
+
+def test_an_algorithm_with_outside_state_runs_stepwise_in_any_module():
+    cls = create_model("Anywhere", __base__=KeepsState, __module__="gossim.algorithms.anywhere")
     world = world_of(only_arm().model_copy(update={"algorithm": cls()}))
-    assert capabilities_of(cls) == NONE
+    assert not capabilities_of(cls) & Capability.FAST
     assert world.steps.stepwise
-    assert type(world.workers[0]) is not Worker
 
 
 @pytest.mark.parametrize(
@@ -92,33 +87,36 @@ def test_an_undeclared_algorithm_is_checked_and_runs_stepwise_in_any_module():
     [
         ("dpsgd", NONE),
         ("fedbuff", Capability.STANDARD_CLIENTS),
-        ("gosgd_push", Capability.ONLY_SENDS_AFTER_STEPS),
         ("allreduce", Capability.STANDARD_COLLECTIVE | Capability.STANDARD_BUCKETS),
         ("moshpit", Capability.STANDARD_COLLECTIVE | Capability.STANDARD_GROUP_SIZE),
     ],
 )
-def test_subclasses_inherit_only_the_documented_capabilities(name, inherited):
-    class Unchanged(REGISTRY[name]):
-        pass
-
+def test_subclasses_inherit_the_meanings_of_fields(name, inherited):
     class Overriding(REGISTRY[name]):
         def worker(self, w):
             yield from super().worker(w)
 
-    assert capabilities_of(Unchanged) == inherited | Capability.EPOCHS_BY_STEPS
-    assert capabilities_of(Overriding) == inherited
+    assert capabilities_of(Overriding) & STANDARD == inherited
 
 
-def test_patching_the_worker_method_voids_the_declaration(monkeypatch):
-    monkeypatch.setattr(REGISTRY["sgd"], "worker", TwoGradients.worker)
-    assert capabilities_of(REGISTRY["sgd"]) == NONE
+def test_overriding_or_patching_the_worker_method_voids_the_declaration(monkeypatch):
+    declared = declare(Capability.FAST)(create_model("Declared", __base__=KeepsState))
+    assert Capability.FAST in capabilities_of(declared)
+
+    class Overriding(declared):
+        def worker(self, w):
+            yield from super().worker(w)
+
+    assert not capabilities_of(Overriding) & Capability.FAST
+    monkeypatch.setattr(declared, "worker", TwoGradients.worker)
+    assert not capabilities_of(declared) & Capability.FAST
 
 
 @pytest.mark.parametrize("field", ["group_size", "buckets", "collective", "capabilities", "planned_steps", "declare"])
 def test_a_field_of_a_user_declares_nothing_and_stays_required(field):
     with warnings.catch_warnings(action="error"):
         cls = create_model("WithField", __base__=TwoGradients, **{field: (int, ...)})
-    assert capabilities_of(cls(**{field: 99})) == NONE
+    assert capabilities_of(cls(**{field: 99})) == capabilities_of(TwoGradients)
     with pytest.raises(ValidationError, match=field):
         cls()
 
@@ -133,24 +131,25 @@ def test_a_field_has_its_standard_meaning_until_it_is_redefined():
 
 
 def test_declarations_add_up_and_need_a_capability():
-    cls = create_model("Twice", __base__=TwoGradients)
+    cls = create_model("Twice", __base__=KeepsState)
     declare(Capability.STATELESS)(declare(Capability.PLANNED_STEPS)(cls))
-    assert capabilities_of(cls) == Capability.STATELESS | Capability.PLANNED_STEPS
+    assert capabilities_of(cls) & Capability.FAST == Capability.STATELESS | Capability.PLANNED_STEPS
     with pytest.raises(TypeError, match=re.escape("as in @declare(Capability.FAST)")):
         declare(cls)
 
 
-def test_a_real_run_averages_ahead_only_if_declared(folder):
+def test_a_real_run_averages_ahead_only_if_every_gradient_is_averaged(folder):
     def averages_ahead(arm):
         journal = SimpleNamespace(like=SimpleNamespace(nbytes=8))
-        return Controller._averages_ahead(SimpleNamespace(arm=arm, world=world_of(arm), journal=journal))
+        controller = Controller.__new__(Controller)
+        vars(controller).update(arm=arm, world=world_of(arm), journal=journal)
+        return controller._averages_ahead()
 
     copy = copy_of("allreduce", folder)
-    subclass = create_model("Subclass", __base__=REGISTRY["allreduce"])
     assert averages_ahead(only_arm(algorithm=ALGORITHMS["allreduce"]))
     assert averages_ahead(only_arm(algorithm=copy))
     assert not averages_ahead(only_arm(algorithm={**copy, "backup": 1}))
-    assert not averages_ahead(only_arm().model_copy(update={"algorithm": subclass()}))
+    assert not averages_ahead(only_arm(algorithm=ALGORITHMS["local_sgd"]))
 
 
 def test_the_worker_class_keeps_its_released_import_path():

@@ -217,7 +217,7 @@ CRASH = [{"name": "crash", "workers": [1], "at_s": 0.5}]
         (FEDAVG | {"client_sampling": "by_samples"}, {}, "needs problem.weighting: samples"),
         ({"name": "local_sgd", "period": 2, "client_sampling": "by_samples"}, {}, "needs clients_per_round"),
         (FEDAVG | {"name": "diloco", "outer": {"learning_rate": 1}, "fragments": 2}, {}, "combined with fragments"),
-        (OwnWorker(name="local_sgd", period=2, clients_per_round=2), {}, "overrides worker but not run_server"),
+        (OwnWorker(name="local_sgd", period=2, clients_per_round=2), {}, "without calling `w.invitation`"),
     ],
 )
 def test_what_cannot_be_sampled_is_rejected(algorithm, sections, rule):

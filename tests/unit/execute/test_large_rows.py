@@ -13,7 +13,6 @@ import torch
 from hypothesis import HealthCheck, given, settings
 
 import gossim
-from gossim.algorithms._averages import NormFunction
 from gossim.algorithms._compression import SignFunction
 from gossim.execute import large_rows, spread, tiled
 from gossim.execute.batched import Batched
@@ -24,6 +23,7 @@ from gossim.execute.reference import Reference
 from gossim.optimizers.adam import AdamStep
 from gossim.problems.threads import threads_for_torch
 from gossim.program import INITIAL_ROW, Apply
+from gossim.program.expressions import Code, Expression
 from gossim.testing import trajectory
 from support.algorithms import ALGORITHMS, on_a_ring
 from support.engine import by_the_reference, gradients_of
@@ -116,7 +116,7 @@ def applied(executor, function, initial):
 
 
 @pytest.mark.parametrize("executor", [LargeRows, Batched])
-@pytest.mark.parametrize("function", [SignFunction(), NormFunction()], ids=["sign", "norm"])
+@pytest.mark.parametrize("function", [SignFunction(), Expression((Code.VECTOR, Code.NORM), ())], ids=["sign", "norm"])
 def test_a_sum_over_a_long_row_does_not_depend_on_threads(executor, function):
     for row in torch.randn(8, 100_001, generator=torch.Generator().manual_seed(0)):
         with threads_for_torch(1):

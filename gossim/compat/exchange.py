@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections.abc import Generator, Sequence
 from typing import Any
 
+from ..algorithms._aggregation import Aggregate
 from ..sim.network.message import Message
 from ..sim.nodes.worker import Worker
+from ..sim.state.protocols import Process
 from ..sim.vectors.values import Vector
-from ._aggregation import Aggregate
-from ._base import Process
-from ._compressing import Compressing
 
 
 class ParameterExchange:
@@ -24,9 +23,9 @@ class ParameterExchange:
         algorithm: Its algorithm, which defines the compression.
     """
 
-    def __init__(self, w: Worker, algorithm: Compressing):
+    def __init__(self, w: Worker, algorithm: Any):
         self.w = w
-        self.compression = algorithm.compression if algorithm.compresses and not w.alone else None
+        self.compression = None if algorithm.compression.is_identity or w.alone else algorithm.compression
         self.size_bytes = None if self.compression is None else self.compression.sent_bytes(w)
         self.rounded: tuple[int, ...] = ()
 

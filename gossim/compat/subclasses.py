@@ -1,0 +1,168 @@
+"""Keep the subclasses of built-in algorithms working, which earlier releases wrote on rows and on family classes.
+
+A subclass gets the former bases of its algorithm, so it finds their methods. If it replaces `worker`, it keeps the
+rules of the built-in algorithm. If it wraps `w.gradient`, `w.compute` or `w.step`, these still see every step, as rows.
+If it overrides anything else that the built-in algorithm no longer calls, the run fails and says so.
+"""
+
+from __future__ import annotations
+
+import inspect
+import types
+from functools import cache, wraps
+from typing import Any
+
+from ..algorithms._base import Algorithm, is_built_in, samples_clients
+from ..errors import RunError
+from ..settings import Settings
+from ..sim.nodes.worker import Worker
+from ..sim.state.capabilities import is_strict
+from ..sim.state.context import Context
+from ..sim.state.inspection import methods_used
+from ..sim.vectors.values import Vector
+from .compressing import Compressing, WithErrorFeedback
+from .families import (
+    BetweenExchanges,
+    BiasCorrected,
+    InRounds,
+    LocalStepsWithServer,
+    Overlapping,
+    WithCollective,
+    WithServer,
+)
+
+FORMER_BASES: dict[tuple[type, ...], str] = {
+    (Compressing,): "acid",
+    (BetweenExchanges,): "event_triggered",
+    (BetweenExchanges, Compressing): "adpsgd epidemic gosgd_pull gosgd_push swift",
+    (BetweenExchanges, InRounds): (
+        "choco decentlam dpsgd el_oracle gossipgrad gradient_tracking hop osgp qg_dsgdm relay_sgd sgp shatter"
+    ),
+    (BetweenExchanges, InRounds, WithCollective): "gossip_pga slowmo",
+    (BetweenExchanges, WithCollective): "hierarchical",
+    (BiasCorrected,): "d2 exact_diffusion extra",
+    (InRounds,): "noloco",
+    (WithCollective,): "demo dynamic_averaging moshpit prague sparta",
+    (WithErrorFeedback,): "decoupled_diloco",
+    (WithErrorFeedback, WithCollective): "eager_sgd",
+    (WithErrorFeedback, Overlapping): "allreduce diloco local_sgd",
+    (Compressing, WithServer): "easgd",
+    (WithErrorFeedback, WithServer): "downpour rennala ringleader ringmaster ssp",
+    (Compressing, LocalStepsWithServer): "fedasync",
+    (WithErrorFeedback, LocalStepsWithServer): "async_local_sgd fedbuff",
+}
+
+FORMER_MEMBERS = (
+    "averaging broadcast compresses corrected_steps draws_by_samples exchange_with exchanges_of fragment gathers "
+    "last_step laziness mean_of_round merge overlap run_server samples_clients sends_change steps_until sums_factors "
+    "train_as_client unfit_matrix uploaded _relay _sent_bytes"
+)
+"""What the built-in algorithms used to call on themselves. `adpsgd` and `acid` also had `move`."""
+
+HOOKS = ("gradient", "compute", "step")
+
+ON_VECTORS = ("dynamic_averaging", "event_triggered", "gradient_tracking", "scaffold")
+"""These passed vectors to `w.step` in earlier releases too."""
+
+
+def give_former_bases(cls: type[Algorithm]) -> None:
+    """Replace each built-in algorithm among the bases of a new class by its subclass with the former bases."""
+    cls.__bases__ = tuple(_former(base) if is_built_in(base) else base for base in cls.__bases__)
+
+
+@cache
+def _former(built_in: Any) -> type:
+    name = built_in.model_fields["name"].default
+    families = next((bases for bases, names in FORMER_BASES.items() if name in names.split()), ())
+    _adapt_worker(next(base for base in built_in.__mro__ if "worker" in vars(base)))
+
+    def plain(self: Algorithm) -> Any:
+        """Return the built-in algorithm with the same hyperparameters."""
+        return built_in.model_construct(**{key: getattr(self, key) for key in built_in.model_fields})
+
+    def unfit(self: Any, settings: Settings) -> str | None:
+        if samples_clients(plain(self), settings.workers) and not samples_clients(self, settings.workers):
+            rule = "this class overrides worker without calling `w.invitation`, so its workers would ignore the server"
+            return f"clients_per_round = {self.clients_per_round}: {rule}"
+        if settings.workers > 1 and "unfit_topology" in _overridden(type(self)):
+            return self.unfit_topology(settings) or built_in.unfit(self, settings)
+        inherited = () if is_strict(self) else plain(self)._objections(settings)
+        reasons = (objection.text for objection in inherited if objection.kind == "reject")
+        return built_in.unfit(self, settings) or next(reasons, None)
+
+    def cautions(self: Any, settings: Settings) -> list[str]:
+        inherited = () if is_strict(self) else plain(self)._objections(settings)
+        return [*built_in.cautions(self, settings), *(each.text for each in inherited if each.path == ("algorithm",))]
+
+    members = {
+        "__module__": __name__,
+        "__doc__": built_in.__doc__,
+        "unfit": unfit,
+        "cautions": cautions,
+        "_calls": lambda self, settings: plain(self)._calls(settings),
+        "attaches_compressor": name in ("allreduce", "diloco", "eager_sgd", "local_sgd"),
+        **{method: getattr(built_in, method) for method in ("peers_each", "uses_restart", "without_effect")},
+    }
+    if not any(issubclass(family, WithCollective) for family in families):
+        del members["attaches_compressor"]
+    return types.new_class(built_in.__name__, (built_in, *families), {}, lambda namespace: namespace.update(members))
+
+
+def _overridden(cls: type) -> set[str]:
+    """Return the names that the user's classes among the bases define."""
+    return {
+        name for base in cls.__mro__ if not base.__module__.startswith(("gossim.", "pydantic")) for name in vars(base)
+    }
+
+
+@cache
+def _adapt_worker(built_in: Any) -> None:
+    """Let the `worker` of a built-in algorithm notice if a subclass calls it, with a worker that it has wrapped."""
+    worker = built_in.worker
+    name = built_in.model_fields["name"].default
+    former = {*FORMER_MEMBERS.split(), *(["move"] if name in ("acid", "adpsgd") else [])} - set(dir(built_in))
+
+    @wraps(worker)
+    def adapted(self: Algorithm, w: Any) -> Any:
+        if is_built_in(type(self)) or not isinstance(getattr(w, "context", None), Context):
+            return worker(self, w)
+        wrapped = {
+            each for each in {*vars(w), *_overridden(type(w))} if inspect.isfunction(getattr(Worker, each, None))
+        }
+        wrapped = {each for each in wrapped if not each.startswith("__")}
+        unused = (former & _overridden(type(self))) | (wrapped - {*HOOKS, "count_step"} - methods_used(built_in))
+        if unused:
+            raise RunError(
+                f"the algorithm '{self.name}' overrides `{min(unused)}`, which '{name}' no longer calls; "
+                f"`gossim new {name}` copies its file, in which the change can be made"
+            )
+        return worker(self, _ThroughRows(w) if wrapped & {*HOOKS} and name not in ON_VECTORS else w)
+
+    built_in.worker = adapted
+
+
+class _ThroughRows:
+    """A worker whose gradients and steps go through the methods on rows that a subclass has wrapped."""
+
+    def __init__(self, wrapper: Any):
+        worker = wrapper.context.steps.workers[wrapper.index]
+        worker.hooks = wrapper
+        vars(self).update(_wrapper=wrapper, _worker=worker)
+
+    def step(self, gradient: Vector, scale: float = 1.0) -> None:
+        worker = self._worker
+        row = worker.draft(gradient)
+        counting = vars(worker).get("count_step")
+        worker.count_step = lambda: None  # a step with a row would count once more
+        try:
+            self._wrapper.step(row, **({} if scale == 1 else {"scale": scale}))
+        finally:
+            del worker.count_step
+            if counting is not None:
+                worker.count_step = counting
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._wrapper, name)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        setattr(self._worker, name, value)

@@ -1,0 +1,219 @@
+"""A worker's membership in an all-reduce of vectors, with its backup workers, overlap, compression and aggregation."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Sequence
+from typing import Any, NamedTuple
+
+import simpy
+
+from ...cluster.collectives.buckets import Overlap
+from ...cluster.collectives.standard import Collective, RingCollective, RingGather
+from ...errors import AlgorithmError
+from ...settings import Settings
+from ..state.protocols import Aggregate, Compression, Part
+from ..vectors.values import Vector, as_vector
+from .compressor import RowCompressor, unless_whole
+
+BACKWARD_SHARE = 0.67
+"""The default share of a gradient's compute time that the backward pass takes."""
+
+
+def gathering(collective: Collective) -> Collective:
+    """Return the all-gather that replaces a ring if vectors cannot be summed in transit. Any other stays as it is."""
+    if not isinstance(collective, RingCollective):
+        return collective
+    return RingGather(events=collective.events, barrier=collective.barrier)
+
+
+class GroupOptions(NamedTuple):
+    """The arguments of `Worker.group`."""
+
+    collective: Collective
+    members: Sequence[int] | None = None
+    timeout_s: float | None = None
+    backup: int = 0
+    buckets: Any = None
+    backward_share: float = BACKWARD_SHARE
+    reduction_s_per_byte: float = 0.0
+    compression: Compression | None = None
+    error_feedback: float = 0.0
+    aggregate: Aggregate | None = None
+    weighted: bool = False
+    trigger: str | None = None
+    size: int | None = None
+    lead: int | None = None
+
+    @property
+    def compresses(self) -> bool:
+        return self.compression is not None and not self.compression.is_identity
+
+    @property
+    def is_robust(self) -> bool:
+        return self.aggregate is not None and self.aggregate.is_robust
+
+    @property
+    def sums_factors(self) -> bool:
+        """Whether the workers all-reduce the factors of `low_rank`, instead of each approximating its own vector."""
+        return self.compression is not None and self.compression.has_factors and not self.is_robust
+
+    @property
+    def gathers(self) -> bool:
+        """Whether the vectors cannot be summed in transit, and are therefore exchanged by all-gather."""
+        return (self.compresses and not self.sums_factors) or (self.is_robust and not self.collective.servers)
+
+    @property
+    def overlap(self) -> Overlap | None:
+        return None if self.buckets is None else Overlap(self.buckets, self.backward_share)
+
+    @property
+    def drops_late(self) -> bool:
+        """Whether a round may close without a member that is up."""
+        return bool(self.backup) or self.timeout_s is not None
+
+    def goes_on_without(self, settings: Settings) -> bool:
+        """Return whether an average may continue without some of the members."""
+        return bool(settings.faults) or self.drops_late
+
+
+class Group:
+    """One worker's part in an all-reduce. Get it with `yield from w.group(...)`, and pass it to `w.all_mean`."""
+
+    def __init__(self, worker: Any, options: GroupOptions, averaging: Any):
+        self.options = options
+        self._worker = worker
+        self._averaging = averaging
+        self._drops_late = options.drops_late
+        self._round: Any = None  # the one that the worker has entered, until it has the mean
+        self._uncounted = 0  # the gradients that count as steps if this round uses them
+        self._gradient_row = -1  # of the last gradient that was computed for this group
+        self._compressors: dict[Any, RowCompressor] = {}
+        if options.aggregate is not None and averaging.decode is None:
+            averaging.decode = options.aggregate.reduction(worker.context.program, worker.workers)
+        self._compressor(None).attach(averaging)
+
+    def enter(self) -> int:
+        """Enter the round that is open now, and return its number, which all members share.
+
+        From now on, the round counts on this worker. If it closes before the worker calls `all_mean`, the worker is
+        late, and gets the mean of the others. The methods that take a group enter a round unless the worker is in one.
+        """
+        if self.options.trigger:
+            raise AlgorithmError("a group with a `trigger` has no rounds to enter: use `group.contribute(v)`")
+        self._round = self._averaging.enter(self._worker)
+        return int(self._round.number)
+
+    def enter_unless_in_round(self) -> None:
+        if self._round is None:
+            self.enter()
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether the round that the worker has entered has closed, so that its vector would be late."""
+        return self._round is not None and bool(self._round.closed.triggered)
+
+    def contribute(self, gradient: Vector) -> Generator[simpy.Event, Any, None]:
+        """Add a gradient to the next round of a group with a `trigger`. Use `yield from`.
+
+        The worker waits until a round has ended since its previous contribution. At the end of each round, every
+        worker takes a step with the sum of the contributions divided by M, and each of them counts as a step.
+        """
+        if not self.options.trigger:
+            raise AlgorithmError("`group.contribute` needs a group with a `trigger`: use `w.all_mean(v, group=group)`")
+        row = self._contribution(as_vector(gradient, "`contribute`", self._worker.context.leases), None)
+        del gradient
+        yield self._averaging.bring(self._worker, row)
+
+    def disband(self) -> None:
+        """Free the all-reduce after a round, because its members will rarely meet again."""
+        self._averaging.disband()
+
+    def overlap_with_gradient(self) -> None:
+        """Start the buckets, because the worker has begun its last gradient of this round."""
+        self._averaging.computes(self._worker)
+
+    def await_gradient(self, row: int, computed: simpy.Event, counts: bool) -> simpy.Event:
+        """Return the event that the worker's gradient is finished, or is no longer needed."""
+        self._gradient_row = row
+        self._uncounted += counts
+        if self.options.buckets is not None:
+            self.overlap_with_gradient()
+        return computed | self._round.closed if self._drops_late else computed
+
+    def mean(self, vector: Vector, part: Part | None, keeps_rest: bool, wait: bool) -> Generator[Any, Any, Vector]:
+        """Implement `Worker.all_mean`. Without `wait`, it yields None once the vector has been contributed."""
+        worker = self._worker
+        if part is not None:
+            part = unless_whole(part)
+        if self._round is None:
+            self.enter()
+        round_ = self._round
+        compressor = self._compressor(part)
+        size_bytes = compressor.size_bytes if vector.size_bytes is None else vector.size_bytes
+        row = self._contribution(vector, part, compressor)
+        if worker.context.averages_ahead and row != self._gradient_row:
+            raise AlgorithmError("--real cannot run an algorithm that changes its gradient only in later rounds")
+        rest = None
+        if keeps_rest and (part is not None or compressor.compression is not None):
+            rest = vector - worker.vector(row)
+        del vector  # its row can be freed when the round closes
+        averaged = self._averaging.arrive(round_, worker, row, self.options.weighted, size_bytes, not wait)
+        if not wait:
+            yield None
+            averaged = self._averaging.wait_for(round_, worker)
+        mean_row = yield averaged
+        self._end_round(compressor, is_late=worker in round_.late)
+        if self.options.weighted:  # the all-reduce has assigned it together with the weights
+            return worker.x
+        worker.drafts.pop(mean_row, None)
+        mean = Vector.stored_in(worker.context.leases.adopt(mean_row))
+        return mean if rest is None else rest + mean
+
+    def _end_round(self, compressor: RowCompressor, is_late: bool) -> None:
+        steps = 0 if is_late else self._uncounted
+        self._round = None
+        self._uncounted = 0
+        if is_late:
+            compressor.take_back()
+        for _ in range(steps):
+            self._worker.count_step()
+        if self.options.size is not None:
+            self._worker.leave_group()
+
+    def _contribution(self, vector: Vector, part: Part | None, compressor: RowCompressor | None = None) -> int:
+        """Return a row with what the worker sends. The all-reduce releases it."""
+        worker = self._worker
+        compressor = compressor or self._compressor(part)
+        if vector.size_bytes is not None and not self.options.gathers:
+            raise AlgorithmError(
+                "compressed vectors cannot be summed in transit: pass the `compression` to `w.group`, or the `part` to "
+                "`w.all_mean`, and the vector as it is"
+            )
+        lease = vector.lease()
+        if part is None and compressor.compression is None and not (worker.corrupt or self._averaging.decode):
+            worker.context.program.rows.hold(lease.row)  # nothing overwrites it, so it needs no copy
+            return lease.row
+        row: int = worker.draft(lease.row)
+        if part is not None:
+            worker.apply(row, part, (row,))
+        compressor(row)
+        return row
+
+    def _compressor(self, part: Part | None) -> RowCompressor:
+        """Return the compressor of a part. Each fragment has its own error feedback, and a random part has none."""
+        if part in self._compressors:
+            return self._compressors[part]
+        options = self.options
+        is_random = part is not None and not hasattr(part, "parts")
+        if is_random and options.error_feedback:
+            raise AlgorithmError("`error_feedback` cannot be combined with a random `part`")
+        compressor = RowCompressor(
+            self._worker, options.compression, options.error_feedback, part, options.drops_late, options.sums_factors
+        )
+        if not is_random:
+            self._compressors[part] = compressor
+        return compressor
+
+    def size_bytes(self) -> int | None:
+        """Return the transmitted size of a whole vector, or None if it is not compressed."""
+        return self._compressor(None).size_bytes
