@@ -55,9 +55,19 @@ FORMER_BASES: dict[tuple[type, ...], str] = {
 FORMER_MEMBERS = (
     "averaging broadcast compresses corrected_steps draws_by_samples exchange_with exchanges_of fragment gathers "
     "last_step laziness mean_of_round merge overlap run_server samples_clients sends_change steps_until sums_factors "
-    "train_as_client unfit_matrix uploaded _relay _sent_bytes"
+    "take_part train_as_client unfit_matrix uploaded _relay _sent_bytes"
 )
-"""What the built-in algorithms used to call on themselves. `adpsgd` and `acid` also had `move`."""
+"""What the built-in algorithms used to call on themselves."""
+
+FORMER_MEMBER_OF = {"acid": "move", "adpsgd": "move", "diloco": "local_steps", "local_sgd": "local_steps"}
+"""The same, for names that have another meaning in other algorithms."""
+
+LATER_MEMBERS = (
+    "apply_fragments as_client ask_neighbour average averaging_step check_graph combine_then_adapt copies_by_receiver "
+    "elastic_update one_round one_step outer_step published_step relay send_gradient step_with train when_invited "
+    "with_reply without_server"
+)
+"""The helpers of built-in algorithms whose names an earlier subclass may have used for something else."""
 
 HOOKS = ("gradient", "compute", "step")
 
@@ -97,6 +107,8 @@ def _former(built_in: Any) -> type:
     members = {
         "__module__": __name__,
         "__doc__": built_in.__doc__,
+        "sends_parameters": built_in.sends_parameters,
+        "samples_clients": lambda self, workers: samples_clients(plain(self), workers),
         "unfit": unfit,
         "cautions": cautions,
         "_calls": lambda self, settings: plain(self)._calls(settings),
@@ -120,7 +132,8 @@ def _adapt_worker(built_in: Any) -> None:
     """Let the `worker` of a built-in algorithm notice if a subclass calls it, with a worker that it has wrapped."""
     worker = built_in.worker
     name = built_in.model_fields["name"].default
-    former = {*FORMER_MEMBERS.split(), *(["move"] if name in ("acid", "adpsgd") else [])} - set(dir(built_in))
+    former = {*FORMER_MEMBERS.split(), FORMER_MEMBER_OF.get(name, "")} - set(dir(built_in))
+    later = set(LATER_MEMBERS.split()) & set(vars(built_in))
 
     @wraps(worker)
     def adapted(self: Algorithm, w: Any) -> Any:
@@ -135,6 +148,11 @@ def _adapt_worker(built_in: Any) -> None:
             raise RunError(
                 f"the algorithm '{self.name}' overrides `{min(unused)}`, which '{name}' no longer calls; "
                 f"`gossim new {name}` copies its file, in which the change can be made"
+            )
+        if taken := later & {*_overridden(type(self)), *type(self).model_fields}:
+            raise RunError(
+                f"the algorithm '{self.name}' defines `{min(taken)}`, which is also a private helper of '{name}': "
+                f"rename it, or change the helper in the copy that `gossim new {name}` makes"
             )
         return worker(self, _ThroughRows(w) if wrapped & {*HOOKS} and name not in ON_VECTORS else w)
 

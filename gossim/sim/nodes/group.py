@@ -76,11 +76,20 @@ class GroupOptions(NamedTuple):
         return bool(settings.faults) or self.drops_late
 
 
+def _require_same_options(averaging: Any, options: GroupOptions) -> None:
+    """Raise AlgorithmError if the all-reduce that these members share was joined with other options."""
+    shared = options._replace(members=None, size=None, lead=None, aggregate=None), options.is_robust
+    if vars(averaging).setdefault("group_options", shared) != shared:
+        raise AlgorithmError("the same members share one all-reduce, so each `w.group` needs the same options")
+
+
 class Group:
     """One worker's part in an all-reduce. Get it with `yield from w.group(...)`, and pass it to `w.all_mean`."""
 
     def __init__(self, worker: Any, options: GroupOptions, averaging: Any):
+        _require_same_options(averaging, options)
         self.options = options
+        self._is_averaging = False
         self._worker = worker
         self._averaging = averaging
         self._drops_late = options.drops_late
@@ -143,6 +152,9 @@ class Group:
     def mean(self, vector: Vector, part: Part | None, keeps_rest: bool, wait: bool) -> Generator[Any, Any, Vector]:
         """Implement `Worker.all_mean`. Without `wait`, it yields None once the vector has been contributed."""
         worker = self._worker
+        if self._is_averaging:
+            raise AlgorithmError("take the result of `w.all_mean(…, wait=False)` before the group's next average")
+        self._is_averaging = True
         if part is not None:
             part = unless_whole(part)
         if self._round is None:
@@ -172,6 +184,7 @@ class Group:
     def _end_round(self, compressor: RowCompressor, is_late: bool) -> None:
         steps = 0 if is_late else self._uncounted
         self._round = None
+        self._is_averaging = False
         self._uncounted = 0
         if is_late:
             compressor.take_back()

@@ -117,14 +117,15 @@ def declare(capabilities: Capability) -> Callable[[AlgorithmClass], AlgorithmCla
 
 
 def is_strict(algorithm: object) -> bool:
-    """Return whether the class that defines the algorithm's `worker` also fixes its `name`.
+    """Return whether the class that last defines the algorithm's `worker` or `unfit` also fixes its `name`.
 
     This holds for the built-in algorithms, their copies, and subclasses that change only fields. A scenario that breaks
     a rule of a method is rejected for them. Any other class may have run that scenario in an earlier release, and gets
     a warning.
     """
     cls: Any = algorithm if isinstance(algorithm, type) else type(algorithm)
-    return _fixes_name(next(base for base in cls.__mro__ if "worker" in vars(base)))
+    bases = (base for base in cls.__mro__ if not base.__module__.startswith("gossim.compat."))
+    return _fixes_name(next(base for base in bases if {"worker", "unfit"} & vars(base).keys()))
 
 
 def _fixes_name(cls: Any) -> bool:

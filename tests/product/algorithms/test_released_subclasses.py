@@ -9,6 +9,7 @@ import gossim
 from gossim import RunError, ScenarioError
 from gossim.algorithms import InRounds, ParameterExchange
 from gossim.algorithms.allreduce import AllReduce
+from gossim.algorithms.choco import Choco
 from gossim.algorithms.downpour import Downpour
 from gossim.algorithms.dpsgd import DPSGD
 from gossim.algorithms.gosgd_push import GoSGDPush
@@ -149,3 +150,39 @@ class OwnPush(GoSGDPush):
 def test_an_override_that_would_be_bypassed_is_named(kind, name):
     with pytest.raises(RunError, match=f"overrides `{name}`, which 'gosgd_push' no longer calls"):
         run(kind, push_probability=0.5)
+
+
+class OwnSteps(LocalSGD):
+    def local_steps(self, w, group, count):
+        yield from w.local_steps(1)
+
+
+class SameName(LocalSGD):
+    def train(self, w, steps=3):
+        yield from w.local_steps(steps)
+
+
+@pytest.mark.parametrize(("kind", "said"), [(OwnSteps, "overrides `local_steps`"), (SameName, "defines `train`")])
+def test_a_helper_that_changed_its_meaning_is_named(kind, said):
+    with pytest.raises(RunError, match=said):
+        run(kind, period=2)
+
+
+class SameChoco(Choco):
+    pass
+
+
+def test_a_subclass_accepts_the_compressions_of_its_algorithm():
+    fields = {"compression": {"name": "top_k", "fraction": 0.5}, "consensus_step": 0.2}
+    assert_same(run(SameChoco, **fields), run("choco", **fields))
+
+
+class AlwaysFit(DPSGD):
+    def unfit(self, settings):
+        return None
+
+
+def test_a_subclass_can_lift_a_rejection():
+    crash = [{"name": "crash", "workers": [1], "at_s": 5}]
+    lifted = scenario(algorithm={"name": f"{__name__}:AlwaysFit"}, faults=crash)
+    assert any("must have a timeout_s" in warning for warning in lifted.warnings)

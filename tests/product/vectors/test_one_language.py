@@ -270,3 +270,24 @@ def test_numpy_functions_norms_and_draws():
     first, again = (gossim.run(described(worker)).logs for _ in range(2))
     assert first.equals(again)
     assert first.groupby("name")["value"].nunique().to_dict() == {"own": 4, "shared": 1}
+
+
+def two_kinds_of_group(w):
+    yield from w.group()
+    yield from w.group(backup=1)
+
+
+def two_pending_averages(w):
+    group = yield from w.group()
+    first = w.all_mean(w.x, group=group, wait=False)
+    second = w.all_mean(w.x, group=group, wait=False)
+    yield from first
+    yield from second
+
+
+@pytest.mark.parametrize(
+    ("worker", "said"), [(two_kinds_of_group, "needs the same options"), (two_pending_averages, "next average")]
+)
+def test_the_members_of_a_group_share_one_all_reduce(worker, said):
+    with pytest.raises(gossim.RunError, match=said):
+        gossim.run(described(worker))
