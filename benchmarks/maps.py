@@ -55,11 +55,8 @@ SLOWDOWNS: dict[str, dict[str, list[Any]]] = {
     RANDOM: {SLOWDOWN: [5], STRAGGLERS: ["random"]},
 }
 
-PANELS = {NONE: list(LINKS), PERSISTENT: [FAST], RANDOM: [FAST]}
+PANELS = {NONE: list(LINKS), PERSISTENT: [FAST, HIGH_LATENCY], RANDOM: [FAST, HIGH_LATENCY]}
 """The links of each panel."""
-
-WITH_STRAGGLERS = ["IID", "two shards"]
-"""The partitions that also run with stragglers."""
 
 
 class Check(NamedTuple):
@@ -80,13 +77,9 @@ CHECKS = (
 )
 
 
-def partitions_of(panel: str) -> list[str]:
-    return list(PARTITIONS) if panel == NONE else WITH_STRAGGLERS
-
-
 def column_grid(scenario: Scenario, panel: str, link: str) -> Grid:
     """Return the cells of one column of a panel."""
-    partitions = [PARTITIONS[name] for name in partitions_of(panel)]
+    partitions = list(PARTITIONS.values())
     return grid_over(scenario, {BANDWIDTH: [], PARTITION: partitions} | LINKS[link] | SLOWDOWNS[panel])
 
 
@@ -100,10 +93,10 @@ def run_map(scenario: Scenario, out: Path, jobs: int) -> None:
             grid = column_grid(scenario, panel, link)
             table, warnings = map_of_grid(scenario, out, grid, seeds=SEEDS, jobs=jobs, on_cell=print)
             print(*warnings, sep="\n")
-            columns.append(dict(zip(partitions_of(panel), table.itertuples(), strict=True)))
-            place = pd.DataFrame({"stragglers": panel, "communication": link, "data": partitions_of(panel)})
+            columns.append(dict(zip(PARTITIONS, table.itertuples(), strict=True)))
+            place = pd.DataFrame({"stragglers": panel, "communication": link, "data": list(PARTITIONS)})
             tables.append(place.join(table.drop(columns=list(grid.columns))))
-        rows = [column.get(partition) for partition in PARTITIONS for column in columns]
+        rows = [column[partition] for partition in PARTITIONS for column in columns]
         label = "communication time / compute time" if panel == NONE else ""
         panels.append(Panel(panel, label, "", links, list(PARTITIONS), rows))
     figure = draw_panels(panels, "Speedup over tuned synchronous SGD, with 8 workers and 5% jitter", len(panels))
@@ -120,7 +113,7 @@ def run_checks(scenario: Scenario, out: Path) -> None:
     rows += [{"change": "number of workers"} | row for row in steps_by_workers(scenario, folder)]
     for panel, link, partition, changes in CHECKS:
         grid = column_grid(scenario, panel, link)
-        cell = grid.cells[partitions_of(panel).index(partition)]
+        cell = grid.cells[list(PARTITIONS).index(partition)]
         record = json.loads((out / folder_of(grid, cell) / RECORD).read_text(encoding="utf-8"))
         finalists = {family: finalist["entrant"] for family, finalist in record["finalists"].items()}
         for change in changes:
