@@ -54,17 +54,15 @@ from ._pairs import PairAverage
 from ._rules import unfit_to_send_changes
 
 if TYPE_CHECKING:
-    from ..compat import (
+    from ..compat.compressing import Compressing, Compressor, WithErrorFeedback
+    from ..compat.exchange import ParameterExchange
+    from ..compat.families import (
         BetweenExchanges,
         BiasCorrected,
-        Compressing,
-        Compressor,
         InRounds,
         LocalStepsWithServer,
         Overlapping,
-        ParameterExchange,
         WithCollective,
-        WithErrorFeedback,
         WithServer,
     )
 
@@ -73,9 +71,9 @@ def __getattr__(name: str) -> Any:
     """Return a public class that only the algorithms of earlier releases use."""
     if name not in __all__:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from .. import compat
+    from ..compat import compressing, exchange, families
 
-    return getattr(compat, name)
+    return (vars(compressing) | vars(exchange) | vars(families))[name]
 
 
 class _LazyRegistry(Mapping[str, type[Algorithm]]):

@@ -17,7 +17,8 @@ from ..settings import Settings
 from ..sim.network.message import Message
 from ..sim.nodes.group import GroupOptions
 from ..sim.nodes.rpc import Reply
-from ..sim.nodes.worker import Worker
+from ..sim.nodes.traits import Trait
+from ..sim.nodes.worker import Worker, methods_with
 from ..sim.state.capabilities import STANDARD_FIELDS, Capability, capabilities_of
 from ..sim.state.inspection import methods_used
 from ..sim.state.protocols import Process
@@ -230,7 +231,7 @@ class Algorithm(Frozen):
     def weight_use(self) -> WeightUse:
         """Return `uses_weights`, or `average` if the class does not set it and calls `w.gossip` or `w.weights`."""
         is_declared = any("uses_weights" in vars(base) for base in type(self).__mro__ if base is not Algorithm)
-        if not is_declared and methods_used(type(self)) & {"gossip", "weights"}:
+        if not is_declared and methods_used(type(self)) & methods_with(Trait.USES_WEIGHTS):
             return "average"
         return self.uses_weights
 
@@ -292,7 +293,7 @@ def averages_every_gradient(algorithm: Algorithm, settings: Settings) -> bool:
 
 def waits_for_others(algorithm: Algorithm, settings: Settings) -> bool:
     """Return whether a worker waits for messages of other nodes."""
-    waiting = (*ROUND_METHODS, "all_mean", "invitation")
+    waiting = methods_with(Trait.WAITS_FOR_ROUND | Trait.WAITS_FOR_GROUP)
     return algorithm.waits_for != "nobody" or any(call.method in waiting for call in algorithm._calls(settings))
 
 

@@ -23,7 +23,8 @@ from ..schema.periods import periods_in_epochs
 from ..settings import Settings
 from ..sim.core.clock import Clock
 from ..sim.nodes.checked_worker import EVENT_METHODS, GENERATOR_METHODS, find_missing_yield_from, options_of
-from ..sim.nodes.worker import Worker
+from ..sim.nodes.traits import Trait
+from ..sim.nodes.worker import Worker, methods_with
 from ..sim.state.inspection import is_self_contained, methods_used
 from ..sim.vectors.leases import Leases
 from ..sim.vectors.values import Scalar, Value, Vector
@@ -219,7 +220,7 @@ class _StandIn:
             return _Pending(result)
         if name in GENERATOR_METHODS or name == "checkpoint":
             return _returning(result)
-        return _Event(result) if name in (*EVENT_METHODS, "ask", "end_of_instant") else result
+        return _Event(result) if name in EVENT_METHODS else result
 
     def _result(self, name: str, arguments: tuple[Any, ...], options: dict[str, Any]) -> Any:
         """Return a result with which the algorithm goes on to communicate."""
@@ -228,8 +229,8 @@ class _StandIn:
             self.steps += arguments[0] if name == "local_steps" and arguments and arguments[0] else 1
         if name == "local_steps" and not arguments and options.get("count") is None:
             raise _Over
-        if name in ("gossip", "all_mean"):
-            self.round += name == "gossip"
+        if name in methods_with(Trait.AVERAGES):
+            self.round += name in methods_with(Trait.WAITS_FOR_ROUND)
             values = [self._like(value) for value in arguments]
             return values[0] if len(values) == 1 else tuple(values)
         if name == "read":

@@ -14,6 +14,8 @@ from ..schema.violations import short
 from ..settings import Settings
 from ..sim.collectives.registry import NO_NOISE_IN_COLLECTIVES
 from ..sim.nodes.group import BACKWARD_SHARE, GroupOptions, gathering
+from ..sim.nodes.traits import Trait
+from ..sim.nodes.worker import methods_with
 from ..sim.state.capabilities import is_strict
 from ..sim.state.inspection import methods_used
 from ._compression import Compression, LowRank
@@ -24,8 +26,7 @@ if TYPE_CHECKING:
 
 Options = Mapping[str, Any]
 
-ROUND_METHODS = ("gossip", "mix", "gather", "gathered")
-"""The methods that wait for the messages of a round."""
+ROUND_METHODS = methods_with(Trait.WAITS_FOR_ROUND)
 
 WAITS_FOR_ALL = "starts before the participants are known, so it cannot be combined with faults, timeout_s or backup"
 TOLERATE_FAILURES = "gosgd_push, and adpsgd or dpsgd with a timeout_s, continue without failed workers"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from ..errors import InputError
 from ..problems.data import Dataset
-from ..problems.labels import labelled_data
 from ..scenario.arm import Arm
 from ..scenario.sources import Source, single_arm
 
@@ -28,4 +27,4 @@ def load_dataset(arm: Arm | Source) -> Dataset:
     arm = single_arm(arm)
     if arm.problem is None or arm.problem.data is None:
         raise InputError("load_dataset: the arm has no data set, because `problem.data` is not set")
-    return labelled_data(arm.problem)
+    return arm.problem.labelled_data()

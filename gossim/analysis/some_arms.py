@@ -8,9 +8,9 @@ from typing import Self
 
 import pandas as pd
 
+from ..columns import TABLES
 from ..errors import InputError, nearest
 from ..scenario.scenario import Scenario
-from ..tables.columns import TABLES
 from ..tables.run_data import Origin, RunData
 
 

@@ -165,8 +165,8 @@ def _in_stored_form(path: Path, load: Callable[..., Scenario], out: Path, times_
     """Load the scenario, or the earlier form of it with which the run in `out` began."""
     if not os.path.isdir(out):  # bad input is then reported before the slow imports
         return load()
+    from ..compat.stored_form import form_of_run
     from ..runner.plan import with_times_of
-    from ..runner.stored_form import form_of_run
 
     return load(form_of_run(path, out, lambda form: with_times_of(load(form), times_of)))
 

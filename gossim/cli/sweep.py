@@ -73,7 +73,7 @@ def sweep_command(
         return Sweep.parse(override_sweep(data, overrides, source), source)
 
     if os.path.isdir(store) and not force:
-        from ..runner.stored_form import form_of_sweep
+        from ..compat.stored_form import form_of_sweep
 
         definition = load(form_of_sweep(scenario, store, load))
     else:

@@ -107,7 +107,7 @@ def tune_command(
     load = partial(load_with_changes, scenario, changes, {}, {})
     form: Any = None
     if os.path.isdir(store) and not (force or controls):
-        from ..runner.stored_form import form_of_search
+        from ..compat.stored_form import form_of_search
         from ..runner.tuning.search import Search
 
         form = form_of_search(scenario, store, lambda form: Search(load(form), grid, seeds, metric))

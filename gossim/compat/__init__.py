@@ -1,33 +1,15 @@
-"""What only the programs and the stored work of earlier releases need. No built-in algorithm uses it.
+"""What only the programs and the stored work of earlier releases need. You can ignore this package.
 
-- `families` and `compressing`: the base classes of algorithms on rows.
-- `exchange`: `ParameterExchange`.
+Programs:
+
+- `families`, `compressing` and `exchange`: the base classes and helpers of algorithms on rows.
+- `row_methods`: the methods of a worker that no built-in algorithm uses.
 - `subclasses`: keeps the subclasses of built-in algorithms working.
+- `deprecated`: the table of old names. Each alias stays in the module from which programs import it.
+
+Stored work:
+
+- `forms` and `stored_form`: continue a run whose shipped scenario has changed since.
+- `advice_0_2`, `advice_0_3` and `controls_0_3`: continue advice and comparisons under the rules of their release.
 - `maps`, `rankings` and `earlier_work`: show what earlier searches have stored, and keep it beside new work.
 """
-
-from .compressing import Compressing, Compressor, WithErrorFeedback
-from .exchange import ParameterExchange
-from .families import (
-    BetweenExchanges,
-    BiasCorrected,
-    InRounds,
-    LocalStepsWithServer,
-    Overlapping,
-    WithCollective,
-    WithServer,
-)
-
-__all__ = [
-    "BetweenExchanges",
-    "BiasCorrected",
-    "Compressing",
-    "Compressor",
-    "InRounds",
-    "LocalStepsWithServer",
-    "Overlapping",
-    "ParameterExchange",
-    "WithCollective",
-    "WithErrorFeedback",
-    "WithServer",
-]

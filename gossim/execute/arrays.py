@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
@@ -13,6 +13,9 @@ Array = Any
 
 Rows = Array | Sequence[Array]
 """Parameter vectors: an array of shape `(rows, dim)`, or a list of arrays of shape `(dim,)`."""
+
+OnProbe = Callable[[Rows, Any], None]
+"""Called at each probe, in order, with the probed rows and the statistics of the timing plane."""
 
 
 def library_of(array: Array) -> Any:

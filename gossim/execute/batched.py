@@ -14,11 +14,11 @@ from ..problems.threads import one_thread
 from ..profiling import NullStopwatch, Stopwatch
 from ..program import INITIAL_ROW, MANY_TERMS, Apply, Combine, Grad, LocalSteps, Op
 from ..program.lanes import ByLane, fields_in_lane
+from .arrays import OnProbe
 from .executor import Executor
 from .functions import apply_in
 from .large_rows import LargeRows
 from .on_demand import JustInTime, OnDemand
-from .recorder import OnProbe
 from .schedule import Batch, Schedule, Tenant
 
 Window = tuple[Tenant, Sequence[Op], Sequence[int] | None]

@@ -11,9 +11,10 @@ from ..errors import Diverged, RunError, error_line
 from ..process.memory import is_out_of_memory
 from ..program import Op, Probe
 from ..tables.probe_rows import Measurements
+from .arrays import Rows
 from .executor import Executor, ExecutorFactory
 from .partitioning import Division, Transfer
-from .recorder import Recorder, Rows
+from .recorder import Recorder
 
 
 class RowExchange(Protocol):

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 import torch
 
 from ..problems.problem import Problem
 from ..program import Op
-
-if TYPE_CHECKING:
-    from .recorder import OnProbe
+from .arrays import OnProbe
 
 
 class Executor(Protocol):
@@ -42,5 +40,5 @@ class Executor(Protocol):
         return {}
 
 
-ExecutorFactory = Callable[[Problem, "OnProbe"], Executor]
+ExecutorFactory = Callable[[Problem, OnProbe], Executor]
 """Creates the executor for a problem, with the function to call at each probe."""

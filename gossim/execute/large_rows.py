@@ -29,10 +29,10 @@ from ..problems.threads import one_thread
 from ..profiling import NullStopwatch, Stopwatch
 from ..program import INITIAL_ROW, Apply, Combine, Grad, Op, Probe, expanded
 from ..program.piecewise import Piecewise
+from .arrays import OnProbe
 from .executor import Executor
 from .functions import apply_in
 from .partitioning import rows_of
-from .recorder import OnProbe
 from .tiled import KERNELS, UNDIVIDED, Kernel, combine
 
 CPU_TILE = 2**17

@@ -16,10 +16,10 @@ import torch
 from ..problems.problem import Problem
 from ..problems.threads import one_thread
 from ..program import INITIAL_ROW, MANY_TERMS, Apply, Combine, Grad, Op, Probe, expanded
+from .arrays import OnProbe
 from .executor import Executor
 from .functions import apply_in
 from .partitioning import rows_of
-from .recorder import OnProbe
 
 MAX_POSTPONED = 2**14
 """The number of operations beyond which postponed ones are computed even if nothing reads them."""

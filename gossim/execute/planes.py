@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -18,52 +18,20 @@ from ..program import Op, Probe
 from ..program.expressions import Request
 from ..scenario.arm import Arm
 from ..sim.state.recipe import Recipe
-from ..sim.vectors.readings import Evaluate
 from ..tables.probe_rows import Observations
+from .plane_protocol import Plane, Snapshot
 
 if TYPE_CHECKING:  # these import torch
     from ..problems.checks.check import Unused
     from ..problems.problem import Problem
+    from .arrays import OnProbe
     from .distributed import RowExchange
     from .executor import Executor
     from .in_numpy.plane import NumpyFactory
-    from .recorder import OnProbe
 
 NUMPY = "numpy"
 
 EXECUTORS = ("batched", "reference", NUMPY)
-
-
-class Snapshot(NamedTuple):
-    """The contents of some rows, for a checkpoint.
-
-    Attributes:
-        copies: For each row that has the same content as an earlier one, that earlier row.
-        blocks: The contents of the other rows, in order, as arrays of shape `(rows, dim)`. Large rows are yielded one
-            at a time, so that saving them takes no additional memory.
-    """
-
-    copies: dict[int, int]
-    blocks: Iterable[np.ndarray]
-
-
-class Plane(Protocol):
-    """Executes the windows of a program. All calls must be made within the context `run_context()`."""
-
-    def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
-        """Execute a window. If `live` is given, no other rows are read afterwards."""
-
-    def snapshot(self, rows: Sequence[int]) -> Snapshot:
-        """Return the contents of these rows. They are valid until the next window is executed."""
-
-    def restore(self, rows: Sequence[int], values: np.ndarray) -> None:
-        """Set these rows to `values`, `(rows, dim)`, whose memory the plane may keep and change."""
-
-    def run_context(self) -> AbstractContextManager[None]: ...
-
-    @property
-    def read(self) -> Evaluate | None:
-        """The function that computes the values that an algorithm requests, or None if there are no rows."""
 
 
 class TimingOnlyFactory:

@@ -15,9 +15,9 @@ import torch
 from ..problems.problem import Factor, Losses, Numbers, Problem, Tensors
 from ..profiling import Stopwatch
 from ..program.expressions import Selection
+from .arrays import OnProbe, Rows
 from .batched import batched_executor
 from .executor import Executor
-from .recorder import OnProbe, Rows
 from .reference import Reference
 
 

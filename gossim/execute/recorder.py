@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -15,8 +15,7 @@ from ..settings import ProbeSettings, Settings
 from ..sim.state.probe_stats import ProbeStats
 from ..tables.probe_rows import Measurements, Observations
 from ..tables.running_average import RunningAverage
-from .arrays import Array, to_numpy
-from .arrays import Rows as Rows
+from .arrays import Array, Rows, to_numpy
 from .arrays import stacked as stacked
 from .spread import Extras, Modes, spread
 
@@ -24,9 +23,6 @@ if TYPE_CHECKING:  # these import torch
     from ..problems.problem import Problem
     from .custom_measures import MeasureFunction
     from .in_numpy import ArrayProblem
-
-OnProbe = Callable[[Rows, Any], None]
-"""Called at each probe, in order, with the probed rows and the statistics of the timing plane."""
 
 
 class Recorder:

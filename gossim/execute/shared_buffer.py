@@ -12,10 +12,11 @@ from ..process.global_rng import GLOBAL_RNG_LOCK
 from ..profiling import Stopwatch
 from ..program import Op
 from ..scenario.arm import Arm
+from .arrays import OnProbe, Rows
 from .batched import ParameterBuffer
-from .planes import Snapshot, TrainingFactory, require_gradients, training_context
+from .plane_protocol import Snapshot
+from .planes import TrainingFactory, require_gradients, training_context
 from .profiled import TimedGradients, settle_with
-from .recorder import OnProbe, Rows
 from .runtime import repeatable, threads_for
 
 NewRecorder = Callable[[Problem], OnProbe]

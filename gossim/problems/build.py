@@ -15,7 +15,7 @@ from .data._precision import check_float32_points, require_float32_precision
 from .device import device_named as device_named
 from .device import repeatable
 from .gradients.supervised import Method, SupervisedProblem
-from .labels import label_cautions, labelled_data, renumbering
+from .labels import label_cautions, renumbering
 from .model_file import ShapeMismatchError
 from .models._formula import Formula
 from .models.average import Average
@@ -28,7 +28,7 @@ from .problem import Problem
 from .sampling.minibatches import Reshuffled
 from .sampling.samples import Samples, evenly_spaced
 from .settings import ProblemSettings
-from .starts import given_start, require_start_size
+from .starts import require_start_size
 
 DTYPES = {"float32": torch.float32, "float64": torch.float64, "tf32": torch.float32}
 """The storage dtype for each `dtype` of a scenario. TF32 arithmetic is enabled by `device.repeatable`."""
@@ -70,7 +70,7 @@ def build(
     spec = settings.model
     torch_dtype = DTYPES[dtype]
     if isinstance(spec, Formula):
-        return _formula_problem(spec, settings.batch_sizes(workers), seed, torch_dtype, device, given_start(settings))
+        return _formula_problem(spec, settings.batch_sizes(workers), seed, torch_dtype, device, settings.given_start())
     assert settings.data is not None
     settings.require_samples()
     autocast = getattr(torch, settings.autocast) if settings.autocast else None
@@ -81,7 +81,7 @@ def build(
     else:
         if torch_dtype == torch.float32:
             require_float32_precision(f"problem.data = {settings.data.name}", load_data(settings.data))
-        samples = Samples(labelled_data(settings), torch_dtype, device)
+        samples = Samples(settings.labelled_data(), torch_dtype, device)
         samples.measure_on(dict(settings.evaluate))
         if spec.known:
             samples.limit_labels()
@@ -95,7 +95,7 @@ def build(
                 spec, samples, *objective, assigned, sampling, seed, method, autocast, settings.start_from
             )
     except ShapeMismatchError as error:
-        data = labelled_data(settings)
+        data = settings.labelled_data()
         if not data.class_names:
             raise
         raise InputError(
@@ -114,7 +114,8 @@ def cautions(settings: ProblemSettings, problem: Problem, workers: int, seed: in
     """
     warnings = []
     if isinstance(problem, SupervisedProblem):
-        warnings += label_cautions(settings, problem.objective.convention.outputs)
+        functions = [settings.loss or "", *(metric.name for metric in settings.measured_metrics)]
+        warnings += label_cautions(settings.labelled_data(), problem.objective.convention.outputs, functions)
     if problem.dtype == torch.float32:
         for place, points in _given_points(settings, problem.dim, workers, seed).items():
             warning = check_float32_points(place, points)
@@ -130,7 +131,7 @@ def _given_points(settings: ProblemSettings, dim: int, workers: int, seed: int) 
         own = settings.model.points()
         given = {f"problem.model.{key}": own.get(key) for key in (settings.model.start_key, "optimum")}
     if not isinstance(settings.start, str):
-        given["problem.start"] = given_start(settings, dim)
+        given["problem.start"] = settings.given_start(dim)
     chosen = evenly_spaced(workers, min(workers, max(2, COMPARED_NUMBERS // dim))).tolist()
     sets = {}
     for place, points in given.items():

@@ -7,31 +7,31 @@ output k, as in PyTorch.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from ..errors import InputError
 from ..process.call_cache import call_cache
 from ..schema.violations import short
-from .data import Dataset, load_data
+from .data import Dataset
 from .data._targets import IGNORED
+from .models import ModelSpec
 
 if TYPE_CHECKING:
-    from .settings import ProblemSettings
+    from torch import nn
 
 
-def labelled_data(settings: ProblemSettings) -> Dataset:
-    """Return the data of a problem, with the labels that its model is trained on. Raises InputError."""
-    assert settings.data is not None
-    data = load_data(settings.data)
+def labelled_for(model: ModelSpec, build: Callable[[], nn.Module], data: Dataset) -> Dataset:
+    """Return the data with the labels that this model is trained on. Raises InputError."""
     labels = [label for label in data.original_labels if label != IGNORED]
-    if settings.model.known or not labels or min(labels) < 0:
+    if model.known or not labels or min(labels) < 0:
         return data
-    key = ("labelled data", repr(settings.model.model_dump()), data)
+    key = ("labelled data", repr(model.model_dump()), data)
     if key not in call_cache():
         from .gradients.convention import count_logits  # imports torch
 
         try:
-            has_every_output = max(labels) < count_logits(settings.built, data)
+            has_every_output = max(labels) < count_logits(build, data)
             call_cache()[key] = data.with_original_labels() if has_every_output else data
         except InputError as error:  # kept, because only the first call of a model reveals cached random numbers
             call_cache()[key] = error
@@ -46,9 +46,14 @@ def renumbering(data: Dataset) -> str:
     return f"the labels {short(list(data.class_names))} are renumbered 0 to {data.classes - 1} in this order"
 
 
-def label_cautions(settings: ProblemSettings, outputs: int) -> list[str]:
-    """Return warnings about renumbered labels that user code may read differently. The model has `outputs` logits."""
-    data = labelled_data(settings)
+def label_cautions(data: Dataset, outputs: int, functions: Sequence[str]) -> list[str]:
+    """Return warnings about renumbered labels that user code may read differently.
+
+    Args:
+        data: The labelled data.
+        outputs: The number of logits of the model.
+        functions: The names of the loss and the metrics.
+    """
     if not data.class_names:
         return []
     if outputs > data.classes:
@@ -56,7 +61,6 @@ def label_cautions(settings: ProblemSettings, outputs: int) -> list[str]:
             f"problem.data: {renumbering(data)}, but the model has {outputs:,} outputs; if it has its own classes, "
             "label each sample with the index of its output"
         ]
-    functions = [settings.loss or "", *(metric.name for metric in settings.measured_metrics)]
     custom = [name for name in functions if ":" in name]
     if custom and data.original_labels:
         return [f"problem.data: {renumbering(data)}, and {custom[0]} receives the new numbers"]

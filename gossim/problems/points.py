@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import warnings
 from functools import lru_cache
-from typing import Annotated, Any, NamedTuple
+from typing import Annotated, Any, Literal, NamedTuple
 
 import numpy as np
 from pydantic import BeforeValidator, ConfigDict, model_validator
@@ -212,3 +212,20 @@ class Points(NamedTuple):
     def rows(self, workers: int, seed: int) -> np.ndarray:
         """Return the vectors of all workers, `(workers, dim)`, or `(1, dim)` if they share one."""
         return np.stack([self.of(worker, workers, seed) for worker in range(workers if self.differ else 1)])
+
+
+START_WORDS = ("shared", "independent")
+
+
+def _parse_start(value: Any) -> Any:
+    if not isinstance(value, str):
+        return parse_source(value)
+    if value not in START_WORDS:
+        raise rule_error(f"must be shared, independent, or the points of the workers{nearest(value, START_WORDS)}")
+    return value
+
+
+_Written = Literal["shared", "independent"] | Inline | InFile | Spaced | Drawn
+
+AnyStart = Annotated[Any, BeforeValidator(_parse_start, json_schema_input_type=_Written)]
+"""The type of `problem.start`."""

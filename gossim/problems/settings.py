@@ -11,15 +11,17 @@ from pydantic import model_validator
 
 from ..errors import InputError
 from ..process.call_cache import call_cache
+from ..rng import Purpose
 from ..schema.fields import AS_TUPLE, Count, Frozen, must, scalar_or_per_worker
 from ..schema.violations import MISSING, broken_at
-from .data import AnyData, load_data, outputs_of, task_of, worker_indices
+from .data import AnyData, Dataset, load_data, outputs_of, task_of, worker_indices
 from .data._base import ReadSpec
 from .data._targets import ANY_TASK, inferred_tasks
-from .labels import labelled_data
+from .labels import labelled_for
 from .models import AnyModel
+from .models._formula import Formula
+from .points import AnyStart, Points
 from .scoring.metrics import DEFAULT_METRICS, METRICS, AnyMetric, MaskedMetric, Measure, Metric, on_part, part_of
-from .starts import AnyStart, starts_differ
 from .task import Task
 
 if TYPE_CHECKING:
@@ -255,10 +257,25 @@ class ProblemSettings(Frozen):
             raise broken_at(("weighting",), "samples", f"the model '{name}' has no samples to count; use equal")
         return self
 
+    def given_start(self, dim: int | None = None) -> Points | None:
+        """Return the points that the scenario gives as starts, or None. `dim` is required for a model with data."""
+        model = self.model
+        if isinstance(model, Formula) and model.start_key and model.points()[model.start_key]:
+            return model.points()[model.start_key]
+        if isinstance(self.start, str):
+            return None
+        return Points(self.start, dim or self.parameters() or 0, Purpose.START)
+
     @property
     def starts_differ(self) -> bool:
         """Whether each worker has its own start."""
-        return starts_differ(self)
+        points = self.given_start()
+        return points.differ if points else self.start == "independent"
+
+    def labelled_data(self) -> Dataset:
+        """Return the data, with the labels that the model is trained on. Raises InputError."""
+        assert self.data is not None
+        return labelled_for(self.model, self.built, load_data(self.data))
 
     def batch_sizes(self, workers: int) -> list[int]:
         """Return the number of samples per gradient for each worker; 1 if the problem has no batches."""
@@ -273,7 +290,7 @@ class ProblemSettings(Frozen):
         """Return the rows of the table `class_counts`. There are none for IID data or without class labels."""
         if self.data is None or self.data.partition.is_iid or task_of(self.data) != "classification":
             return []
-        labels = labelled_data(self).train_labels
+        labels = self.labelled_data().train_labels
         return [
             {"worker": worker, "label": label, "samples": count}
             for worker, indices in enumerate(worker_indices(self.data, workers, seed))
@@ -315,7 +332,7 @@ class ProblemSettings(Frozen):
         key = ("flops", self.model, self.data, self.loss)
         if key not in call_cache():
             self.require_samples()
-            data = Samples(labelled_data(self), torch.float32, torch.device("cpu"))
+            data = Samples(self.labelled_data(), torch.float32, torch.device("cpu"))
             counted = [count_flops(self.built(), self.loss_function(), data, count) for count in (2, 3)]
         else:
             counted = call_cache()[key]
@@ -336,7 +353,7 @@ class ProblemSettings(Frozen):
 
     def class_names(self) -> list[str]:
         """Return the original class names of custom data, or an empty list if its labels are not renumbered."""
-        return list(labelled_data(self).class_names) if isinstance(self.data, ReadSpec) else []
+        return list(self.labelled_data().class_names) if isinstance(self.data, ReadSpec) else []
 
     def built_parameters(self) -> int:
         """Build the model and return its number of trainable parameters."""

@@ -4,35 +4,17 @@ from __future__ import annotations
 
 import json
 from functools import lru_cache
-from typing import TYPE_CHECKING, Annotated, Any, Literal, NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
-from pydantic import BaseModel, BeforeValidator
+from pydantic import BaseModel
 
-from ..errors import InputError, nearest
+from ..errors import InputError
 from ..rng import Purpose
-from ..schema.violations import broken_at, rule_error
+from ..schema.violations import broken_at
 from .models._formula import Formula
-from .points import Drawn, InFile, Inline, Points, Source, Spaced, parse_source
-
-if TYPE_CHECKING:
-    from .settings import ProblemSettings
-
-WORDS = ("shared", "independent")
-
-
-def _parse(value: Any) -> Any:
-    if not isinstance(value, str):
-        return parse_source(value)
-    if value not in WORDS:
-        raise rule_error(f"must be shared, independent, or the points of the workers{nearest(value, WORDS)}")
-    return value
-
-
-_Written = Literal["shared", "independent"] | Inline | InFile | Spaced | Drawn
-
-AnyStart = Annotated[Any, BeforeValidator(_parse, json_schema_input_type=_Written)]
-"""The type of `problem.start`."""
+from .points import Points, Source, parse_source
+from .settings import ProblemSettings
 
 
 class PointFunction(NamedTuple):
@@ -61,27 +43,11 @@ class InitialWeightsFunction(NamedTuple):
     seed: int
 
 
-def given_start(problem: ProblemSettings, dim: int | None = None) -> Points | None:
-    """Return the points that the scenario gives as starts, or None. `dim` is required for a model with data."""
-    model = problem.model
-    if isinstance(model, Formula) and model.start_key and model.points()[model.start_key]:
-        return model.points()[model.start_key]
-    if isinstance(problem.start, str):
-        return None
-    return Points(problem.start, dim or problem.parameters() or 0, Purpose.START)
-
-
-def starts_differ(problem: ProblemSettings) -> bool:
-    """Return whether each worker has its own start."""
-    points = given_start(problem)
-    return points.differ if points else problem.start == "independent"
-
-
 def start_functions(problem: ProblemSettings | None, workers: int, seed: int) -> list[tuple[Any, ...]]:
     """Return the function that computes the start of each worker, or none if all start at the problem's x⁰."""
-    if problem is None or not starts_differ(problem):
+    if problem is None or not problem.starts_differ:
         return []
-    points = given_start(problem)
+    points = problem.given_start()
     if points and isinstance(points.source, tuple):
         return [PointFunction(json.dumps(row), 0, 1, seed) for row in points.source]
     if points and isinstance(points.source, BaseModel):
@@ -108,7 +74,7 @@ def check_points(problem: ProblemSettings, workers: int) -> None:
     if isinstance(model, Formula) and problem.start == "independent":
         rule = f"the model '{model.name}' has no random initial weights; use a mapping such as {{distribution: norm}}"
         raise broken_at(path, shown, rule)
-    points = given_start(problem)
+    points = problem.given_start()
     if points and points.dim and (reason := points.unfit(workers)):
         raise broken_at(path, shown, reason)
     if points and model.needs_data and not points.differ:
@@ -117,6 +83,6 @@ def check_points(problem: ProblemSettings, workers: int) -> None:
 
 def require_start_size(problem: ProblemSettings, workers: int, dim: int) -> None:
     """Raise InputError unless the starts fit a model that turned out to have `dim` parameters when it was built."""
-    points = given_start(problem, dim)
+    points = problem.given_start(dim)
     if points and (reason := points.unfit(workers)):
         raise InputError(f"problem.start: {reason}")

@@ -14,7 +14,7 @@ from ..analysis.diagnosis import diagnose
 from ..analysis.shown_table import ShownTable, shown_table
 from ..analysis.summary import summarise
 from ..analysis.verdicts.sentences import verdict_sentences
-from ..deprecated import warn_deprecated
+from ..compat.deprecated import warn_deprecated
 from ..errors import InputError
 from ..files.atomic import write_text
 from ..files.guards import path_errors

@@ -19,6 +19,8 @@ from ..scenario.scenario import Scenario
 from ..scenario.user_objects import with_names
 from ..scenario.warnings import log_warnings
 from ..schema.violations import short
+from ..sim.nodes.traits import Trait
+from ..sim.nodes.worker import methods_with
 from ..sim.state.inspection import methods_used
 from .run import run
 
@@ -26,10 +28,6 @@ SOURCE = "gossim.average"
 
 EVERY_ROUND = ("push_probability", "pull_probability", "period")
 """The required hyperparameters whose value 1 makes an algorithm communicate in every round."""
-
-ONLY_EXCHANGES = ("gossip", "all_mean")
-TAKE_TIME = {"compute", "compute_gradient", "local_steps", "loss", "wait"}
-"""An algorithm whose workers use one of the former methods and none of the latter has no steps."""
 
 TIMEOUT_S = 1.0
 """The timeout of an algorithm that cannot run without one: one round."""
@@ -177,7 +175,9 @@ def _arm_name(section: Any) -> str:
 
 def _takes_no_steps(algorithm: Algorithm) -> bool:
     used = methods_used(type(algorithm))
-    return not used.isdisjoint(ONLY_EXCHANGES) and used.isdisjoint(TAKE_TIME) and algorithm.name not in ALGORITHMS
+    averages = bool(used & methods_with(Trait.AVERAGES))
+    works = bool(used & methods_with(Trait.LOCAL_WORK))
+    return averages and not works and algorithm.name not in ALGORITHMS
 
 
 def _topology_section(graph: Any, workers: int) -> Any:

@@ -17,7 +17,7 @@ from typing import IO, Any, NamedTuple
 import numpy as np
 
 from ..errors import InputError
-from ..execute.planes import Plane
+from ..execute.plane_protocol import Plane
 from ..program import Apply, Combine, Op, Probe
 from ..program.expressions import Request
 from ..scenario.warnings import log_warnings

@@ -9,6 +9,7 @@ from typing import Any
 from ..analysis.controls.arms import reject_with_controls
 from ..analysis.diagnosis import log_diagnosis
 from ..analysis.export.trackers import write_logs
+from ..compat.stored_form import form_of_run
 from ..errors import RunError
 from ..process.call_cache import one_call
 from ..profiling import NullStopwatch, Stopwatch
@@ -21,7 +22,6 @@ from .figures import draw_run
 from .plan import checked_directory, plan_run, with_times_of
 from .progress import NoProgress, Progress
 from .scheduler import AnyCluster
-from .stored_form import form_of_run
 from .task import CHECKPOINT_EVERY_S, REAL
 from .tuning.stages import tune_controls
 

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from ..analysis.contraction import spectral_factor
 from ..errors import Diverged, NeedsTorch, ProcessLost, RunError
-from ..execute.planes import NUMPY, Plane, TimingOnlyFactory, training_factory
+from ..execute.plane_protocol import Plane
+from ..execute.planes import NUMPY, TimingOnlyFactory, training_factory
 from ..files.atomic import delete
 from ..process.gc_control import collector_resting
 from ..process.memory import is_out_of_memory, release_memory
@@ -31,7 +32,7 @@ from .progress import Progress
 from .task import Outcome, OutOfMemory, Resources, Task
 
 if TYPE_CHECKING:  # torch
-    from ..execute.recorder import OnProbe
+    from ..execute.arrays import OnProbe
     from ..problems.problem import Problem
 
 RESTARTED = (

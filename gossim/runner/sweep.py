@@ -10,6 +10,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from ..analysis.diagnosis import log_diagnosis
+from ..compat.stored_form import form_of_sweep
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import default_sweep_jobs, likely_device, require_feasible_points
 from ..estimates.recorded_values import DEFAULT_BYTES, values_budget_of
@@ -28,7 +29,6 @@ from .backends.processes import preload_packages
 from .manifest import stored_device, stored_state
 from .progress import NoProgress, NoSweepProgress, SweepProgress
 from .scheduler import AnyCluster, check_backend, collect, open_backend
-from .stored_form import form_of_sweep
 from .sweep_directory import SweepDirectory
 from .task import Identity, Resources
 from .task_store import WRITE_PAUSE_FACTOR, TaskStore, check_arms

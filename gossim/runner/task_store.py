@@ -11,6 +11,7 @@ from typing import Any
 import pandas as pd
 
 from ..analysis.target import final_average_entry
+from ..columns import OPTIONAL, TABLES
 from ..errors import InputError, NeedsTorch, RunError, error_line
 from ..estimates.device_choice import device_of_run
 from ..estimates.limits import ScenarioRejected, require_feasible
@@ -26,7 +27,6 @@ from ..scenario.derived import message_bytes, parameter_bytes
 from ..scenario.scenario import Scenario
 from ..scenario.warnings import log_warnings
 from ..sim.state.recipe import Recipe
-from ..tables.columns import OPTIONAL, TABLES
 from ..tables.frames import concat_tables, table, with_metrics
 from ..tables.model_files import ModelFiles
 from ..tables.parts import Part, Parts, RecordedTables

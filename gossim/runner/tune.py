@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from ..compat.stored_form import form_of_search
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device
 from ..process.call_cache import one_call
@@ -23,7 +24,6 @@ from .manifest import task_errors
 from .plan import usable_directory
 from .progress_bars import LiveProgress
 from .scheduler import AnyCluster, open_backend
-from .stored_form import form_of_search
 from .tuning.request import Request, too_few_seeds
 from .tuning.request import Tuned as Tuned
 from .tuning.search import Search

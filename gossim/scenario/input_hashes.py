@@ -14,7 +14,6 @@ from typing import Any
 from ..errors import InputError
 from ..problems import DataSpec, ModelSpec, ProblemSettings
 from ..problems.data import load_data, outputs_of
-from ..problems.labels import labelled_data
 from ..process.call_cache import call_cache
 from .arm import Arm
 from .code_hashes import code_digests, file_digest
@@ -140,7 +139,7 @@ def _factory_digests(problem: ProblemSettings, data: DataSpec) -> dict[str, str]
                 call_cache()["samples", digest] = samples
         if ":" in problem.model.name:
             digests[_format_call(problem.model)] = _layers_digest(problem)
-            if labelled_data(problem).keeps_labels:
+            if problem.labelled_data().keeps_labels:
                 name = KEPT_LABELS + _format_call(problem.model)
                 digests[name] = hashlib.sha256(repr(load_data(data).original_labels).encode()).hexdigest()
     return digests

@@ -6,6 +6,7 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator, BeforeValidator, model_validator
 
+from ..columns import PROBES
 from ..limits import NAME_CHARACTERS
 from ..problems.scoring.metrics import COLUMN
 from ..process.local_functions import SUFFIX
@@ -14,9 +15,7 @@ from ..schema.violations import broken_at, rule_error
 
 RESERVED = frozenset(
     {
-        *("arm", "seed", "time_s", "gradient_steps", "bytes_sent", "bytes_carried", "messages_sent"),
-        *("consensus_distance", "consensus_max", "consensus_variance", "mean_error"),
-        *("alpha_sum", "alpha_in_flight", "alpha_lost", "cost", "energy_kwh", "goodput"),
+        *(column.name for column in PROBES),
         *("steps_per_s", "idle_share", "seeds", "finished", "diverged", "reached", "status", "chosen", "name"),
         *("time_to_target_s", "cost_to_target", "energy_to_target_kwh", "bytes_to_target", "hold_probes"),
         *("time_to_model_s", "cost_to_model", "energy_to_model_kwh", "bytes_to_model", "median_time_to_model_s"),

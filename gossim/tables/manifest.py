@@ -11,12 +11,12 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AllowInfNan, ConfigDict, Field
 
+from ..columns import OPTIONAL
 from ..errors import InputError
 from ..files.json_files import read_mapping
 from ..files.schema_version import RULE, SCHEMA_VERSION, unsupported_version
 from ..schema.fields import AS_TUPLE, Frozen
 from ..schema.violations import violations
-from .columns import OPTIONAL
 
 Status = Literal["running", "complete", "interrupted", "failed"]
 

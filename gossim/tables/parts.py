@@ -17,9 +17,9 @@ from typing import Any, NamedTuple
 import pandas as pd
 from pydantic import ValidationError
 
+from ..columns import OPTIONAL, TABLES
 from ..errors import InputError, RunError
 from ..files.atomic import atomic_path, delete, make_folder
-from .columns import OPTIONAL, TABLES
 from .frames import table
 from .manifest import Entry
 from .model_files import ModelFiles, Models

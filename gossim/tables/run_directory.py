@@ -14,6 +14,7 @@ from typing import Any
 
 import pandas as pd
 
+from ..columns import TABLES
 from ..errors import InputError
 from ..files import trust
 from ..files.atomic import atomic_path, delete, drafts, make_folder, write_text
@@ -23,7 +24,6 @@ from ..scenario.scenario import Scenario, load
 from ..scenario.warnings import log_warnings
 from . import manifest as manifests
 from . import parquet
-from .columns import TABLES
 from .frames import table, with_metrics
 from .model_files import FOLDER as MODELS
 from .model_files import ModelFiles

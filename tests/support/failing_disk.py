@@ -18,11 +18,11 @@ from pathlib import Path
 import pytest
 from matplotlib.figure import Figure
 
+from gossim.columns import OPTIONAL, TABLES
 from gossim.decide.advice.candidates import timing_totals
 from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.map import cells
 from gossim.decide.ranking.benchmarks import benchmarks_file
-from gossim.tables.columns import OPTIONAL, TABLES
 from support.commands import gossim_command
 
 OUT = "out"

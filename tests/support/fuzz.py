@@ -268,7 +268,7 @@ NEEDS_PARAMETERS = [
 
 def _check_tables(described: Any) -> str:
     import gossim
-    from gossim.tables.columns import TABLES
+    from gossim.columns import TABLES
 
     def run(**options: Any) -> Any:
         try:

@@ -1,4 +1,4 @@
-"""Update gossim/scenario/forms.json, from which runs of an earlier form of a shipped scenario continue.
+"""Update gossim/compat/forms.json, from which runs of an earlier form of a shipped scenario continue.
 
 python tests/support/record_forms.py                  # after a change to a file in scenarios/
 python tests/support/record_forms.py VERSION FOLDER   # for a release: also keeps the scenarios in FOLDER as its forms
@@ -8,9 +8,9 @@ import json
 import sys
 from pathlib import Path
 
+from gossim.compat.forms import RECORD, digest
 from gossim.files import yaml12
 from gossim.files.shipped import named_scenarios
-from gossim.scenario.forms import RECORD, digest
 
 
 def recorded(version=None, folder=None):

@@ -6,10 +6,10 @@ from typing import Any
 
 import pandas as pd
 
+from ...columns import LATER
 from ...errors import InputError
 from ...sim.state.probe_stats import ProbeStats
 from ...sim.world import World
-from ...tables.columns import LATER
 from ...tables.probe_rows import Observations, activities, exchanges
 from ...tables.run_data import RunData
 

@@ -3,5 +3,5 @@
 `inputs` converts the user's measurements to a scenario, and the `advisor` answers it. `selection` chooses the
 `candidates` that fit the cluster, `timing` measures their step times, and `training` tunes and trains them, all in one
 `workspace`. An `outcome` says what follows from one such comparison. The `answer` presents the outcomes as `sentences`,
-`tables`, `caveats` and a `page`. Advice that an earlier release began continues under `rules_0_2` or `rules_0_3`.
+`tables`, `caveats` and a `page`.
 """

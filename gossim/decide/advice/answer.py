@@ -10,7 +10,7 @@ import pandas as pd
 
 from ...analysis.shown_table import ShownTable
 from ...analysis.significance import median
-from ...deprecated import warn_deprecated
+from ...compat.deprecated import warn_deprecated
 from ...files.atomic import write_text
 from ...results import Results
 from .candidates import Change
@@ -186,9 +186,19 @@ class Answer:
 
     def write(self, out: Path) -> None:
         """Write the advice as an HTML report, and then as text, which marks it as complete."""
-        from .page import write_page
+        from .page import Page, write_page  # imports plotly
 
-        write_page(self, out / REPORT_FILE)
+        page = Page(
+            results=self.results,
+            outcome=self.outcome,
+            has_stand_in=self.stand_in is not None,
+            lead=self.lead(),
+            tables=self.tables(),
+            remarks=self.remarks(),
+            method=self.method,
+            understood=self.understood,
+        )
+        write_page(page, out / REPORT_FILE)
         write_text(out / ADVICE_FILE, str(self), lasting=True)
 
     def __str__(self) -> str:

@@ -6,15 +6,16 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from ...compat.advice_0_2 import Advisor02
+from ...compat.advice_0_3 import Advisor03
 from ...process.console import new_console
 from ...runner.progress_bars import StageProgress
-from . import rules_0_2, rules_0_3
 from .advisor import SEEDS, Advisor
 from .answer import Answer
 from .inputs.request import AdviceRequest
 from .workspace import begun_by
 
-EARLIER_RULES: dict[str, type[Advisor]] = {"0.2": rules_0_2.Advisor02, "0.3": rules_0_3.Advisor03}
+EARLIER_RULES: dict[str, type[Advisor]] = {"0.2": Advisor02, "0.3": Advisor03}
 """The releases whose advice has other runs than today's. Advice that one of them began keeps its runs."""
 
 

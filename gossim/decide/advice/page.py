@@ -6,31 +6,43 @@ import math
 from html import escape
 from importlib.resources import files
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 from ...analysis.shown_table import ShownTable
 from ...formatting import format_3_digits
 from ...report.curves import arm_lines, target_chart
 from ...report.page import chart_containers, write_report
+from ...results import Results
 from .candidates import Change
+from .inputs.summary import InputSummary
 from .outcome import Outcome
 
-if TYPE_CHECKING:
-    from .answer import Answer
+
+class Page(NamedTuple):
+    """The parts of an `Answer` that its page shows, under the same names."""
+
+    results: Results
+    outcome: Outcome
+    has_stand_in: bool
+    lead: list[str]
+    tables: list[ShownTable]
+    remarks: dict[str, list[str]]
+    method: list[str]
+    understood: InputSummary
 
 
-def write_page(answer: Answer, path: Path) -> None:
+def write_page(page: Page, path: Path) -> None:
     """Write the advice, with a plot of the measure that decided, above the report of the folder `run`."""
-    results = answer.results
+    results = page.results
     chart = target_chart(results)
     curves = [chart._replace(key="advice_curve")] if chart else []
-    *stand_in, deciding = map(_table, answer.tables())
-    parts = [f"<p><strong>{escape(sentence)}</strong></p>" for sentence in answer.lead()]
+    *stand_in, deciding = map(_table, page.tables)
+    parts = [f"<p><strong>{escape(sentence)}</strong></p>" for sentence in page.lead]
     parts.append(deciding)
-    parts += [_list(title, lines) for title, lines in answer.remarks().items()]
-    if answer.understood.warnings:
-        parts.append(_list("Warnings about the input", answer.understood.warnings))
-    parts.append(_bars(answer.outcome))
+    parts += [_list(title, lines) for title, lines in page.remarks.items()]
+    if page.understood.warnings:
+        parts.append(_list("Warnings about the input", page.understood.warnings))
+    parts.append(_bars(page.outcome))
     if stand_in:
         parts += ["<h3>The stand-in model</h3>", *stand_in]
     if curves:
@@ -39,18 +51,18 @@ def write_page(answer: Answer, path: Path) -> None:
             for line in arm_lines(results)
         )
         parts.append(f'{chart_containers(curves)}<p class="keys">{legend}</p>')
-    details = _list("Method", answer.method) + answer.understood.html()
+    details = _list("Method", page.method) + page.understood.html()
     parts.append(f"<details><summary>Method and input</summary>{details}</details>")
-    parts.append(f'<p class="note">{_about_the_rest(answer)}</p>')
+    parts.append(f'<p class="note">{_about_the_rest(page)}</p>')
     style = (files(__package__) / "page.css").read_text(encoding="utf-8")
     lead = f'<style>{style}</style><section id="advice"><h2>Advice</h2>{"".join(parts)}</section>'
     write_report(results, path, lead, curves)
 
 
-def _about_the_rest(answer: Answer) -> str:
-    if answer.stand_in:
+def _about_the_rest(page: Page) -> str:
+    if page.has_stand_in:
         return "The rest of this page is about the stand-in. Its comparisons may not hold for your model."
-    runs = "training runs" if answer.outcome.is_trained else "timing-only runs, whose lengths differ"
+    runs = "training runs" if page.outcome.is_trained else "timing-only runs, whose lengths differ"
     return f"The rest of this page is about the {runs}."
 
 

@@ -12,7 +12,7 @@ from ...process.gc_control import collector_resting
 from ...program import Op
 from ...scenario.arm import Arm
 from ...tables.probe_rows import Observations
-from ..planes import Plane, Snapshot
+from ..plane_protocol import Plane, Snapshot
 from ..recorder import Recorder
 from .executor import NumpyExecutor
 from .problems import problem_of

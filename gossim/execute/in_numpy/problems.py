@@ -13,7 +13,6 @@ from ...problems.models.average import Average
 from ...problems.models.quadratic import Quadratic
 from ...problems.points import Points, array_of
 from ...problems.scores import Losses
-from ...problems.starts import given_start
 from ...rng import Purpose, key
 from ...settings import Settings
 from .counter_random import normals
@@ -153,7 +152,7 @@ def problem_of(arm: Settings, seed: int) -> ArrayProblem:
     if arm.dtype == "tf32":
         raise NeedsTorch("dtype = tf32: without PyTorch, it must be float32 or float64")
     spec = arm.problem.model
-    points = given_start(arm.problem) or Points(0.0, spec.dim)
+    points = arm.problem.given_start() or Points(0.0, spec.dim)
     starts = points.rows(arm.workers, seed).astype(arm.dtype)
     if isinstance(spec, Average):
         return ArrayAverage(starts)

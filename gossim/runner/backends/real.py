@@ -17,6 +17,7 @@ from typing import Any
 import torch
 
 from ...algorithms._base import groups_of
+from ...columns import TIMES
 from ...errors import InputError, ProcessLost, RunError, error_line
 from ...estimates.machine import cores
 from ...execute.planes import TrainingFactory
@@ -35,7 +36,6 @@ from ...real.member import Member
 from ...real.wire import SWITCH_INTERVAL_S, RendezvousInfo, require_tcp_transport
 from ...scenario.scenario import Scenario
 from ...scenario.typed_code import define_code, packed_code, reject_redefined_classes
-from ...tables.columns import TIMES
 from ...tables.frames import concat_tables, table
 from ...tables.manifest import WarningKind, add_warnings
 from ...tables.pieces import PIECE_ROWS

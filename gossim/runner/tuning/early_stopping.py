@@ -43,7 +43,7 @@ from .search import SortKey, sort_key
 if TYPE_CHECKING:  # torch
     import torch
 
-    from ...execute.recorder import OnProbe, Rows
+    from ...execute.arrays import OnProbe, Rows
     from ...problems.problem import Losses, Problem
 
 WINDOW_GRADIENTS = 16

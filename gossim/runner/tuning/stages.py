@@ -11,7 +11,8 @@ from typing import Any, cast
 import pandas as pd
 
 from ...analysis.controls.arms import CONTROLS, rate_grids, with_controls
-from ...analysis.controls.rules_0_3 import CAVEAT, ControlRules03
+from ...compat.controls_0_3 import CAVEAT, ControlRules03
+from ...compat.stored_form import first_stored_scenario
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible, require_feasible_cluster
 from ...estimates.recorded_values import values_budget_of
@@ -24,7 +25,6 @@ from ..manifest import finished_results, has_all_tasks, reject_overwrite, stored
 from ..plan import plan_run, usable_directory
 from ..progress import NoProgress, Progress
 from ..scheduler import AnyCluster, check_backend
-from ..stored_form import first_stored_scenario
 from ..task import Identity
 from .pruning import Screening
 from .rounds import SCREENING, Choice, Race, trial_rounds

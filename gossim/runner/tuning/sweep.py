@@ -18,6 +18,7 @@ from typing import Any
 
 from ...analysis.cells import View, check_view
 from ...analysis.diagnosis import log_diagnosis
+from ...columns import TABLES
 from ...errors import InputError, RunError, error_line
 from ...estimates.cost import cost
 from ...estimates.limits import affordable_jobs, default_sweep_jobs, likely_device
@@ -35,7 +36,6 @@ from ...scenario.sweep import Point, Sweep
 from ...scenario.typed_code import reject_redefined_classes
 from ...scenario.vary import folder_name
 from ...scenario.warnings import log_warnings
-from ...tables.columns import TABLES
 from ...tables.run_directory import TRIALS, RunDirectory
 from ..backends.base import Backend
 from ..backends.processes import preload_packages

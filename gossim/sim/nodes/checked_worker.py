@@ -25,24 +25,26 @@ from ..state.capabilities import Capability, capabilities_of
 from ..state.inspection import accesses
 from ..state.protocols import DistributedAlgorithm
 from ..vectors.values import Vector
-from .worker import Worker
+from .traits import Trait
+from .worker import Worker, methods_with
 
-EVENT_METHODS = ("compute", "wait", "news", "pull", "find_group")
-"""The methods that need `yield`. `ask` is not listed, because a worker need not wait for the reply."""
+_PUBLIC = {name: method for name, method in inspect.getmembers(Worker, inspect.isfunction) if not name.startswith("_")}
 
-RESULT_METHODS = ("compute_gradient", "read", "gossip", "all_mean", "group", "invitation")
-"""The methods that need `yield from`, and are called for their result."""
+EVENT_METHODS = {name for name, method in _PUBLIC.items() if method.__annotations__.get("return") == "simpy.Event"}
+"""The methods that return an event."""
 
-GENERATOR_METHODS = {
-    name for name, _ in inspect.getmembers(Worker, inspect.isgeneratorfunction) if not name.startswith("_")
-}.union(RESULT_METHODS)
-"""All methods that need `yield from`."""
+RESULT_METHODS = methods_with(Trait.RESULT)
 
-INSTANT_METHODS = ("gradient", "receive", "push", "spread", "tell", "ask", "weights", "compress", "compressor")
-"""Other methods whose calls are counted, so that an endless loop is detected, or that have rules."""
+GENERATOR_METHODS = RESULT_METHODS | {name for name, method in _PUBLIC.items() if inspect.isgeneratorfunction(method)}
+"""The methods that need `yield from`."""
 
-PLAIN_METHODS = ("step", "send", "log")
-"""The methods that return nothing, but that a newcomer may expect to take time."""
+KEYWORDS: dict[str, str | None] = {
+    **dict.fromkeys(methods_with(Trait.CHECKED), None),
+    **dict.fromkeys(methods_with(Trait.INSTANT), ""),
+    **dict.fromkeys(EVENT_METHODS - methods_with(Trait.OPTIONAL_EVENT), "yield"),
+    **dict.fromkeys(GENERATOR_METHODS, "yield from"),
+}
+"""The methods whose calls are checked, and what must precede a call. None allows anything."""
 
 MISUSES = {
     "yield": ("POP_TOP", "GET_YIELD_FROM_ITER"),
@@ -155,7 +157,8 @@ def _check_site(
     if not options.get("wait", True) and following[0] == "GET_YIELD_FROM_ITER":
         advice = f"write `pending = w.{name}(…, wait=False)`, and later `yield from pending`"
         raise AlgorithmError(f"with `wait=False`, `{call}` returns at once: {advice}")
-    if name in ("gossip", "all_mean") and _drops_result(following) and isinstance(arguments and arguments[0], Vector):
+    averages_vector = name in methods_with(Trait.AVERAGES) and isinstance(arguments and arguments[0], Vector)
+    if averages_vector and _drops_result(following):
         advice = f"it returns the average and changes nothing, so assign it, as in `w.x = yield from {call}`"
         worker.context.mistakes[f"{place_of(caller)}: the result of `{call}` is not used; {advice}"] = None
     worker.context.check_call(name, options_of(name, caller, arguments, options))
@@ -226,11 +229,8 @@ def unused_attributes(algorithm: DistributedAlgorithm) -> list[str]:
     ]
 
 
-_KEYWORDS = ((EVENT_METHODS, "yield"), (GENERATOR_METHODS, "yield from"), (PLAIN_METHODS, ""), (INSTANT_METHODS, None))
-
-for _names, _keyword in _KEYWORDS:
-    for _name in _names:
-        setattr(CheckedWorker, _name, _checked_method(_name, _keyword))
+for _name, _keyword in KEYWORDS.items():
+    setattr(CheckedWorker, _name, _checked_method(_name, _keyword))
 
 
 @lru_cache(maxsize=256)

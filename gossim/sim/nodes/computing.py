@@ -22,6 +22,7 @@ from .node import ROW_TYPES
 from .pending import Computation
 from .planned_steps import PlannedSteps
 from .recovery import Recovering
+from .traits import Trait, traits
 
 
 class Computing(Recovering):
@@ -96,6 +97,7 @@ class Computing(Recovering):
         if self.optimizer:
             self.optimizer.restart()
 
+    @traits(Trait.CHECKED)
     def gradient(self, at: int | None = None) -> int:
         """Return the gradient on this worker's next minibatch. This takes no simulated time; `compute` waits for it.
 
@@ -147,6 +149,7 @@ class Computing(Recovering):
             program.combine(row, [(1 / count if number == 1 else 1.0, row), (1 / count, further)])
         program.rows.release(further)
 
+    @traits(Trait.LOCAL_WORK)
     def compute(self) -> simpy.Event:
         """Wait for the compute time of one gradient. Use `yield`.
 
@@ -192,6 +195,7 @@ class Computing(Recovering):
             self._begin_pause()
         return super().news()
 
+    @traits(Trait.LOCAL_WORK)
     def wait(self, seconds: float) -> simpy.Event:
         """Return an event that occurs after `seconds`. Use `yield`, as in `yield computed | w.wait(0.1)`.
 
@@ -253,6 +257,7 @@ class Computing(Recovering):
                 f"worker {self.index} computes a gradient during its local steps: only one process may compute on it"
             )
 
+    @traits(Trait.INSTANT)
     def step(self, gradient: int | Vector, own: bool = True, scale: float = 1.0) -> None:
         """Take one step of the scenario's optimizer, with a vector or a row as the gradient.
 

@@ -16,6 +16,7 @@ from ..vectors.values import Scalar, Vector, as_value
 from .gradients import WithGradients
 from .mailbox import checked_size
 from .pending import PendingAverage
+from .traits import Trait, traits
 
 KEPT_IF_LATE = object()
 """The note of a message that is discarded at the end of a round, and not at its arrival, if it was skipped."""
@@ -46,6 +47,7 @@ class Gossiping(WithGradients):
     def _inbox(self) -> list[Message]:
         return []
 
+    @traits(Trait.RESULT | Trait.AVERAGES | Trait.WAITS_FOR_ROUND | Trait.USES_WEIGHTS)
     def gossip(
         self,
         value: Any,

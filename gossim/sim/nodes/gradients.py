@@ -18,6 +18,7 @@ from ..vectors.values import Scalar, Vector, as_vector
 from .group import Group
 from .local_steps import WithLocalSteps
 from .pending import Computation, PendingGradient
+from .traits import Trait, traits
 
 BatchChoice: TypeAlias = "str | Sequence[int]"
 
@@ -66,6 +67,7 @@ class WithGradients(WithLocalSteps):
             raise AlgorithmError("the scenario's problem has no data, so a worker has no samples to count or select")
         return counts[self.index]
 
+    @traits(Trait.RESULT | Trait.LOCAL_WORK)
     def compute_gradient(
         self,
         at: Vector | None = None,
@@ -161,6 +163,7 @@ class WithGradients(WithLocalSteps):
         self._selected_share += share
         self.selected_minibatches = math.ceil(round(self._selected_share, 6))
 
+    @traits(Trait.LOCAL_WORK)
     def loss(self, at: Vector | None = None, batch: BatchChoice = "all") -> Scalar:
         """Return the mean loss on the worker's data, evaluated as at a probe.
 

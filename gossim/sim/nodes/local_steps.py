@@ -8,19 +8,21 @@ from typing import Any
 
 import simpy
 
+from ...compat.row_methods import RowMethods
 from ...rng import PeerRandom
-from .companion import WithCompanion
 from .group import Group
 from .planned_steps import OneStep, PlannedSteps
+from .traits import Trait, traits
 
 
-class WithLocalSteps(WithCompanion):
+class WithLocalSteps(RowMethods):
     """The part of a worker that takes local steps. If possible, they are planned as a single event."""
 
     rng: PeerRandom
     sits_out = False  # whether it is not among the sampled clients, so that probes ignore its outdated parameters
     listens = False  # whether an arriving message interrupts the local steps
 
+    @traits(Trait.LOCAL_WORK)
     def local_steps(
         self, count: int | None = None, *, proximal_mu: float = 0.0, group: Group | None = None
     ) -> Generator[simpy.Event, Any, None]:

@@ -12,6 +12,7 @@ from ...limits import MESSAGE_BYTES
 from ...program import Row
 from ..network.message import Message
 from ..vectors.values import Value, Vector, as_value
+from .traits import Trait, traits
 from .valued import Valued
 
 
@@ -22,6 +23,7 @@ class Mailbox(Valued):
     mailbox: list[Message] | tuple[()] = ()
     _news: simpy.Event | None = None
 
+    @traits(Trait.INSTANT)
     def send(
         self,
         peer: int,
@@ -98,6 +100,7 @@ class Mailbox(Valued):
             )
         return receiver
 
+    @traits(Trait.CHECKED)
     def receive(self) -> list[Message]:
         """Return the messages that have arrived since the last call, in order of arrival."""
         arrived = self.mailbox

@@ -15,6 +15,7 @@ from ..state.protocols import Peers
 from ..vectors.values import Vector
 from .mailbox import Mailbox
 from .round_ledger import RoundLedger
+from .traits import Trait, traits
 
 
 class Messaging(Mailbox):
@@ -37,6 +38,7 @@ class Messaging(Mailbox):
         """Return the workers to which this worker may send in the current round."""
         return self.context.topology.neighbours(self.index, self._round)
 
+    @traits(Trait.CHECKED | Trait.USES_WEIGHTS)
     def weights(self, before: int = 0) -> dict[int, float]:
         """Return the weight W_ij of each in-neighbour j: this worker's row of the mixing matrix, without the diagonal.
 
@@ -45,6 +47,7 @@ class Messaging(Mailbox):
         """
         return self.context.topology.weights(self.index, self._round - before)
 
+    @traits(Trait.CHECKED)
     def push(self, peer: int, row: Vector | int | None = None, size_bytes: int | None = None) -> None:
         """Halve α, and send x with the other half to a peer.
 
@@ -57,6 +60,7 @@ class Messaging(Mailbox):
         """
         self.post(self.pack(peer, self.row if row is None else row, alpha=self.halved()), size_bytes)
 
+    @traits(Trait.CHECKED)
     def spread(
         self,
         peers: Sequence[int],
@@ -132,27 +136,6 @@ class Messaging(Mailbox):
         self.combine(self.row, (mine, self.row), (theirs, message.row))
         self.alpha = total
         self.use_up(message)
-
-    def average(
-        self, row: int, mixed: Sequence[tuple[float, Message]], place: int = 0, sent: int | None = None
-    ) -> None:
-        """Average a row with those in messages: row ← (1 − Σw) row + Σ w · (the row at `place` of each message).
-
-        Args:
-            row: The row to update.
-            mixed: Pairs `(w, message)`, as returned by `mix`.
-            place: The index of the row to use in each message.
-            sent: The row that this worker sent instead of `row`, such as a quantized copy. The update is then row ← row
-                + Σ w · (the row of the message − `sent`).
-        """
-        total = sum([weight for weight, _ in mixed])
-        local_terms = [(1 - total, row)] if sent is None else [(1.0, row), (-total, sent)]
-        self.combine(row, *local_terms, *[(weight, message.rows[place]) for weight, message in mixed])
-
-    def use_up_all(self, mixed: Sequence[tuple[float, Message]]) -> None:
-        """Release the rows of all messages in a list of pairs `(weight, message)`."""
-        for _, message in mixed:
-            self.use_up(message)
 
     def halved(self) -> Any:
         """Halve α and return the other half. Returns None if the algorithm has no mixing weights."""

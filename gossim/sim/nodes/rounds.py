@@ -10,6 +10,7 @@ import simpy
 
 from ..network.message import Message
 from .messaging import Messaging
+from .traits import Trait, traits
 
 REPEATED_ROUND = (
     "`w.mix` was called twice in the same round, so it may return messages of the wrong call, or wait forever; "
@@ -22,6 +23,7 @@ class Rounds(Messaging):
 
     _mixed_round = -1  # the round of its last call of `mix`
 
+    @traits(Trait.CHECKED)
     def tell(self, *rows: int, size_bytes: int | None = None) -> None:
         """Send copies of rows to all neighbours, as messages of the current round.
 
@@ -32,6 +34,7 @@ class Rounds(Messaging):
         for peer in self.neighbours():
             self.post(self.pack(peer, *rows, round=self._round), size_bytes)
 
+    @traits(Trait.WAITS_FOR_ROUND)
     def gather(
         self, senders: Iterable[int], timeout_s: float | None = None, overlap: int = 0, missing: int = 0
     ) -> Generator[simpy.Event, Any, list[Message]]:
@@ -93,6 +96,7 @@ class Rounds(Messaging):
             if other.finished and other.told_round < rounds.number:
                 rounds.skip(sender)
 
+    @traits(Trait.WAITS_FOR_ROUND)
     def gathered(self, wait: bool, timeout_s: float | None = None) -> Generator[simpy.Event, Any, list[Message] | None]:
         """Return what is in the mailbox, like `gather`, if all expected messages have arrived. Use `yield from`.
 
@@ -116,6 +120,7 @@ class Rounds(Messaging):
                 return None
         return sorted(self._handed_over(self._take_in_round()), key=lambda message: (message.round, message.sender))
 
+    @traits(Trait.WAITS_FOR_ROUND)
     def mix(
         self, timeout_s: float | None = None, weights: dict[int, float] | None = None, missing: int = 0
     ) -> Generator[simpy.Event, Any, list[tuple[float, Message]]]:
@@ -154,20 +159,6 @@ class Rounds(Messaging):
         if crashed_at is None or message.sent < crashed_at:
             return False
         return any(other.sender == message.sender and other.sent <= crashed_at for other in earlier)
-
-    def mix_in(
-        self, timeout_s: float | None = None, weights: dict[int, float] | None = None, sent: int | None = None
-    ) -> Generator[simpy.Event, Any, None]:
-        """Average x with the parameters in this round's messages: x_i ← Σ_j W_ij x_j. Use `yield from`.
-
-        Args:
-            timeout_s: As in `gather`.
-            weights: As in `mix`.
-            sent: As in `average`.
-        """
-        mixed = yield from self.mix(timeout_s, weights)
-        self.average(self.row, mixed, sent=sent)
-        self.use_up_all(mixed)
 
     def follow(self) -> None:
         """Start tracking the latest round of each sender, which `let_catch_up` requires."""

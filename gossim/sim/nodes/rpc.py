@@ -25,6 +25,7 @@ from ..state.protocols import DistributedAlgorithm
 from ..vectors.values import Value
 from .node import Node
 from .rounds import Rounds
+from .traits import Trait, traits
 
 Reply = Callable[..., None]
 """The function `reply(*rows, alpha=None, version=None, size_bytes=None, note=None)` that a request handler receives."""
@@ -50,6 +51,7 @@ class Asking(Rounds):
     request: Request | None = None  # the last one that it has sent, until a reply of vectors has arrived in time
     was_answered = False  # whether its last request has got a reply
 
+    @traits(Trait.CHECKED | Trait.OPTIONAL_EVENT)
     def ask(
         self,
         peer: int,

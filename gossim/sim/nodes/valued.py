@@ -21,6 +21,7 @@ from ..state.protocols import Compression, Part
 from ..vectors.values import Scalar, Value, Vector, as_number, as_value, as_vector
 from .compressor import VectorCompressor, compressed
 from .node import Node
+from .traits import Trait, traits
 from .vector_optimizer import VectorOptimizer
 
 CANNOT_READ = (
@@ -164,6 +165,7 @@ class Valued(Node):
         self.drafts.update(dict.fromkeys(optimizer.rows))
         return optimizer
 
+    @traits(Trait.CHECKED)
     def compress(self, vector: Vector, compression: Compression | None = None, part: Part | None = None) -> Vector:
         """Return Q(v) for a compression, such as a field of the type `AnyCompression`.
 
@@ -179,6 +181,7 @@ class Valued(Node):
             return vector if vector.size_bytes is None else Vector(vector.leases, vector.terms)
         return compressed(self, vector, compression, part)
 
+    @traits(Trait.CHECKED)
     def compressor(
         self,
         compression: Compression,
@@ -195,6 +198,7 @@ class Valued(Node):
         """
         return VectorCompressor(self, compression, error_feedback, part, can_take_back)
 
+    @traits(Trait.OPTIONAL_EVENT)
     def end_of_instant(self) -> simpy.Event:
         """Return an event that occurs once everything else that is due at this instant has happened. Use `yield`."""
         return self.context.clock.deadline()
@@ -203,6 +207,7 @@ class Valued(Node):
         """Return an event that occurs after `seconds`. Use `yield`."""
         return self.context.clock.wait(seconds)
 
+    @traits(Trait.RESULT)
     def read(self, value: Any, *more: Any) -> Generator[simpy.Event, Any, Any]:
         """Return the value of a scalar as a float, or that of a vector as a NumPy array. Use `yield from`.
 
@@ -229,6 +234,7 @@ class Valued(Node):
         """Return the event to wait for until the losses that the node has requested are computed, if there is one."""
         return ()
 
+    @traits(Trait.INSTANT)
     def log(self, name: str, value: Scalar | float) -> None:
         """Record a number or a scalar in `results.logs`, with the time and the node's index.
 

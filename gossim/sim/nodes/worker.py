@@ -1,7 +1,7 @@
 """The `Worker` class: the interface in which algorithms are written.
 
 `Worker` inherits from a chain of classes, one per file and concern: `node`, `valued`, `mailbox`, `messaging`,
-`rounds`, `rpc`, `recovery`, `computing`, `companion`, `local_steps`, `gradients` and `gossip`.
+`rounds`, `rpc`, `recovery`, `computing`, `compat.row_methods`, `local_steps`, `gradients` and `gossip`.
 This file adds peer selection and collectives.
 
 Only the simulator calls `crash`, `come_back`, `begin_alone`, `take_over`, `take_in`, `heard` and `stop_stepping`.
@@ -9,6 +9,7 @@ Only the simulator calls `crash`, `come_back`, `begin_alone`, `take_over`, `take
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import Generator, Iterable, Sequence
 from functools import cache
 from typing import Any
@@ -30,6 +31,7 @@ from .clients import Clients, Invited
 from .gossip import Gossiping
 from .group import BACKWARD_SHARE, Group, GroupOptions, gathering
 from .pending import PendingAverage
+from .traits import Trait, traits, traits_of
 
 
 @cache
@@ -100,6 +102,7 @@ class Worker(Gossiping):
             places.append(place)
         return [others[place] for place in places]
 
+    @traits(Trait.RESULT | Trait.AVERAGES | Trait.WAITS_FOR_GROUP)
     def all_mean(
         self,
         value: Any,
@@ -138,6 +141,7 @@ class Worker(Gossiping):
         averaging = group.mean(vector, part, keeps_rest, wait)
         return averaging if wait else PendingAverage(averaging)
 
+    @traits(Trait.RESULT)
     def group(
         self,
         collective: Collective | None = None,
@@ -218,6 +222,7 @@ class Worker(Gossiping):
         if min(members) < 0 or max(members) >= self.workers or len(set(members)) < len(members):
             raise AlgorithmError(f"members = {members!r:.60}: must be distinct workers, 0 to {self.workers - 1:,}")
 
+    @traits(Trait.RESULT | Trait.WAITS_FOR_GROUP)
     def invitation(self, steps: int) -> Generator[simpy.Event, Any, Invited]:
         """Sit out until the server invites this worker, and return the invitation. Use `yield from`.
 
@@ -357,3 +362,10 @@ class Worker(Gossiping):
     def server(self) -> int:
         """Return the index of the algorithm's server, for `ask`. A run with one worker has no server."""
         return self.workers
+
+
+@cache
+def methods_with(wanted: Trait) -> frozenset[str]:
+    """Return the names of the worker's methods that have any of these traits."""
+    methods = inspect.getmembers(Worker, inspect.isfunction)
+    return frozenset(name for name, method in methods if traits_of(method) & wanted)

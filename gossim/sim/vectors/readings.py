@@ -17,7 +17,7 @@ from ...errors import AlgorithmError
 from ...limits import LOG_NAMES, LOGGED_VALUES
 from ...program.expressions import Request
 from ..core.clock import Clock
-from .values import Scalar, Vector, request_of
+from .values import Reading, Scalar, Vector
 
 Evaluate = Callable[[Sequence[Request]], Sequence[Any]]
 """Returns a float or an array for each request. All operations that were emitted before have been executed."""
@@ -25,17 +25,6 @@ Evaluate = Callable[[Sequence[Request]], Sequence[Any]]
 MIN_PENDING = 64
 PENDING_PER_WORKER = 4
 """A window ends when its readings hold more rows than both of these, in total and per worker."""
-
-
-class Reading:
-    """A request, and its `value` once it is known. Until then, it keeps its rows and the callbacks `then`."""
-
-    __slots__ = ("operands", "request", "then", "value")
-
-    def __init__(self, value: Vector | Scalar):
-        self.request, self.operands = request_of(value)
-        self.value: Any = None
-        self.then: list[Callable[[Any], None]] = []
 
 
 class Readings:

@@ -14,16 +14,13 @@ import weakref
 import zlib
 from collections.abc import Callable
 from numbers import Real
-from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeAlias
+from typing import Any, NoReturn, Self, TypeAlias
 
 from ...errors import AlgorithmError, user_place
 from ...program import MANY_TERMS, Row
 from ...program.expressions import Code, Expression, MapFunction, Request
 from .closures import callback_of
 from .leases import Lease, Leases
-
-if TYPE_CHECKING:
-    from .readings import Reading
 
 Operand: TypeAlias = "Value | float"
 Terms = tuple[tuple[float, Lease], ...]
@@ -395,6 +392,17 @@ _VECTOR = Expression((Code.VECTOR,), ())
 _SCALAR = Expression((Code.SCALAR,), ())
 
 FROM_ANOTHER_RUN = "this vector belongs to another run: keep state in the variables of `worker`, not in the class"
+
+
+class Reading:
+    """A request, and its `value` once it is known. Until then, it keeps its rows and the callbacks `then`."""
+
+    __slots__ = ("operands", "request", "then", "value")
+
+    def __init__(self, value: Vector | Scalar):
+        self.request, self.operands = request_of(value)
+        self.value: Any = None
+        self.then: list[Callable[[Any], None]] = []
 
 
 def _item_of(number: Any) -> Any:

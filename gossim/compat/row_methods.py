@@ -1,15 +1,18 @@
-"""An auxiliary parameter vector that is continuously mixed with a worker's parameters, as in A²CiD²."""
+"""The methods of a worker that only algorithms on rows use. No built-in algorithm does."""
 
 from __future__ import annotations
 
 import math
+from collections.abc import Generator, Sequence
+from typing import Any
 
-from ...units import PER_SECOND
-from .computing import Computing
+from ..sim.network.message import Message
+from ..sim.nodes.computing import Computing
+from ..units import PER_SECOND
 
 
-class WithCompanion(Computing):
-    """The part of a worker that maintains an optional auxiliary vector x̃.
+class RowMethods(Computing):
+    """The part of a worker that averages rows, and maintains an optional auxiliary vector x̃ as in A²CiD².
 
     `companion` is the row of x̃. `flowed` is the tick up to which x and x̃ have been mixed.
     """
@@ -62,3 +65,38 @@ class WithCompanion(Computing):
         self.combine(self.companion, *companion)
         self.combine(self.row, (1.0, moved))
         self.drop(moved)
+
+    def mix_in(
+        self, timeout_s: float | None = None, weights: dict[int, float] | None = None, sent: int | None = None
+    ) -> Generator[Any, Any, None]:
+        """Average x with the parameters in this round's messages: x_i ← Σ_j W_ij x_j. Use `yield from`.
+
+        Args:
+            timeout_s: As in `gather`.
+            weights: As in `mix`.
+            sent: As in `average`.
+        """
+        mixed = yield from self.mix(timeout_s, weights)
+        self.average(self.row, mixed, sent=sent)
+        self.use_up_all(mixed)
+
+    def average(
+        self, row: int, mixed: Sequence[tuple[float, Message]], place: int = 0, sent: int | None = None
+    ) -> None:
+        """Average a row with those in messages: row ← (1 − Σw) row + Σ w · (the row at `place` of each message).
+
+        Args:
+            row: The row to update.
+            mixed: Pairs `(w, message)`, as returned by `mix`.
+            place: The index of the row to use in each message.
+            sent: The row that this worker sent instead of `row`, such as a quantized copy. The update is then row ← row
+                + Σ w · (the row of the message − `sent`).
+        """
+        total = sum([weight for weight, _ in mixed])
+        local_terms = [(1 - total, row)] if sent is None else [(1.0, row), (-total, sent)]
+        self.combine(row, *local_terms, *[(weight, message.rows[place]) for weight, message in mixed])
+
+    def use_up_all(self, mixed: Sequence[tuple[float, Message]]) -> None:
+        """Release the rows of all messages in a list of pairs `(weight, message)`."""
+        for _, message in mixed:
+            self.use_up(message)

@@ -12,14 +12,14 @@ from pathlib import Path
 
 from ..errors import InputError
 from ..files.trust import Trust, trusting
-from ..scenario.forms import earlier_forms
+from ..runner.sweep_directory import SweepDirectory
+from ..runner.tuning.search import Search
 from ..scenario.scenario import Scenario, load
 from ..scenario.sources import Source
 from ..scenario.sweep import Sweep
 from ..scenario.warnings import log_warnings
 from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory
-from .sweep_directory import SweepDirectory
-from .tuning.search import Search
+from .forms import earlier_forms
 
 UNTRUSTED = Trust(imports=False, files=False)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from ..problems.scoring.metrics import COLUMN
+from .problems.scoring.metrics import COLUMN
 
 
 class Column(NamedTuple):

@@ -6,13 +6,13 @@ from typing import Any
 
 import numpy as np
 
-from ...analysis.controls.subcluster import relative_step_times, subcluster
-from ...formatting import format_workers
-from ...scenario.arm import Arm
-from ...scenario.overrides import Sections
-from .advisor import Advisor
-from .candidates import BASELINE, MIN_GAIN, Candidates, Change
-from .selection import BACKUP, CandidateSelector, Named, Part, algorithm_candidate
+from ..analysis.controls.subcluster import relative_step_times, subcluster
+from ..decide.advice.advisor import Advisor
+from ..decide.advice.candidates import BASELINE, MIN_GAIN, Candidates, Change
+from ..decide.advice.selection import BACKUP, CandidateSelector, Named, Part, algorithm_candidate
+from ..formatting import format_workers
+from ..scenario.arm import Arm
+from ..scenario.overrides import Sections
 
 
 class Selector03(CandidateSelector):

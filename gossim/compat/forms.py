@@ -19,8 +19,8 @@ from ..errors import InputError
 from ..files import yaml12
 from ..files.shipped import scenario_file
 from ..limits import YAML_CHARACTERS
-from .scenario import Scenario
-from .sources import Source
+from ..scenario.scenario import Scenario
+from ..scenario.sources import Source
 
 RECORD = Path(__file__).with_name("forms.json")
 

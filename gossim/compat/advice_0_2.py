@@ -9,18 +9,18 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...analysis.comparison import spent_to_target
-from ...formatting import format_3_digits
-from ...scenario.overrides import Sections
-from .advisor import Advisor, Cases
-from .candidates import ALLREDUCE, ALONE, Candidate, Candidates, Change, arms_of, steps_per_s
-from .outcome import Outcome
-from .rules_0_3 import Selector03
-from .selection import CandidateSelector, Named, algorithm_candidate
-from .short_runs import ShortRuns
-from .timing import Timing, cover_log, min_rounds, stated_rounds
-from .training import SearchRules, Training
-from .workspace import PILOT
+from ..analysis.comparison import spent_to_target
+from ..decide.advice.advisor import Advisor, Cases
+from ..decide.advice.candidates import ALLREDUCE, ALONE, Candidate, Candidates, Change, arms_of, steps_per_s
+from ..decide.advice.outcome import Outcome
+from ..decide.advice.selection import CandidateSelector, Named, algorithm_candidate
+from ..decide.advice.short_runs import ShortRuns
+from ..decide.advice.timing import Timing, cover_log, min_rounds, stated_rounds
+from ..decide.advice.training import SearchRules, Training
+from ..decide.advice.workspace import PILOT
+from ..formatting import format_3_digits
+from ..scenario.overrides import Sections
+from .advice_0_3 import Selector03
 
 RATE_FACTORS = (1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4)
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...scenario.arm import Arm
-from ...scenario.overrides import Sections
-from .arms import ControlRules
-from .synchronous import ROUNDS, allreduce_steps_per_s, best_allreduce, round_timeout_s
+from ..analysis.controls.arms import ControlRules
+from ..analysis.controls.synchronous import ROUNDS, allreduce_steps_per_s, best_allreduce, round_timeout_s
+from ..scenario.arm import Arm
+from ..scenario.overrides import Sections
 
 CAVEAT = (
     "gossim 0.3.0 began this comparison, so its controls have no overlap and no tuned timeout if workers fail, have "
