@@ -142,7 +142,7 @@ class Results(_AsTable):
 
         Returns:
             One row per pair and measure, with the mean difference, paired by seed, and its 95% confidence interval.
-            Times to the target are compared as a ratio: how many times sooner the first arm reaches the target.
+            Times to the target are compared as a ratio: how many times faster the first arm reaches the target.
         """
         from .analysis.comparison import compare
 
@@ -151,8 +151,8 @@ class Results(_AsTable):
     def standings(self, reference: str | None = None) -> pd.DataFrame:
         """Order the arms by their median, and compare each with one reference, correcting for the number of arms.
 
-        The measure is `time_to_model_s` if the scenario has a target, and otherwise the final loss. A seed that missed
-        the target or diverged counts as infinitely bad.
+        The measure is `time_to_model_s` if the scenario has a target, and otherwise the final loss. A seed that
+        diverged or did not reach the target counts as infinitely bad.
 
         Args:
             reference: The name of the arm to compare with; by default the first.
@@ -160,8 +160,8 @@ class Results(_AsTable):
         Returns:
             One row per arm, best first, with the `measure`, its `median`, the finished `seeds`, and in how many it
             `reached` a value. `estimate` is the arm's median time divided by the reference's, or the difference of the
-            median losses, with the interval `low` to `high`. The `outcome` is `better`, `worse`, `unresolved` or
-            `reference`, and `seeds_needed` has the fewest seeds that can give a verdict, if the run has fewer.
+            median losses, with the interval `low` to `high`. The `outcome` is `better`, `worse`, `unresolved` (not
+            significant) or `reference`. `seeds_needed` is the number of seeds that a test needs, if the run has fewer.
             `diagnosis` has the labels of the arm's findings, and is empty for a healthy arm.
 
         Raises:

@@ -27,4 +27,4 @@ def start_cautions(algorithm: Algorithm, settings: Settings) -> list[str]:
     """Return a warning if the algorithm's server knows the mean of the workers' starts from the beginning."""
     if not (algorithm.servers and _start_apart(settings)):
         return []
-    return ["its server starts at the mean of the workers' starts, at no cost, which gives it a lead over gossip"]
+    return ["its server starts at the mean of the workers' starts, at no cost, which gives it an advantage over gossip"]

@@ -48,9 +48,9 @@ class Verdict(NamedTuple):
         low: The lower end of the 95% confidence interval, which holds for all comparisons together. NaN with too few
             seeds or a missing value.
         high: The upper end.
-        outcome: Whether the arm's values are shown to be `lower` or `higher`, or this is `unresolved`.
-        seeds_needed: The fewest seeds that can resolve anything, if there are fewer. Otherwise None: an unresolved
-            difference may be zero, so no number of seeds is known to be enough.
+        outcome: Whether the arm's values are significantly `lower` or `higher`. Otherwise it is `unresolved`.
+        seeds_needed: The number of seeds that a test needs, if there are fewer. Otherwise None: a difference that is
+            not significant may be zero, so no number of seeds is known to be enough.
     """
 
     estimate: float
@@ -91,7 +91,7 @@ class Times(NamedTuple):
     Attributes:
         seconds: The time in each seed. NaN or infinity marks a missed target.
         resolution_s: The step in which the times were measured, which is the interval between probes.
-        missed_until_s: The time until which all misses are certain, because their runs lasted that long.
+        missed_until_s: The censoring time: all runs that did not reach the target lasted at least this long.
     """
 
     seconds: ArrayLike
@@ -120,7 +120,7 @@ def level(comparisons: int) -> float:
 
 
 def fewest_seeds(comparisons: int = 1) -> int:
-    """Return the fewest seeds with which any of this many comparisons can be resolved."""
+    """Return the fewest seeds with which any of this many comparisons can be significant."""
     return math.ceil(math.log(2 / level(comparisons), 4))
 
 
@@ -313,7 +313,7 @@ def by_median(by_arm: Mapping[str, ArrayLike]) -> list[str]:
 
 
 def _until(times: Times, end_s: float) -> np.ndarray:
-    """Return the times with those after `end_s` counted as misses."""
+    """Return the times, censored at `end_s`."""
     return np.where(np.greater(times.seconds, end_s), math.inf, times.seconds)
 
 

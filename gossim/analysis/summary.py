@@ -198,7 +198,7 @@ def summarise(results: RunData) -> pd.DataFrame:
     measure has a column for its mean over the finished seeds and one for its standard error (suffix `_se`; NaN with a
     single seed). `reached` counts the seeds that reached the target. The time to target is NaN unless all seeds reached
     it, because a mean over only the successful seeds would be biased in the arm's favour. The same holds for the
-    other columns to the target and to the model. `median_time_to_model_s` counts a miss or a divergence as infinity.
+    other columns to the target and to the model. `median_time_to_model_s` counts the other seeds as infinity.
     """
     runs = per_seed(results)
     status = pd.DataFrame(results.manifest["runs"], columns=["arm", "seed", "status"])

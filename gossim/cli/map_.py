@@ -50,7 +50,7 @@ def map_command(
     quiet: Quiet = False,
     no_limits: NoLimits = False,
 ) -> None:
-    """Map which of gossip, local SGD and synchronous SGD is soonest.
+    """Map which of gossip, local SGD and synchronous SGD is fastest.
 
     Every cell is tuned. Without --vary, the map covers link speed and slowdown, for persistent and for random
     stragglers.

@@ -13,7 +13,7 @@ from .options import Changes, Jobs, Quiet, parse_set_option, permit_imports
 Entrants = Annotated[
     list[str] | None,
     typer.Argument(
-        metavar="[ENTRANT]…",
+        metavar="[ALGORITHM]…",
         help="A built-in name, module:Class, a Python or YAML file, or a folder of such files  "
         "[default: all built-in algorithms]",
     ),
@@ -30,14 +30,14 @@ def rank_command(
     ] = None,
     jobs: Jobs = None,
     force: Annotated[
-        bool, typer.Option("--force", help="Discard the stored results of these entrants, and run them again.")
+        bool, typer.Option("--force", help="Discard the stored results of these algorithms, and run them again.")
     ] = False,
     quiet: Quiet = False,
 ) -> None:
     """Rank algorithms and their controls on fixed benchmarks.
 
-    All algorithms are screened. The best two of each family, the controls and the entrants that you name are then tuned
-    and run in full. Entrants can be added to a stored ranking.
+    All algorithms are screened. The best two of each family, the controls and those that you name are then tuned
+    and run in full. Algorithms can be added to a stored ranking.
 
     Examples:
         gossim rank --small gosgd_push dpsgd

@@ -88,7 +88,7 @@ class Advisor02(Advisor):
     TRAINING = Training02
     TIMING = Timing02
     CAVEATS = (
-        "gossim 0.2.0 began this advice, so it has only the candidates of that version, and all-reduce without "
+        "gossim 0.2.0 began this advice, so it has only the methods of that version, and all-reduce without "
         "overlap is a weak baseline. For DDP, the plain remedies and DiLoCo, pass --force or another --out.",
     )
 

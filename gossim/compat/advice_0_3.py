@@ -67,6 +67,6 @@ class Advisor03(Advisor):
     USUAL_CANDIDATES = 12
     CAVEATS = (
         "gossim 0.3.0 began this advice, so it does not search for the best number of backup workers, and a better "
-        "synchronous candidate may be missing. For that search, PowerSGD and DiLoCo with overlap, pass --force or "
+        "synchronous method may be missing. For that search, PowerSGD and DiLoCo with overlap, pass --force or "
         "another --out.",
     )

@@ -111,7 +111,7 @@ def _row(scenario: Scenario, out: Path, grid: Grid, cell: Cell, seeds: int) -> d
         try:
             return _row_of_0_4(record, cluster.probe.every_s, seeds)
         except (TypeError, KeyError, AttributeError, ValueError):
-            raise damaged(folder.path / RECORD, "it has no valid names and finalists") from None
+            raise damaged(folder.path / RECORD, "it has no valid `names` and `finalists`") from None
     run = RunDirectory(out / CELLS / cell.name)
     if run.begun is None:
         raise _Unfinished

@@ -39,21 +39,21 @@ LEADERS = 10
 
 DESCRIPTIONS = {
     "0.2": [
-        "These rules can mislead: there are no controls, the final average is free, and the entrants do not have equal "
-        "optimizers.",
+        "These rules can mislead: there are no controls, the final average is free, and the algorithms do not have "
+        "equal optimizers.",
         "Only the learning rate was tuned, over 9 values, by the time to the target on validation data. The best rate "
         "ran on held-out seeds.",
     ],
     "0.3": [
         "These rules can mislead: the default targets are reached early in training, there are only eight workers, and "
         "all-reduce has no Nesterov momentum, and no overlap where workers fail.",
-        "Every entrant got 30 trials on validation data, for its main parameter, its momentum and its learning rate. "
+        "Every algorithm got 30 trials on validation data, for its main parameter, its momentum and its learning rate. "
         "The chosen values ran on held-out seeds. A time includes one final average, unless a node holds the model.",
     ],
     "0.4": [
         "These rules can mislead: the default task cannot use more than 16 workers, a probe inside a round favours "
         "local steps, and adpsgd and acid did not preserve the mean when two requests crossed.",
-        "All entrants were screened on one seed. The best two of each family, the controls and named entrants were "
+        "All algorithms were screened on one seed. The best two of each family, the controls and named algorithms were "
         "tuned in full on validation data, and ran on held-out seeds. A time includes one final average, unless a node "
         "holds the model.",
     ],
@@ -196,7 +196,7 @@ def effect_of_retuning(scores: Scores, retuned: Scores) -> Iterator[str]:
     after = {name: median(retuned[name].times_s) for name in moved}
     soonest = min(after, key=after.__getitem__)
     change = max((abs(after[name] / before[name] - 1) for name in moved if before[name]), default=0)
-    most = f"by up to {change:.0%}" if change < math.inf else "and one misses the target"
+    most = f"by up to {change:.0%}" if change < math.inf else "and one does not reach the target"
     yield (
         f"When the first {len(moved)} are tuned again on other seeds, {soonest} has the "
         f"lowest median. Their medians change {most}, and their places among each other change by "

@@ -29,10 +29,12 @@ IN_TURN_BYTES = 2**15
 
 
 class ParameterBuffer:
-    """Stores the rows of one or more programs, its tenants, in one tensor, and executes their operations.
+    """Stores the rows of one or more programs in one tensor, and executes their operations.
+
+    Each program is a *tenant* of the buffer, and each of its rows occupies a *slot*.
 
     Attributes:
-        lanes: The number of lanes of each tenant: runs that share a program and differ only in its coefficients.
+        lanes: The number of runs that share each program, and differ only in coefficients such as the learning rate.
         slots: The storage, of shape `(slots, lanes, dim)`.
         width: The maximum number of operations in one batch.
         combines_in_turn: Whether linear combinations are computed one at a time, directly in their slots.

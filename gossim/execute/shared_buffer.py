@@ -48,7 +48,9 @@ class Lane:
 
 
 class SharedBuffer:
-    """Executes the windows of several `clocks`. Each is an arm, a seed, and a recorder for each of its lanes.
+    """Executes the programs of several simulations together.
+
+    Each entry of `clocks` is one simulation: an arm, a seed, and a recorder for each learning rate that it trains with.
 
     `auto` is the device type that the run has chosen for `device: auto`.
     """
@@ -84,6 +86,6 @@ class SharedBuffer:
             workers += arm.workers
 
     def run(self, windows: Iterable[tuple[int, Sequence[Op], Sequence[int]]]) -> None:
-        """Execute a window of some clocks: the number of each, its operations, and the rows still read after them."""
+        """Execute one window per simulation, given as its index, its operations, and the rows that stay in use."""
         with GLOBAL_RNG_LOCK, threads_for(self.problem), repeatable(self.problem.device, self.dtype):
             self.buffer.run([(self.buffer.tenants[clock], ops, live) for clock, ops, live in windows])

@@ -1,6 +1,6 @@
 """The server of `gossim lab`: the page, and the answers of an engine on this machine.
 
-It listens on the loopback interface, and answers only requests that name it as their host and come from its own page.
+It listens on the loopback interface, and rejects requests that name another host or come from another site.
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ class _Handler(BaseHTTPRequestHandler):
         host = self.headers.get("Host", "")
         if OWN_HOST.fullmatch(host) and self.headers.get("Origin", f"http://{host}") == f"http://{host}":
             return False
-        self._fail(HTTPStatus.FORBIDDEN, "the lab answers only its own page, at 127.0.0.1 or localhost")
+        self._fail(HTTPStatus.FORBIDDEN, "the lab rejects requests from other sites; open it at 127.0.0.1 or localhost")
         return True
 
     def _fail(self, status: HTTPStatus, message: str) -> None:

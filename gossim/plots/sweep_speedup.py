@@ -120,7 +120,7 @@ def _draw_panel(
         at_null = rows_at(line_ratios, key, None).dropna(subset="speedup")
         if len(at_null):
             axes.axhline(at_null["speedup"].item(), color=look["color"], linestyle="--", linewidth=points(3))
-            label = f"at {short_key} = null{'' if at_null['resolved'].item() else ', unresolved'}"
+            label = f"at {short_key} = null{'' if at_null['resolved'].item() else ', not significant'}"
             dashes: dict[str, Any] = {"color": look["color"], "linestyle": "--", "linewidth": points(3)}
             axes.plot([], [], label=as_label(f"{name} {label}".strip()), **dashes)
         elif line_rows[key].isna().any():
@@ -147,7 +147,7 @@ def _explain_marks(axes: Axes, ratios: pd.DataFrame) -> None:
     """Add legend entries for the marks of `_mark_verdicts` that a panel has."""
     look: dict[str, Any] = {"color": "0.3", "linestyle": "none", "markersize": points(10), "markeredgewidth": points(2)}
     if not ratios["resolved"].all():
-        axes.plot([], [], marker="o", markerfacecolor="white", label="hollow: unresolved", **look)
+        axes.plot([], [], marker="o", markerfacecolor="white", label="hollow: not significant", **look)
     for column, (triangle, label) in BOUNDS.items():
         if ratios[column].notna().any():
             axes.plot([], [], marker=triangle, label=label, **look)

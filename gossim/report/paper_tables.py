@@ -140,7 +140,7 @@ def _to_target(outcome: Outcome, factor: float) -> Entry:
         return Entry.of_words(math.nan, "unfinished")
     values = np.sort(np.nan_to_num(outcome.values, nan=math.inf, posinf=math.inf))
     missed = int(np.isinf(values).sum())
-    misses = f"missed {missed}/{len(values)}"
+    misses = f"not reached {missed}/{len(values)}"
     middle = median(values)
     if middle == math.inf:
         return Entry(math.inf, misses, rf"\textbf{{{misses}}}" if outcome.is_best else misses, outcome.is_best)

@@ -182,7 +182,10 @@ class _Loop:
         return future
 
     def _grouped(self, todo: Iterator[Stored]) -> Iterator[list[list[Stored]]]:
-        """Yield groups of timing planes, each a list of tasks, one per lane. Unbatchable tasks are not held back."""
+        """Yield groups of tasks that are batched together. A task that cannot be batched is yielded at once.
+
+        Within a group, each inner list has tasks that differ only in their learning rate, and so share one simulation.
+        """
         waiting: list[tuple[Stored, BatchingKey]] = []
         for store, task in todo:
             if not (self.backend.processes and (key := _batching_key(store, task))):

@@ -255,12 +255,12 @@ def _run_together(clocks: list[list[_Member]]) -> None:
 
 
 def needs_own_buffer(requests: object) -> NoReturn:
-    """Stop a group one of whose runs requests a value, which `batching_key` could not foresee. They then run alone."""
+    """Stop a group because one of its algorithms unexpectedly reads a value. Its tasks then run one at a time."""
     raise NotImplementedError("runs that share a parameter buffer cannot read or log values")
 
 
 def with_rates(arms: list[Arm]) -> Arm:
-    """Return a copy of the first arm that has one learning rate per lane."""
+    """Return a copy of the first arm with the learning rates of all arms, so that one simulation serves them all."""
     first = arms[0]
     rates = tuple([arm.optimizer.learning_rate for arm in arms if arm.optimizer])
     if first.optimizer is None or len(set(rates)) == 1:

@@ -136,7 +136,7 @@ class Task(NamedTuple):
 
     @property
     def place(self) -> int:
-        """The position of its arm in the scenario."""
+        """The index of the task's arm in the scenario."""
         return list(self.scenario.arms).index(self.name)
 
     @property

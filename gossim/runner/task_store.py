@@ -249,7 +249,7 @@ class TaskStore:
 
 
 def reject_reads(arm: Arm, run: str, remedy: str) -> None:
-    """Raise InputError if the arm's algorithm reads values, which this kind of `run` cannot supply."""
+    """Raise InputError if the arm's algorithm calls `w.read`, which the mode that `run` names does not support."""
     if arm.algorithm.reads_values():
         raise InputError(
             f"'{arm.algorithm.name}' reads values to decide what happens, which {run} cannot supply; {remedy}"

@@ -243,7 +243,7 @@ class World:
         ]
 
     def _unused_optimizer(self) -> list[str]:
-        """Return a warning if the algorithm has trained without the settings of the optimizer that only a step uses."""
+        """Return a warning if the algorithm never called `w.step`, so that some optimizer settings had no effect."""
         optimizer = self.context.settings.optimizer
         if self.context.has_stepped or self.gradient_steps < 2 * len(self.workers) or not self.context.with_gradients:
             return []
@@ -337,7 +337,7 @@ class World:
             warn_once(self._deadlock(time_s))
 
     def _require_gradients(self, time_s: float) -> None:
-        """Raise RunError if only a number of steps can end the run, and no worker has begun or counted one."""
+        """Raise RunError if the run would never end: it has only a step limit, and no worker takes steps."""
         until = self.context.settings.until
         if until.time_s or until.cost or until.energy_kwh:
             return

@@ -44,7 +44,7 @@ def test_a_slow_first_machine_is_dropped_or_gets_a_smaller_batch(advise):
     assert "fewer than" not in str(advice)
     assert "Balanced batches keep" in advice.caveats[-1]
     assert any("not tuned" in assumption for assumption in advice.method)
-    assert "cheapest synchronous candidate is DDP without worker 0" in str(advice)  # one machine costs the same
+    assert "cheapest synchronous method is DDP without worker 0" in str(advice)  # one machine costs the same
     assert {*advice.caveats, *advice.method} == {*advice.assumed}
 
 
@@ -120,7 +120,7 @@ def test_the_own_model_has_a_winner_only_if_the_seeds_resolve_it(advise):
     assert "the baseline" in advice.lead()[-3]
     few = advise(write_log(20, 1), **options, seeds=3, out="few")
     assert (few.winner, few.choice) == (None, "ddp")
-    assert "unresolved; resolving it needs at least --seeds" in str(few)
+    assert "unresolved; a significance test needs at least --seeds" in str(few)
 
 
 @pytest.mark.slow

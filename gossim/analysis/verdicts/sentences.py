@@ -1,4 +1,4 @@
-"""Describe the verdicts on a run in plain English. An unresolved difference is never called sooner or lower."""
+"""Describe the verdicts on a run in plain English. An arm is called faster or better only if that is significant."""
 
 from __future__ import annotations
 
@@ -126,7 +126,7 @@ def _why_no_winner(comparison: RunComparison, best: str, verdicts: dict[str, Ver
         if comparison.ended_early(best, control, measure):
             return f"With these runs, this {cannot} For {best}, {_longer_runs(control)}."
     seeds = len(comparison.paired(best, NO_COMMUNICATION)[0])
-    remedy = _too_few_seeds(next(iter(unresolved.values()))) or "more seeds may resolve it"
+    remedy = _too_few_seeds(next(iter(unresolved.values()))) or "more seeds may make it significant"
     closest = f"{best} has the better median, and {remedy}"
     return f"With {counted(seeds, 'seed')}, this {cannot} {closest}."
 
@@ -202,11 +202,13 @@ class _Pair:
         if found.outcome == "unresolved":
             ratio = f"a ratio of {factor}, " if factor != "inf" else ""
             return self._unresolved(f"time to {goal}", ratio + "; ".join(details), longer or _too_few_seeds(found))
-        word = f"{f'{factor}× ' if factor != 'inf' else ''}{'sooner' if sooner == first else 'later'}"
+        word = "faster" if sooner == first else "slower"
+        if factor != "inf":
+            word = f"{factor}× {word}"
         return f"{first} reaches {goal} {word} than {second} ({'; '.join(details)})."
 
     def _unresolved(self, subject: str, details: str, remedy: str) -> str:
-        start = f"{' vs '.join(self.names)}, {subject}: unresolved ({details})"
+        start = f"{' vs '.join(self.names)}, {subject}: no significant difference ({details})"
         return f"{start}; {remedy}." if remedy else f"{start}."
 
     def _factor(self, sooner: str, later: str) -> str | None:
@@ -269,7 +271,7 @@ class _Pair:
 
 def _too_few_seeds(found: Verdict) -> str:
     """Name the fewest seeds that can give a verdict. Returns an empty string if the run has that many."""
-    return f"resolving it needs at least {found.seeds_needed} seeds" if found.seeds_needed else ""
+    return f"a significance test needs at least {found.seeds_needed} seeds" if found.seeds_needed else ""
 
 
 def _longer_runs(name: str) -> str:

@@ -160,7 +160,7 @@ class Advisor:
             return None
         workspace.assumed += map(Note, training.notes)
         if not is_stand_in:  # in a comparison by training, an untuned interval may be why a candidate has lost
-            workspace.assumed.append("Only learning rates were tuned, so a candidate may do better than it does here.")
+            workspace.assumed.append("Only learning rates were tuned, so a method may do better than it does here.")
         else:
             small = readable_bytes(trained_bytes)
             large = readable_bytes(sent_bytes)

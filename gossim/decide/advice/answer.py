@@ -31,7 +31,7 @@ class Answer:
     Attributes:
         outcome: What decides: times to a model if the user's own model was trained, and otherwise step times.
         what_if: The same for the changed cluster, if `what_if` was given.
-        with_16_bits: The same with 16-bit messages for all candidates, if those would save time.
+        with_16_bits: The same with 16-bit messages for all methods, if those would save time.
         stand_in: The training of a stand-in model, if there was one.
         stand_in_what_if: The same on the changed cluster.
         understood: The record of how the input was read.
@@ -57,7 +57,7 @@ class Answer:
 
     @property
     def reference(self) -> str:
-        """The arm of the best synchronous candidate."""
+        """The arm of the best synchronous method."""
         return self.outcome.reference
 
     @property
@@ -67,7 +67,7 @@ class Answer:
 
     @property
     def winner(self) -> str | None:
-        """The arm that trains the user's own model clearly sooner than the baseline, or None."""
+        """The arm that trains the user's own model clearly faster than the baseline, or None."""
         outcome = self.outcome
         choice = self.choice
         if outcome.is_trained and choice and outcome.is_faster(choice, outcome.baseline):
@@ -76,12 +76,12 @@ class Answer:
 
     @property
     def left_out(self) -> list[str]:
-        """The costs of the recommended candidates that the numbers do not include."""
+        """The costs of the recommended methods that the numbers do not include."""
         return left_out(self.outcome, self.with_16_bits is not None)
 
     @property
     def caveats(self) -> list[str]:
-        """The assumptions and warnings that apply to the candidates that the answer names."""
+        """The assumptions and warnings that apply to the methods that the answer names."""
         outcomes = [outcome for outcome in (self.outcome, self.what_if) if outcome]
         named = [arm for outcome in outcomes for arm in outcome.named]
         caveats = [assumption for assumption in self.assumed if applies(assumption, named)]
@@ -116,7 +116,7 @@ class Answer:
         """Return the numbers that decide, as medians over seeds, with one row per arm.
 
         `time_s`, `cost` and `energy_kwh` are for one step of the whole cluster or, if the user's own model was trained,
-        to a model at the target. `break_even` is the time of the best synchronous candidate over that of the arm.
+        to a model at the target. `break_even` is the time of the best synchronous method over that of the arm.
         """
         outcome = self.outcome
         others = {"time_16_bit_s": self.with_16_bits, "time_what_if_s": self.what_if, "time_stand_in_s": self.stand_in}

@@ -60,7 +60,7 @@ class Candidate(NamedTuple):
         arm: The sections of its arm.
         label: Its name in sentences.
         change: How far it departs from today's training.
-        is_copy: Whether it has the step times of another candidate, so that only training tells them apart.
+        is_copy: Whether it has the step times of another method, so that only training tells them apart.
     """
 
     arm: Sections

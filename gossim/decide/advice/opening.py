@@ -38,7 +38,7 @@ def _time_shares(now: Outcome) -> str:
 def _cheapest_remedy(now: Outcome, with_16_bits: Outcome | None) -> str | None:
     """Name 16-bit messages if they help, or else the smallest change to the training that shortens a step.
 
-    There is no such sentence if the recommendation that follows is the remedy: a synchronous candidate that gains more,
+    There is no such sentence if the recommendation that follows is the remedy: a synchronous method that gains more,
     or whatever has paid off in training.
     """
     baseline = now.baseline

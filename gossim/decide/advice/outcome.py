@@ -21,7 +21,7 @@ BySeed = Mapping[str, Sequence[float]]
 MOST = 0.8
 """The candidate to try is the smallest change that saves this fraction of the largest saving in time per step.
 
-It is gossip only if no other candidate saves half. A smaller change that is not clearly slower is preferred.
+It is gossip only if no other method saves half. A smaller change that is not clearly slower is preferred.
 """
 
 
@@ -137,7 +137,7 @@ class Outcome:
 
     @cached_property
     def reference(self) -> str:
-        """The best synchronous candidate. Per step, it is the baseline unless another is clearly faster."""
+        """The best synchronous method. Per step, it is the baseline unless another is clearly faster."""
         if self.is_trained:
             return self.synchronous[0]
         return next((arm for arm in self.synchronous if self.is_faster(arm, self.baseline)), self.baseline)

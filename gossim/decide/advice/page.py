@@ -67,7 +67,7 @@ def _about_the_rest(page: Page) -> str:
 
 
 def _bars(now: Outcome) -> str:
-    """Return a bar chart of the median times, with a line at that of the best synchronous candidate."""
+    """Return a bar chart of the median times, with a line at that of the best synchronous method."""
     arms = now.order if now.is_trained else [*now.synchronous, *now.others]
     longest_s = max((seconds for seconds in map(now.time_s, arms) if seconds < math.inf), default=0) or 1
     mark = 100 * min(1, now.time_s(now.reference) / longest_s)
@@ -79,7 +79,7 @@ def _bars(now: Outcome) -> str:
             value = f"{format_3_digits(seconds)} s"
             width = seconds
         else:
-            value = "missed"
+            value = "not reached"
             width = 0
         bars.append(
             f'<div class="bar"><span>{escape(now.label(arm))}</span><b>{value}</b>'
@@ -87,7 +87,7 @@ def _bars(now: Outcome) -> str:
         )
     heading = "Time to a model at the target, including the final average" if now.is_trained else "Time per step"
     hatched = "change the training" if now.is_trained else "change the training, and may need more steps"
-    note = f"Hatched candidates {hatched}. The line marks the best synchronous candidate, {now.label(now.reference)}."
+    note = f"Hatched methods {hatched}. The line marks the best synchronous method, {now.label(now.reference)}."
     return (
         f'<figure class="chart" style="--at:{mark:.2f}%"><figcaption>{heading}</figcaption>{"".join(bars)}'
         f'<p class="note">{escape(note)}</p></figure>'

@@ -35,7 +35,7 @@ def pytorch_call(now: Outcome, arm: str) -> str | None:
 
 
 def pytorch_calls(now: Outcome, has_16_bits: bool) -> list[str]:
-    """Return the calls for the candidates that the answer names, and for 16-bit messages if these help."""
+    """Return the calls for the methods that the answer names, and for 16-bit messages if these help."""
     calls = {now.label(arm): pytorch_call(now, arm) for arm in now.named}
     if has_16_bits:
         calls["16-bit messages"] = HALVING

@@ -62,7 +62,7 @@ OUTER = {"name": "sgd", "learning_rate": 0.7, "momentum": 0.9, "nesterov": True}
 """The outer optimizer of DiLoCo, as in arXiv:2311.08105."""
 
 COMPARED_ROUNDS = 20
-"""The steps per worker that choose the synchronous candidate for this momentum."""
+"""The steps per worker that choose the synchronous method for this momentum."""
 
 POWERSGD = "powersgd"
 OVERLAPPED = "diloco_overlap"
@@ -87,7 +87,7 @@ class Part(NamedTuple):
 class CandidateSelector:
     """The candidates for a cluster, and for changed versions of it.
 
-    The synchronous candidates are those of `gossim.analysis.controls.synchronous`, like the controls of a run.
+    The synchronous methods are those of `gossim.analysis.controls.synchronous`, like the controls of a run.
 
     Args:
         sections: The cluster and the training problem, from which intervals and collectives are derived.
@@ -191,7 +191,7 @@ class CandidateSelector:
                 label = f"{original.label} (Nesterov momentum)"
                 yield WITH_MOMENTUM.format(name), Candidate(arm, label, original.change, is_copy=True)
         self.notes.append(
-            "Local SGD and gossip have no momentum, like your optimizer. To give it to all candidates, pass "
+            "Local SGD and gossip have no momentum, like your optimizer. To give it to all methods, pass "
             "--optimizer '{name: sgd, momentum: 0.9, nesterov: true}'."
         )
 
@@ -248,8 +248,8 @@ class CandidateSelector:
                 yield from self._backup(cluster)
         if drawn_speeds(cluster):
             self.notes.append(
-                "The machines' speeds are drawn for each seed, so no candidate adapts its batches to them or leaves "
-                "out the slowest. Both may beat the synchronous candidates here: to compare them, give a log of step "
+                "The machines' speeds are drawn for each seed, so no method adapts its batches to them or leaves "
+                "out the slowest. Both may beat the synchronous methods here: to compare them, give a log of step "
                 "times, or each machine's factor."
             )
         balanced = balanced_batches(sections, cluster, relative_step_times(cluster))

@@ -37,7 +37,7 @@ def _best_synchronous(now: Outcome) -> str:
     step = duration(now.time_s(reference))
     if reference == baseline:
         return (
-            f"Keep {now.label(baseline)}, the baseline: a step takes {step}, and no other synchronous candidate is "
+            f"Keep {now.label(baseline)}, the baseline: a step takes {step}, and no other synchronous method is "
             f"faster by {MARGIN} in every seed."
         )
     speedup = format_3_digits(now.time_s(baseline) / now.time_s(reference))
@@ -51,7 +51,7 @@ def _possible_gain(now: Outcome) -> str:
     arm = now.challenger
     if arm is None:
         return (
-            f"No candidate that changes the training is faster per step by {MARGIN} in every seed, so in time per "
+            f"No method that changes the training is faster per step by {MARGIN} in every seed, so in time per "
             "step, nothing is gained by changing the algorithm."
         )
     return (
@@ -77,13 +77,13 @@ def _steps_with_16_bits(outcome: Outcome, challenger: str | None) -> str:
     if challenger:
         rest = f"{outcome.label(challenger)} {_pays_off(outcome, challenger)}"
     else:
-        rest = f"no other candidate is faster by {MARGIN}"
+        rest = f"no other method is faster by {MARGIN}"
     steps = " and ".join(_step(outcome, arm) for arm in dict.fromkeys([outcome.baseline, outcome.reference]))
     return f"With 16-bit messages for all, a step takes {steps}, and {rest}."
 
 
 def _cheapest(now: Outcome) -> str | None:
-    """Name the cheapest synchronous candidate, if it is clearly cheaper than the fastest."""
+    """Name the cheapest synchronous method, if it is clearly cheaper than the fastest."""
     if "cost" not in now.spent or now.time_s(now.reference) == math.inf:
         return None
     costs = {arm: median(now.spent["cost"][arm]) for arm in now.synchronous}
@@ -91,7 +91,7 @@ def _cheapest(now: Outcome) -> str | None:
     if MIN_GAIN * costs[arm] >= costs[now.reference]:
         return None
     return (
-        f"The cheapest synchronous candidate is {now.label(arm)}: {costs[arm] / costs[now.reference]:.0%} of the cost "
+        f"The cheapest synchronous method is {now.label(arm)}: {costs[arm] / costs[now.reference]:.0%} of the cost "
         f"of {now.label(now.reference)}, in {format_3_digits(1 / now.break_even(arm))} times the time."
     )
 
@@ -119,10 +119,10 @@ def _against_controls(trained: Outcome) -> str:
     seeds = trained.results.scenario.repeats
     fewest = fewest_seeds(len(trained.times) - 1)
     if trained.order[0] in trained.controls:
-        return f"no candidate is faster than {controls}, so this problem cannot tell the algorithms apart"
+        return f"no method is faster than {controls}, so this problem cannot tell the algorithms apart"
     if seeds < fewest:
-        return f"no lead over {controls} can be shown with {seeds} seeds; that needs at least --seeds {fewest}"
-    return f"no candidate is clearly faster than {controls}, so these runs cannot tell the algorithms apart"
+        return f"no advantage over {controls} can be shown with {seeds} seeds; that needs at least --seeds {fewest}"
+    return f"no method is clearly faster than {controls}, so these runs cannot tell the algorithms apart"
 
 
 def _experiment(now: Outcome, with_16_bits: Outcome | None, has_stand_in: bool) -> str:
@@ -138,7 +138,7 @@ def _experiment(now: Outcome, with_16_bits: Outcome | None, has_stand_in: bool) 
     if now.challenger is None:
         return (
             f"This rests on step times alone: it assumes that {now.label(now.reference)} needs no more samples than "
-            "the other candidates."
+            "the other methods."
         )
     basis = "A stand-in model" if has_stand_in else "Timing alone"
     return (
@@ -172,8 +172,8 @@ def after_training(now: Outcome, with_16_bits: Outcome | None) -> list[str]:
     if now.cut_short:
         ends = ", ".join(f"{now.label(arm)} ({duration(now.end_of_misses_s(arm))})" for arm in now.cut_short)
         sentences.append(
-            f"These runs missed the target, but ended before {now.label(now.choice)} reached it, so longer ones might "
-            f"be faster: {ends}."
+            f"These runs did not reach the target, but ended before {now.label(now.choice)} reached it, so longer "
+            f"ones might be faster: {ends}."
         )
     if with_16_bits:
         sentences.append(f"With 16-bit messages for all, {_recommendation(with_16_bits)}.")
@@ -188,10 +188,10 @@ def _unresolved_leads(now: Outcome) -> list[str]:
     for arm, other in ((now.reference, now.baseline), (now.challenger, now.reference)):
         if arm and arm != now.choice and now.time_s(arm) < now.time_s(now.choice) and not now.is_faster(arm, other):
             needed = now.versus(arm, other).seeds_needed
-            remedy = f"; resolving it needs at least --seeds {needed}" if needed else ""
+            remedy = f"; a significance test needs at least --seeds {needed}" if needed else ""
             sentences.append(
                 f"{_capital(now.label(arm))} has a lower median, {duration(now.time_s(arm))}, but its difference from "
-                f"{now.label(other)} is unresolved{remedy}."
+                f"{now.label(other)} is not significant{remedy}."
             )
     return sentences
 
@@ -199,10 +199,10 @@ def _unresolved_leads(now: Outcome) -> list[str]:
 def _runner_up(now: Outcome) -> str:
     arm = next(arm for arm in now.order if arm != now.choice)
     if now.time_s(arm) == math.inf:
-        return "No other candidate reaches the target in most seeds."
-    sentence = f"Of the other candidates, {now.label(arm)} has the lowest median, {duration(now.time_s(arm))}"
+        return "No other method reaches the target in most seeds."
+    sentence = f"Of the other methods, {now.label(arm)} has the lowest median, {duration(now.time_s(arm))}"
     if now.choice and now.versus(now.choice, arm).outcome == "unresolved":
-        sentence += f", and its difference from {now.label(now.choice)} is unresolved"
+        sentence += f", and its difference from {now.label(now.choice)} is not significant"
     return f"{sentence}."
 
 
@@ -220,7 +220,7 @@ def _recommendation(outcome: Outcome) -> str:
     baseline = outcome.baseline
     reference = outcome.reference
     if choice is None:
-        return "no synchronous candidate reaches the target in most seeds, and no other is clearly faster"
+        return "no synchronous method reaches the target in most seeds, and no other is clearly faster"
     result = f"reaches the target in {duration(outcome.time_s(choice))}"
     if "cost" in outcome.spent:
         amount = format_3_digits(median(outcome.spent["cost"][choice]))
@@ -229,7 +229,7 @@ def _recommendation(outcome: Outcome) -> str:
         return f"keep {outcome.label(baseline)}, the baseline: it {result}, and no better choice is established"
     if outcome.final_average_s[choice]:
         result += " including the final average"
-    roles = {reference: "the best synchronous candidate", baseline: "the baseline"}
+    roles = {reference: "the best synchronous method", baseline: "the baseline"}
     leads = (
         f"{_lead(outcome, choice, arm)} {outcome.label(arm)}, {role}" for arm, role in roles.items() if arm != choice
     )
@@ -239,7 +239,7 @@ def _recommendation(outcome: Outcome) -> str:
 def _lead(outcome: Outcome, arm: str, other: str) -> str:
     found = outcome.versus(other, arm)
     if not found.estimate < math.inf:
-        return "unlike" if found.outcome == "higher" else "with no significant lead over"
+        return "unlike" if found.outcome == "higher" else "with no significant advantage over"
     interval = f" ({format_3_digits(found.low)}–{format_3_digits(found.high)})" if found.low < found.high else ""
     return f"{format_3_digits(found.estimate)}{interval} times as fast as"
 
@@ -253,7 +253,7 @@ def change(now: Outcome, what_if: Outcome) -> str:
         effect = f" The time of the baseline changes by {percent(factor)}"
         found = compare_times(what_if.times_of(baseline), now.times_of(baseline))
         is_open = found.outcome == "unresolved" and (now.is_trained or found.low < 1 < found.high)
-        effect += ", which is unresolved." if is_open else "."
+        effect += ", which is not significant." if is_open else "."
     if what_if.is_trained:
         return f"With the change, {_recommendation(what_if)}.{effect}"
     challenger = what_if.challenger

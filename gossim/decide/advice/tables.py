@@ -20,7 +20,7 @@ EMPTY = "–"
 
 
 def step_table(now: Outcome, what_if: Outcome | None = None, with_16_bits: Outcome | None = None) -> ShownTable:
-    """Return the step times. Only synchronous candidates have a rank, because the others may need more steps."""
+    """Return the step times. Only synchronous methods have a rank, because the others may need more steps."""
 
     def rank(arm: str) -> str:
         if arm not in now.synchronous:
@@ -42,8 +42,8 @@ def step_table(now: Outcome, what_if: Outcome | None = None, with_16_bits: Outco
     columns |= _changes(now, what_if)
     columns |= {"staleness\n[s]": staleness, **_16_bit_column(with_16_bits)}
     caption = (
-        f"for one step, in which each candidate processes the same number of samples; {_over_seeds(now)}; only "
-        "synchronous candidates with at most today's batch are ranked; any other finishes together with "
+        f"for one step, in which each method processes the same number of samples; {_over_seeds(now)}; only "
+        "synchronous methods with at most today's batch are ranked; any other finishes together with "
         f"{now.reference} if it needs the break-even multiple of its samples"
     )
     return _table(now, [*now.synchronous, *now.others], columns, caption)
@@ -78,7 +78,7 @@ def training_table(
     caption = f"until a worker holds {model} with {target.words}, including the final average; {_over_seeds(now)}"
     fewest = fewest_seeds(len(now.times) - 1)
     if now.results.scenario.repeats < fewest:
-        caption += f"; fewer than {fewest} seeds resolve no difference"
+        caption += f"; fewer than {fewest} seeds cannot show a significant difference"
     return _table(now, now.order, columns | _16_bit_column(with_16_bits), caption)
 
 
@@ -139,7 +139,7 @@ def _cell(values: Sequence[float]) -> str:
     reached = int(np.isfinite(values).sum())
     middle = median(values)
     if reached < len(values):
-        shown = format_3_digits(middle) if middle < math.inf else "missed"
+        shown = format_3_digits(middle) if middle < math.inf else "not reached"
         return f"{shown}\n({reached} of {len(values)} reach)"
     low = format_3_digits(min(values))
     high = format_3_digits(max(values))

@@ -160,7 +160,7 @@ class Training:
 
     def outcome(self, name: str, sections: Sections, candidates: Candidates, tuned: Outcome | None = None) -> Outcome:
         """Tune and evaluate the candidates in the folder `name`, or evaluate them with the rates of `tuned`."""
-        stage = "training with the same learning rates" if tuned else f"tuning {len(candidates)} candidates"
+        stage = "training with the same learning rates" if tuned else f"tuning {len(candidates)} methods"
         self.workspace.announce(name, stage)
         arms = arms_of(candidates)
         log_totals = self._totals_over_log(name, sections, arms)
@@ -218,7 +218,7 @@ class Training:
         optimizer = tuned.results.scenario.to_data()["optimizer"]["name"]
         widened = " The grid was widened where its edge was best." if self.rules.widens else ""
         tuning = (
-            f"Each candidate was tuned over {len(grid)} learning rates for {optimizer}, from {grid[0]:g} to "
+            f"Each method was tuned over {len(grid)} learning rates for {optimizer}, from {grid[0]:g} to "
             f"{grid[-1]:g}, on {TRIAL_SEEDS} separate seeds.{widened}"
         )
         evaluation = "The evaluated model is the mean of the workers' parameters, and times include forming it."
@@ -275,7 +275,7 @@ class Training:
         reached = {arm: count for arm, count in steps.items() if count > 0}
         if not reached:
             raise InputError(
-                f"target = {short(target)}: all-reduce either meets it before training, or misses it at every "
+                f"target = {short(target)}: all-reduce either meets it before training, or does not reach it at any "
                 f"learning rate until {short(data['until'])}; choose another with --set target…, or a longer run with "
                 "--set until.gradient_steps=…"
             )

@@ -1,1 +1,1 @@
-"""`gossim map`: which family of algorithms is soonest, over a grid of scenario values."""
+"""`gossim map`: which family of algorithms is fastest, over a grid of scenario values."""

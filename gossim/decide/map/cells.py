@@ -1,4 +1,4 @@
-"""Map which of gossip, local SGD and well-run synchronous SGD is soonest, over a grid of scenario values.
+"""Map which of gossip, local SGD and well-run synchronous SGD is fastest, over a grid of scenario values.
 
 Each cell is the scenario with other values of some keys. Trial seeds choose the best setting of each family, and other
 seeds decide between the families. Cells do not depend on each other, so a grid can be extended.

@@ -47,7 +47,7 @@ def outcome_lines(row: Any) -> list[str]:
         lines = [row.soonest, _lead_words(row)]
     else:
         names = ["all three"] if len(families) == len(FAMILIES) else [f"{families[0]} or", families[1]]
-        lines = [*names, "unresolved" if math.isnan(row.within) else f"within {_factor(row.within, math.ceil)}"]
+        lines = [*names, "not significant" if math.isnan(row.within) else f"within {_factor(row.within, math.ceil)}"]
     if not row.beats_controls:
         lines[-1] += " *"
     return lines
@@ -87,10 +87,10 @@ def _lead_words(row: Any) -> str:
     """Describe the winner's lead. A family whose runs ended without the target may have been the next one."""
     is_bound = row.lead_at_least < row.lead * (1 - ROUNDING)
     if 1 < row.lead < math.inf and not is_bound:
-        return f"{_factor(row.lead, round)} sooner"
+        return f"{_factor(row.lead, round)} faster"
     if 1.01 <= row.lead_at_least < math.inf:
-        return f">{_factor(row.lead_at_least, math.floor)} sooner"
-    return "is soonest" if math.isfinite(row.lead) else "alone at target"
+        return f">{_factor(row.lead_at_least, math.floor)} faster"
+    return "is fastest" if math.isfinite(row.lead) else "alone at target"
 
 
 def _factor(factor: float, rounding: Any) -> str:

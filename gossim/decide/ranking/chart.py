@@ -57,7 +57,7 @@ def group_of(name: str) -> str:
 
 
 def best_of_groups(scores: Scores) -> dict[str, str]:
-    """Return the fastest entrant of each group, fastest first. One worker alone is only in the tables."""
+    """Return the fastest algorithm of each group, fastest first. One worker alone is only in the tables."""
     best: dict[str, str] = {}
     for standing in order(scores):
         if standing.arm not in CONTROLS or group_of(standing.arm) != OTHER:
@@ -66,7 +66,7 @@ def best_of_groups(scores: Scores) -> dict[str, str]:
 
 
 def draw_chart(rules: Rules, scores: Mapping[str, Scores]) -> Figure:
-    """Draw a panel for each benchmark that has scores, with a bar for the fastest entrant of each group."""
+    """Draw a panel for each benchmark that has scores, with a bar for the fastest algorithm of each group."""
     shown = {benchmark: best_of_groups(by_entrant) for benchmark, by_entrant in scores.items() if by_entrant}
     columns = min(COLUMNS, len(shown))
     rows = math.ceil(len(shown) / columns)
@@ -98,7 +98,7 @@ def _draw_panel(axes: Axes, scores: Scores, best: Mapping[str, str], end_s: floa
     for row, (group, name) in enumerate(best.items()):
         time_s = median(scores[name].times_s)
         if time_s == math.inf:
-            axes.text(0, row, " misses the target", va="center", fontsize=size, color="0.35")
+            axes.text(0, row, " target not reached", va="center", fontsize=size, color="0.35")
             continue
         axes.barh(row, time_s, height=0.72, **_fill(group))
         low_s, high_s = _interval(scores[name].times_s)

@@ -67,7 +67,7 @@ def named_entrants(rules: Rules, arguments: Sequence[str]) -> dict[str, Sections
     entrants = read_entrants([argument for argument in arguments if argument not in controls])
     for name in entrants:
         if name in controls:
-            raise InputError(f"{name}: is the name of a control; rename the entrant")
+            raise InputError(f"{name}: is the name of a control; rename the algorithm")
     return entrants
 
 
@@ -87,7 +87,7 @@ class Ranking:
         out: The directory.
         rules: Its rules.
         arguments: The entrants as the command line names them, or nothing for the default ones.
-        force: Whether to discard the stored results of these entrants.
+        force: Whether to discard the stored results of these algorithms.
         set_aside: As for `Store`.
 
     Attributes:
@@ -127,7 +127,7 @@ class Ranking:
         has_work = bool(self.missing or self._next_stage())
         if changes := self.store.environment_changes(self.store.entries_in(rules.benchmarks), has_work):
             names = sorted({name for _, name in changes})
-            raise incomparable(out, changes, f"--force and these entrants: {' '.join(names)}")
+            raise incomparable(out, changes, f"--force and these algorithms: {' '.join(names)}")
 
     def _ask(self, entry: Entry, scenario: Scenario, is_forced: bool) -> None:
         benchmark, name = entry

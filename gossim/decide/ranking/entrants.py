@@ -35,7 +35,7 @@ def read_entrants(arguments: Sequence[str]) -> dict[str, Sections]:
             if not re.fullmatch(r"\w[\w.-]*", name):
                 raise InputError(f"{argument}: the name '{name}' may contain only letters, digits and _ . -")
             if entrants.setdefault(name, arm) != arm:
-                raise InputError(f"{argument}: another entrant already has the name {name}")
+                raise InputError(f"{argument}: another algorithm already has the name {name}")
     return entrants
 
 

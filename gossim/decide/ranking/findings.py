@@ -25,7 +25,7 @@ def format_time(score: Score) -> str:
         return "cannot run"
     middle = median(score.times_s)
     missed = int(np.isnan(score.times_s).sum())
-    misses = f"missed in {missed} of {len(score.times_s)}"
+    misses = f"not reached in {missed} of {len(score.times_s)}"
     if middle == math.inf:
         return misses
     if missed:
@@ -39,7 +39,7 @@ def format_screening(screening: Score) -> str:
         return "cannot run"
     time_s, _ = search_key(screening)
     if time_s == math.inf:
-        return f"missed, with loss {format_3_digits(screening.spent[FINAL_LOSS][0])}"
+        return f"not reached, with loss {format_3_digits(screening.spent[FINAL_LOSS][0])}"
     return f"{format_3_digits(time_s)} s"
 
 
@@ -53,14 +53,16 @@ def headline(scores: Scores) -> str:
     """Name the entrant with the lowest median, and count those against which its lead is unresolved."""
     standings = order(scores)
     if not places(standings):
-        return "No entrant reaches the target in most seeds."
+        return "No algorithm reaches the target in most seeds."
     first, *others = standings
     level = [each.arm for each in others if each.verdict and each.verdict.outcome == "unresolved"]
     text = f"{first.arm} has the lowest median, {format_time(scores[first.arm])}."
     if level:
-        return f"{text} Its lead is unresolved against {len(level)} of the {len(others)} others that ran in full."
+        return (
+            f"{text} It does not differ significantly from {len(level)} of the {len(others)} others that ran in full."
+        )
     if others:
-        return f"{text} All others that ran in full are shown to be later."
+        return f"{text} All others that ran in full are significantly slower."
     return text
 
 
@@ -84,7 +86,7 @@ def warning(scores: Scores) -> str:
         return ""
     soonest = next(iter(found.verdicts))
     unbeaten = " or ".join(found.unbeaten(soonest))
-    return f"No entrant is shown to beat {unbeaten}, so this benchmark cannot tell the algorithms apart."
+    return f"No algorithm is shown to beat {unbeaten}, so this benchmark cannot tell the algorithms apart."
 
 
 def against_synchronous(scores: Scores) -> str:
@@ -92,7 +94,7 @@ def against_synchronous(scores: Scores) -> str:
     found = leads(scores)
     if found is None:
         return ""
-    text = f"No entrant is shown to beat {found.control}"
+    text = f"No algorithm is shown to beat {found.control}"
     if found.winners:
         verb = "is" if len(found.winners) == 1 else "are"
         text = f"{_listed(found.winners)} {verb} shown to beat {found.control}"
@@ -104,7 +106,7 @@ def against_synchronous(scores: Scores) -> str:
 
 
 def effect_of_cause(scores: Scores, ablation: Scores, cause: str) -> str:
-    """Say how much of the fastest entrant's lead is due to the cause that the `ablation` lacks."""
+    """Say how much of the fastest algorithm's lead is due to the cause that the `ablation` lacks."""
     here = leads(scores)
     if here is None:
         return ""
@@ -113,11 +115,11 @@ def effect_of_cause(scores: Scores, ablation: Scores, cause: str) -> str:
         return f"The effect of {cause} is not measured: that needs finite medians with and without the cause."
     text = f"Without {cause}, {found.entrant} is {found.without_cause:.2f} times as fast as the best control"
     if found.best_without_cause > found.without_cause:
-        text += f", and the fastest entrant {found.best_without_cause:.2f} times"
+        text += f", and the fastest algorithm {found.best_without_cause:.2f} times"
     if found.entrant not in here.winners:
-        return f"{text}. With no resolved lead, nothing is attributed to {cause}."
+        return f"{text}. With no significant speedup, nothing is attributed to {cause}."
     if not found.is_resolved:
-        return f"{text}. The change is unresolved, so nothing is attributed to {cause}."
+        return f"{text}. The change is not significant, so nothing is attributed to {cause}."
     factor = found.with_cause / found.without_cause
     return f"{text}. So for {found.entrant}, a factor of {factor:.2f} is attributed to {cause}."
 
@@ -147,7 +149,7 @@ def screening_quality(rules: Rules, stored: Stored, benchmark: str) -> Iterator[
         screened = list(filter(rules.is_screened, search_order(screenings)))
         fastest = next(iter(times_s))
         yield (
-            f"The rank correlation is {correlation:.2f} among {len(finalists)} finalists. The fastest entrant, "
+            f"The rank correlation is {correlation:.2f} among {len(finalists)} selected algorithms. The fastest, "
             f"{fastest}, had place {screened.index(fastest) + 1} of {len(screened)} in the screening."
         )
     yield from _order_within_families(finalists, screenings, times_s)
@@ -158,7 +160,8 @@ def screening_quality(rules: Rules, stored: Stored, benchmark: str) -> Iterator[
             ratios[name] = times_s[name] / min(rivals_s)
     if ratios:
         text = _listed([f"{name} {ratio:.2f}" for name, ratio in ratios.items()])
-        yield f"Eliminated entrants that ran in full, by their time relative to their family's best finalist: {text}."
+        relative = "by their time relative to the best selected one of their family"
+        yield f"Eliminated algorithms that ran in full, {relative}: {text}."
 
 
 def _order_within_families(finalists: Sequence[str], screenings: Scores, times_s: Mapping[str, float]) -> Iterator[str]:
@@ -177,7 +180,7 @@ def _order_within_families(finalists: Sequence[str], screenings: Scores, times_s
             counts["changed it"] += 1
     if any(counts.values()):
         text = _listed([f"{count} {outcome}" for outcome, count in counts.items()])
-        yield f"Of the pairs of finalists within a family, {text}."
+        yield f"Of the pairs of selected algorithms within a family, {text}."
 
 
 def _rank_correlation(first: Sequence[tuple[float, ...]], second: Sequence[tuple[float, ...]]) -> float:
@@ -207,12 +210,12 @@ def _fewest_bytes(scores: Scores, standings: Sequence[Standing]) -> Iterator[str
     if not sizes:
         return
     name = min(sizes, key=sizes.__getitem__)
-    among = "the entrants that communicate"
+    among = "the algorithms that communicate"
     if limit_s < math.inf:
         among += f" and have a lower median time than {' and '.join(WITHOUT_COMMUNICATION)}"
     yield (
         f"Of {among}, {name} sends the fewest bytes: "
-        f"{format_3_digits(sizes[name] / 1e6)} MB. Every entrant is tuned for time, not for bytes."
+        f"{format_3_digits(sizes[name] / 1e6)} MB. Every algorithm is tuned for time, not for bytes."
     )
 
 

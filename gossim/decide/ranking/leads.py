@@ -58,7 +58,7 @@ class Attribution(NamedTuple):
 
 
 def attribution(scores: Scores, ablation: Scores) -> Attribution | None:
-    """Compare the fastest entrant's lead with its lead on a benchmark without the cause, if both leads are finite.
+    """Compare the fastest algorithm's lead with its lead on a benchmark without the cause, if both leads are finite.
 
     The test pairs the seeds. It is corrected for the number of entrants, because the fastest was selected on these
     seeds, which flatters its lead.

@@ -106,7 +106,7 @@ def _section(rules: Rules, stored: Stored, benchmark: str) -> str:
     return (
         f'<section id="{benchmark}"><h2>{html.escape(data["title"])}</h2>'
         f"{_paragraph(summary(rules, stored, benchmark))}"
-        f"<details><summary>All {len(scores.keys() | screenings.keys())} entrants and controls</summary>"
+        f"<details><summary>All {len(scores.keys() | screenings.keys())} algorithms and controls</summary>"
         f"{_table(benchmark, scores)}<ul>{_items(notes)}</ul></details></section>"
     )
 
@@ -134,7 +134,7 @@ def _table(benchmark: str, scores: Scores) -> str:
     standings = order(scores)
     place_of = places(standings)
     found = leads(scores)
-    heads = ["time", "against the first", *(["lead over the control"] if found else []), "steps", "MB"]
+    heads = ["time", "against the first", *(["speedup over the control"] if found else []), "steps", "MB"]
     rows = []
     for standing in standings:
         name = standing.arm
@@ -143,7 +143,7 @@ def _table(benchmark: str, scores: Scores) -> str:
     for name, score in scores.items():
         if not score.spent:
             rows.append(_row(benchmark, name, None, ["cannot run", *[""] * (len(heads) - 1)]))
-    return f"<table><thead><tr><th><th>entrant<th>{'<th>'.join(heads)}<tbody>{''.join(rows)}</table>"
+    return f"<table><thead><tr><th><th>algorithm<th>{'<th>'.join(heads)}<tbody>{''.join(rows)}</table>"
 
 
 def _row(benchmark: str, name: str, place: int | None, cells: list[str]) -> str:
@@ -154,9 +154,9 @@ def _row(benchmark: str, name: str, place: int | None, cells: list[str]) -> str:
 
 def _cells(standing: Standing, score: Score, of_entrants: Leads | None) -> Iterator[str]:
     yield format_time(score)
-    yield _verdict_cell(standing.verdict, {"higher": "later"})
+    yield _verdict_cell(standing.verdict, {"higher": "slower"})
     if of_entrants:
-        yield _verdict_cell(of_entrants.verdicts.get(standing.arm), {"higher": "sooner", "lower": "later"})
+        yield _verdict_cell(of_entrants.verdicts.get(standing.arm), {"higher": "faster", "lower": "slower"})
     for middle in (median(score.spent["gradient_steps"]), median(score.sizes_bytes) / 1e6):
         yield format_3_digits(middle) if middle < math.inf else ""
 
@@ -164,7 +164,7 @@ def _cells(standing: Standing, score: Score, of_entrants: Leads | None) -> Itera
 def _verdict_cell(found: Verdict | None, words: dict[str, str]) -> str:
     if found is None:
         return ""
-    outcome = words.get(found.outcome, "unresolved")
+    outcome = words.get(found.outcome, "not significant")
     return f"{found.estimate:.2f}× {outcome}" if 0 < found.estimate < math.inf else outcome
 
 
@@ -186,7 +186,7 @@ def _result_lines(score: Score) -> Iterator[str]:
         size_mb = median(score.sizes_bytes) / 1e6
         medians += f", with {format_3_digits(steps)} steps and {format_3_digits(size_mb)} MB"
     yield f"Median: {medians}."
-    by_seed = ", ".join(format_3_digits(time_s) if time_s < math.inf else "missed" for time_s in score.times_s)
+    by_seed = ", ".join(format_3_digits(time_s) if time_s < math.inf else "not reached" for time_s in score.times_s)
     yield f"Seconds by seed: {by_seed}."
     among = f" from {len(score.trials)} trials" if score.trials else ""
     yield f"Chosen{among}: {format_chosen(score)}."

@@ -332,29 +332,32 @@ class Rules:
             "The screening runs on one seed, for half of the time limit. It tunes the learning rate, the main "
             "parameter and the timeout. Where an average takes longer than a step, it also tunes the local steps, and "
             "the number of gradients that a synchronous control accumulates. "
-            f"The best {FINALISTS} of each family, the controls and named entrants run in "
+            f"The best {FINALISTS} of each family, the controls and named algorithms run in "
             "full. All-reduce counts as one of the synchronous family. Ties are broken alphabetically, so an "
-            "eliminated entrant may be as fast as a finalist.",
+            "eliminated algorithm may be as fast as a selected one.",
             f"The full search continues on {self.trial_seeds} other seeds, and adds further parameters, Nesterov "
             "momentum or the algorithm's own, and for sync_backup the number of backup workers. It changes one "
             "parameter at a time while that helps. Timeouts are searched where workers fail, and for collectives "
             "where workers are slow or many. "
             f"Synchronous controls get {CONTROL_SEEDS_FACTOR} times as many seeds. All tuning uses validation data.",
             "The shaded rows are controls: workers that never communicate, one worker with all the data, all-reduce "
-            "with overlap (sync_best), with backup workers, and without the slow workers and their data. Entrants get "
-            "the collective and the overlap of sync_best if they can use them.",
+            "with overlap (sync_best), with backup workers, and without the slow workers and their data. Algorithms "
+            "get the collective and the overlap of sync_best if they can use them.",
             "The chosen values run on held-out seeds. A time includes one final average, unless a node already holds "
             f"the model. {self._scoring()}",
-            "The effect of a cause is the change in the fastest entrant's lead between two benchmarks whose clusters "
-            "or data differ only in that cause. The entrant and the controls are tuned on each. The interval between "
-            "probes follows the time limit, so where that differs too, the target must hold for another duration.",
+            "The effect of a cause is the change in the fastest algorithm's speedup between two benchmarks whose "
+            "clusters or data differ only in that cause. The algorithm and the controls are tuned on each. The "
+            "interval between probes follows the time limit, so where that differs too, the target must hold for "
+            "another duration.",
         ]
 
     def _scoring(self) -> str:
         """Say whether the target applies to a running average."""
         measure = Target(**next(iter(self.benchmarks.values()))["target"]).measure
         if of_mean_model(measure) != measure:
-            return "The target applies to a running average of the model, so noise favours no entrant."
+            return (
+                "The target applies to a running average of the model, which reduces the effect of noise on the order."
+            )
         return (
             "No model is averaged over time, so a speedup may come from a less noisy model, which all-reduce could "
             "also get by such an average."

@@ -74,7 +74,7 @@ class BarrierFreeMean(Averaging):
         return self._rounds[number]
 
     def computes(self, worker: Member) -> None:
-        """Record that `worker` has started the last gradient before it arrives."""
+        """Record that `worker` has started the gradient that it will contribute to this all-reduce."""
         round_ = self._rounds[self._entered[worker] - 1]
         self.context.clock.process(self._take_part(round_, worker, worker.compute_span))
 

@@ -94,7 +94,7 @@ class Averaging(ABC):
         """Stop waiting for `worker`, which is up but takes no further part."""
 
     def computes(self, worker: Member) -> None:  # noqa: B027 (most all-reduces do not overlap)
-        """Record that `worker` has started the last gradient before it arrives.
+        """Record that `worker` has started the gradient that it will contribute to this all-reduce.
 
         All-reduces that overlap communication with the backward pass start from this call.
         """

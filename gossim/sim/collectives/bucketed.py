@@ -47,7 +47,7 @@ class OverlappedMean(AllReduceMean):
         self._done: simpy.Event = self.context.clock.event()  # occurs when the next bucket is done
 
     def computes(self, worker: Member) -> None:
-        """Record that `worker` has started the last gradient before it arrives."""
+        """Record that `worker` has started the gradient that it will contribute to this all-reduce."""
         is_late = self.round.closed.triggered or worker not in self.round.entered
         if is_late or self._has_started:
             return

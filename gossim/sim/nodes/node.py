@@ -56,7 +56,7 @@ class Node:
             self.corrupt = Corruption(context, index, own, self.row)
 
     def _go_to_own_start(self) -> None:
-        """Set x to the node's own start, if the workers' starts differ. That of a server is their mean."""
+        """Set x to this node's initial parameters, if these differ between workers. A server starts at their mean."""
         starts = self.context.starts
         if self.index < len(starts):
             self.apply(self.row, starts[self.index], (self.row,))

@@ -114,7 +114,7 @@ def test_the_stored_verdict_of_a_map_counts_even_if_the_tests_have_changed(relea
     table.to_csv("map/map.csv", index=False)
     output = succeed(MAPS[release])
     assert "are always slow: all three" in output
-    assert "are slow: synchronous 1.07× sooner" in output
+    assert "are slow: synchronous 1.07× faster" in output
 
 
 @pytest.mark.usefixtures("stored", "cheap")

@@ -111,8 +111,8 @@ def test_losses_of_different_functions_are_not_compared() -> None:
     other = replace(results, scenario=Scenario.parse({**data, "target": None}), probes=probes)
     assert list(other.compare()["measure"]) == ["test_accuracy"]
     assert other.sentences() == [
-        "plain vs smoothed, final test accuracy: unresolved (a difference of 0.25, 2 seeds; "
-        "medians 0.5 and 0.75); resolving it needs at least 3 seeds."
+        "plain vs smoothed, final test accuracy: no significant difference (a difference of 0.25, 2 seeds; "
+        "medians 0.5 and 0.75); a significance test needs at least 3 seeds."
     ]
     data["arms"]["smoothed"]["problem"] = {"data": {"name": "mnist5k"}}
     other = replace(other, scenario=Scenario.parse({**data, "target": None}))
@@ -130,12 +130,12 @@ def test_times_are_compared_as_ratios() -> None:
     high += np.mean(midpoints - np.log(ratios))
     assert (row["low"], row["high"]) == pytest.approx((math.exp(low), math.exp(high)))
     assert results.sentences() == [
-        "gossip reaches test loss 0.25 1.8× sooner than allreduce "
+        "gossip reaches test loss 0.25 1.8× faster than allreduce "
         "(95% CI 1.6–2.1, 3 paired seeds; medians 12 s and 22 s)."
     ]
     turned = made_up({"allreduce": [19.0, 40.0, 22.0], "gossip": [10.0, 20.0, 12.0]})
     assert turned.sentences() == [
-        "allreduce reaches test loss 0.25 1.8× later than gossip "
+        "allreduce reaches test loss 0.25 1.8× slower than gossip "
         "(95% CI 1.6–2.1, 3 paired seeds; medians 22 s and 12 s)."
     ]
 
@@ -146,7 +146,7 @@ UNTIMED = {"times_s": {"gossip": [None] * 3, "allreduce": [None] * 3}, "target":
 CASES: list[tuple[dict[str, Any], str]] = [
     (
         {"times_s": {"gossip": [10.0], "allreduce": [19.0]}},
-        f"{TO} (a ratio of 1.9, 1 seed; 10 s and 19 s); resolving it needs at least 3 seeds.",
+        f"{TO} (a ratio of 1.9, 1 seed; 10 s and 19 s); a significance test needs at least 3 seeds.",
     ),
     (
         {"times_s": {"gossip": [10.0, 12.0, 9.0], "allreduce": [12.0, 10.0, 9.5]}},
@@ -154,31 +154,32 @@ CASES: list[tuple[dict[str, Any], str]] = [
     ),
     (
         {"times_s": {"gossip": [5.0, 6.0, 6.0], "allreduce": [10.0, 11.0, 12.0]}, "every_s": 1.0},
-        "gossip reaches test loss 0.25 1.8× sooner than allreduce "
+        "gossip reaches test loss 0.25 1.8× faster than allreduce "
         "(95% CI 1.6–2.4, 3 paired seeds; medians 6 s and 11 s; resolution 1 s).",
     ),
     (
         {"times_s": {"gossip": [1.0] * 3, "allreduce": [5.0] * 3}, "every_s": 1.0},
-        "gossip reaches test loss 0.25 5.0× sooner than allreduce "
+        "gossip reaches test loss 0.25 5.0× faster than allreduce "
         "(95% CI 2.4 or more, 3 paired seeds; medians 1 s and 5 s; resolution 1 s).",
     ),
     (
         {"times_s": {"gossip": [5.0, 6.0], "allreduce": [5.0, 6.0]}, "every_s": 1.0},
-        f"{TO} (a ratio of 1, 2 seeds; medians 5.5 s and 5.5 s; resolution 1 s); resolving it needs at least 3 seeds.",
+        f"{TO} (a ratio of 1, 2 seeds; medians 5.5 s and 5.5 s; resolution 1 s); "
+        "a significance test needs at least 3 seeds.",
     ),
     (
         {"times_s": {"gossip": [10.0] * 9 + [None], "allreduce": [20.0] * 10}},
-        "gossip reaches test loss 0.25 2.0× sooner than allreduce "
+        "gossip reaches test loss 0.25 2.0× faster than allreduce "
         "(10 seeds; medians 10 s and 20 s; gossip reached it in 9 of 10 seeds by 60 s).",
     ),
     (
         {"times_s": {"gossip": [30.0, 42.0, 45.0], "allreduce": [None] * 3}},
-        "gossip reaches test loss 0.25 at least 1.42× sooner than allreduce "
+        "gossip reaches test loss 0.25 at least 1.42× faster than allreduce "
         "(3 seeds; medians 42 s and none; allreduce reached it in 0 of 3 seeds by 60 s).",
     ),
     (
         {"times_s": {"gossip": [None] * 3, "allreduce": [30.0, 40.0, 41.0]}},
-        "gossip reaches test loss 0.25 at least 1.5× later than allreduce "
+        "gossip reaches test loss 0.25 at least 1.5× slower than allreduce "
         "(3 seeds; medians none and 40 s; gossip reached it in 0 of 3 seeds by 60 s).",
     ),
     (
@@ -191,7 +192,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
             "statuses": {"gossip": ["complete"] * 2, "allreduce": ["complete", "diverged"]},
         },
         f"{TO} (2 seeds; medians 15 s and none; allreduce reached it in 1 of 2 seeds by 60 s, and 1 diverged); "
-        "resolving it needs at least 3 seeds.",
+        "a significance test needs at least 3 seeds.",
     ),
     (
         {"times_s": {"gossip": [0.0, 1.0], "allreduce": [1.0, 2.0]}},
@@ -199,7 +200,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
     ),
     (
         {"times_s": {"gossip": [100.0, 200, 300], "allreduce": [100.3, 200.6, 301.2]}, "end_s": 400},
-        "gossip reaches test loss 0.25 1.003× sooner than allreduce "
+        "gossip reaches test loss 0.25 1.003× faster than allreduce "
         "(95% CI 1.0016–1.0048, 3 paired seeds; medians 200 s and 201 s).",
     ),
     (
@@ -219,8 +220,8 @@ CASES: list[tuple[dict[str, Any], str]] = [
     ),
     (
         {**UNTIMED, "losses": {"gossip": [0.1, 0.2, 0.3], "allreduce": [0.3, 0.2, 0.1]}},
-        "gossip vs allreduce, final test loss: unresolved (a difference of 0, 95% CI -0.497 to 0.497, 3 paired seeds; "
-        "medians 0.2 and 0.2).",
+        "gossip vs allreduce, final test loss: no significant difference (a difference of 0, "
+        "95% CI -0.497 to 0.497, 3 paired seeds; medians 0.2 and 0.2).",
     ),
     (
         {**UNTIMED, "statuses": {"gossip": ["complete"] * 3, "allreduce": ["diverged"] * 3}},
@@ -300,7 +301,7 @@ def test_an_arm_does_not_beat_one_that_ended_before_it_had_the_model(first) -> N
 
 def test_a_target_that_must_hold_may_have_been_met_in_the_last_probes() -> None:
     results = made_up({"gossip": [10.0] * 3, "allreduce": [None] * 3}, every_s=10.0, hold_probes=2)
-    assert " at least 5× sooner " in results.sentences()[0]
+    assert " at least 5× faster " in results.sentences()[0]
     assert results.compare().set_index("measure").loc["time_to_target_s", "at_least"] == 5
 
 

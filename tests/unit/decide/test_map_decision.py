@@ -48,11 +48,11 @@ def test_the_words_of_each_outcome():
     base = np.linspace(9, 11, 10)
     wobble = np.resize([1.01, 0.99], 10)
     missed = np.full(10, math.inf)
-    assert words({GOSSIP: base, LOCAL: 2 * base, SYNC: 3 * base}, 10) == [GOSSIP, "2.0× sooner"]
-    assert words({GOSSIP: base, LOCAL: 2 * base, SYNC: 3 * base, "one_worker": base}, 10)[1] == "2.0× sooner *"
+    assert words({GOSSIP: base, LOCAL: 2 * base, SYNC: 3 * base}, 10) == [GOSSIP, "2.0× faster"]
+    assert words({GOSSIP: base, LOCAL: 2 * base, SYNC: 3 * base, "one_worker": base}, 10)[1] == "2.0× faster *"
     assert words({GOSSIP: 3 * base, LOCAL: base * wobble, SYNC: base}, 10)[:2] == ["local SGD or", SYNC]
     # The median of the first five is 9.44, and 30 / 9.44 = 3.18 is a lower bound.
-    assert words({GOSSIP: missed, LOCAL: missed, SYNC: base}, 10, until_s=30) == [SYNC, ">3.1× sooner"]
+    assert words({GOSSIP: missed, LOCAL: missed, SYNC: base}, 10, until_s=30) == [SYNC, ">3.1× faster"]
     assert words(dict.fromkeys(FAMILIES, missed), 10, until_s=30) == ["target", "not reached"]
     assert words({GOSSIP: base, LOCAL: 2 * base, SYNC: 3 * base}, 2) == ["all three", "unresolved"]
 
@@ -60,7 +60,7 @@ def test_the_words_of_each_outcome():
 def test_a_family_whose_runs_ended_early_bounds_the_lead():
     """Gossip's runs end at twice the winner's time, as with `until.gradient_steps`, so it may beat local SGD."""
     seconds = {GOSSIP: np.full(5, math.inf), LOCAL: np.full(5, 100), SYNC: np.full(5, 10)}
-    assert words(seconds, 5, until_s=20) == [SYNC, ">2.0× sooner"]
+    assert words(seconds, 5, until_s=20) == [SYNC, ">2.0× faster"]
 
 
 def test_a_cell_in_which_all_miss_has_no_rivals_and_no_lead():

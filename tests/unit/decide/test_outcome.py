@@ -77,7 +77,7 @@ def test_an_unresolved_lead_of_a_synchronous_candidate_is_named():
     first, second, *_ = sentences.after_training(outcome({"ddp": TIMES[:3], "balanced": [10, 11, 12]}), None)
     assert first.startswith("Keep ddp")
     assert second.startswith(
-        "Balanced has a lower median, 11 s, but its difference from ddp is unresolved; resolving it needs at least"
+        "Balanced has a lower median, 11 s, but its difference from ddp is not significant; a significance test needs"
     )
 
 

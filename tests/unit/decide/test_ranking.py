@@ -211,8 +211,10 @@ def test_neither_variance_nor_one_miss_decides_a_place():
     once_missed = [*BASE[:-1], math.nan]
     found = scores(noisy=BASE * np.tile([0.5, 3], 6), steady=once_missed, same=BASE, never=BASE * math.nan)
     assert findings.places(order(found)) == {"same": 1, "steady": 1, "noisy": 3}
-    assert findings.format_time(found["steady"]) == "10 s (missed in 1 of 12)"
-    assert findings.headline(found).endswith("10 s. Its lead is unresolved against 2 of the 3 others that ran in full.")
+    assert findings.format_time(found["steady"]) == "10 s (not reached in 1 of 12)"
+    assert findings.headline(found).endswith(
+        "10 s. It does not differ significantly from 2 of the 3 others that ran in full."
+    )
 
 
 def test_a_benchmark_that_needs_no_communication_says_so():
@@ -287,7 +289,7 @@ def test_the_screening_is_judged_by_spearmans_correlation_and_by_eliminated_entr
     }
     correlation, pairs, eliminated = findings.screening_quality(plain_rules(screened), stored, "a")
     expected = spearmanr([*screened.values()][:5], [*final.values()][:5]).statistic
-    assert f"is {expected:.2f} among 5 finalists. The fastest entrant, swift, had place 4 of 6" in correlation
+    assert f"is {expected:.2f} among 5 finalists. The fastest algorithm, swift, had place 4 of 6" in correlation
     assert pairs.endswith("2 kept their order, 0 changed it and 0 tied in one of the stages.")
     assert eliminated.endswith("swift 0.50.")
 
