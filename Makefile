@@ -6,10 +6,10 @@
 # make test-all   runs every test, whole grids and long statistics included
 # make docs       builds the pages and the reference into site/; open site/index.html
 # make playground builds the classroom page into site/playground/; it needs npm, and `make docs` removes it again
-# make notebooks  runs the notebooks and writes their pages into docs/notebooks/, in about ten minutes
-# make gallery    writes docs/gallery.md, whose section "Method" has the cost, and then the ranking and the maps, in hours
+# make notebooks  runs the notebooks and stores their outputs in them, in about ten minutes
+# make gallery    writes docs/findings/gallery.md, whose section "Method" has the cost, and then the ranking and the maps, in hours
 # make benchmark  measures the speed; BEFORE=DIR compares it with another checkout
-# make validation compares the clock with what was measured, in minutes, and writes docs/validation.md
+# make validation compares the clock with what was measured, in minutes, and writes docs/findings/validation.md
 # Each sets up .venv first, in the versions that requirements.lock names: `make run` with what running needs, the others
 # with the tools for tests and pages besides. PYTHON chooses the interpreter.
 PYTHON ?= python3
@@ -44,7 +44,7 @@ lint: $(READY)
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/codespell
-	$(BIN)/python docs/check_words.py
+	$(BIN)/python -m tools.check_words
 	$(BIN)/lint-imports --no-logo
 	$(BIN)/mypy
 
@@ -83,23 +83,23 @@ kill: $(READY)
 	OMP_NUM_THREADS=1 $(BIN)/python tests/kill.py --times $(TIMES) --seed $(SEED)
 
 docs: $(READY)
-	$(BIN)/python docs/hooks/members.py
+	$(BIN)/python tools/manual/members.py
 	NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build --strict
 
 playground: $(RUNS)
 	$(BIN)/python -m gossim.interactive site/playground
 
 notebooks: $(READY)
-	OMP_NUM_THREADS=1 $(BIN)/python analysis/notebook_pages.py
+	OMP_NUM_THREADS=1 $(BIN)/python -m tools.run_notebooks
 
 gallery: $(READY)
-	$(BIN)/python analysis/gallery.py
+	$(BIN)/python -m tools.gallery
 	$(BIN)/gossim rank
-	cp runs/ranking/ranking.html runs/ranking/ranking.png docs/gallery/
-	$(BIN)/python -m benchmarks.maps runs/maps
-	cp runs/maps/figures/maps.png docs/gallery/map.png
-	cp runs/maps/maps.csv docs/gallery/map.csv
-	cp runs/maps/map_checks.csv docs/gallery/
+	cp runs/ranking/ranking.html runs/ranking/ranking.png docs/findings/gallery/
+	$(BIN)/python -m tools.maps runs/maps
+	cp runs/maps/figures/maps.png docs/findings/gallery/map.png
+	cp runs/maps/maps.csv docs/findings/gallery/map.csv
+	cp runs/maps/map_checks.csv docs/findings/gallery/
 
 benchmark: $(READY)
 	$(BIN)/python -m benchmarks $(if $(BEFORE),--before $(BEFORE))
@@ -110,7 +110,7 @@ validation: $(READY)
 $(RUNS): requirements.lock pyproject.toml
 	@$(PYTHON) -c '$(SUPPORTED)' 2> /dev/null || { echo "$(UNSUPPORTED)"; exit 2; }
 	@[ "$$(uname)" != Darwin ] || { [ "$$(uname -m)" = arm64 ] && [ "$$(sw_vers -productVersion | cut -d. -f1)" -ge 14 ]; } \
-		|| { echo "The locked PyTorch needs macOS 14 or newer on Apple silicon; see docs/install.md"; exit 2; }
+		|| { echo "The locked PyTorch needs macOS 14 or newer on Apple silicon; see docs/guides/install.md"; exit 2; }
 	@echo "Installing gossim in .venv, which takes a few minutes."
 	$(PYTHON) -m venv .venv
 	$(PIP) --constraint requirements.lock hatchling editables

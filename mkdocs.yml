@@ -1,17 +1,13 @@
 # make docs builds the site into site/. Nothing is fetched when it is built or read.
 site_name: gossim
 site_description: Discrete-event simulation of gossip and synchronous distributed SGD, with real gradients
-exclude_docs: |
-  hooks/
-  check_words.py
-  words_to_avoid.txt
 strict: true
 
 theme:
   name: material
   font: false
-  logo: figures/icon.svg
-  favicon: figures/icon.svg
+  logo: assets/icon.svg
+  favicon: assets/icon.svg
   palette:
     - media: "(prefers-color-scheme: light)"
       scheme: default
@@ -31,82 +27,103 @@ theme:
     - content.code.copy
     - search.suggest
     - search.highlight
-extra: {generator: false, polyfills: [javascripts/iframe-worker.js]}
-extra_css: [stylesheets/site.css]
+extra: {generator: false, polyfills: [assets/iframe-worker.js]}
+extra_css: [assets/site.css]
 
 nav:
-  - Start:
-      - Overview: index.md
-      - Installation: install.md
-      - First run: first_run.md
-      - Gallery: gallery.md
-      - Glossary: glossary.md
-      - FAQ and limits: faq.md
-  - For students:
-      - Playground and exercises: teaching.md
+  - Overview: index.md
+  - Tutorials:
+      - First run: tutorials/first_run.md
+      - The playground: tutorials/playground.md
+      - Exercises: tutorials/exercises.md
       - Notebooks:
-          - 1. Averaging by gossip: notebooks/1_averaging_by_gossip.md
-          - 2. GoSGD on two parameters: notebooks/2_gosgd_on_two_parameters.md
-          - 3. Stragglers: notebooks/3_stragglers.md
-          - 4. Consensus distance: notebooks/4_consensus_distance.md
-          - 5. Choosing an algorithm for your cluster: notebooks/5_choosing_for_a_cluster.md
-          - 6. Writing a custom algorithm: notebooks/6_your_own_algorithm.md
-          - 7. A small language model: notebooks/7_a_small_language_model.md
-      - Consensus experiments: consensus.md
-      - Graphs and weights: graphs.md
-  - For researchers:
-      - Write an algorithm:
-          - Tutorial: write_your_own_algorithm.md
-          - Examples: algorithm_examples.md
-          - Worker methods: worker_methods.md
-          - Low-level reference: low_level.md
-      - Compare fairly: comparing.md
-      - Ranking: ranking.md
-      - Algorithms: algorithms.md
-      - Train your model:
-          - A complete example: your_own_problem.md
-          - Data: custom_data.md
-          - Models, losses and metrics: custom_models.md
-          - Pretrained models: pretrained_models.md
-          - Optimizers: optimizers.md
-      - Reproduce a paper:
-          - Published results: published.md
-          - Published recipes: recipes.md
-      - Coming from another tool: coming_from.md
-  - For engineers:
-      - Your cluster: your_cluster.md
-      - Getting advice: advice.md
-      - Step times: step_times.md
-      - Links: links.md
-      - Real machines: real.md
+          - Overview: tutorials/notebooks/index.md
+          - 1. Averaging by gossip: tutorials/notebooks/1_averaging_by_gossip.md
+          - 2. GoSGD on two parameters: tutorials/notebooks/2_gosgd_on_two_parameters.md
+          - 3. Stragglers: tutorials/notebooks/3_stragglers.md
+          - 4. Consensus distance: tutorials/notebooks/4_consensus_distance.md
+          - 5. Choosing an algorithm for your cluster: tutorials/notebooks/5_choosing_for_a_cluster.md
+          - 6. Writing a custom algorithm: tutorials/notebooks/6_your_own_algorithm.md
+          - 7. A small language model: tutorials/notebooks/7_a_small_language_model.md
+      - Write an algorithm: tutorials/write_your_own_algorithm.md
+      - Algorithm examples: tutorials/algorithm_examples.md
+      - Train your model: tutorials/your_own_problem.md
+  - Guides:
+      - Installation: guides/install.md
+      - Coming from another tool: guides/coming_from.md
+      - Compare algorithms:
+          - Compare fairly: guides/comparing.md
+          - Vary and tune: guides/tuning.md
+          - Run a study for a paper: guides/sweeps.md
+          - Draw a map: guides/map.md
+          - Rank your algorithm: guides/ranking.md
+          - Plot and export: guides/figures.md
+      - Train your problem:
+          - Custom data: guides/custom_data.md
+          - Custom models: guides/custom_models.md
+          - Pretrained models: guides/pretrained_models.md
+      - Study consensus:
+          - Averaging: guides/averaging.md
+          - Use your own graph: guides/graphs.md
+          - Teach a class: guides/teaching.md
+      - Simulate your cluster:
+          - Your cluster: guides/your_cluster.md
+          - Getting advice: guides/advice.md
+          - Step times: guides/step_times.md
+          - Links: guides/links.md
+          - Real machines: guides/real.md
+      - Run long jobs:
+          - Stop and resume: guides/resuming.md
+          - More cores and machines: guides/scaling_out.md
+          - GPUs: guides/gpu.md
   - Reference:
-      - Commands: commands.md
-      - Scenario file: scenario.md
-      - Results: recorded.md
-      - Input files: input_files.md
-      - How the advice is made: advice_reference.md
-      - Stop, resume, scale out: reliability.md
-      - GPUs: gpu.md
+      - Commands: reference/commands.md
+      - Scenario file: reference/scenario.md
+      - Input files: reference/input_files.md
+      - Results: reference/results.md
+      - Algorithms: reference/algorithms.md
+      - Worker methods: reference/worker_methods.md
+      - Low-level interface: reference/low_level.md
+      - Data: reference/data.md
+      - Models: reference/models.md
+      - Optimizers: reference/optimizers.md
+      - Published recipes: reference/recipes.md
+      - Objectives, noise, faulty workers: reference/consensus.md
+      - Graphs and mixing matrices: reference/graphs.md
       - Python API:
-          - Run, load, results: api/index.md
-          - Scenario: api/scenario.md
-          - Algorithms: api/algorithms.md
-          - Times and faults: api/times.md
-          - Network and collectives: api/network.md
-          - Topologies: api/topologies.md
-          - Problems: api/problems.md
-          - Optimizers and schedules: api/optimizers.md
-          - Worker and base classes: api/worker.md
-          - Testing an algorithm: api/testing.md
-          - Custom analyses and figures: api/analysis.md
-          - Theory: api/theory.md
-      - About gossim:
-          - Validation: validation.md
-          - Evidence for the algorithms: evidence.md
-          - Performance: performance.md
-          - How it works: architecture.md
-          - Compatibility: stable.md
-          - Changes: changes.md
+          - Run, load, results: reference/api/index.md
+          - Scenario: reference/api/scenario.md
+          - Algorithms: reference/api/algorithms.md
+          - Times and faults: reference/api/times.md
+          - Network and collectives: reference/api/network.md
+          - Topologies: reference/api/topologies.md
+          - Problems: reference/api/problems.md
+          - Optimizers and schedules: reference/api/optimizers.md
+          - Worker and base classes: reference/api/worker.md
+          - Testing an algorithm: reference/api/testing.md
+          - Custom analyses and figures: reference/api/analysis.md
+          - Theory: reference/api/theory.md
+      - Glossary: reference/glossary.md
+      - FAQ and limits: reference/faq.md
+      - Size limits: reference/limits.md
+      - Compatibility: reference/compatibility.md
+      - Changes: reference/changes.md
+  - Findings:
+      - The map: findings/map.md
+      - The ranking: findings/ranking.md
+      - Gallery: findings/gallery.md
+      - Validation of the clock: findings/validation.md
+      - Evidence for the algorithms: findings/evidence.md
+      - Published results: findings/published.md
+      - Performance: findings/performance.md
+  - Internals:
+      - Statistics and controls: internals/statistics.md
+      - Hyperparameter search: internals/search.md
+      - How the advice is made: internals/advice.md
+      - Architecture: internals/architecture.md
+      - Storage: internals/storage.md
+      - Real runs: internals/real_runs.md
+      - The GPU path: internals/gpu.md
 
 validation:
   nav: {omitted_files: warn, not_found: warn, absolute_links: warn}
@@ -120,7 +137,12 @@ markdown_extensions:
   - pymdownx.arithmatex: {generic: true}
   - md_in_html
 
-hooks: [docs/hooks/repository.py, docs/hooks/members.py, docs/hooks/docstrings.py, docs/hooks/json_schema.py, docs/hooks/formulas.py]
+hooks:
+  - tools/manual/repository.py
+  - tools/manual/members.py
+  - tools/manual/docstrings.py
+  - tools/manual/json_schema.py
+  - tools/manual/formulas.py
 
 plugins:
   - search

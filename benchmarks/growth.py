@@ -1,6 +1,6 @@
 """Measure how time and memory grow with the number of workers, the dimension and p, and draw a figure of it.
 
-    python -m benchmarks.growth            runs everything (twenty minutes, 8 GB) and writes docs/figures/growth.png
+    python -m benchmarks.growth            runs everything (twenty minutes, 8 GB) and writes docs/assets/growth.png
     python -m benchmarks.growth M DIM P    makes a single run, and prints seconds and bytes
 
 Every run uses the noise problem and GoSGD push, with 20 steps per worker and probes at the beginning and the end. Each
@@ -29,7 +29,7 @@ GRIDS: dict[str, list[tuple[int, int, float]]] = {
 }
 """The runs for each quantity that grows, as (workers, dimension, p)."""
 
-FIGURE = Path(__file__).resolve().parent.parent / "docs" / "figures" / "growth.png"
+FIGURE = Path(__file__).resolve().parent.parent / "docs" / "assets" / "growth.png"
 
 FITTED = 3
 """The slope is fitted to this number of largest points, because fixed costs dominate small runs."""

@@ -86,7 +86,7 @@ def gossim_s(width: int, rounds: int) -> float:
 
 
 def print_table(widths: list[int]) -> None:
-    """Print the table of docs/performance.md."""
+    """Print the table of docs/findings/performance.md."""
     torch.set_num_threads(1)
     print("| parameters | × script |")
     for width in widths or [32, 128, 256, 1024]:

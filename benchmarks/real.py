@@ -1,4 +1,4 @@
-"""`--real` beside its simulation, a loop with DDP, and the processes of the validation: the tables of docs/real.md.
+"""Compare `--real` with its simulation, DDP and the processes of the validation, for docs/internals/real_runs.md.
 
 python -m benchmarks.real [simulation] [speed] [independent]
 """

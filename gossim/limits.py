@@ -1,6 +1,6 @@
 """The limits on the size and nesting of input.
 
-Input beyond a limit is rejected before the work that it would cause. The section "Limits" of `docs/commands.md` lists
+Input beyond a limit is rejected before the work that it would cause. `docs/reference/limits.md` lists
 these constants, and a test keeps it complete.
 """
 

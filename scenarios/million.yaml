@@ -1,7 +1,7 @@
 # Gossip among a million workers. There are no data and no loss: every step adds noise in 16 dimensions. Look at the
 # consensus distance: its final value is 13.9, the same as with a thousand workers (`--set workers=1000`), because a
 # worker receives p messages per step in both cases. This takes many minutes and gigabytes of memory; see
-# docs/gallery.md.
+# docs/findings/gallery.md.
 title: A million workers
 until: {time_s: 20}
 workers: 1000000

@@ -1,4 +1,4 @@
-"""Record the pictures of the playground for the README and the manual: `python tools/record_playground.py`.
+"""Record the pictures of the playground for the README and the manual: `python -m tools.record_playground`.
 
 It needs Chromium.
 """
@@ -15,7 +15,7 @@ from playwright.sync_api import Page, sync_playwright
 
 import gossim
 
-FIGURES = Path(__file__).parents[1] / "docs" / "figures"
+FIGURES = Path(__file__).parents[1] / "docs" / "assets"
 
 FRAMES_PER_SECOND = 6
 PACE = 12

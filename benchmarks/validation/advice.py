@@ -7,7 +7,7 @@ two minutes. It follows what an engineer would do on four machines:
 2. Pass these files to `gossim advise`.
 3. Run its first choice with `gossim run --real`, and the baseline as a plain DDP script (`ddp.py`).
 
-Nothing is fitted. The result is stored in `data/advice_measured.json`, and written to docs/validation.md.
+Nothing is fitted. The result is stored in `data/advice_measured.json`, and written to docs/findings/validation.md.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ import matplotlib.pyplot as plt
 
 from .row import TOTAL, WAITING, Row
 
-FIGURE = Path(__file__).parents[2] / "docs" / "figures" / "validation.svg"
+FIGURE = Path(__file__).parents[2] / "docs" / "assets" / "validation.svg"
 LEAST, MOST = 0.5, 2.0
 """Ratios outside this range are drawn as arrows at the edge."""
 

@@ -1,4 +1,4 @@
-"""Writes the summary in docs/validation.md, and every comparison in docs/validation.csv."""
+"""Writes the summary in docs/findings/validation.md, and every comparison in docs/findings/validation.csv."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from gossim.files.atomic import write_text
 
 from .row import TOTAL, WAITING, Row
 
-PAGE = Path(__file__).parents[2] / "docs" / "validation.md"
+PAGE = Path(__file__).parents[2] / "docs" / "findings" / "validation.md"
 REAL_PROCESSES = ("recorded processes", "processes on this machine")
 COLUMNS = ("part", "case", "quantity", "measured", "simulated", "ratio", "goal", "met")
 BEGIN, END = "<!-- table: make validation writes what follows -->\n", "<!-- end of the table -->\n"

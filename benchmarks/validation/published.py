@@ -1,4 +1,4 @@
-"""Compare the clock with timings that others published, and write the table of docs/validation.md.
+"""Compare the clock with timings that others published, and write the table of docs/findings/validation.md.
 
 Run it with `python -m benchmarks.validation.published`. It is deterministic, and takes about ten seconds.
 """

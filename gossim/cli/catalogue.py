@@ -31,7 +31,7 @@ def catalogue(topic: str, workers: int = 16) -> Table:
     if topic == "algorithms":
         table.caption = (
             "`gossim list NAME` shows how to write one in a scenario, and when to use it. For a custom class, "
-            "`package.module:Class`, see docs/write_your_own_algorithm.md"
+            "`package.module:Class`, see docs/tutorials/write_your_own_algorithm.md"
         )
     table.add_column("name", no_wrap=True)
     table.add_column("parameters", overflow="fold")

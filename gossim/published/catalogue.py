@@ -1,6 +1,6 @@
 """The published results: each source's numbers, where they were read, and the caveats.
 
-To add one, write its scenario in `scenarios/published/`, add it to `RESULTS`, and run `docs/hooks/published.py`.
+To add one, write its scenario in `scenarios/published/`, add it to `RESULTS`, and run `tools/published_page.py`.
 """
 
 from __future__ import annotations

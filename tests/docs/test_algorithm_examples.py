@@ -1,4 +1,4 @@
-"""The examples of docs/algorithm_examples.md give the parameters, messages and times of plain torch loops."""
+"""The examples of docs/tutorials/algorithm_examples.md give the parameters, messages and times of plain torch loops."""
 
 import ast
 import inspect
@@ -22,7 +22,7 @@ from support.engine import by_the_reference, gradients_of, random_stream
 from support.on_vectors import run
 from support.scenarios import only_arm, scenario
 
-PAGE = (ROOT / "docs" / "algorithm_examples.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "tutorials" / "algorithm_examples.md").read_text(encoding="utf-8")
 BLOCKS = dict(re.findall(r"```python\n# (\w+)\.py\n(.*?)```", PAGE, re.DOTALL))
 
 DIGITS = load_digits()

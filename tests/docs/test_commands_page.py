@@ -1,4 +1,4 @@
-"""The study on the page of the commands runs as it is written."""
+"""The study in the guide to sweeps runs as it is written."""
 
 from __future__ import annotations
 
@@ -13,12 +13,15 @@ from support.commands import ROOT, gossim_command
 
 @pytest.mark.slow
 def test_the_study_ends_in_the_files_that_the_page_names(tmp_path):
-    page = (ROOT / "docs" / "commands.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "guides" / "sweeps.md").read_text(encoding="utf-8")
     blocks = dict(re.findall(r"```(\w+)\n(.*?)```", page, re.DOTALL))
     (tmp_path / "study.yaml").write_text(blocks["yaml"])
     for line in blocks["sh"].splitlines():
         done = gossim_command(*shlex.split(line)[1:], cwd=tmp_path)
         assert done.returncode == 0, done.stderr
+    files = (
+        (ROOT / "docs" / "reference" / "results.md").read_text(encoding="utf-8").partition("## Sweep directories")[2]
+    )
     for folder in ("runs/study,tuned/figures", "by_bytes"):
-        assert all((tmp_path / folder / name).is_file() for name in re.findall(r"`figures/(\w+\.\w+)`", page))
+        assert all((tmp_path / folder / name).is_file() for name in re.findall(r"`figures/(\w+\.\w+)`", files))
         assert pd.read_csv(tmp_path / folder / "results.csv", index_col="arm").shape == (4, 4)

@@ -1,4 +1,4 @@
-"""Runs the examples of docs/consensus.md."""
+"""Runs the examples of the pages on averaging and on objectives."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import gossim
 from support.commands import ROOT, gossim_command
 from support.scenarios import scenario
 
-PAGE = (ROOT / "docs" / "consensus.md").read_text(encoding="utf-8")
+PAGE = "".join((ROOT / "docs" / name).read_text("utf-8") for name in ("guides/averaging.md", "reference/consensus.md"))
 BLOCKS = re.findall(r"```(\w+)\n(.*?)```", PAGE, re.DOTALL)
 
 

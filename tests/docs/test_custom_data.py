@@ -1,4 +1,4 @@
-"""The examples of docs/custom_data.md work."""
+"""The examples of the pages on data work."""
 
 import re
 import sys
@@ -10,7 +10,8 @@ import yaml
 
 from support.scenarios import scenario
 
-PAGE = (Path(__file__).parents[2] / "docs" / "custom_data.md").read_text(encoding="utf-8")
+DOCS = Path(__file__).parents[2] / "docs"
+PAGE = "".join((DOCS / name).read_text("utf-8") for name in ("guides/custom_data.md", "reference/data.md"))
 BLOCKS = dict(re.findall(r"```(\w+)\n(.*?)```", PAGE, re.DOTALL))
 
 

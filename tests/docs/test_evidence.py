@@ -1,4 +1,4 @@
-"""Every algorithm states how it was checked, and docs/evidence.md shows it."""
+"""Every algorithm states how it was checked, and docs/findings/evidence.md shows it."""
 
 import re
 import runpy
@@ -8,12 +8,12 @@ import pytest
 from support.commands import ROOT
 from support.registry import ALGORITHMS
 
-GENERATOR = runpy.run_path(str(ROOT / "docs" / "hooks" / "evidence.py"))
+GENERATOR = runpy.run_path(str(ROOT / "tools" / "evidence_page.py"))
 
 
 def test_the_evidence_table_is_current_and_complete():
     page = GENERATOR["PAGE"].read_text(encoding="utf-8")
-    assert page == GENERATOR["with_table"](page), "run: python docs/hooks/evidence.py"
+    assert page == GENERATOR["with_table"](page), "run: python -m tools.evidence_page"
     assert sorted(re.findall(r"\[`(\w+)`\]\(api/algorithms", page)) == sorted(ALGORITHMS)
 
 

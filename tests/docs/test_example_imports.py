@@ -21,8 +21,10 @@ from support.commands import ENVIRONMENT, ROOT
 from support.datasets import needs_the_text_of_the_pages
 from support.processes import ran
 
-RELEASES = ("d949594", "1284bce4", "fb5b3488", "ab76b735")
+COMMITS = {"0.1": "d949594", "0.2": "1284bce4", "0.3": "fb5b3488", "0.4": "ab76b735"}
+RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")
+EXAMPLES += tuple(f"docs/{folder}/*.md" for folder in ("tutorials", "guides", "reference", "findings", "internals"))
 
 IMPORT = re.compile(r"\bfrom (gossim[\w.]*) import (\([^)]*\)|[\w, ]+)|(?<![\w`] )\bimport (gossim[\w.]*\w)")
 DOTTED_NAME = re.compile(r"(?<![\w./-])gossim(?:\.[A-Za-z_]\w*)+")
@@ -68,11 +70,11 @@ def stored_references(release: str) -> list[str]:
 
 
 def public_names() -> set[str]:
-    """Return the modules that docs/stable.md lists, and the qualified names of their public members.
+    """Return the modules that docs/reference/compatibility.md lists, and the qualified names of their public members.
 
     test_project.py checks that the names in a row are the module's `__all__`. A row without names stands for all of it.
     """
-    page = (ROOT / "docs" / "stable.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "reference" / "compatibility.md").read_text(encoding="utf-8")
     public = set()
     for module, row in re.findall(r"^\| `(gossim[\w.]*)` \| (.*) \|$", page, re.MULTILINE):
         names = re.findall(r"`(\w+)`", row) or importlib.import_module(module).__all__
@@ -139,10 +141,10 @@ def extract(release: str, directory: Path) -> Path:
     """Write the examples of a release into `directory`, without its package. Skips the test without Git history."""
     if shutil.which("git") is None:
         pytest.skip(f"needs git to extract the examples of {release}")
-    command = ["git", "archive", "--format=zip", release, "README.md", "analysis", "docs", "scenarios"]
+    command = ["git", "archive", "--format=zip", COMMITS[release], "README.md", "analysis", "docs", "scenarios"]
     archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
-        pytest.skip(f"needs commit {release} in the Git history")
+        pytest.skip(f"needs commit {COMMITS[release]} in the Git history")
     with zipfile.ZipFile(io.BytesIO(archive.stdout)) as files:
         files.extractall(directory)
     return directory
@@ -181,9 +183,9 @@ def test_a_released_notebook_runs(release: str, number: int, tmp_path: Path) -> 
 @pytest.mark.parametrize(
     ("release", "command"),
     [
-        *((release, "diloco_family.py") for release in RELEASES[:3]),  # ab76b735 has the scripts of fb5b3488
+        *((release, "diloco_family.py") for release in RELEASES[:3]),  # 0.4 has the scripts of 0.3
         *((release, "synchronous_or_not.py --only equal") for release in RELEASES[:3]),
-        ("d949594", "experiments.py consensus_noise"),
+        ("0.1", "experiments.py consensus_noise"),
     ],
 )
 def test_a_released_script_runs(release: str, command: str, tmp_path: Path) -> None:
@@ -193,7 +195,7 @@ def test_a_released_script_runs(release: str, command: str, tmp_path: Path) -> N
 @pytest.mark.slow
 def test_the_released_gallery_script_runs(tmp_path: Path) -> None:
     """The script has no options, so its list of scenarios is reduced to a short one."""
-    entries = extract("1284bce4", tmp_path) / "analysis" / "gallery.toml"
+    entries = extract("0.2", tmp_path) / "analysis" / "gallery.toml"
     entry = tomllib.loads(entries.read_text(encoding="utf-8"))["consensus_noise"]
     lines = [f"{key} = {json.dumps(value)}" for key, value in entry.items()]
     entries.write_text("\n".join(["[consensus_noise]", *lines]), encoding="utf-8")

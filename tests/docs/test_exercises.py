@@ -1,4 +1,4 @@
-"""Runs the commands of the exercises in docs/teaching.md, and checks the answers against them and against NumPy."""
+"""Runs the commands of docs/tutorials/exercises.md, and checks the answers against them and against NumPy."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ import gossim
 from support.averaging import ring
 from support.commands import ROOT, gossim_command
 
-PAGE = (ROOT / "docs" / "teaching.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "tutorials" / "exercises.md").read_text(encoding="utf-8")
 
 
 def exercise(title: str, folder: Path) -> tuple[list[gossim.Results], str]:
     """Return the results of the commands of an exercise, and its answers in one line."""
     (folder / "course.yaml").write_text(PAGE.split("```yaml\n")[1].split("```")[0], encoding="utf-8")
-    found = re.search(rf"### {title}\n.*?```sh\n(.*?)```(.*?)</details>", PAGE, re.DOTALL)
+    found = re.search(rf"## {title}\n.*?```sh\n(.*?)```(.*?)</details>", PAGE, re.DOTALL)
     assert found
     results = []
     for number, line in enumerate(found[1].replace("\\\n", " ").splitlines()):

@@ -11,17 +11,24 @@ import pytest
 import gossim
 from support.commands import ROOT, gossim_command
 
-WRITTEN = tomllib.loads((ROOT / "analysis" / "gallery.toml").read_text(encoding="utf-8"))
+WRITTEN = tomllib.loads((ROOT / "tools" / "gallery.toml").read_text(encoding="utf-8"))
 ENTRIES = WRITTEN["lessons"] | WRITTEN["results"]
 
 
 def test_the_gallery_has_every_scenario_once() -> None:
-    page = (ROOT / "docs" / "gallery.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "findings" / "gallery.md").read_text(encoding="utf-8")
     scenarios = sorted(path.stem for path in (ROOT / "scenarios").glob("*.yaml"))
     assert sorted([*ENTRIES, *WRITTEN["recipes"]]) == scenarios
     assert re.findall(r"^### (.*)", page, re.MULTILINE) == list(ENTRIES)
     assert all(f"| `{name}` |" in page for name in WRITTEN["recipes"])
-    assert not [name for name in WRITTEN["recipes"] if (ROOT / "docs" / "gallery" / f"{name}.png").exists()]
+    assert not [
+        name for name in WRITTEN["recipes"] if (ROOT / "docs" / "findings" / "gallery" / f"{name}.png").exists()
+    ]
+
+
+def test_the_readme_of_the_scenarios_names_each_once() -> None:
+    named = re.findall(r"\]\((\w+)\.yaml\)", (ROOT / "scenarios" / "README.md").read_text(encoding="utf-8"))
+    assert sorted(named) == sorted(path.stem for path in (ROOT / "scenarios").glob("*.yaml"))
 
 
 @pytest.mark.slow

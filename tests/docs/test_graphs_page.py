@@ -14,7 +14,7 @@ from support.commands import ROOT, gossim_command
 
 @pytest.mark.slow
 def test_the_examples_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    page = (ROOT / "docs" / "graphs.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "guides" / "graphs.md").read_text(encoding="utf-8")
     blocks = dict(re.findall(r"```(\w+)\n(.*?)```", page, re.DOTALL))
     (tmp_path / "pairs.yaml").write_text(blocks["yaml"])
     assert gossim_command(*shlex.split(blocks["sh"])[1:], cwd=tmp_path).returncode == 0

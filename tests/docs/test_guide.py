@@ -23,8 +23,8 @@ from support.processes import ran
 from support.scenarios import needs_yield_from, only_arm, world_of
 
 PAGES = {
-    name: (ROOT / "docs" / f"{name}.md").read_text(encoding="utf-8")
-    for name in ("write_your_own_algorithm", "worker_methods", "low_level")
+    Path(name).stem: (ROOT / "docs" / name).read_text(encoding="utf-8")
+    for name in ("tutorials/write_your_own_algorithm.md", "reference/worker_methods.md", "reference/low_level.md")
 }
 GUIDE = "\n".join(PAGES.values())
 TABLE_CALLS = "\n".join(re.findall(r"^\| (`.+?) \|", GUIDE, re.MULTILINE))
@@ -89,9 +89,8 @@ def test_the_pages_for_newcomers_use_no_rows() -> None:
     low_level = set(re.findall(r"^\| `w\.(\w+)", PAGES["low_level"], re.MULTILINE))
     low_level -= set(re.findall(r"`w\.(\w+)", PAGES["worker_methods"]))
     assert {"gradient", "compute", "combine", "draft", "row"} <= low_level
-    for page in ("write_your_own_algorithm", "algorithm_examples", "notebooks/6_your_own_algorithm"):
-        text = (ROOT / "docs" / f"{page}.md").read_text(encoding="utf-8")
-        assert low_level & set(re.findall(r"\bw\.(\w+)", text)) == set(), page
+    for path in [*ROOT.glob("docs/tutorials/*.md"), *ROOT.glob("analysis/*.ipynb")]:
+        assert low_level & set(re.findall(r"\bw\.(\w+)", path.read_text(encoding="utf-8"))) == set(), path
 
 
 def test_every_method_in_the_guide_exists() -> None:
@@ -127,7 +126,7 @@ def attributes_used_by_built_in_algorithms(*owners: str) -> set[str]:
 def test_the_tables_list_every_call_that_built_in_algorithms_use() -> None:
     on_worker = attributes_used_by_built_in_algorithms("w", "self.w", "other", "node")
     assert len(on_worker) > 40
-    pages = GUIDE + (ROOT / "docs" / "worker_methods.md").read_text(encoding="utf-8")
+    pages = GUIDE + (ROOT / "docs" / "reference" / "worker_methods.md").read_text(encoding="utf-8")
     assert on_worker - set(re.findall(r"\bw\.(\w+)", pages)) == set()
     assert attributes_used_by_built_in_algorithms("group") <= set(re.findall(r"`group\.(\w+)", pages))
 

@@ -1,9 +1,10 @@
-"""The notebooks in analysis/ are stored without outputs, match their pages, and run from top to bottom."""
+"""The notebooks in analysis/ are stored with their figures, and give these outputs when they run."""
 
 from __future__ import annotations
 
 import os
 import re
+import runpy
 import subprocess
 import sys
 from pathlib import Path
@@ -18,15 +19,15 @@ from support.datasets import needs_the_text_of_the_pages
 from support.processes import ran
 
 NOTEBOOKS = sorted((ROOT / "analysis").glob("*.ipynb"))
-PAGE = (ROOT / "docs" / "teaching.md").read_text(encoding="utf-8")
-PAGES = ROOT / "docs" / "notebooks"
-SCRIPT = ROOT / "analysis" / "notebook_pages.py"
+README = (ROOT / "analysis" / "README.md").read_text(encoding="utf-8")
+SCRIPT = ROOT / "tools" / "run_notebooks.py"
+page = runpy.run_path(str(ROOT / "tools" / "manual" / "notebooks.py"))["page"]
 
 each_notebook = pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
 
 
 def executed(path: Path, scratch: Path) -> subprocess.CompletedProcess[str]:
-    """Run a notebook and write its page into `scratch`, in a process that ignores the user's settings."""
+    """Run a notebook and write it into `scratch`, in a process that ignores the user's settings."""
     environment = {
         **{name: value for name, value in os.environ.items() if not name.startswith(("JUPYTER", "PYTEST"))},
         "PYTHONPATH": str(ROOT),
@@ -53,7 +54,7 @@ def written(path: Path, *sources: str) -> Path:
 
 
 @each_notebook
-def test_a_notebook_is_stored_without_outputs(path: Path) -> None:
+def test_a_notebook_is_stored_as_run_from_top_to_bottom(path: Path) -> None:
     """It must be valid, use the kernel `python3`, and have readable cell ids."""
     notebook = nbformat.read(path, as_version=4)
     nbformat.validate(notebook)
@@ -61,25 +62,24 @@ def test_a_notebook_is_stored_without_outputs(path: Path) -> None:
     assert notebook.metadata.kernelspec.name == "python3"
     for cell in notebook.cells:
         assert re.fullmatch(r"[a-z][a-z0-9-]*", cell.id)
-        if cell.cell_type == "code":
-            assert cell.outputs == []
-            assert cell.execution_count is None
+    code = [cell for cell in notebook.cells if cell.cell_type == "code"]
+    assert [cell.execution_count for cell in code] == list(range(1, len(code) + 1)), "run `make notebooks`"
+    assert not [output for cell in code for output in cell.outputs if output.get("name") == "stderr"]
+    assert f"]({path.name})" in README
 
 
 @each_notebook
 def test_the_page_of_a_notebook_holds_its_cells_in_order_and_its_figures(path: Path) -> None:
-    """This fails if a notebook was changed without regenerating its page."""
-    page, place = (PAGES / f"{path.stem}.md").read_text(encoding="utf-8"), 0
+    text, figures = page(path)
     title, *cells = nbformat.read(path, as_version=4).cells
-    assert page.startswith(title.source.partition("\n")[0] + "\n\n*Notebook `analysis/")
-    assert title.source.partition("\n")[2].strip() in page
+    assert title.source.partition("\n")[2].strip() in text
+    place = 0
     for cell in [cell for cell in cells if cell.cell_type != "code" or "shown" in cell.metadata.get("tags", [])]:
-        shown = re.sub(r"\n{3,}", "\n\n", cell.source.strip()).replace("](../docs/", "](../")
-        assert shown in page[place:], cell.id
-        place = page.index(shown, place) + len(shown)
-    figures = re.findall(rf"!\[[\w ]+\]\(({path.stem}/[\w-]+\.png)\)", page)
-    assert sorted(figures) == sorted(file.relative_to(PAGES).as_posix() for file in (PAGES / path.stem).iterdir())
-    assert f"(notebooks/{path.stem}.md)" in PAGE
+        shown = re.sub(r"\n{3,}", "\n\n", cell.source.strip())
+        assert shown in text[place:], cell.id
+        place = text.index(shown, place) + len(shown)
+    assert len(figures) >= 2
+    assert re.findall(r"!\[[\w ]+\]\((\S+\.png)\)", text) == list(figures)
 
 
 def test_the_deprecated_data_loader_of_a_released_notebook_still_works():
@@ -97,7 +97,7 @@ FLOAT32 = {"7_a_small_language_model"}
 @pytest.mark.sample("5_choosing_for_a_cluster")
 @pytest.mark.system
 @each_notebook
-def test_a_notebook_runs_and_prints_what_its_page_shows(path: Path, tmp_path: Path) -> None:
+def test_a_notebook_runs_and_prints_what_it_stores(path: Path, tmp_path: Path) -> None:
     before, source = files(), path.read_bytes()
     done = executed(path, tmp_path)
     assert done.returncode == 0, re.sub(r"\x1b\[[\d;]*m", "", done.stderr)
@@ -105,7 +105,7 @@ def test_a_notebook_runs_and_prints_what_its_page_shows(path: Path, tmp_path: Pa
     assert path.read_bytes() == source
     if path.stem.startswith("7_"):
         needs_the_text_of_the_pages()
-    printed, shown = (re.split(NUMBER, (folder / f"{path.stem}.md").read_text("utf-8")) for folder in (tmp_path, PAGES))
+    printed, shown = (re.split(NUMBER, page(notebook)[0]) for notebook in (tmp_path / path.name, path))
     assert printed[::2] == shown[::2]
     close = 0.03 if path.stem in FLOAT32 else 0
     assert [*map(float, printed[1::2])] == pytest.approx([*map(float, shown[1::2])], rel=close, abs=0)

@@ -1,4 +1,4 @@
-"""Follows docs/your_own_problem.md step by step in an empty directory."""
+"""Follows docs/tutorials/your_own_problem.md step by step in an empty directory."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import gossim
 from support.commands import ENVIRONMENT, ROOT
 from support.processes import ran
 
-PAGE = (ROOT / "docs" / "your_own_problem.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "tutorials" / "your_own_problem.md").read_text(encoding="utf-8")
 BLOCKS = re.findall(r"```(\w+)\n(.*?)```", PAGE, re.DOTALL)
 
 # A reader's commands, each a process that imports torch.

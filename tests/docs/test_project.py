@@ -146,7 +146,7 @@ PUBLIC = (
 def test_every_public_name_is_documented(module: str) -> None:
     names = importlib.import_module(module).__all__
     assert list(names) == sorted(names, key=lambda name: (not name.isupper(), not name[0].isupper(), name))
-    page = text("docs/stable.md")
+    page = text("docs/reference/compatibility.md")
     assert re.findall(r"^\| `(gossim[\w.]*)` \|", page, re.MULTILINE) == list(PUBLIC)
     (row,) = re.findall(rf"^\| `{module}` \| (.*) \|$", page, re.MULTILINE)
     for name in names:
@@ -160,7 +160,7 @@ def test_every_public_name_is_documented(module: str) -> None:
 
 
 def test_the_layers_in_the_docs_are_those_of_the_contract() -> None:
-    page = text("docs/architecture.md")
+    page = text("docs/internals/architecture.md")
     written = re.findall(r"^    (?:→ )?([\w, ]+)$", page.partition("## Layers")[2].partition("## ")[0], re.MULTILINE)
     assert [set(line.split(", ")) for line in written] == LAYERS[::-1]
     rows = re.findall(r"^\| `(\w+)(?:/|\.py)` \|", page.partition("## Packages")[2], re.MULTILINE)
@@ -169,7 +169,7 @@ def test_the_layers_in_the_docs_are_those_of_the_contract() -> None:
 
 
 def test_the_files_that_answer_common_questions_have_what_is_said_to_be_there() -> None:
-    rows = re.findall(r"^\| (Where .+\?) \| `(.+)` \| (.+) \|$", text("docs/architecture.md"), re.MULTILINE)
+    rows = re.findall(r"^\| (Where .+\?) \| `(.+)` \| (.+) \|$", text("docs/internals/architecture.md"), re.MULTILINE)
     assert len(rows) == 11
     for question, file, there in rows:
         files = [file, *re.findall(r"`(gossim/[\w/]+\.py)`", there)]

@@ -48,9 +48,9 @@ def straggler(tmp_path_factory: pytest.TempPathFactory) -> tuple[gossim.Results,
 
 
 def test_the_sections_that_are_shown_are_valid(tmp_path: Path) -> None:
-    stragglers, network, pairs, faults, collective = blocks(page("scenario"), "yaml")
-    mine, recorded, trace = blocks(page("your_cluster") + page("step_times"), "yaml")
-    window, over_time = blocks(page("links"), "yaml")
+    stragglers, network, pairs, faults, collective = blocks(page("reference/scenario"), "yaml")
+    mine, recorded, trace = blocks(page("guides/your_cluster") + page("guides/step_times"), "yaml")
+    window, over_time = blocks(page("guides/links"), "yaml")
     limited = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(window))
     assert present(limited.arms["allreduce"].network).tcp_window_bytes == 4 * 2**20
     two_level = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(pairs))
@@ -92,7 +92,7 @@ def test_the_sections_that_are_shown_are_valid(tmp_path: Path) -> None:
 
 
 def test_the_schedules_that_are_shown_are_schedules() -> None:
-    shown = re.findall(r"`({name: (?:cosine|step|warmup), .*?})`", page("scenario").replace("\n", " "))
+    shown = re.findall(r"`({name: (?:cosine|step|warmup), .*?})`", page("reference/scenario").replace("\n", " "))
     assert len(shown) == 3
     base = load(ROOT / "scenarios" / "straggler.yaml")
     for written in shown:
@@ -105,7 +105,7 @@ def test_the_straggler_scenario_says_what_the_gallery_says(straggler: tuple[goss
     results, _, _ = straggler
     summary = results.summary()
     to_target = summary["time_to_target_s"]
-    stated = dict(re.findall(r"^\| `(\w+)` \| [^|]+ \| (\d+) s \|", page("gallery"), re.MULTILINE))
+    stated = dict(re.findall(r"^\| `(\w+)` \| [^|]+ \| (\d+) s \|", page("findings/gallery"), re.MULTILINE))
     for arm, median_s in results.standings()["median"].items():
         assert float(stated[arm]) == pytest.approx(median_s, rel=0.1)
     assert (summary["time_to_target_s_se"] < 0.1 * to_target).all()
@@ -124,12 +124,13 @@ def test_the_straggler_scenario_ends_with_a_table_and_figures(straggler: tuple[g
     results, printed, out = straggler
     for arm in results.scenario.arms:
         assert f" {arm} " in printed
-        assert f"`{arm}`" in page("first_run")
+        assert f"`{arm}`" in page("tutorials/first_run")
     shown, found = (
-        re.findall(r"gosgd_push +(\d.*)", text)[0].replace(",", "").split() for text in (page("first_run"), printed)
+        re.findall(r"gosgd_push +(\d.*)", text)[0].replace(",", "").split()
+        for text in (page("tutorials/first_run"), printed)
     )
     assert [*map(float, shown)] == pytest.approx([*map(float, found)], rel=0.1)
-    for sample in blocks(page("first_run"), "text"):
+    for sample in blocks(page("tutorials/first_run"), "text"):
         assert without_numbers(sample) in without_numbers(printed)
     for name in USUAL_FIGURES - {"worker_distances"}:
         picture = matplotlib.image.imread(out / "figures" / f"{name}.png")
@@ -144,7 +145,7 @@ def without_numbers(text):
 
 @pytest.mark.system
 def test_the_python_examples_run(tmp_path):
-    (tmp_path / "example.py").write_text("".join(blocks(page("commands"), "python")))
+    (tmp_path / "example.py").write_text("".join(blocks(page("reference/commands"), "python")))
     done = ran([sys.executable, "example.py"], tmp_path, {**ENVIRONMENT, "PYTHONPATH": str(ROOT)})
     assert done.returncode == 0, done.stderr
     assert "gosgd_push (factor=20)" in done.stdout
@@ -169,23 +170,23 @@ def test_the_algorithm_of_the_readme_is_compared_with_the_controls(tmp_path):
 
 
 def test_the_readme_asks_for_the_advice_that_its_page_shows():
-    assert "gossim " + " ".join(command_of_the_readme("advise")).partition(" --out")[0] in page("advice")
+    assert "gossim " + " ".join(command_of_the_readme("advise")).partition(" --out")[0] in page("guides/advice")
 
 
 @pytest.mark.parametrize("table", sorted(ALL_TABLES))
 def test_every_column_is_explained(table: str) -> None:
     for column in ALL_TABLES[table]:
-        assert f"`{column.name}`" in page("recorded")
+        assert f"`{column.name}`" in page("reference/results")
         assert column.meaning
 
 
 def test_the_page_of_the_commands_begins_with_a_link_for_each() -> None:
-    table = page("commands").partition("\n## ")[0]
+    table = page("reference/commands").partition("\n## ")[0]
     assert re.findall(r"\| \[`(\w+)[^`]*`\]\(", table) == list(options_by_command())
 
 
 def test_the_sweep_that_is_shown_is_one() -> None:
-    (grid,) = re.findall(r"`sweep: ({.*?})`", page("commands"))
+    (grid,) = re.findall(r"`sweep: ({.*?})`", page("guides/sweeps"))
     data = {**load(ROOT / "scenarios" / "straggler.yaml").written(), "sweep": read_yaml(grid)}
     data["compute"] = {**data["compute"], "stragglers": []}
     assert len(sweep_of(data).points) == 4

@@ -1,4 +1,4 @@
-"""The recipes of docs/recipes.md are valid scenarios with the authors' learning rates."""
+"""The recipes of docs/reference/recipes.md are valid scenarios with the authors' learning rates."""
 
 import math
 import re
@@ -11,7 +11,7 @@ import gossim
 from support.commands import ROOT, gossim_command
 from support.files import read_yaml
 
-PAGE = (ROOT / "docs" / "recipes.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "reference" / "recipes.md").read_text(encoding="utf-8")
 CLUSTER, *RECIPES = map(read_yaml, re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL))
 TITLES = re.findall(r"^\| \[([^`\]]+)\]\(#", PAGE, re.MULTILINE)
 

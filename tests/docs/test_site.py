@@ -40,12 +40,12 @@ from support.registry import (
 from support.shown import listed_parameters
 
 REGISTRIES: dict[str, list[Mapping[str, Any]]] = {
-    "api/algorithms.html": [ALGORITHMS, COMPRESSIONS],
-    "api/times.html": [DISTRIBUTIONS, STRAGGLERS, FAULTS],
-    "api/network.html": [LOSSES, SHARING, COLLECTIVES],
-    "api/topologies.html": [TOPOLOGIES, MIXING],
-    "api/problems.html": [MODELS, DATA, PARTITIONS],
-    "api/optimizers.html": [OPTIMIZERS, SCHEDULES],
+    "reference/api/algorithms.html": [ALGORITHMS, COMPRESSIONS],
+    "reference/api/times.html": [DISTRIBUTIONS, STRAGGLERS, FAULTS],
+    "reference/api/network.html": [LOSSES, SHARING, COLLECTIVES],
+    "reference/api/topologies.html": [TOPOLOGIES, MIXING],
+    "reference/api/problems.html": [MODELS, DATA, PARTITIONS],
+    "reference/api/optimizers.html": [OPTIMIZERS, SCHEDULES],
 }
 
 
@@ -179,15 +179,17 @@ def test_every_public_name_is_explained(pages: dict[str, Page]) -> None:
         thing = getattr(gossim, name)
         assert {f"gossim.{name}", f"{thing.__module__}.{name}"} & explained, name
     for name in theory.__all__:
-        assert f"{getattr(theory, name).__module__}.{name}" in pages["api/theory.html"].ids, name
+        assert f"{getattr(theory, name).__module__}.{name}" in pages["reference/api/theory.html"].ids, name
 
 
 @pytest.mark.system
 def test_every_verb_of_the_guide_is_in_the_reference(pages: dict[str, Page]) -> None:
-    guide = "".join((ROOT / "docs" / name).read_text("utf-8") for name in ("worker_methods.md", "low_level.md"))
+    guide = "".join(
+        (ROOT / "docs" / name).read_text("utf-8") for name in ("reference/worker_methods.md", "reference/low_level.md")
+    )
     rows = re.findall(r"^\| (.+?) \|", guide, re.MULTILINE)
     verbs = {verb for row in rows for verb in re.findall(r"w\.(\w+)\(", row)}
-    explained = {place.rpartition(".")[2] for place in pages["api/worker.html"].ids}
+    explained = {place.rpartition(".")[2] for place in pages["reference/api/worker.html"].ids}
     assert len(verbs) > 20
     assert verbs <= explained
 
@@ -195,7 +197,7 @@ def test_every_verb_of_the_guide_is_in_the_reference(pages: dict[str, Page]) -> 
 @pytest.mark.system
 def test_mathematics_in_docstrings_is_not_taken_for_markdown(site: Path) -> None:
     """Asterisks and underscores in an equation must not become italics."""
-    for path in (site / "api").glob("*.html"):
+    for path in (site / "reference" / "api").glob("*.html"):
         assert not re.findall(r"<em>.{0,40}", path.read_text(encoding="utf-8")), path.name
 
 
@@ -226,19 +228,19 @@ def test_no_page_scrolls_sideways_and_nothing_is_cut(site: Path, pages: dict[str
 
 def test_every_page_is_in_the_navigation() -> None:
     navigation = (ROOT / "mkdocs.yml").read_text(encoding="utf-8").partition("nav:")[2]
-    for path in (ROOT / "docs").glob("*.md"):
-        assert f": {path.name}\n" in navigation
-    for path in (ROOT / "docs" / "notebooks").glob("*.md"):
-        assert f": notebooks/{path.name}\n" in navigation
+    for path in (ROOT / "docs").rglob("*.md"):
+        assert f": {path.relative_to(ROOT / 'docs').as_posix()}\n" in navigation
+    for path in (ROOT / "analysis").glob("*.ipynb"):
+        assert f": tutorials/notebooks/{path.stem}.md\n" in navigation
 
 
 def test_the_reference_lists_its_names_without_a_build():
-    with_lists = runpy.run_path(str(ROOT / "docs" / "hooks" / "members.py"))["with_lists"]
-    for path in (ROOT / "docs" / "api").glob("*.md"):
+    with_lists = runpy.run_path(str(ROOT / "tools" / "manual" / "members.py"))["with_lists"]
+    for path in (ROOT / "docs" / "reference" / "api").glob("*.md"):
         assert with_lists(path.read_text("utf-8")) == path.read_text("utf-8"), "`make docs` writes the lists"
 
 
 def test_every_link_leads_to_a_file_without_a_build():
-    for path in [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")]:
+    for path in [*ROOT.glob("*.md"), *ROOT.glob("*/README.md"), *(ROOT / "docs").rglob("*.md")]:
         for link in re.findall(r"\]\(([\w./-]+\.\w+)(?:#[^)]*)?\)", path.read_text("utf-8")):
             assert (path.parent / link).is_file(), (path, link)

@@ -17,7 +17,9 @@ CLASSIFIER = {"model": {"name": "logistic"}, "batch_size": 4}
 
 
 def test_the_example_of_the_reference_runs(folder):
-    (code,) = re.findall(r"```python\n(.*?)```", (ROOT / "docs/api/analysis.md").read_text("utf-8"), re.DOTALL)
+    (code,) = re.findall(
+        r"```python\n(.*?)```", (ROOT / "docs/reference/api/analysis.md").read_text("utf-8"), re.DOTALL
+    )
     exec(code.replace('gossim.run("straggler"', 'gossim.run(gossim.load("straggler").override(short)'), {
         "short": {"repeats": 1, "until.time_s": 2}
     })  # fmt: skip

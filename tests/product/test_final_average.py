@@ -109,7 +109,7 @@ def test_a_run_records_a_charge_that_depends_on_files(tmp_path):
     assert "have changed since" in gossim.Results.open(out, imports=True).sentences()[-1]
 
 
-@pytest.mark.parametrize("stored", ["d949594/whole", "1284bce4/finished"])
+@pytest.mark.parametrize("stored", ["0.1/whole", "0.2/finished"])
 def test_runs_of_the_releases_get_the_column(stored, tmp_path):
     results = gossim.Results.open(shutil.copytree(Path(__file__).parents[1] / "data" / stored, tmp_path / "run"))
     push = per_seed(results).query("arm == 'push'").dropna(subset="time_to_target_s")

@@ -1,6 +1,6 @@
 """Every built-in algorithm on ordinary clusters: whether it trains, and what gossim says beforehand.
 
-python tests/support/matrix.py   # writes the table in docs/algorithms.md
+python tests/support/matrix.py   # writes the table in docs/reference/algorithms.md
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ import yaml
 import gossim
 from gossim.algorithms import ALGORITHMS
 
-PAGE = Path(__file__).parents[2] / "docs" / "algorithms.md"
+PAGE = Path(__file__).parents[2] / "docs" / "reference" / "algorithms.md"
 BEGIN = "<!-- written by tests/support/matrix.py -->"
 END = "<!-- end of the table -->"
 

@@ -26,7 +26,7 @@ class Gloo(Collective):
 
     With buckets, torch runs `threads` operations concurrently (two per device, see `ProcessGroupGloo.cpp`). An
     operation that starts while k others are running gets 1/(k+1) of the bandwidth.
-    Source: gloo's `allreduce.cc` (commit 70dc360). docs/validation.md compares the formula with real processes.
+    Source: gloo's `allreduce.cc` (commit 70dc360). docs/findings/validation.md compares this with real processes.
     """
 
     name: Literal["gloo"] = "gloo"

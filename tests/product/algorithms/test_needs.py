@@ -73,7 +73,7 @@ def test_needs_are_listed_for_every_algorithm() -> None:
 
 
 def test_the_family_table_lists_every_algorithm():
-    page = (ROOT / "docs" / "algorithms.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "reference" / "algorithms.md").read_text(encoding="utf-8")
     rows = [
         line.split("|")[1:-1]
         for line in page.split("## The families")[1].split("## ")[0].splitlines()

@@ -293,7 +293,7 @@ def test_python_reads_the_same_and_spells_hints_as_keywords(folder):
 
 
 def test_the_documented_dry_run_prints_what_the_page_shows(folder):
-    page = (ROOT / "docs" / "your_cluster.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "guides" / "your_cluster.md").read_text(encoding="utf-8")
     Path("train.log").write_text(logs.megatron([9000, *[800, 810, 830] * 33], interval=1))
     Path("ping.txt").write_text(logs.ping(0.4))
     Path("iperf.txt").write_text(logs.iperf("9.41 Gbits/sec"))

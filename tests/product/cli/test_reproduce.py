@@ -10,7 +10,7 @@ import gossim
 from support.commands import ROOT, gossim_command
 
 NAMES = sorted(path.stem for path in (ROOT / "scenarios" / "published").glob("*.yaml"))
-PAGE = (ROOT / "docs" / "published.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "findings" / "published.md").read_text(encoding="utf-8")
 
 
 def rows_of(text: str) -> list[list[str]]:

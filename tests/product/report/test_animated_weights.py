@@ -65,7 +65,7 @@ def test_messages_without_latency_wait_in_the_mailbox():
     assert arm["messages"]["there"] == arm["messages"]["sent"]
 
 
-@pytest.mark.parametrize("release", ["d949594", "1284bce4", "fb5b3488"])
+@pytest.mark.parametrize("release", ["0.1", "0.2", "0.3"])
 @pytest.mark.slow
 def test_runs_of_earlier_releases_are_replayed(release):
     runs = [gossim.Results.open(path.parent) for path in (ROOT / "tests" / "data" / release).glob("*/timeline.parquet")]

@@ -15,8 +15,6 @@ from support.failing_disk import before_changes, shrink_commands
 from support.rankings import keep_benchmarks
 from support.stored import in_later_version, runs_in
 
-COMMITS = {"0.2": "1284bce4", "0.3": "fb5b3488", "0.4": "ab76b735"}
-
 SHORT = "--small --set until.gradient_steps=48 --set repeats=2 --set target.test_loss=2.27 --jobs 1 --out ranking"
 RANKINGS = {"0.2": SHORT, "0.3": SHORT, "0.4": f"--set workers=8 {SHORT} --set target.hold_probes=1"}
 MAPS = {
@@ -27,7 +25,7 @@ MAPS = {
 
 @pytest.fixture
 def stored(release, folder, pretend):
-    with in_later_version(ROOT / "tests" / "data" / COMMITS[release], folder, pretend):
+    with in_later_version(ROOT / "tests" / "data" / release, folder, pretend):
         yield folder
 
 

@@ -20,7 +20,7 @@ from support.runs import merge, tune
 from support.scenarios import another_key
 from support.sweeps import Watched, curves_of_points
 
-DATA = ROOT / "tests" / "data" / "d949594"
+DATA = ROOT / "tests" / "data" / "0.1"
 RATES = {"optimizer.learning_rate": [0.1, 0.2]}
 VERSIONS = json.loads((DATA / "whole" / "manifest.json").read_text())["versions"]
 

@@ -121,7 +121,7 @@ def test_a_run_without_values_says_why() -> None:
         gossim.run(averaging(probe={"every_s": 1, "values": False})).values()
     with pytest.raises(InputError, match="a timing-only run has no values"):
         gossim.run(averaging(), gradients=False).values()
-    earlier = Results.open(ROOT / "tests" / "data" / "fb5b3488" / "averaging")
+    earlier = Results.open(ROOT / "tests" / "data" / "0.3" / "averaging")
     assert earlier.logs.empty
     with pytest.raises(InputError, match=r"probe\.values: true"):
         earlier.values(next(iter(earlier.scenario.arms)), earlier.scenario.seed)

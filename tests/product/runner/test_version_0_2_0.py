@@ -21,7 +21,7 @@ from support.stored import (
 )
 from support.sweeps import Watched
 
-DATA = ROOT / "tests" / "data" / "1284bce4"
+DATA = ROOT / "tests" / "data" / "0.2"
 RUNS = runs_in(DATA)
 
 ADVISE = (

@@ -22,7 +22,7 @@ from support.stored import (
     succeed,
 )
 
-DATA = ROOT / "tests" / "data" / "fb5b3488"
+DATA = ROOT / "tests" / "data" / "0.3"
 RUNS = runs_in(DATA)
 
 ADVISE = (

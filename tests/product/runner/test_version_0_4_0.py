@@ -15,7 +15,7 @@ from support.interrupted import NEVER, Stopped
 from support.registry import ALL_TABLES
 from support.stored import assert_read_completely, in_later_version, modification_times, runs_in
 
-DATA = ROOT / "tests" / "data" / "ab76b735"
+DATA = ROOT / "tests" / "data" / "0.4"
 RUNS = runs_in(DATA)
 
 ROUNDING = {"rtol": 1e-9, "atol": 1e-12}

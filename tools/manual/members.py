@@ -1,0 +1,83 @@
+"""Expand markers in the reference pages from the registries, so that every registered class is documented.
+
+`<!-- each of gossim.algorithms.ALGORITHMS -->`: every entry of a registry, under the names that scenarios use.
+`<!-- each file of gossim.theory -->`: the modules of a package, with their members.
+`<!-- one: gossim.settings.Until as until -->`: a single section of a scenario.
+`<!-- whole: gossim.Results as {…} -->`: an object with its members, and options of mkdocstrings.
+
+Each entry shows its docstring and its parameters, with constraints and defaults as in `gossim list`. For readers of the
+repository, each marker is followed by a list of links to the code. Run this file to regenerate these lists.
+"""
+
+import inspect
+import re
+from collections.abc import Callable
+from pathlib import Path
+from pkgutil import iter_modules, resolve_name
+from types import ModuleType
+from typing import Any
+
+from pydantic import BaseModel
+
+from gossim.schema.describe import parameters
+
+ROOT = Path(__file__).resolve().parents[2]
+PLACE = re.compile(r"^<!-- (each of|each file of|one:|whole:) (.+?)(?: as (.+))? -->(?:\n- .*)*$", re.MULTILINE)
+
+
+def entry(name: str, path: str, level: int, options: str = "") -> str:
+    """Return the block that mkdocstrings replaces with the docstring."""
+    return f'''::: {path}
+    options: {{heading: "{name}", toc_label: "{name}", heading_level: {level}{options}}}
+'''
+
+
+def member(name: str, thing: type | Callable, level: int) -> str:
+    lines = parameters(thing) if isinstance(thing, type) and issubclass(thing, BaseModel) else []
+    rendered = entry(name, f"{thing.__module__}.{thing.__qualname__}", level, ", members: false")
+    return rendered + "".join(f"\n- `{line}`" for line in lines) + "\n"
+
+
+def files(package: ModuleType, level: int) -> str:
+    names = [module.name for module in iter_modules(package.__path__)]
+    return "\n".join(entry(name.replace("_", " "), f"{package.__name__}.{name}", level) for name in names)
+
+
+def on_page_markdown(markdown: str, **_: object) -> str:
+    def expanded(place: re.Match) -> str:
+        kind, path, name = place.groups()
+        level = 3 if "\n## " in markdown[: place.start()] else 2
+        if kind == "whole:":
+            return f"::: {path}\n    options: {name or {}}\n"
+        if kind == "each of":
+            return "\n".join(member(each, thing, level) for each, thing in resolve_name(path).items())
+        return files(resolve_name(path), level) if kind == "each file of" else member(name, resolve_name(path), level)
+
+    return PLACE.sub(expanded, markdown)
+
+
+def link(name: str, thing: Any) -> str:
+    """Return a list item with the first sentence of the docstring and a link to the source file."""
+    file = Path(inspect.getfile(inspect.unwrap(thing))).resolve().relative_to(ROOT).as_posix()
+    sentence = re.split(r"(?<=\.)(?<!al\.)\s|\n\n", inspect.getdoc(thing) or "")[0]
+    return f"\n- [`{name}`](../../../{file}): {' '.join(sentence.split())}"
+
+
+def with_lists(markdown: str) -> str:
+    """Return a page with the current list after each marker."""
+
+    def listed(place: re.Match) -> str:
+        kind, path, name = place.groups()
+        things = resolve_name(path)
+        if kind == "each file of":
+            things = {module.name: resolve_name(f"{path}.{module.name}") for module in iter_modules(things.__path__)}
+        elif kind != "each of":
+            things = {name if kind == "one:" else path: things}
+        return place[0].partition("\n")[0] + "".join(link(*each) for each in things.items())
+
+    return PLACE.sub(listed, markdown)
+
+
+if __name__ == "__main__":
+    for page in (ROOT / "docs" / "reference" / "api").glob("*.md"):
+        page.write_text(with_lists(page.read_text(encoding="utf-8")), encoding="utf-8")
