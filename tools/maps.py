@@ -73,7 +73,8 @@ CHECKS = (
     Check(NONE, HIGH_LATENCY, "IID", ("25% jitter", "mnist5k to 90%", "64 workers")),
     Check(NONE, LOW_BANDWIDTH, "two shards", ("mnist5k to 90%",)),
     Check(PERSISTENT, FAST, "two shards", ("mnist5k to 90%",)),
-    Check(RANDOM, FAST, "IID", ("25% jitter",)),
+    Check(RANDOM, FAST, "IID", ("25% jitter", "64 workers")),
+    Check(RANDOM, HIGH_LATENCY, "IID", ("mnist5k to 90%",)),
 )
 
 
@@ -97,8 +98,7 @@ def run_map(scenario: Scenario, out: Path, jobs: int) -> None:
             place = pd.DataFrame({"stragglers": panel, "communication": link, "data": list(PARTITIONS)})
             tables.append(place.join(table.drop(columns=list(grid.columns))))
         rows = [column[partition] for partition in PARTITIONS for column in columns]
-        label = "communication time / compute time" if panel == NONE else ""
-        panels.append(Panel(panel, label, "", links, list(PARTITIONS), rows))
+        panels.append(Panel(panel, "communication / compute time", "", links, list(PARTITIONS), rows))
     figure = draw_panels(panels, "Speedup over tuned synchronous SGD, with 8 workers and 5% jitter", len(panels))
     write_figures({"maps": figure}, out / "figures", home=out / "figures")
     write_csv(out / "maps.csv", pd.concat(tables))

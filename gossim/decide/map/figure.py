@@ -95,15 +95,14 @@ def draw_panels(panels: Sequence[Panel], title: str, per_row: int = PANELS_PER_R
             tick_points = 72 * (figure.get_figwidth() - 2) / sum(widths)
             _draw_panel(figure.add_subplot(layout[row, column]), panel, column == 0, tick_points)
         figure.suptitle(as_text(title))
-        return finish_figure(figure, _legend([row for panel in panels for row in panel.rows if row is not None]))
+        return finish_figure(figure, _legend([row for panel in panels for row in panel.rows]))
 
 
 def _draw_panel(axes: Axes, panel: Panel, is_first: bool, tick_points: float) -> None:
     """Draw a panel, whose labels wrap at `tick_points`. Only the first of a row names its vertical axis."""
     for number, row in enumerate(panel.rows):
         y, x = divmod(number, len(panel.x_ticks))
-        if row is not None:
-            _draw_cell(axes, x, y, row)
+        _draw_cell(axes, x, y, row)
 
     def wrapped(ticks: Sequence[str], width: float) -> list[str]:
         return [wrap_text(shorten_text(as_text(tick)), width, points(16.5)) for tick in ticks]

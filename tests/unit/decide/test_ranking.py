@@ -82,7 +82,7 @@ def test_the_full_size_has_the_task_of_the_published_map():
     scenarios, _ = benchmark_scenarios(benchmarks_file(), "full", {})
     assert list(scenarios) == ["even", "low_bandwidth"]
     ranked = alone(scenarios["even"])
-    mapped = gossim.load(ROOT / "benchmarks" / "maps.yaml")
+    mapped = gossim.load(ROOT / "tools" / "maps.yaml")
     for section in ("workers", "problem", "compute", "network", "probe", "target"):
         assert getattr(ranked, section) == getattr(mapped, section)
 
