@@ -9,12 +9,16 @@ from .problems.scoring.metrics import COLUMN
 
 
 class Column(NamedTuple):
-    """A column of a table. `dtype` is its pandas type; Parquet stores missing values as null."""
+    """A column of a table. `dtype` is its pandas type; Parquet stores missing values as null.
+
+    A column of `probes` or `workers` that `needs_parameters` is empty in a timing-only simulation.
+    """
 
     name: str
     dtype: str
     unit: str
     meaning: str
+    needs_parameters: bool = False
 
 
 _ARM = Column("arm", "str", "", "name of the arm")
@@ -44,8 +48,9 @@ PROBES = (
         "float64",
         "parameters",
         "mean Euclidean norm of x_m - mean(x); both means exclude workers that are down",
+        needs_parameters=True,
     ),
-    Column("consensus_max", "float64", "parameters", "largest Euclidean norm of x_m - mean(x)"),
+    Column("consensus_max", "float64", "parameters", "largest Euclidean norm of x_m - mean(x)", needs_parameters=True),
     Column(
         "alpha_sum",
         "float64",
@@ -60,20 +65,29 @@ PROBES = (
         "nats",
         "loss of mean(x), or of a server's parameters, on the training set: the mean cross-entropy; for regression, "
         "the mean squared error in the target's unit squared; or the loss that the problem defines",
+        needs_parameters=True,
     ),
-    Column("test_loss", "float64", "nats", "like train_loss, on the test set"),
+    Column("test_loss", "float64", "nats", "like train_loss, on the test set", needs_parameters=True),
     Column(
         "test_accuracy",
         "float64",
         "",
         "fraction of the test set that mean(x) classifies correctly; empty if not measured",
+        needs_parameters=True,
     ),
-    Column("consensus_variance", "float64", "parameters squared", "mean squared Euclidean norm of x_m - mean(x)"),
+    Column(
+        "consensus_variance",
+        "float64",
+        "parameters squared",
+        "mean squared Euclidean norm of x_m - mean(x)",
+        needs_parameters=True,
+    ),
     Column(
         "mean_error",
         "float64",
         "parameters squared",
         "mean squared Euclidean norm of x_m minus the true mean of the initial values; empty except for `average`",
+        needs_parameters=True,
     ),
 )
 
@@ -89,6 +103,7 @@ WORKERS = (
         "float64",
         "parameters",
         "Euclidean norm of x_m - mean(x); empty while the worker is down or recovering",
+        needs_parameters=True,
     ),
     Column("busy_s", "float64", "s", "time spent computing gradients so far"),
     Column("waiting_s", "float64", "s", "all other time so far, including downtime: busy_s + waiting_s = time_s"),
@@ -306,6 +321,8 @@ def columns_of(name: str, present: Iterable[str]) -> tuple[Column, ...]:
     )
     return (*columns, *(Column(label, "float64", "", "an additional loss or metric") for label in metrics))
 
+
+NEEDS_PARAMETERS = frozenset(column.name for column in (*PROBES, *WORKERS) if column.needs_parameters)
 
 FIRST_COLUMNS = {
     "probes": (

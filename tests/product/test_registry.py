@@ -11,7 +11,6 @@ from support.shown import TOPICS, listed_columns
 
 def test_every_algorithm_gets_the_common_tests() -> None:
     assert set(algorithms.ALGORITHMS) == set(ALGORITHMS)
-    assert set(algorithms.WEIGHTED) == {name for name, algorithm in ALGORITHMS.items() if algorithm.weighted}
 
 
 def test_the_tables_say_which_algorithms_read_values() -> None:

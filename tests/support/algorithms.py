@@ -153,7 +153,7 @@ def on_a_ring(name: str) -> dict[str, Any]:
     return {"name": "ring", "mixing": "lazy" if name == "d2" else "metropolis_hastings"}
 
 
-WEIGHTED = ["gosgd_push", "gosgd_pull", "sgp", "osgp", "hierarchical"]
+WEIGHTED = [name for name in ALGORITHMS if REGISTRY[name].weighted]
 
 
 def reliable_enough(name: str, cluster: dict[str, Any]) -> dict[str, Any]:

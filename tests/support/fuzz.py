@@ -253,22 +253,9 @@ def _check_ledgers(arm: Any, seed: int, window: int) -> None:
     assert full == alone, "the clock alone is another clock"
 
 
-NEEDS_PARAMETERS = [
-    "consensus_distance",
-    "consensus_max",
-    "consensus_variance",
-    "mean_error",
-    "distance",
-    "train_loss",
-    "test_loss",
-    "test_accuracy",
-]
-"""Columns that a timing-only simulation leaves empty."""
-
-
 def _check_tables(described: Any) -> str:
     import gossim
-    from gossim.columns import TABLES
+    from gossim.columns import NEEDS_PARAMETERS, TABLES
 
     def run(**options: Any) -> Any:
         try:

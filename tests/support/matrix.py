@@ -1,12 +1,13 @@
 """Every built-in algorithm on ordinary clusters: whether it trains, and what gossim says beforehand.
 
-python tests/support/matrix.py   # writes the table in docs/reference/algorithms.md
+python tests/support/matrix.py [NAME…]   # writes these rows, or all, of the table in docs/reference/algorithms.md
 """
 
 from __future__ import annotations
 
 import logging
 import re
+import sys
 import textwrap
 from functools import cache
 from pathlib import Path
@@ -138,6 +139,11 @@ def cells_of_page():
 if __name__ == "__main__":
     logging.getLogger("gossim").setLevel(logging.ERROR)
     lines = [f"| algorithm | {' | '.join(SHOWN)} |", "|---" * (len(SHOWN) + 1) + "|"]
-    lines += [f"| `{name}` | {' | '.join(cell(name, condition) for condition in SHOWN)} |" for name in NAMES]
     before, _, rest = PAGE.read_text(encoding="utf-8").partition(BEGIN)
-    PAGE.write_text("\n".join([before + BEGIN, "", *lines, "", END + rest.partition(END)[2]]), encoding="utf-8")
+    table, _, after = rest.partition(END)
+    rows = {line.split("`")[1]: line for line in table.splitlines() if line.startswith("| `")}
+    for name in sys.argv[1:] or NAMES:
+        rows[name] = f"| `{name}` | {' | '.join(cell(name, condition) for condition in SHOWN)} |"
+        print(rows[name], flush=True)
+    lines += [rows[name] for name in NAMES]
+    PAGE.write_text("\n".join([before + BEGIN, "", *lines, "", END + after]), encoding="utf-8")

@@ -6,7 +6,7 @@ from typing import Any
 
 import pandas as pd
 
-from ...columns import LATER
+from ...columns import LATER, NEEDS_PARAMETERS
 from ...errors import InputError
 from ...sim.state.probe_stats import ProbeStats
 from ...sim.world import World
@@ -15,10 +15,6 @@ from ...tables.run_data import RunData
 
 RecordedRun = dict[str, Any]
 """The tables that the timing plane fills, by name. `probes` and `workers` contain only the last probe."""
-
-NUMERIC = {"consensus_distance", "consensus_max", "distance", "train_loss", "test_loss", "test_accuracy"}
-NUMERIC |= {"consensus_variance", "mean_error"}
-"""The columns that depend on parameter values, which a replay does not compute."""
 
 UNFINISHED = {"diverged": "diverged", "failed": "failed", "interrupted": "was interrupted"}
 
@@ -73,5 +69,5 @@ def require_repeated(results: RunData, name: str, seed: int, tables: RecordedRun
 
 def _differing_columns(replayed: pd.DataFrame, stored: pd.DataFrame) -> list[str]:
     expected = stored.reset_index(drop=True)
-    known = [column for column in replayed.columns if column not in {"arm", "seed", *NUMERIC}]
+    known = [column for column in replayed.columns if column not in {"arm", "seed", *NEEDS_PARAMETERS}]
     return [column for column in known if not replayed[column].equals(expected[column])]

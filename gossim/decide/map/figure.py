@@ -40,7 +40,7 @@ class Panel(NamedTuple):
         y_label: The name of the key that changes from bottom to top, if there is one.
         x_ticks: The values from left to right.
         y_ticks: The values from bottom to top.
-        rows: The rows of the table, from left to right and then upwards. None leaves a cell empty.
+        rows: The rows of the table, from left to right and then upwards.
     """
 
     title: str

@@ -17,6 +17,7 @@ from support.commands import gossim_command
 from support.engine import bytes_of_a_message
 from support.problems import PROBLEMS
 from support.processes import imported_by
+from support.registry import TABLES
 from support.scenarios import BASE, DIGITS, scenario, world_of
 
 NETWORK = {"latency_s": 0.01, "bandwidth_bytes_per_s": 1e5, "sharing": "none", "message_bytes": 40}
@@ -27,7 +28,7 @@ def test_timing_only_matches_the_times_weights_and_bytes_of_a_full_run(name: str
     """In the tables; what they are made of is compared for each algorithm in tests/properties/test_executors.py."""
     algorithm = ALGORITHMS[name]
     full = gossim.run(scenario(algorithm=algorithm, problem=PROBLEMS["quadratic"]))
-    learned = ["consensus_distance", "consensus_max", "consensus_variance", "train_loss", "test_loss", "test_accuracy"]
+    learned = [column.name for column in TABLES["probes"] if column.needs_parameters]
     without_gradients = gossim.run(scenario(algorithm=algorithm, problem=PROBLEMS["quadratic"]), gradients=False)
     without_problem = gossim.run(scenario(algorithm=algorithm, problem="none", optimizer=None, network=NETWORK))
     for name, alone in {"--no-gradients": without_gradients, "problem: none": without_problem}.items():
