@@ -16,6 +16,7 @@ from ..schema.violations import broken_at, rule_error
 RESERVED = frozenset(
     {
         *(column.name for column in PROBES),
+        *("cost", "energy_kwh", "goodput"),
         *("steps_per_s", "idle_share", "seeds", "finished", "diverged", "reached", "status", "chosen", "name"),
         *("time_to_target_s", "cost_to_target", "energy_to_target_kwh", "bytes_to_target", "hold_probes"),
         *("time_to_model_s", "cost_to_model", "energy_to_model_kwh", "bytes_to_model", "median_time_to_model_s"),

@@ -120,7 +120,7 @@ def test_the_own_model_has_a_winner_only_if_the_seeds_resolve_it(advise):
     assert "the baseline" in advice.lead()[-3]
     few = advise(write_log(20, 1), **options, seeds=3, out="few")
     assert (few.winner, few.choice) == (None, "ddp")
-    assert "unresolved; a significance test needs at least --seeds" in str(few)
+    assert "not significant; a significance test needs at least --seeds" in str(few)
 
 
 @pytest.mark.slow

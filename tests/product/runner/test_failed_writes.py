@@ -252,7 +252,7 @@ def test_a_ranking_does_not_mix_packages(home, pretend):
     assert done.returncode == 2
     assert "version of numpy was" in done.stderr
     assert differences(contents(command.out), command.expected) == []
-    entrants = done.stderr.partition("these entrants: ")[2].split()
+    entrants = done.stderr.partition("these algorithms: ")[2].split()
     assert {*entrants} == {path.stem for path in command.out.glob("even/*")}
     assert gossim_command("rank", *entrants, *command.arguments[2:], "--force", cwd=home).returncode == 0
     assert command.run().returncode == 0

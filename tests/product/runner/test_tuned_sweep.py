@@ -237,7 +237,7 @@ def test_plot_writes_the_same_tables_afterwards(study, tmp_path):
     for name in names:
         assert (tmp_path / "command" / name).read_bytes() == (tmp_path / "python" / name).read_bytes()
     latex = (tmp_path / "command" / "results.tex").read_text()
-    assert "slow & missed 4/4 & missed 4/4" in latex
+    assert "slow & not reached 4/4 & not reached 4/4" in latex
     assert r"sync \& co & $" in latex
     assert r"gossip & learning rate & 0.3" in (tmp_path / "command" / "hyperparameters.tex").read_text()
 

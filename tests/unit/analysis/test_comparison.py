@@ -140,7 +140,7 @@ def test_times_are_compared_as_ratios() -> None:
     ]
 
 
-TO = "gossip vs allreduce, time to test loss 0.25: unresolved"
+TO = "gossip vs allreduce, time to test loss 0.25: no significant difference"
 UNTIMED = {"times_s": {"gossip": [None] * 3, "allreduce": [None] * 3}, "target": False}
 
 CASES: list[tuple[dict[str, Any], str]] = [

@@ -54,7 +54,7 @@ def test_the_words_of_each_outcome():
     # The median of the first five is 9.44, and 30 / 9.44 = 3.18 is a lower bound.
     assert words({GOSSIP: missed, LOCAL: missed, SYNC: base}, 10, until_s=30) == [SYNC, ">3.1× faster"]
     assert words(dict.fromkeys(FAMILIES, missed), 10, until_s=30) == ["target", "not reached"]
-    assert words({GOSSIP: base, LOCAL: 2 * base, SYNC: 3 * base}, 2) == ["all three", "unresolved"]
+    assert words({GOSSIP: base, LOCAL: 2 * base, SYNC: 3 * base}, 2) == ["all three", "not significant"]
 
 
 def test_a_family_whose_runs_ended_early_bounds_the_lead():

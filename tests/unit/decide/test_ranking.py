@@ -289,7 +289,7 @@ def test_the_screening_is_judged_by_spearmans_correlation_and_by_eliminated_entr
     }
     correlation, pairs, eliminated = findings.screening_quality(plain_rules(screened), stored, "a")
     expected = spearmanr([*screened.values()][:5], [*final.values()][:5]).statistic
-    assert f"is {expected:.2f} among 5 finalists. The fastest algorithm, swift, had place 4 of 6" in correlation
+    assert f"is {expected:.2f} among 5 selected algorithms. The fastest, swift, had place 4 of 6" in correlation
     assert pairs.endswith("2 kept their order, 0 changed it and 0 tied in one of the stages.")
     assert eliminated.endswith("swift 0.50.")
 

@@ -34,8 +34,8 @@ def test_the_mean_and_its_standard_error(values, text):
 
 def test_an_arm_that_misses_the_target_is_bold_if_it_is_not_shown_to_be_worse():
     values = np.array([1.0, np.nan, np.nan])
-    assert _to_target(Outcome(values, 0, True), 1).latex == r"\textbf{missed 2/3}"
-    assert _to_target(Outcome(values, 0, False), 1).latex == "missed 2/3"
+    assert _to_target(Outcome(values, 0, True), 1).latex == r"\textbf{not reached 2/3}"
+    assert _to_target(Outcome(values, 0, False), 1).latex == "not reached 2/3"
 
 
 def test_greek_letters_become_commands():
