@@ -42,7 +42,8 @@ def in_lab(scenario, most_events=np.inf, **request):
 def test_gossim_run_repeats_a_run_with_clicks(lesson: str, arm: str) -> None:
     values = {"latency": "0.2", "loss": "0.1"}
     known = {control.key for control in LESSONS[lesson].controls(arm)}
-    result = asked(lesson, arm=arm, seed=3, values={key: values[key] for key in known & set(values)}, clicks=CLICKS)
+    clicks = [{"kind": "slow", "workers": [1], "from_s": 0.5, "until_s": 2}] if lesson == "pair" else CLICKS
+    result = asked(lesson, arm=arm, seed=3, values={key: values[key] for key in known & set(values)}, clicks=clicks)
     assert "error" not in result, result["error"]
     assert_same_as_run(result)
 
@@ -199,9 +200,10 @@ def test_every_option_of_every_control_runs(lesson: str, arm: str) -> None:
     short = {
         control.key: control.options[0].value for control in LESSONS[lesson].controls(arm) if control.key == "duration"
     }
+    shortest_s = 3 if lesson == "pair" else 10  # that lesson begins with a single message
     for control in LESSONS[lesson].controls(arm):
         for option in control.options:
-            assert traced(lesson, arm=arm, values={**short, control.key: option.value})["end_s"] >= 10
+            assert traced(lesson, arm=arm, values={**short, control.key: option.value})["end_s"] >= shortest_s
 
 
 @pytest.mark.slow
