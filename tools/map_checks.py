@@ -38,7 +38,7 @@ CHANGES: dict[str, dict[str, Any]] = {
     },
     "64 workers": {
         "workers": 64,
-        "until.gradient_steps": 30000,
+        "until.gradient_steps": 50000,
         "probe.every_s": 0.5,
         "probe.running_average.half_life_s": 1,
     },

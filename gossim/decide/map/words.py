@@ -15,7 +15,7 @@ from .grid import SLOWDOWN, STRAGGLERS
 KINDS = {"persistent": "the same workers are always slow", "random": "random gradients are slow"}
 
 NO_GAIN = "* not shown to beat both no communication and one worker"
-WITHOUT_SLOW_NOTE = f"† fastest {LEFT_OUT}"
+WITHOUT_SLOW_NOTE = "† leaves out the slow workers"
 
 
 def value_words(key: str, value: Any) -> str:
