@@ -19,7 +19,7 @@ from .outcome import Outcome
 
 
 class Page(NamedTuple):
-    """The parts of an `Answer` that its page shows, under the same names."""
+    """The parts of an `Answer` that its page shows."""
 
     results: Results
     outcome: Outcome

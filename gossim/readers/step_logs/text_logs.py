@@ -80,7 +80,7 @@ class MatchedTable(Table):
         lines: All lines of the text.
         preset: The preset that was used, or None.
         skipped: The number of non-empty lines that do not match.
-        time: The column that must be the time, because the pattern has no other method; otherwise None.
+        time: The column that must be the time, because the pattern has no other candidate; otherwise None.
         evaluations: The numbers of the lines that report an evaluation, whether they match or not.
 
     Raises:
