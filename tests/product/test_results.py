@@ -74,7 +74,7 @@ def test_the_tables_have_the_columns_promised_to_users() -> None:
     probes = "arm seed time_s gradient_steps bytes_sent bytes_carried messages_sent consensus_distance"
     probes += " consensus_max alpha_sum alpha_in_flight alpha_lost train_loss test_loss test_accuracy"
     probes += " consensus_variance mean_error"
-    assert set(probes.split()) <= {column.name for column in TABLES["probes"]}
+    assert [column.name for column in TABLES["probes"] if column.name in probes.split()] == probes.split()
     workers = "arm seed time_s worker steps alpha distance busy_s waiting_s"
     assert [column.name for column in TABLES["workers"]] == workers.split()
 
