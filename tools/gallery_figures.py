@@ -17,9 +17,7 @@ from gossim.analysis import per_seed
 from gossim.plots import arm_colours, style
 
 WIDTH_INCHES = 9.0
-
-TEXT_INCHES = 7.0
-"""The width to which `style` scales the text. On a page of 800 pixels, it is then as large as the page's text."""
+"""On a page of 800 pixels, the text of a figure of this width is as large as the page's text."""
 
 MEASURES = {
     "test_loss": ("test loss", "{:.2f}"),
@@ -80,7 +78,7 @@ def _log_scale(axes: Axes) -> None:
 
 
 def times(axes: Axes, results: gossim.Results, arms: Sequence[str]) -> None:
-    """Draw each arm's median time to the model. If the median seed misses the target, the bar spans the run."""
+    """Draw each arm's median time to the model. If the median seed does not reach the target, the bar spans the run."""
     seeds = per_seed(results).set_index("arm")
     medians = results.standings()["median"][list(arms)]
     ends_s = seeds.groupby(level="arm")["time_s"].max()
@@ -128,7 +126,7 @@ def panel_row(results: gossim.Results, panels: Sequence[Mapping[str, Any]], arms
     with_bars = [panel["arms"] for panel in chosen if panel["kind"] != "curves"]
     has_curves = len(with_bars) < len(chosen)
     bars_inches = 0.9 + 0.3 * max(map(len, with_bars), default=0)
-    with style(TEXT_INCHES):
+    with style(WIDTH_INCHES):
         figure = Figure(figsize=(WIDTH_INCHES, max(bars_inches, 3.8) if has_curves else bars_inches))
         row = figure.subplots(1, len(chosen), squeeze=False)[0]
         for axes, panel in zip(row, chosen, strict=True):

@@ -1,4 +1,4 @@
-"""Convert the records of a simulation into table rows. `gossim.tables.columns` describes the columns."""
+"""Convert the records of a simulation into table rows. `gossim.columns` describes the columns."""
 
 from __future__ import annotations
 

@@ -33,8 +33,7 @@ class RunData:
 
     The tables are `probes`, `workers`, `timeline`, `exchanges`, `activities`, `gaps`, `layers`, `own_models`,
     `class_counts`, `times`, `pairwise`, `modes`, `parameters` and `logs`, as in the run directory.
-    `gossim.tables.columns` gives the type, unit and meaning of each column. Tables that the scenario does not enable
-    are empty.
+    docs/reference/results.md describes their columns. Tables that the scenario does not enable are empty.
     """
 
     scenario: Scenario

@@ -19,7 +19,7 @@ from support.files import read_yaml
 from support.present import present
 from support.problems import FETCHED
 from support.processes import ran
-from support.registry import ALL_TABLES, USUAL_FIGURES
+from support.registry import ALL_TABLES, STRAGGLERS, USUAL_FIGURES
 from support.sweeps import sweep_of
 
 LARGE = ("gosgd_experiment", "gosgd_experiment_fashion", "gosgd_experiment_cifar10", "language_model", "diloco_family")
@@ -71,14 +71,10 @@ def test_the_sections_that_are_shown_are_valid(tmp_path: Path) -> None:
     with_record = load(ROOT / "scenarios" / "straggler.yaml").override(replayed)
     time_s: Any = with_record.arms["sgd"].compute.time_s
     assert time_s.of_worker(0).wraps
-    assert len(read_yaml(stragglers)["stragglers"]) == 6
     with_all = load(ROOT / "scenarios" / "straggler.yaml").override(
         {"compute": {"time_s": 0.1, **read_yaml(stragglers)}}
     )
-    assert [type(rule).__name__ for rule in with_all.arms["allreduce"].compute.stragglers] == [
-        "Persistent", "Temporary",
- "RandomSlowdown", "Bursty", "Heterogeneous", "PerWorker",
-    ]  # fmt: skip
+    assert sorted(rule.name for rule in with_all.arms["allreduce"].compute.stragglers) == sorted(STRAGGLERS)
     assert set(read_yaml(trace)) == {"trace", "compute", "network"}
     outages = tmp_path / "outages.csv"
     outages.write_text("worker,down_s,up_s\n1,5,6\n")

@@ -43,6 +43,13 @@ def assert_read_completely(run: Path) -> None:
     assert list(results.summary().index) == list(results.scenario.arms)
 
 
+def blank_later_columns(fresh: Results, resumed: Results, stored: Path) -> None:
+    """Blank in `fresh` the columns of `probes` that a stored run lacks, in the rows where `resumed` has no value."""
+    recorded = pd.read_parquet(stored / "probes.parquet").columns
+    for column in resumed.probes.columns.difference(recorded):
+        fresh.probes[column] = fresh.probes[column].mask(resumed.probes[column].isna())
+
+
 def modification_times(directory: str) -> dict[Path, int]:
     """Return the modification time of every table in a directory tree. Running a task again would change them."""
     times = {path: path.stat().st_mtime_ns for path in Path(directory).rglob("*.parquet")}

@@ -32,6 +32,7 @@ def exchanges() -> int:
     return count
 
 
+# For each algorithm: further parameters, and a function of all its parameters that returns the bytes of K steps.
 SENT: dict[str, tuple[dict[str, Any], Callable[[dict[str, Any]], float]]] = {
     "sgd": ({}, lambda p: 0),
     "allreduce": ({}, lambda p: K * COLLECTIVE),

@@ -13,6 +13,7 @@ from support.interrupted import NEVER, Stopped
 from support.registry import ALL_TABLES
 from support.stored import (
     assert_read_completely,
+    blank_later_columns,
     delete_final_run,
     in_later_version,
     modification_times,
@@ -70,7 +71,7 @@ def test_an_unfinished_run_keeps_its_finished_task_and_equals_an_uninterrupted_r
     uninterrupted = gossim.run("unfinished.yaml")
     is_stored = resumed.probes["consensus_variance"].isna()  # that version did not record it
     assert is_stored.tolist() == (resumed.probes["arm"] == "allreduce").tolist()
-    uninterrupted.probes.loc[is_stored, "consensus_variance"] = float("nan")
+    blank_later_columns(uninterrupted, resumed, DATA / "unfinished")
     assert (resumed.values("push") == uninterrupted.values("push")).all()
     assert (resumed.values("local") == uninterrupted.values("local")).all()
     for table in ALL_TABLES.keys() - {"parameters"}:  # the stored rows may come from another type of processor

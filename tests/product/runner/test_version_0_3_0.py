@@ -15,6 +15,7 @@ from support.interrupted import NEVER, Stopped
 from support.registry import ALL_TABLES
 from support.stored import (
     assert_read_completely,
+    blank_later_columns,
     delete_final_run,
     in_later_version,
     modification_times,
@@ -82,6 +83,7 @@ def test_an_unfinished_run_keeps_its_finished_task_and_equals_an_uninterrupted_r
     (restarted,) = [entry for entry in resumed.manifest["runs"] if entry["arm"] == "push"]
     assert restarted["warnings"][0].startswith("restarted from the beginning")  # `gosgd_push` emits other operations
     uninterrupted = gossim.run("unfinished.yaml", out="uninterrupted")
+    blank_later_columns(uninterrupted, resumed, DATA / "unfinished")
     assert (resumed.values("push") == uninterrupted.values("push")).all()
     assert (resumed.values("local") == uninterrupted.values("local")).all()
     for table in ALL_TABLES.keys() - {"parameters"}:  # the stored rows may come from another type of processor

@@ -13,7 +13,7 @@ from gossim import Results
 from support.commands import ROOT
 from support.interrupted import NEVER, Stopped
 from support.registry import ALL_TABLES
-from support.stored import assert_read_completely, in_later_version, modification_times, runs_in
+from support.stored import assert_read_completely, blank_later_columns, in_later_version, modification_times, runs_in
 
 DATA = ROOT / "tests" / "data" / "0.4"
 RUNS = runs_in(DATA)
@@ -87,6 +87,7 @@ def test_an_unfinished_run_resumes_from_its_checkpoint_and_equals_an_uninterrupt
     ((_, gradient_steps, _),) = progress.resumed_after
     assert 20 < gradient_steps < 40  # of 60
     uninterrupted = gossim.run("unfinished.yaml", out="uninterrupted")
+    blank_later_columns(uninterrupted, resumed, DATA / "unfinished")
     assert len(resumed.logs) == 12
     for table in ALL_TABLES.keys() - {"parameters"}:  # its bytes are compared as values
         pd.testing.assert_frame_equal(getattr(resumed, table), getattr(uninterrupted, table), **ROUNDING)
