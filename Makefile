@@ -66,8 +66,9 @@ test-system: $(READY)
 	$(PYTEST) -m 'system and not slow'
 
 test-all: $(READY)
-	@echo "This takes hours of processor time. It needs Chromium, Debian's dataset-fashion-mnist, CIFAR-10, wandb,"
-	@echo "python3.11 to python3.14 and a GPU; the tests of what is missing are skipped, and named at the end."
+	@echo "This takes hours of processor time. It needs Chromium, pdflatex, Debian's dataset-fashion-mnist, CIFAR-10,"
+	@echo "transformers, peft, wandb, Panel, tvopt, python3.11 to python3.14 and a GPU."
+	@echo "The tests of what is missing are skipped, and named at the end."
 	@echo "It downloads several versions of torch, gigabytes each."
 	$(PYTEST) -m ''
 
