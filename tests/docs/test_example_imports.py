@@ -21,7 +21,7 @@ from support.commands import ENVIRONMENT, ROOT
 from support.datasets import needs_the_text_of_the_pages
 from support.processes import ran
 
-COMMITS = {"0.1": "d949594", "0.2": "1284bce4", "0.3": "fb5b3488", "0.4": "ab76b735"}
+COMMITS = {"0.1": "d949594", "0.2": "1284bce4", "0.3": "fb5b3488", "0.4": "ab76b735", "0.5": "86cb90ae"}
 RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")
 EXAMPLES += tuple(f"docs/{folder}/*.md" for folder in ("tutorials", "guides", "reference", "findings", "internals"))
@@ -150,15 +150,15 @@ def extract(release: str, directory: Path) -> Path:
     return directory
 
 
-def run_script(checkout: Path, script: str, *arguments: str) -> None:
-    """Run an extracted script with the current gossim, ignoring the user's Jupyter settings."""
+def run_script(checkout: Path, script: str | Path, *arguments: str) -> None:
+    """Run a script, relative to `analysis/`, with the current gossim, ignoring the user's Jupyter settings."""
     environment = {
         **{name: value for name, value in ENVIRONMENT.items() if not name.startswith(("JUPYTER", "PYTEST"))},
         **{f"JUPYTER_{kind}_DIR": str(checkout / kind.lower()) for kind in ("CONFIG", "DATA", "RUNTIME")},
         "IPYTHONDIR": str(checkout / "ipython"),
         "PYTHONPATH": str(ROOT),
     }
-    process = ran([sys.executable, f"analysis/{script}", *arguments], checkout, environment)
+    process = ran([sys.executable, Path("analysis", script), *arguments], checkout, environment)
     assert process.returncode == 0, process.stderr
 
 
@@ -176,14 +176,15 @@ def test_a_released_notebook_runs(release: str, number: int, tmp_path: Path) -> 
     if number == 7:
         needs_the_text_of_the_pages()
     (notebook,) = extract(release, tmp_path).glob(f"analysis/{number}_*.ipynb")
-    run_script(tmp_path, "notebook_pages.py", str(notebook))
+    runner = "notebook_pages.py" if release in RELEASES[:4] else ROOT / "tools" / "run_notebooks.py"
+    run_script(tmp_path, runner, str(notebook))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("release", "command"),
     [
-        *((release, "diloco_family.py") for release in RELEASES[:3]),  # 0.4 has the scripts of 0.3
+        *((release, "diloco_family.py") for release in RELEASES[:3]),  # later ones have the scripts of 0.3
         *((release, "synchronous_or_not.py --only equal") for release in RELEASES[:3]),
         ("0.1", "experiments.py consensus_noise"),
     ],

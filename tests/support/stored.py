@@ -20,13 +20,13 @@ def runs_in(data: Path) -> list[str]:
 
 
 @contextmanager
-def in_later_version(data: Path, folder: Path, pretend):
+def in_later_version(data: Path, folder: Path, pretend, run: str = "unfinished"):
     """Copy the data into `folder`, and simulate a later gossim with one more scenario key.
 
-    The other packages report the versions that wrote the data, because gossim does not resume a run with others.
+    The other packages report the versions that wrote `run`, because gossim does not resume a run with others.
     """
     shutil.copytree(data, folder, dirs_exist_ok=True)
-    versions = json.loads((data / "unfinished" / "manifest.json").read_text())["versions"]
+    versions = json.loads((data / run / "manifest.json").read_text())["versions"]
     pretend.versions(**{**versions, "gossim": "99.0"})
     with another_key("later", 7):
         yield folder

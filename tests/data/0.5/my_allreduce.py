@@ -1,0 +1,101 @@
+from __future__ import annotations
+
+from typing import Literal
+
+from gossim.algorithms import (
+    Algorithm,
+    AnyAggregate,
+    AnyCollective,
+    AnyCompression,
+    Buckets,
+    ErrorFeedback,
+    Group,
+    Mean,
+    NoCompression,
+    Process,
+    RingCollective,
+    Worker,
+)
+from gossim.schema import Index, Quantity, SomeProbability, Timeout
+
+
+class AllReduce(Algorithm):
+    """Synchronous SGD: in every round, all workers apply the mean of their gradients.
+
+        algorithm: {name: allreduce, collective: ring}
+
+    Use it as the synchronous baseline, which is what DistributedDataParallel computes; `buckets: ddp` adds its overlap,
+    and without `backup` or `timeout_s`, every round waits for the slowest worker.
+
+    Each round is:
+
+        x ← x − η (1/M) Σ_m ∇L^m(x)
+
+    With `problem.weighting: samples`, the mean is Σ_m n_m ∇L^m / Σ_m n_m over the gradients that arrive in time, where
+    worker m has n_m samples. `optimizer.clip_norm` applies to the mean, as with DistributedDataParallel.
+
+    A round lasts as long as its slowest gradient plus the collective. These parameters change the timing:
+
+    - `backup: k` closes a round when M − k gradients have arrived, and all workers apply their mean. The k late workers
+      discard their gradients and continue with the others. Ties between simultaneous arrivals are broken at random.
+    - `timeout_s` closes a round at most that long after its first gradient. A gradient that arrives exactly at the
+      deadline is included. Without `timeout_s`, a round waits for failed workers, and the run stops if one has failed
+      permanently.
+    - `reduction_s_per_byte` is the time that the summation takes per byte.
+
+    `aggregate` replaces the mean by a rule that resists faulty workers: `median`, `trimmed_mean` or `clipping`. These
+    need all gradients in one place, so `ring` becomes an all-gather, which sends M(M−1) vectors. The only other
+    collective that can apply them is `parameter_server`.
+
+    A worker that recovers from a failure receives the shared x at the end of a round.
+
+    Invariant: all x_m are equal, so the consensus distance is 0.
+    Cost per round: one collective. With `ring`, the workers send 2(M−1) parameter vectors in total.
+    Evidence: independent implementation run. The iterates match the all-reduce baseline of epfml/relaysgd (e1e332b).
+    Backup workers are unchecked against a source.
+    Source: the "map-reduce" baseline of GoSGD (arXiv:1611.09726); backup workers: Chen et al., arXiv:1604.00981.
+    """
+
+    family = "synchronous"
+    waits_for = "all workers"
+    uses_topology = False
+    brings_back = True
+    clips_mean = True
+    counts_samples = True
+    one_rate = "applies the same mean gradient on all workers"
+    one_start = "averages gradients, not parameters"
+
+    name: Literal["allreduce"] = "allreduce"
+    collective: AnyCollective = RingCollective()
+    timeout_s: Timeout | None = None
+    backup: Index = 0
+    buckets: Buckets | None = None
+    backward_share: SomeProbability = 0.67
+    reduction_s_per_byte: Quantity = 0.0
+    compression: AnyCompression = NoCompression()
+    error_feedback: ErrorFeedback = 0.0
+    aggregate: AnyAggregate = Mean()
+
+    def worker(self, w: Worker) -> Process:
+        group = yield from w.group(
+            self.collective,
+            timeout_s=self.timeout_s,
+            backup=self.backup,
+            buckets=self.buckets,
+            backward_share=self.backward_share,
+            reduction_s_per_byte=self.reduction_s_per_byte,
+            compression=self.compression,
+            error_feedback=self.error_feedback,
+            aggregate=self.aggregate,
+        )
+        while True:
+            yield from w.checkpoint()
+            yield from self.one_step(w, group)
+
+    def one_step(self, w: Worker, group: Group) -> Process:
+        """Take the step x ← x − η · (the mean of the gradients). Use `yield from`."""
+        gradient = yield from w.compute_gradient(group=group)
+        w.step((yield from w.all_mean(gradient, group=group)))
+
+    def uses_restart(self) -> bool:
+        return self.timeout_s is None and self.collective.in_front

@@ -1,0 +1,96 @@
+from __future__ import annotations
+
+from typing import Literal, Self
+
+from pydantic import model_validator
+
+from gossim.algorithms import (
+    Algorithm,
+    AnyCollective,
+    AnyCompression,
+    BlockCosine,
+    NoCompression,
+    Process,
+    RingCollective,
+    Settings,
+    Worker,
+)
+from gossim.schema import Count, Fraction01, Timeout, broken_at
+
+
+class DeMo(Algorithm):
+    """DeMo: workers keep local momenta and exchange only their largest frequency components.
+
+        algorithm: {name: demo, top_k: 32}
+        optimizer: {learning_rate: 0.003}
+
+    Use it for synchronous training over links that cannot carry whole gradients; it needs `sgd` without momentum, and a
+    learning rate typical of Adam.
+
+    With β = `beta`, k = `top_k`, the learning rate schedule's factor f, and the discrete cosine transform DCT:
+
+        e_m ← β e_m + f · DCT(∇L^m(x))
+        send q_m, the k largest coefficients of each block of e_m
+        e_m ← e_m − q_m
+        x ← x − η sign(DCT⁻¹(q))
+
+    Each coefficient of q is the mean over the workers that sent it. Each tensor is split into blocks whose sides are
+    the largest divisors of its dimensions that do not exceed `chunk`. All axes after the first count as one.
+
+    The optimizer receives the sign as its gradient, so use `sgd` without momentum and a learning rate typical of Adam.
+    `sign: false` omits the sign. `timeout_s` works as in `allreduce`: a late worker leaves its e unchanged, and a
+    worker that recovers from a failure starts with e = 0.
+
+    Invariant: all x_m are equal. With `chunk: 1` and `sign: false`, this is `allreduce` if f = 1 and no gradient
+    contains zeros.
+    Cost per step: k values and indices per block, encoded as in `top_k` compression, from each worker to all others. If
+    the scenario has no `problem`, blocks are assumed to be full squares.
+    Evidence: official code run. The iterates match the optimizer of bloc97/DeMo (0e48145) for a 10 × 64 matrix and a
+    bias, with `top_k: 3` and `chunk: 9`. The defaults are the same.
+    Differences: in the official code, an index takes 64 bits, a zero coefficient can count as sent, and tensors have at
+    most two axes.
+    Source: Peng, Quesnelle, Kingma 2024, arXiv:2411.19870.
+    """
+
+    family = "synchronous"
+    waits_for = "all workers"
+    uses_topology = False
+    brings_back = True
+    one_rate = "applies the same update on all workers"
+    one_start = "averages updates, not parameters"
+    composite_messages = "sends only some coefficients"
+
+    name: Literal["demo"] = "demo"
+    beta: Fraction01 = 0.999
+    top_k: Count = 32
+    chunk: Count = 64
+    sign: bool = True
+    collective: AnyCollective = RingCollective()
+    compression: AnyCompression = NoCompression()
+    timeout_s: Timeout | None = None
+
+    def worker(self, w: Worker) -> Process:
+        cosine = BlockCosine(w, self.chunk, self.sign)
+        group = yield from w.group(self.collective, timeout_s=self.timeout_s, aggregate=cosine)
+        momentum = w.zeros()
+        while True:
+            sent = yield from w.compute_gradient(group=group)
+            if not group.is_closed:  # a late worker leaves its momentum unchanged
+                momentum = self.beta * momentum + w.schedule_factor() * cosine.transform(sent)
+                sent = cosine.largest(momentum, self.top_k)
+                momentum -= sent
+            w.step((yield from w.all_mean(sent, group=group)))
+            del sent
+
+    @model_validator(mode="after")
+    def _reject_compression(self) -> Self:
+        if not self.compression.is_identity:
+            rule = "must be none, because demo has its own compression; set top_k and chunk"
+            raise broken_at(("compression",), self.compression.name, rule)
+        return self
+
+    def unfit(self, settings: Settings) -> str | None:
+        if isinstance(self.collective, RingCollective):
+            return None
+        rule = "must be ring or {name: ring, events: true}, because sparse updates need an all-gather"
+        return f"collective = {self.collective.name}: {rule}"
