@@ -53,9 +53,10 @@ def curves(
     by_seed = rows.groupby(["arm", "time_s", "seed"])[measure].mean()
     medians = by_seed.groupby(level=["arm", "time_s"]).median()
     colours = arm_colours(results)
-    for arm in arms:
+    for place, arm in enumerate(arms):
+        zorder = 2 - 0.5 * place / len(arms)  # the first arm is on top
         curve = medians[arm].loc[:until_s]
-        axes.plot(curve[curve > 0] if is_log else curve, color=colours[arm], linewidth=2, label=arm)
+        axes.plot(curve[curve > 0] if is_log else curve, color=colours[arm], linewidth=2, label=arm, zorder=zorder)
     axes.set(title=f"{MEASURES[measure][0]}, median".capitalize(), xlabel="simulated time [s]")
     axes.set_xlim(0, until_s or rows["time_s"].max())
     if is_log:

@@ -155,7 +155,7 @@ def _tune_sweep(sweep: Sweep, request: Request, store: Path, view: View | None, 
 
 
 def _show_sweep(tuned: TunedSweep, store: Path, quiet: bool) -> None:
-    from ..report.paper_tables import ABSENT
+    from ..report.paper_tables import ABSENT, BEST
 
     runs = [point.tuned for point in tuned.points if point.tuned]
     if not runs:
@@ -163,14 +163,14 @@ def _show_sweep(tuned: TunedSweep, store: Path, quiet: bool) -> None:
     console = new_console(quiet=quiet, highlight=False, markup=False)
     console.print(f"chosen by the {runs[0].criterion}")
     table = tuned.result_table(tuned.view)
-    console.print(table.caption)
+    console.print(table.text_caption())
     for place, cell in enumerate(table.cells):
         console.print(f"{cell.label}:")
         for (arm,), entries in table.rows.items():
             if entries[place] is not ABSENT:
                 chosen = ", ".join(f"{key} = {value}" for key, value in cell.chosen.get(arm, {}).items())
-                line = f"  {arm}: {entries[place].text}" + (f", with {chosen}" if chosen else "")
-                console.print(line, style="bold" if entries[place].is_best else None, soft_wrap=True)
+                line = f"  {arm}: {entries[place].marked_text}" + (f", with {chosen}" if chosen else "")
+                console.print(line, style="bold" if BEST in entries[place].marks else None, soft_wrap=True)
     locations = f"figure and tables in {store / 'figures'}, every seed in {store / 'sweep.parquet'}"
     console.print(computed_on([each.results.manifest for each in runs]) + locations, soft_wrap=True)
 

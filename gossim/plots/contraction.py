@@ -37,6 +37,7 @@ def contraction(results: RunData) -> Figure | None:
         rows = pd.concat(measured[name], names=["seed"]).reset_index("seed")
         look = arm_look(results, name)
         marks = {"marker": look["marker"], "markersize": points(7), "markevery": max(1, len(rows) // 20)}
+        marks["zorder"] = look["zorder"]
         faint = {"alpha": 0.5 if len(measured[name]) > 1 else 1.0, "color": look["color"], "markeredgewidth": 0}
         sns.lineplot(
             rows.reset_index(drop=True), x="steps", y="factor", units="seed", estimator=None, ax=axes, **faint, **marks

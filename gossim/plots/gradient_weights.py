@@ -40,8 +40,8 @@ def weight_sums(results: RunData, weights: Mapping[str, GradientWeights]) -> Fig
         used = tables.sums[tables.sums["workers"].iloc[::-1].cumsum().iloc[::-1] > 0]
         width = 2.5
         if (used["a_sum"].iloc[:-1].sub(1).abs() < TOLERANCE).mean() > 0.5:
-            # If several lines coincide at 1, earlier ones are drawn wider so that they stay visible.
-            width = max(2.5, 9 - 3 * lines_at_one)
+            # If several lines coincide at 1, later ones are drawn wider so that they stay visible beneath.
+            width = min(12, 3 + 3 * lines_at_one)
             lines_at_one = lines_at_one + 1
         look = {**arm_look(results, arm), "linewidth": points(width), "markevery": 0.1}
         axes.plot(used["step"], used["a_sum"], label=as_label(arm), **look)

@@ -111,7 +111,7 @@ def line_with_bars(axes: Axes, values: pd.DataFrame, column: str, positions: Ite
     axes.plot(shown.index.to_numpy(), shown[column].to_numpy(), markeredgecolor="white", **sizes | look)
     bars = shown.dropna(subset=["lowest", "highest"])
     if len(bars):
-        axes.vlines(bars.index, bars["lowest"], bars["highest"], colors=[look["color"]])
+        axes.vlines(bars.index, bars["lowest"], bars["highest"], colors=[look["color"]], zorder=look.get("zorder", 2))
 
 
 def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str) -> None:

@@ -201,7 +201,7 @@ def _draw_figure(results: RunData, curves: pd.DataFrame, x: str, y: str) -> tupl
         return None
     spread = shown.groupby(["arm", x])[y].agg(["mean", "min", "max"]).reset_index()
     figure = go.Figure()
-    for index, arm in enumerate(results.scenario.arms):
+    for index, arm in reversed(list(enumerate(results.scenario.arms))):  # the last trace is on top
         rows = spread[spread["arm"] == arm]
         if not rows.empty:
             _add_arm_line(results, figure, arm, index, rows, x)
@@ -250,7 +250,7 @@ def _add_arm_line(results: RunData, figure: go.Figure, arm: str, index: int, row
     rows = _downsample(rows, len(results.scenario.arms))
     look = _line_style(results, arm, index)
     mode = "lines" if len(rows) > 1 else "markers"  # a line through one point would be invisible
-    shared = {"meta": index, "mode": mode, "x": rows[x].to_numpy()}
+    shared = {"meta": index, "legendrank": index + 1, "mode": mode, "x": rows[x].to_numpy()}
     if (rows["min"] < rows["max"]).any():
         edge = shared | {"line": {"width": 0}, "hoverinfo": "skip"}
         shade = look["color"].replace("rgb", "rgba").replace(")", ",0.18)")

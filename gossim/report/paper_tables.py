@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -13,6 +13,7 @@ import pandas as pd
 from ..analysis.cells import Cell, Outcome, View, outcomes
 from ..analysis.export.latex import escape_text, format_number, format_row
 from ..analysis.significance import median
+from ..analysis.target import is_higher_better
 from ..formatting import byte_unit, counted, round_significant
 from ..scenario.key_labels import key_words, value_label
 from ..scenario.scenario import Scenario
@@ -22,13 +23,45 @@ MAX_DECIMALS = 6
 """A number that needs more decimals or trailing zeros than this is written with a power of ten."""
 
 
+class Mark(NamedTuple):
+    """A mark on an entry: its `word` in CSV, its `symbol` in plain text, and its `latex`, which is empty for bold."""
+
+    word: str
+    symbol: str
+    latex: str
+    meaning: str
+
+
+BEST = Mark("best", "*", "", "the best median of its column")
+TIE = Mark("not significantly worse", "†", r"\textsuperscript{\dag}", "not significantly worse than the best")
+EDGE = Mark(
+    "edge of grid", "‡", r"\textsuperscript{\ddag}", "tuned to an edge of the grid; a better value may lie beyond"
+)
+
+
+class Choice(dict[str, Any]):
+    """The values that tuning chose for an arm, by key. Those of the keys `at_edge` lie at an edge of their grid."""
+
+    def __init__(self, values: Mapping[str, Any], at_edge: Collection[str]):
+        super().__init__(values)
+        self.at_edge = at_edge
+
+
 class Entry(NamedTuple):
-    """A field of a table: its `value` for programs, its plain `text` and its `latex`. It is bold if it `is_best`."""
+    """A field of a table: its `value` for programs, its plain `text`, its `latex`, and the `marks` that follow them."""
 
     value: Any
     text: str
     latex: str
-    is_best: bool = False
+    marks: tuple[Mark, ...] = ()
+
+    @property
+    def marked_text(self) -> str:
+        return self.text + "".join(mark.symbol for mark in self.marks)
+
+    @property
+    def marked_latex(self) -> str:
+        return self.latex + "".join(mark.latex for mark in self.marks)
 
     @classmethod
     def of_words(cls, value: Any, text: str) -> Entry:
@@ -48,24 +81,42 @@ class Table(NamedTuple):
     rows: dict[tuple[str, ...], list[Entry]]
 
     def frame(self) -> pd.DataFrame:
+        return self._frame_of(lambda entry: entry.value)
+
+    def _frame_of(self, field: Callable[[Entry], Any]) -> pd.DataFrame:
         names = [cell.label or "value" for cell in self.cells]
-        rows = [[*labels, *(entry.value for entry in entries)] for labels, entries in self.rows.items()]
+        rows = [[*labels, *map(field, entries)] for labels, entries in self.rows.items()]
         return pd.DataFrame(rows, columns=[*self.headings, *names]).set_index(list(self.headings))
 
     def csv(self) -> str:
-        return str(escape_formulas(self.frame().reset_index()).to_csv(index=False, lineterminator="\n"))
+        """Return the unrounded values, followed by a column for each cell with its marks in words."""
+        marks = self._frame_of(lambda entry: "; ".join(mark.word for mark in entry.marks))
+        frame = pd.concat([self.frame(), marks.add_prefix("marks: ")], axis="columns")
+        return str(escape_formulas(frame.reset_index()).to_csv(index=False, lineterminator="\n"))
+
+    def text(self) -> str:
+        return f"{self.text_caption()}\n{self._frame_of(lambda entry: entry.marked_text).to_string()}"
+
+    def text_caption(self) -> str:
+        return self._caption_with(lambda mark: mark.symbol)
+
+    def _caption_with(self, name: Callable[[Mark], str]) -> str:
+        """Return the caption, followed by the meaning of each mark that occurs."""
+        used = {mark for entries in self.rows.values() for entry in entries for mark in entry.marks}
+        meanings = [f"{name(mark)}: {mark.meaning}." for mark in (BEST, TIE, EDGE) if mark in used]
+        return " ".join([*self.caption.split(), *meanings])
 
     def latex(self) -> str:
         """Return a booktabs `tabular`, with a row of headings for each swept key, and the caption as a comment."""
         lines = [
-            f"% {' '.join(self.caption.split())}",
+            "% " + self._caption_with(lambda mark: mark.latex or "Bold"),
             rf"\begin{{tabular}}{{{'l' * len(self.headings)}{'r' * len(self.cells)}}}",
             r"\toprule",
             *self._latex_headings(),
             r"\midrule",
         ]
         for names, entries in self.rows.items():
-            lines.append(format_row([*map(escape_text, names), *(entry.latex for entry in entries)]))
+            lines.append(format_row([*map(escape_text, names), *(entry.marked_latex for entry in entries)]))
         return "\n".join([*lines, r"\bottomrule", r"\end{tabular}"]) + "\n"
 
     def _latex_headings(self) -> list[str]:
@@ -110,19 +161,40 @@ def result_table(cells: Sequence[Cell], view: View) -> Table:
     for arm in arms_of(cells):
         rows[arm,] = []
         for cell, (by_arm, _) in zip(cells, found, strict=True):
-            if arm not in by_arm:
+            if not cell.results or arm not in by_arm:
                 rows[arm,].append(ABSENT if cell.results else Entry.of_words(math.nan, "failed"))
+                continue
+            scenario = cell.results.scenario
+            marks = _standing(arm, by_arm, not is_to_target and is_higher_better(scenario, view.metric(scenario)))
+            if _keys_at_edge(cell, arm):
+                marks.append(EDGE)
+            if is_to_target:
+                resolution_s = scenario.arms[arm].probe.every_s if view.x == "time" else None
+                entry = _to_target(by_arm[arm], factor, BEST in marks, resolution_s)
             else:
-                rows[arm,].append(_to_target(by_arm[arm], factor) if is_to_target else _final(by_arm[arm]))
+                entry = _final(by_arm[arm], BEST in marks)
+            rows[arm,].append(entry._replace(marks=tuple(marks)))
     seeds = counted(scenarios[0].repeats, "seed")
     if is_to_target:
         averages = {has_average for (by_arm, has_average) in found if by_arm}
         caption = f"{_subject(scenarios, view.x, unit, averages)}: median and quartiles of {seeds}."
     else:
         caption = f"Final {view.metric(scenarios[0]).replace('_', ' ')}: mean ± standard error of {seeds}."
-    if any(outcome.is_best for by_arm, _ in found for outcome in by_arm.values()):
-        caption += " Bold: the best median of a column, and those that are not significantly worse."
     return Table(caption, cells, ("arm",), rows)
+
+
+def _standing(arm: str, by_arm: Mapping[str, Outcome], prefers_higher: bool) -> list[Mark]:
+    """Return the mark of an arm that has the best median of its cell, or is not significantly worse."""
+    sign = -1 if prefers_higher else 1
+    medians = {name: median(sign * outcome.values) for name, outcome in by_arm.items() if outcome.is_best}
+    if arm not in medians:
+        return []
+    return [BEST if math.isclose(medians[arm], min(medians.values())) else TIE]
+
+
+def _keys_at_edge(cell: Cell, arm: str) -> Collection[str]:
+    choice = cell.chosen.get(arm)
+    return choice.at_edge if isinstance(choice, Choice) else ()
 
 
 def _subject(scenarios: Sequence[Scenario], x: str, unit: str, averages: set[bool]) -> str:
@@ -134,8 +206,11 @@ def _subject(scenarios: Sequence[Scenario], x: str, unit: str, averages: set[boo
     return f"{budget} to {target}, with the final average{' where it is known' if False in averages else ''}"
 
 
-def _to_target(outcome: Outcome, factor: float) -> Entry:
-    """Return the median with its quartiles. The texts show them multiplied by `factor`."""
+def _to_target(outcome: Outcome, factor: float, is_bold: bool = False, resolution_s: float | None = None) -> Entry:
+    """Return the median with its quartiles. The texts show them multiplied by `factor`.
+
+    Times end at the first digit of `resolution_s`, the interval between probes, or earlier.
+    """
     if outcome.unfinished:
         return Entry.of_words(math.nan, "unfinished")
     values = np.sort(np.nan_to_num(outcome.values, nan=math.inf, posinf=math.inf))
@@ -143,21 +218,24 @@ def _to_target(outcome: Outcome, factor: float) -> Entry:
     misses = f"not reached {missed}/{len(values)}"
     middle = median(values)
     if middle == math.inf:
-        return Entry(math.inf, misses, rf"\textbf{{{misses}}}" if outcome.is_best else misses, outcome.is_best)
+        return Entry.of_words(math.inf, misses)
     low = float(np.quantile(values, 0.25, method="lower"))
     high = float(np.quantile(values, 0.75, method="higher"))
     decimals = _decimals(middle * factor)
-    text = _rounded(middle * factor, decimals)
-    latex = _bold(text, outcome.is_best)
-    if low < high:
-        above = r"\infty" if high == math.inf else _rounded((high - middle) * factor, decimals)
-        below = _rounded((middle - low) * factor, decimals)
+    shown = [middle * factor, (high - middle) * factor, (middle - low) * factor]
+    if resolution_s:
+        resolved = -math.floor(math.log10(resolution_s))
+        decimals = min(decimals, resolved)
+        shown = [number if round(number, resolved) else 0.0 for number in shown]
+    text, above, below = (r"\infty" if number == math.inf else _rounded(number, decimals) for number in shown)
+    latex = _bold(text, is_bold)
+    if any(shown[1:]):
         latex += f"^{{+{format_number(above)}}}_{{-{format_number(below)}}}"
     suffix = f" ({misses})" if missed else ""
-    return Entry(middle, f"{text}{suffix}", f"${latex}${suffix}", outcome.is_best)
+    return Entry(middle, f"{text}{suffix}", f"${latex}${suffix}")
 
 
-def _final(outcome: Outcome) -> Entry:
+def _final(outcome: Outcome, is_bold: bool = False) -> Entry:
     values = outcome.values
     if outcome.unfinished:
         return Entry.of_words(math.nan, "unfinished")
@@ -166,11 +244,11 @@ def _final(outcome: Outcome) -> Entry:
     mean = float(values.mean())
     decimals = _decimals(mean)
     text = _rounded(mean, decimals)
-    latex = _bold(text, outcome.is_best)
+    latex = _bold(text, is_bold)
     if np.ptp(values):
         error = _rounded(float(values.std(ddof=1)) / math.sqrt(len(values)), decimals)
-        return Entry(mean, f"{text} ± {error}", rf"${latex} \pm {format_number(error)}$", outcome.is_best)
-    return Entry(mean, text, f"${latex}$", outcome.is_best)
+        return Entry(mean, f"{text} ± {error}", rf"${latex} \pm {format_number(error)}$")
+    return Entry(mean, text, f"${latex}$")
 
 
 def _bold(number: str, is_bold: bool) -> str:
@@ -199,13 +277,16 @@ def hyperparameter_table(cells: Sequence[Cell]) -> Table:
     rows: dict[tuple[str, ...], list[Entry]] = {}
     for arm in arms_of(cells):
         for key in dict.fromkeys(key for cell in cells for key in cell.chosen.get(arm, ())):
-            values = [cell.chosen.get(arm, {}).get(key) for cell in cells]
-            rows[arm, key_words(key)] = [ABSENT if value is None else _chosen(key, value) for value in values]
+            rows[arm, key_words(key)] = [_chosen(cell, arm, key) for cell in cells]
     return Table("The values that tuning chose, on separate seeds.", cells, ("arm", "hyperparameter"), rows)
 
 
-def _chosen(key: str, value: Any) -> Entry:
+def _chosen(cell: Cell, arm: str, key: str) -> Entry:
+    value = cell.chosen.get(arm, {}).get(key)
+    if value is None:
+        return ABSENT
     if isinstance(value, float) and value.is_integer():  # a column with empty fields has turned integers into floats
         value = int(value)
     text = value_label(key, value)
-    return Entry.of_words(text if isinstance(value, list | dict) else value, text)
+    entry = Entry.of_words(text if isinstance(value, list | dict) else value, text)
+    return entry._replace(marks=(EDGE,)) if key in _keys_at_edge(cell, arm) else entry

@@ -9,7 +9,7 @@ from typing import Any
 
 import pandas as pd
 
-from ..analysis.cells import Cell, chosen_values
+from ..analysis.cells import Cell
 from ..errors import InputError
 from ..files import yaml12
 from ..files.atomic import write_text
@@ -19,6 +19,7 @@ from ..files.trust import Trust, trusting
 from ..scenario.vary import folder_name
 from ..scenario.yaml_file import read_scenario
 from ..tables.run_directory import TRIALS_TABLE, RunDirectory
+from .grid_edges import choices
 from .sweep_directory import SweepDirectory
 
 DEFINITION = "tuned_sweep.yaml"
@@ -63,8 +64,7 @@ def stored_cells(path: Path, imports: bool) -> list[Cell]:
         with trusting(Trust(imports=imports, files=False)):
             points = store.sweep().points
         return [_cell(point.values, store.run_directory(point), imports) for point in points]
-    directory = RunDirectory(path)
-    return [Cell({}, directory.read_recorded(imports), _chosen(directory))]
+    return [_read_cell({}, RunDirectory(path), imports)]
 
 
 def _points(path: Path) -> list[dict[str, Any]]:
@@ -80,17 +80,18 @@ def _points(path: Path) -> list[dict[str, Any]]:
 
 def _cell(values: Mapping[str, Any], directory: RunDirectory, imports: bool) -> Cell:
     try:
-        return Cell(values, directory.read_recorded(imports), _chosen(directory))
+        return _read_cell(values, directory, imports)
     except InputError as error:
         return Cell(values, None, {}, str(error))
 
 
-def _chosen(directory: RunDirectory) -> dict[str, dict[str, Any]]:
-    """Return the values that tuning chose for each arm, if the run was tuned."""
+def _read_cell(values: Mapping[str, Any], directory: RunDirectory, imports: bool) -> Cell:
+    """Return a run, with the values that tuning chose for each arm if it was tuned."""
+    results = directory.read_recorded(imports)
     file = directory.checked_path(TRIALS_TABLE)
     if not file.exists():
-        return {}
+        return Cell(values, results, {})
     try:
-        return chosen_values(pd.read_parquet(file))
+        return Cell(values, results, choices(pd.read_parquet(file), results.scenario))
     except (ValueError, KeyError, OSError):
         raise damaged(file, "it is not a table of trials") from None

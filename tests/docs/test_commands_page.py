@@ -24,4 +24,4 @@ def test_the_study_ends_in_the_files_that_the_page_names(tmp_path):
     )
     for folder in ("runs/study,tuned/figures", "by_bytes"):
         assert all((tmp_path / folder / name).is_file() for name in re.findall(r"`figures/(\w+\.\w+)`", files))
-        assert pd.read_csv(tmp_path / folder / "results.csv", index_col="arm").shape == (4, 4)
+        assert pd.read_csv(tmp_path / folder / "results.csv", index_col="arm").shape == (4, 2 * 4)  # values and marks

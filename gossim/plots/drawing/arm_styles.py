@@ -131,6 +131,12 @@ def arm_markers(results: RunData | SweepData) -> dict[str, str]:
     return {arm: MARKERS[(cycle + index) % len(MARKERS)] for arm, (cycle, index) in _positions(results).items()}
 
 
+def arm_zorder(results: RunData | SweepData, arm: str) -> float:
+    """Return a z-order that puts earlier arms on top. All lie above the grid (1.5), and none above other lines (2)."""
+    arms = list(results.origins)
+    return 2 - 0.5 * arms.index(arm) / len(arms)
+
+
 def arm_look(results: RunData | SweepData, arm: str) -> dict[str, Any]:
     """Return the line style of an arm as keyword arguments for `Axes.plot`."""
     return {
@@ -138,4 +144,5 @@ def arm_look(results: RunData | SweepData, arm: str) -> dict[str, Any]:
         "dashes": arm_dashes(results)[arm] or (None, None),
         "marker": arm_markers(results)[arm],
         "markersize": points(9),
+        "zorder": arm_zorder(results, arm),
     }

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 import pandas as pd
@@ -17,7 +18,8 @@ from ...scenario.scenario import Scenario
 from ...scenario.sweep import cells
 from ...scenario.vary import Values, Variant, variant_of, variants, with_arms
 from ...tables.run_data import RunData
-from .widening import beyond, edge
+from ..grid_edges import edge, has_room
+from .widening import beyond
 
 PRUNED = "pruned"
 """The status of a trial that was stopped because its values could not win. It has no measurements."""
@@ -187,13 +189,6 @@ class Search:
             self.values[arm][key].append(next_value)
         return added
 
-    def _has_room(self, best: Variant, key: str) -> bool:
-        """Return whether the key allows any value beyond the edge of its grid at which the best one lies."""
-        value = best.values[key]
-        outwards = 1 if edge(self.values[best.arm][key], value) == "highest" else -1
-        nearby = (value + outwards * 1e-9 * (abs(value) or 1), value + outwards)  # a number, or an integer
-        return any(self._is_allowed_value(best.arm, best, key, each) for each in nearby)
-
     def _is_allowed_value(self, arm: str, variant: Variant, key: str, value: Any) -> bool:
         try:
             self.trial([variant_of(arm, {**variant.values, key: value}, self.keys)])
@@ -211,7 +206,7 @@ class Search:
         messages = [
             f"arm '{arm}': {key} = {value:g} is the {side} value that was tried; a better one may lie beyond it"
             for arm, key, value, side in self.edges(best)
-            if self._has_room(best[arm], key)
+            if has_room(self.values[arm][key], value, partial(self._is_allowed_value, arm, best[arm], key))
         ]
         chosen = trials[trials["name"].isin({variant.name for variant in best.values()})]
         for arm in best:

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pandas as pd
 
-from ...analysis.cells import Cell, View, check_view, chosen_values
+from ...analysis.cells import Cell, View, check_view
 from ...report.paper_tables import Table, hyperparameter_table, result_table
 from ...scenario.sweep import Sweep, group_messages
+from ..grid_edges import choices
 from .request import Tuned
 
 if TYPE_CHECKING:  # slow to import
@@ -83,10 +84,11 @@ class TunedSweep:
 
     def _cells(self) -> list[Cell]:
         return [
-            Cell(values, tuned.results, chosen_values(tuned.trials)) if tuned else Cell(values, None, {}, error)
+            Cell(values, tuned.results, choices(tuned.trials, tuned.results.scenario))
+            if tuned
+            else Cell(values, None, {}, error)
             for values, tuned, error, _ in self.points
         ]
 
     def __repr__(self) -> str:
-        table = self.result_table(self.view)
-        return f"{table.caption}\n{table.frame().to_string()}"
+        return self.result_table(self.view).text()

@@ -4,23 +4,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import Any, Literal
+from typing import Any
 
 from ...formatting import round_significant
+from ..grid_edges import edge
 
 MAX_ROUNDS = 8
 """The maximum number of times that a grid is widened. An optimum beyond that suggests a different problem."""
-
-
-def edge(values: Sequence[Any], best: Any) -> Literal["lowest", "highest"] | None:
-    """Return at which edge of the grid `best` lies. Only a grid of at least two numbers has edges."""
-    if len(values) < 2 or not all(isinstance(value, int | float) and not isinstance(value, bool) for value in values):
-        return None
-    if best == min(values):
-        return "lowest"
-    if best == max(values):
-        return "highest"
-    return None
 
 
 def beyond(values: Sequence[Any], best: Any) -> float | None:

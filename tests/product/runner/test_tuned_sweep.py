@@ -250,7 +250,8 @@ def test_the_latex_table_has_the_numbers_of_the_frame_in_the_unit_of_its_caption
     unit = {"kB": 1e3, "MB": 1e6}[caption.split()[1]] if x == "bytes" else 1
     row = next(line for line in lines if line.startswith("gossip"))
     shown = [float(re.search(r"[\d.]+", field)[0]) * unit for field in row.split(" & ")[1:]]
-    assert shown == pytest.approx(tuned.table(x=x).loc["gossip"].tolist(), rel=5e-3)
+    exact = tuned.table(x=x).loc["gossip"].tolist()
+    assert shown == pytest.approx([round(time_s, 1) for time_s in exact] if x == "time" else exact, rel=5e-3)
 
 
 def test_plot_keeps_the_tuned_metric_and_leaves_no_figure_of_another_view(tmp_path):
@@ -263,14 +264,44 @@ def test_plot_keeps_the_tuned_metric_and_leaves_no_figure_of_another_view(tmp_pa
     assert [path.name for path in tmp_path.glob("figures/comparison.*")] == ["comparison.svg"]
 
 
-def test_an_arm_is_bold_unless_the_seeds_show_that_it_is_worse(study, tmp_path):
+def test_the_best_arm_is_bold_and_ties_have_their_own_mark(study, tmp_path):
     tuned, _ = study
-    tuned.write(tmp_path, "test_loss")
+    tuned.write(tmp_path, "test_accuracy")
     rows = {line.split(" & ")[0]: line for line in (tmp_path / "results.tex").read_text().splitlines()}
     assert "mathbf" not in rows["slow"]
-    assert rows["gossip"].count("mathbf") + rows[r"sync \& co"].count("mathbf") >= 4
+    assert rows["gossip"].count("mathbf") + rows[r"sync \& co"].count("mathbf") == 4
+    marks = pd.read_csv(tmp_path / "results.csv", index_col="arm").filter(like="marks: ")
+    best = [per_seed(point.tuned.results).groupby("arm")["test_accuracy"].median().idxmax() for point in tuned.points]
+    assert marks.eq("best").idxmax().tolist() == best
+    ties = marks.eq("not significantly worse").sum().sum()
+    caption, *lines = rows.values()
+    assert "".join(lines).count(r"\dag") == ties > 0
+    assert r"Bold: the best median of its column. \textsuperscript{\dag}: not significantly worse" in caption
     tune(SWEEP).write(tmp_path)
     assert "mathbf" not in (tmp_path / "results.tex").read_text()  # two seeds show nothing
+
+
+def test_a_value_at_an_edge_is_marked_unless_its_key_ends_there(tmp_path):
+    over = {
+        f"arms.gossip.{RATE}": [0.03, 0.1],
+        "arms.sync & co.optimizer.weight_decay": [0, 5],
+        f"arms.sync & co.{RATE}": [0.001, 0.1, 0.9],
+        "arms.local.algorithm.period": [3, 4],
+    }
+    tuned = tune(TASK | {"arms": TASK["arms"] | LOCAL, "sweep": {"workers": [3]}}, over, tmp_path)
+    assert gossim_command("plot", tmp_path, "--format=svg").returncode == 0
+    for name in ("results", "hyperparameters"):
+        table = pd.read_csv(tmp_path / f"figures/{name}.csv", index_col="arm")
+        assert table["marks: workers=3"].dropna().to_dict() == dict.fromkeys(["gossip", "local"], "edge of grid")
+        lines = (tmp_path / f"figures/{name}.tex").read_text().splitlines()
+        assert [line.split()[0] for line in lines if r"\ddag" in line] == ["%", "gossip", "local"]
+    assert [line.split()[0] for line in repr(tuned).splitlines() if "‡" in line] == ["Seconds", "gossip", "local"]
+
+
+def test_earlier_arms_are_drawn_on_top_and_the_target_above_all(study):
+    for axes in study[0].plot().axes:
+        drawn = sorted(axes.get_lines(), key=lambda line: line.get_zorder())
+        assert [line.get_label().split(":")[0] for line in drawn[:-1]] == ["slow", "sync & co", "gossip"]
 
 
 @pytest.mark.slow
@@ -306,7 +337,7 @@ def test_plot_finds_the_points_of_a_custom_algorithm_with_a_default(tmp_path):
     for options in ([], ["--import"]):
         done = gossim_command("plot", "out", "--x=steps", "--format=svg", *options, cwd=tmp_path)
         assert (done.returncode, done.stderr) == (0, "")
-        assert len(pd.read_csv(tmp_path / "out/figures/results.csv").columns) == 3
+        assert len(pd.read_csv(tmp_path / "out/figures/results.csv").columns) == 1 + 2 * 2
 
 
 def test_plot_compares_with_one_run_only():

@@ -9,7 +9,8 @@ import pytest
 from scipy import stats
 
 from gossim.analysis.significance import Times, fewest_seeds, median, seeds_needed, spread, standings, verdict
-from gossim.runner.tuning.widening import beyond, edge
+from gossim.runner.grid_edges import edge
+from gossim.runner.tuning.widening import beyond
 
 ARMS = 11
 

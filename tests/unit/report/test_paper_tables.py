@@ -5,7 +5,7 @@ import pytest
 
 from gossim.analysis.cells import Outcome
 from gossim.analysis.export.latex import escape_text
-from gossim.report.paper_tables import _final, _to_target
+from gossim.report.paper_tables import BEST, TIE, _final, _standing, _to_target
 
 
 @pytest.mark.parametrize(
@@ -32,10 +32,26 @@ def test_the_mean_and_its_standard_error(values, text):
     assert _final(Outcome(np.array(values), 0, False)).text == text
 
 
-def test_an_arm_that_misses_the_target_is_bold_if_it_is_not_shown_to_be_worse():
-    values = np.array([1.0, np.nan, np.nan])
-    assert _to_target(Outcome(values, 0, True), 1).latex == r"\textbf{not reached 2/3}"
-    assert _to_target(Outcome(values, 0, False), 1).latex == "not reached 2/3"
+@pytest.mark.parametrize(
+    ("values", "resolution_s", "latex"),
+    [
+        ([6.06, 6.56, 8.06], 0.5, "${6.6}^{+1.5}_{-0.5}$"),
+        ([6.06, 6.56, 8.06], 0.001, "${6.56}^{+1.50}_{-0.50}$"),
+        ([11.09, 11.1, 11.12], 1, "${11}$"),
+        ([11.09, 11.1, np.nan], 1, r"${11}^{+\infty}_{-0}$ (not reached 1/3)"),
+        ([101, 121, 161], 20, "${120}^{+40}_{-20}$"),
+        ([0.002] * 3, 0.1, "${0.0}$"),
+    ],
+)
+def test_a_time_has_only_the_digits_that_the_probes_resolve(values, resolution_s, latex):
+    assert _to_target(Outcome(np.array(values, dtype=float), 0, False), 1, resolution_s=resolution_s).latex == latex
+
+
+@pytest.mark.parametrize("sign", [1, -1])
+def test_only_the_best_median_is_best(sign):
+    values = {"tie": [1, 3, 4], "best": [2, 2, 9], "equal": [1, 2, 3], "missed": [1, np.nan, np.nan], "worse": [9] * 3}
+    by_arm = {arm: Outcome(sign * np.array(each), 0, arm != "worse") for arm, each in values.items()}
+    assert [_standing(arm, by_arm, sign < 0) for arm in by_arm] == [[TIE], [BEST], [BEST], [TIE], []]
 
 
 def test_greek_letters_become_commands():

@@ -57,6 +57,11 @@ def test_nothing_is_fetched(text: str) -> None:
     assert "default-src 'none'" in outside
 
 
+def test_the_first_arm_is_drawn_last(results: Results, text: str) -> None:
+    traces = data_of(text)["charts"][0]["figure"]["data"]
+    assert traces[-1]["name"] == next(iter(results.scenario.arms))
+
+
 def test_curves_are_the_means_of_the_probes(results: Results, text: str) -> None:
     (chart,) = [chart for chart in data_of(text)["charts"] if chart["key"] == "consensus_distance_by_time"]
     (line,) = [trace for trace in chart["figure"]["data"] if trace.get("name") == "push"]
