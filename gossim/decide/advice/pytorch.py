@@ -7,6 +7,10 @@ from ...scenario.overrides import get_path
 from .outcome import Outcome
 
 HALVING = "`model.register_comm_hook(None, default_hooks.fp16_compress_hook)`"
+BROADCAST = (
+    "without DDP, first give all workers the same parameters with "
+    "`for tensor in model.state_dict().values(): torch.distributed.broadcast(tensor, src=0)`"
+)
 MODULES = (
     "The hooks are in `torch.distributed.algorithms.ddp_comm_hooks`, the averager is in "
     "`torch.distributed.algorithms.model_averaging.averagers`, and the optimizer is in `torch.distributed.optim`."
@@ -20,12 +24,15 @@ def pytorch_call(now: Outcome, arm: str) -> str | None:
     sections = now.candidates[arm].arm
     algorithm = sections["algorithm"]
     if algorithm["name"] == "local_sgd":
-        return f"`PostLocalSGDOptimizer` with `PeriodicModelAverager(period={algorithm['period']})`, without DDP"
+        return f"`PostLocalSGDOptimizer` with `PeriodicModelAverager(period={algorithm['period']})`; {BROADCAST}"
     if algorithm["name"] != "allreduce" or algorithm.get("backup"):
         return None
     if rank := get_path(algorithm, "compression.rank"):
-        state = f"powerSGD_hook.PowerSGDState(None, matrix_approximation_rank={rank})"
-        return f"`model.register_comm_hook({state}, powerSGD_hook.powerSGD_hook)`"
+        state = f"powerSGD_hook.PowerSGDState(None, matrix_approximation_rank={rank}, start_powerSGD_iter=2)"
+        return (
+            f"`model.register_comm_hook({state}, powerSGD_hook.powerSGD_hook)`; the first `start_powerSGD_iter` steps, "
+            "at least 2 and by default 1,000, are not compressed"
+        )
     if count := get_path(sections, "optimizer.accumulate"):
         return f"`with model.no_sync():` around {count - 1} of every {count} forward and backward passes"
     if sections.keys() == {"algorithm"} and isinstance(algorithm.get("buckets"), int):
@@ -34,9 +41,20 @@ def pytorch_call(now: Outcome, arm: str) -> str | None:
     return None
 
 
+def _replaces_ddp(now: Outcome, arm: str) -> bool:
+    """Return whether the workers of a candidate communicate without DDP."""
+    if arm == now.baseline:
+        return False
+    algorithm = now.candidates[arm].arm["algorithm"]
+    return algorithm["name"] not in ("allreduce", "sgd") or bool(algorithm.get("backup"))
+
+
 def pytorch_calls(now: Outcome, has_16_bits: bool) -> list[str]:
     """Return the calls for the methods that the answer names, and for 16-bit messages if these help."""
-    calls = {now.label(arm): pytorch_call(now, arm) for arm in now.named}
+    calls = {}
+    for arm in now.named:
+        fallback = f"PyTorch has no call; {BROADCAST}" if _replaces_ddp(now, arm) else None
+        calls[now.label(arm)] = pytorch_call(now, arm) or fallback
     if has_16_bits:
         calls["16-bit messages"] = HALVING
     lines = [f"For {label}: {call}." for label, call in calls.items() if call]
