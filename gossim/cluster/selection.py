@@ -7,12 +7,12 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from fractions import Fraction
 from functools import lru_cache
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 from pydantic import model_validator
 
 from ..rng import Purpose, stream
-from ..schema.fields import Frozen, Indices, Probability
+from ..schema.fields import AS_INTEGER, AS_TUPLE, Frozen, Probability
 from ..schema.violations import broken_at, rule_error
 
 
@@ -20,10 +20,10 @@ class Chosen(Frozen):
     """A selection of workers: either `workers`, a list of indices, or a random `fraction` of the arm's workers.
 
     The random selection differs between seeds. Of M workers, it has ⌊fraction · M + ½⌋, so halves round up. If neither
-    key is given, all workers are selected.
+    key is given, all workers are selected. A negative index counts from the end; `Scenario.parse` resolves it.
     """
 
-    workers: Indices | None = None
+    workers: Annotated[tuple[Annotated[int, AS_INTEGER], ...], AS_TUPLE] | None = None
     fraction: Probability | None = None
     everyone: ClassVar[bool] = True
     """Whether all workers are selected by default. If false, `workers` or `fraction` is required."""

@@ -13,7 +13,7 @@ from ..files.trust import trusting
 from ..formatting import round_significant
 from ..limits import LAB_WORKERS
 from ..scenario.arm import Arm
-from ..scenario.overrides import Sections, get_path, merged_arm, set_path
+from ..scenario.overrides import WORKER_RULES, Sections, get_path, merged_arm, set_path, with_absolute_indices
 from ..scenario.scenario import Scenario
 from .controls import Control
 from .request import Click, Request
@@ -25,9 +25,6 @@ SLOWDOWN = 5
 
 TIMEOUT_SHARE = 0.1
 """The timeout that an algorithm gets if it needs one, as a fraction of the time between two probes."""
-
-RULES = ("compute.stragglers", "faults", "byzantine")
-"""The lists of rules that may name workers."""
 
 
 class Experiment(NamedTuple):
@@ -95,7 +92,7 @@ def can_change(base: Scenario, name: str, control: Control) -> bool:
 def _alone(base: Scenario, name: str) -> Sections:
     """Return the sections of one arm as those of a scenario with one seed. Its algorithm is the section `algorithm`."""
     arm = base.arms[name]
-    shared = base.written()
+    shared = with_absolute_indices(base.written())
     data = merged_arm(shared, shared.pop("arms")[name])
     data.pop("repeats", None)
     data.pop("save_models", None)
@@ -169,7 +166,7 @@ def _expose_collective(data: Sections, arm: Arm) -> list[str]:
 
 def _renumber_listed_workers(data: Sections, before: int) -> None:
     """Adapt the workers that rules list to the new `workers` in `data`, which was `before`."""
-    rules = [rule for key in RULES for rule in get_path(data, key) or ()]
+    rules = [rule for key in WORKER_RULES for rule in get_path(data, key) or ()]
     listing = [rule for rule in rules if isinstance(rule, dict) and rule.get("workers")]
     listed = {int(worker) for rule in listing for worker in rule["workers"]}
     numbers = _new_numbers(listed, before, data["workers"])

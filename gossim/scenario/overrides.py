@@ -15,6 +15,9 @@ Sections = dict[str, Any]
 
 LEARNING_RATE = "optimizer.learning_rate"
 
+WORKER_RULES = ("compute.stragglers", "faults", "byzantine")
+"""The lists of rules that select workers."""
+
 _DATA = "problem.data"
 _NAMED_SECTIONS = ("algorithm", "optimizer", "problem.model", _DATA)
 
@@ -60,6 +63,39 @@ def _with_names_expanded(sections: Any) -> Any:
             sections = plain_copy(sections)
             set_path(sections, path, {"name": name}, "scenario")
     return sections
+
+
+def with_absolute_indices(sections: Mapping[str, Any], workers: Any = None) -> Sections:
+    """Return a copy of a scenario in which the negative indices of `WORKER_RULES` are counted from the end.
+
+    Shared rules count from the shared `workers`, also in an arm with fewer. An arm's own rules count from its own.
+    Anything invalid is left for validation to reject.
+    """
+    resolved = dict(sections)
+    workers = sections.get("workers", workers)
+    if type(workers) not in (int, float):
+        return resolved
+    for path in WORKER_RULES:
+        section = path.partition(".")[0]
+        if not get_path(sections, path):
+            continue
+        resolved[section] = plain_copy(sections[section])
+        rules = get_path(resolved, path)
+        for rule in rules if isinstance(rules, list | tuple) else [rules]:
+            indices = get_path(rule, "workers")
+            if isinstance(indices, list | tuple):
+                rule["workers"] = [_absolute_index(index, workers) for index in indices]
+    if isinstance(sections.get("arms"), Mapping):
+        resolved["arms"] = {
+            name: with_absolute_indices(arm, workers) if isinstance(arm, Mapping) else arm
+            for name, arm in sections["arms"].items()
+        }
+    return resolved
+
+
+def _absolute_index(index: Any, workers: float) -> Any:
+    is_from_end = type(index) in (int, float) and -workers <= index < 0
+    return index + workers if is_from_end else index
 
 
 def merged_arm(shared: Mapping[str, Any], overrides: Mapping[str, Any]) -> dict[str, Any]:

@@ -29,6 +29,7 @@ from .overrides import (
     plain_copy,
     reject_misspelled_arms,
     set_path,
+    with_absolute_indices,
     with_named_sections,
 )
 from .shared import ARM_RULE, Shared, is_valid_arm_name
@@ -78,7 +79,7 @@ class Scenario(Compared):
         """
         _require_scenario_data(data, source)
         data = with_named_sections(with_names(data))
-        shared, merged = _shared_and_arms(data, source)
+        shared, merged = _shared_and_arms(with_absolute_indices(data), source)
         scenario = cls.model_validate({**shared, "arms": merged})
         if conflict := scenario._conflicting_metric():
             raise ScenarioError(source, [conflict])

@@ -174,4 +174,9 @@ class Target(Frozen):
     def words(self) -> str:
         """The measure and its target value, formatted for sentences and figures."""
         held = f" for {self.hold_probes} probes" if self.hold_probes > 1 else ""
-        return f"{self.measure.replace('_', ' ')} {self.goal:g}{held}"
+        return f"{self.goal_words}{held}"
+
+    @property
+    def goal_words(self) -> str:
+        """Like `words`, without the probes for which it must hold."""
+        return f"{self.measure.replace('_', ' ')} {self.goal:g}"

@@ -148,6 +148,9 @@ class Settings(Frozen):
     def _check_worker_numbers(self, path: tuple[str, ...], rules: Sequence[Chosen]) -> None:
         for number, rule in enumerate(rules):
             for index, worker in enumerate(rule.workers or ()):
+                if worker < 0:
+                    message = f"must be at least -{self.workers}: -1 is the last of {self.workers} workers"
+                    raise broken_at((*path, number, "workers", index), worker, message)
                 if worker >= self.workers:
                     message = f"must be below {self.workers}: workers are numbered 0 to {self.workers - 1}"
                     raise broken_at((*path, number, "workers", index), worker, message)
