@@ -309,8 +309,10 @@ def _unfit_aggregate(group: GroupOptions, settings: Settings) -> str | None:
     elif not (isinstance(collective, RingCollective) or collective.servers):
         rule = f"needs every vector in one place, but '{collective.name}' sums them in transit; use collective: ring, "
         rule += "which then all-gathers them, or parameter_server"
-    elif settings.problem and settings.problem.weighting == "samples":
-        rule = "counts all workers equally, so it cannot be combined with problem.weighting: samples"
+    elif settings.problem and settings.problem.weighting != "equal":
+        rule = (
+            f"counts all workers equally, so it cannot be combined with problem.weighting: {settings.problem.weighting}"
+        )
     elif not aggregate.keeps_any_of(vectors):
         rule = f"would discard all {vectors} gradients of a round; lower trim"
     else:

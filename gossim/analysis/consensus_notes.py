@@ -48,7 +48,7 @@ def distance_note(results: RunData, summary: pd.DataFrame) -> str | None:
     if not clusters:
         return None
     mean = "their mean"
-    if by_samples := [name for name, arm in arms.items() if arm.problem and arm.problem.weighting == "samples"]:
+    if by_samples := [name for name, arm in arms.items() if arm.problem and arm.problem.weighting != "equal"]:
         where = "" if len(by_samples) == len(arms) else f" in {listed(by_samples)}"
         mean = f"their mean, weighted by samples{where}"
     exclusions = {

@@ -9,13 +9,14 @@ import numpy as np
 from ..analysis.controls.subcluster import relative_step_times, subcluster
 from ..decide.advice.advisor import Advisor
 from ..decide.advice.candidates import BASELINE, MIN_GAIN, Candidates, Change
-from ..decide.advice.selection import BACKUP, CandidateSelector, Named, Part, algorithm_candidate
+from ..decide.advice.selection import BACKUP, Named, Part, algorithm_candidate
 from ..formatting import format_workers
 from ..scenario.arm import Arm
 from ..scenario.overrides import Sections
+from .advice_0_5 import Selector05
 
 
-class Selector03(CandidateSelector):
+class Selector03(Selector05):
     """Has exactly one backup worker, and overlooks slow workers that are drawn or cost less than 5%.
 
     It has no PowerSGD, no DiLoCo with overlap, no momentum for synchronous SGD, and no overlap if workers can fail.

@@ -51,9 +51,9 @@ def form_of_sweep(source: Source, out: str | Path | None, build: Callable[[Sourc
     return _stored_form(source, out, is_stored)
 
 
-def first_stored_scenario(out: Path, screening: str) -> Scenario | None:
-    """Return the scenario of the first trials in `out`, full or in the folder `screening`, or else that of its run."""
-    for path in (out / TRIALS / screening, out / TRIALS / "1", out):
+def first_stored_scenario(out: Path, *folders: str) -> Scenario | None:
+    """Return the scenario of the first trials in `out`, full or in one of these `folders`, or else that of its run."""
+    for path in (*(out / TRIALS / folder for folder in folders), out / TRIALS / "1", out):
         with suppress(InputError):  # the command reports what is wrong with the directory
             return _stored_scenario(path)
     return None

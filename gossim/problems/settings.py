@@ -69,7 +69,8 @@ class ProblemSettings(Frozen):
         reshuffle_every: With `shuffled`, the number of minibatches after which a worker shuffles again and starts
             over, as a loop over a `DataLoader` does. If its samples run out in the last of them, that one is short.
         weighting: The global objective. `equal` minimizes (1/M) Σ_m L^m, where L^m is the mean loss on the local data
-            of worker m. `samples` minimizes Σ_m (n_m/n) L^m, the mean over all samples.
+            of worker m. `samples` minimizes Σ_m (n_m/n) L^m, the mean over all samples. `batches` weights each
+            worker by its batch size, which gives the mean over the samples of a round.
         loss: `cross_entropy` for labels and tokens, `mse` for regression, or a custom `package.module:function` that
             maps outputs and targets to the loss of each sample. The default depends on the task type.
         metrics: A list of `accuracy`, `perplexity`, `rmse`, `r2` or custom `package.module:function` entries. The
@@ -88,7 +89,7 @@ class ProblemSettings(Frozen):
     sampling: Literal["with_replacement", "shuffled"] = "with_replacement"
     reshuffle_every: Count | None = None
     evaluate: Evaluate = Evaluate()
-    weighting: Literal["equal", "samples"] = "equal"
+    weighting: Literal["equal", "samples", "batches"] = "equal"
     loss: Annotated[str, must(LOSS_RULE, _is_loss)] | None = None
     metrics: Annotated[tuple[AnyMetric, ...], AS_TUPLE] | None = None
     autocast: Literal["bfloat16"] | None = None

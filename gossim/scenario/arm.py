@@ -50,8 +50,8 @@ class Arm(Settings):
             trace_error = self.trace.unfit(self.workers, self.nodes - self.workers)
             if trace_error:
                 raise broken_at(("trace",), self.trace.file, trace_error)
-        if self.problem is not None and self.problem.weighting == "samples" and self.workers > 1:
-            self._require_sample_weighting()
+        if self.problem is not None and self.problem.weighting != "equal" and self.workers > 1:
+            self._require_sample_weighting(self.problem.weighting)
         if self.algorithm.one_rate and self.optimizer is not None and not self.optimizer.one_rate:
             rule = f"'{self.algorithm.name}' {self.algorithm.one_rate}, so it needs a single learning rate"
             raise broken_at(("optimizer", "learning_rate"), list(self.optimizer.learning_rate), rule)
@@ -94,8 +94,8 @@ class Arm(Settings):
             return None
         return self.topology.unfit_weights(self.workers, algorithm.weight_use(), algorithm.undirected)
 
-    def _require_sample_weighting(self) -> None:
+    def _require_sample_weighting(self, weighting: str) -> None:
         if not self.algorithm.counts_samples:
             supported = ", ".join(name for name, algorithm in ALGORITHMS.items() if algorithm.counts_samples)
             rule = f"'{self.algorithm.name}' weights all workers equally; use one of {supported}"
-            raise broken_at(("problem", "weighting"), "samples", rule)
+            raise broken_at(("problem", "weighting"), weighting, rule)

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+from ..analysis.controls.batches import MAX_ACCUMULATION, accumulating
 from ..runner.tuning.widening import beyond
+from ..scenario.arm import Arm
 from ..scenario.overrides import Sections
 
 EXTENSIONS = 4
@@ -65,3 +67,8 @@ def backup_axis(workers: int, first: int) -> Axis:
     """Return the numbers of backup workers. Beyond the best batch size, dropping many gradients costs little."""
     counts = sorted({first, *(max(1, int(share * workers)) for share in BACKUP_SHARES)})
     return Axis([{BACKUP: count} for count in counts], counts.index(first))
+
+
+def accumulation_axis(cluster: Arm, timeout_s: float | None) -> Axis:
+    """Return the numbers of gradients that synchronous SGD may accumulate, each with its multiple of a timeout."""
+    return Axis([accumulating(cluster, 2**power, timeout_s) for power in range(MAX_ACCUMULATION.bit_length())], 0)

@@ -11,7 +11,7 @@ import json
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -144,6 +144,15 @@ class Store:
         if self._set_aside:
             return []
         return [(cell, file.stem) for cell in cells for file in sorted((self.path / cell).glob("[!.]*.json"))]
+
+    def was_begun_by(self, cell: str, release: str) -> bool:
+        """Return whether a release of gossim, such as `0.5`, has entered any arm in a cell."""
+        for entry in self.entries_in([cell]):
+            with suppress(InputError):  # a damaged file is reported if it is needed
+                version = get_path(read_mapping(self._file(entry)), f"{ENVIRONMENT}.versions.gossim")
+                if str(version).startswith(f"{release}."):
+                    return True
+        return False
 
     def environment_changes(self, entries: Iterable[Entry], has_work: bool) -> dict[Entry, list[str]]:
         """Return the entries whose results come from other packages, or from another device than new ones would.

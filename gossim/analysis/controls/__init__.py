@@ -1,1 +1,6 @@
-"""The controls of a comparison: no communication, one worker, and the synchronous baselines."""
+"""The controls of a comparison, and the candidates for well-run synchronous SGD.
+
+`--controls`, the map, the ranking and the advice all take their candidates from here. Synchronous SGD gets the fastest
+collective, and may use backup workers or leave out workers with slow processors or links (`synchronous`). It may also
+accumulate gradients, and give fast workers larger batches (`batches`). `arms` names the resulting arms.
+"""

@@ -18,22 +18,39 @@ from ...formatting import round_significant
 from ...optimizers.sgd import SGDSettings
 from ...scenario.arm import Arm
 from ...scenario.compared import unlike
-from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
+from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...settings import Settings
-from .subcluster import drawn_stragglers, fast_subcluster
-from .synchronous import best_allreduce, best_backup, best_timeout_s, fast_workers, fastest_worker, sampled_steps_per_s
+from .batches import accumulating, accumulation_for, balanced_batches
+from .subcluster import drawn_speeds, drawn_stragglers, fast_subcluster, relative_step_times, renumbered_stragglers
+from .synchronous import (
+    WORTH_AN_ARM,
+    best_allreduce,
+    best_backup,
+    best_timeout_s,
+    fast_workers,
+    fastest_worker,
+    round_of,
+    round_timeout_s,
+    sampled_steps_per_s,
+    with_fast_links,
+)
 
 NO_COMMUNICATION = "no_communication"
 ONE_WORKER = "one_worker"
 SYNC_BEST = "sync_best"
 SYNC_BACKUP = "sync_backup"
 SYNC_WITHOUT_SLOW = "sync_without_slow"
+SYNC_BALANCED = "sync_balanced"
+SYNC_ACCUMULATE = "sync_accumulate"
 SYNC_NESTEROV = "sync_nesterov"
 
 WITHOUT_COMMUNICATION = (NO_COMMUNICATION, ONE_WORKER)
-SYNCHRONOUS = (SYNC_BEST, SYNC_BACKUP, SYNC_WITHOUT_SLOW, SYNC_NESTEROV)
+SYNCHRONOUS = (SYNC_BEST, SYNC_BACKUP, SYNC_WITHOUT_SLOW, SYNC_BALANCED, SYNC_ACCUMULATE, SYNC_NESTEROV)
 CONTROLS = (*WITHOUT_COMMUNICATION, *SYNCHRONOUS)
+
+REPLACEABLE = (SYNC_BALANCED, SYNC_ACCUMULATE, SYNC_NESTEROV)
+"""The controls that give way to a user's arm of the same name, because earlier releases allowed these names."""
 
 ALONE: Sections = {"algorithm": {"name": "sgd"}}
 
@@ -46,8 +63,8 @@ NESTEROV: Sections = {"momentum": 0.9, "nesterov": True}
 RATE_FACTORS = (0.5, 0.7, 1.0, 1.4, 2.0)
 """The first grid of learning rates, relative to an arm's own. It is twice as high for the synchronous controls."""
 
-WORTH_BACKUPS = 1.1
-"""Without straggler rules, backup workers are a control only if they raise the throughput by this factor."""
+MAX_BATCH_FACTOR = 16
+"""With balanced batches, a worker is left out if the fastest one is more than this many times as fast."""
 
 CONDITIONS = ("workers", "compute", "network", "faults", "byzantine", "problem", "optimizer", "until")
 """The sections that must be equal for a fair comparison with the controls, apart from the learning rate."""
@@ -60,35 +77,20 @@ class Controls(NamedTuple):
     notes: list[str]
 
 
-def control_arms(scenario: Scenario, always_backup: bool = False) -> Controls:
-    """Derive the controls of a scenario. One that cannot run is left out with a note.
-
-    With `always_backup`, there are backup workers even if they add no throughput, so that a search can try them.
-
-    Raises:
-        InputError: If the scenario has a single worker, or a model without gradients.
-    """
-    rules = ControlRules(scenario)
-    controls = rules.controls()
-    if always_backup and SYNC_BEST in controls.arms and SYNC_BACKUP not in controls.arms:
-        sections = {"algorithm": rules.allreduce(rules.cluster, backup=1)}
-        controls.arms[SYNC_BACKUP] = sections | _one_rate(rules.cluster, sections)
-    return controls
-
-
 class ControlRules:
     """The rules that derive the controls of a scenario. Each method for a control returns None if it does not apply.
 
+    Args:
+        scenario: The scenario, whose shared sections describe the cluster.
+        is_searched: Whether training will choose among the candidates. Otherwise, their throughput shortlists them.
+
     Raises:
         InputError: If the scenario has a single worker, or a model without gradients.
     """
 
-    def __init__(self, scenario: Scenario):
-        if scenario.workers == 1:
-            raise InputError("workers = 1: the controls need at least 2 workers in the shared sections")
-        if scenario.problem and not scenario.problem.model.learns:
-            name = scenario.problem.model.name
-            raise InputError(f"problem.model = {name}: the controls need a model with gradients")
+    def __init__(self, scenario: Scenario, is_searched: bool = False):
+        self.require_applicable(scenario)
+        self.is_searched = is_searched
         self.scenario = scenario
         self.cluster = _parsed(scenario, ALONE)
         reduction = max(getattr(arm.algorithm, "reduction_s_per_byte", 0) for arm in scenario.arms.values())
@@ -96,13 +98,25 @@ class ControlRules:
         self.arms: dict[str, Sections] = {}
         self.notes = list(_fairness_notes(scenario))
 
+    @staticmethod
+    def require_applicable(scenario: Scenario) -> None:
+        """Raise InputError unless a scenario can have controls."""
+        if scenario.workers == 1:
+            raise InputError("workers = 1: the controls need at least 2 workers in the shared sections")
+        if scenario.problem and not scenario.problem.model.learns:
+            name = scenario.problem.model.name
+            raise InputError(f"problem.model = {name}: the controls need a model with gradients")
+
     def controls(self) -> Controls:
+        """Derive the controls. One that cannot run is left out with a note."""
         builders: dict[str, Callable[[], Sections | None]] = {
             NO_COMMUNICATION: lambda: plain_copy(ALONE),
             ONE_WORKER: self.one_worker,
             SYNC_BEST: lambda: {"algorithm": self.allreduce(self.cluster)},
             SYNC_BACKUP: self.with_backups,
             SYNC_WITHOUT_SLOW: self.without_slow,
+            SYNC_BALANCED: self.with_balanced_batches,
+            SYNC_ACCUMULATE: self.with_accumulation,
             SYNC_NESTEROV: self.with_nesterov,
         }
         for name, build in builders.items():
@@ -130,54 +144,131 @@ class ControlRules:
 
     def with_backups(self) -> Sections | None:
         backup = best_backup(self.cluster, **self.fixed)
-        if not self.cluster.compute.stragglers and backup.gain < WORTH_BACKUPS:
-            return None
+        if not self.cluster.compute.stragglers and backup.gain < WORTH_AN_ARM:
+            return {"algorithm": self.allreduce(self.cluster, backup=1)} if self.is_searched else None
         return {"algorithm": self.allreduce(self.cluster, backup=backup.workers)}
 
     def without_slow(self) -> Sections | None:
-        """Leave out the slow workers. If their data differ from the others', these data are left out with them."""
-        sections = self.on_fast_workers()
-        if sections is None or self.cluster.is_iid:
-            return sections
+        """Leave out workers with slow processors or links. If their data are not IID, these are left out with them."""
+        members = self.fast_members()
+        if len(members) == self.cluster.workers:
+            return None
+        if self.cluster.is_iid:
+            with suppress(InputError):  # files number the workers
+                return self.on_workers(members)
+        return self.with_absent_workers(members)
+
+    def fast_members(self) -> list[int]:
+        return with_fast_links(self.cluster, fast_workers(self.cluster) or list(range(self.cluster.workers)))
+
+    def on_workers(self, members: list[int]) -> Sections:
+        """Return all-reduce on a cluster of these workers, among which all the data are divided."""
+        fast = fast_subcluster(self.cluster, members, None)
+        return fast | {"algorithm": self.allreduce(_parsed(self.scenario, fast | ALONE))}
+
+    def with_absent_workers(self, members: list[int]) -> Sections:
+        """Return all-reduce on the whole cluster, in which all workers but these crash at the start."""
+        reason = "are numbered by files" if self.cluster.is_iid else "hold data that the others lack"
         if drawn_stragglers(self.cluster):
-            raise InputError("the slow workers are drawn for each seed, and hold data that the others lack")
+            raise InputError(f"the slow workers are drawn for each seed, and {reason}")
         if self.cluster.restart:
-            raise InputError("the slow workers hold data that the others lack, and a restart needs all workers")
-        algorithm = sections["algorithm"]
-        if "timeout_s" not in algorithm:
-            algorithm["timeout_s"] = best_timeout_s(_parsed(self.scenario, sections | ALONE), algorithm)
-        slow = sorted(set(range(self.cluster.workers)) - set(fast_workers(self.cluster) or ()))
+            raise InputError(f"the slow workers {reason}, and a restart needs all workers")
+        try:
+            sections = self.on_workers(members)
+            algorithm = sections["algorithm"]
+            if "timeout_s" not in algorithm:
+                algorithm["timeout_s"] = best_timeout_s(_parsed(self.scenario, sections | ALONE), algorithm)
+        except InputError:
+            timeout_s = round_timeout_s(round_of(self.cluster, members).total_s)
+            algorithm = self.allreduce(self.cluster) | {"timeout_s": timeout_s}
+        slow = sorted(set(range(self.cluster.workers)) - set(members))
         faults = self.cluster.model_dump(mode="json", exclude_none=True)["faults"]
         absence = {"name": "crash", "workers": slow, "at_s": 0.0}
         return {"algorithm": algorithm, "faults": [*faults, absence], **_without_charges(self.cluster, slow)}
 
-    def on_fast_workers(self) -> Sections | None:
-        """Return all-reduce on a cluster of the fast workers, among which all the data are divided."""
-        members = fast_workers(self.cluster)
-        if members is None:
+    def with_balanced_batches(self) -> Sections | None:
+        """Give faster workers larger batches, so that all finish together with the slowest."""
+        problem = self.cluster.problem
+        if not (problem and problem.batch_size and SYNC_BEST in self.arms):
             return None
-        fast = fast_subcluster(self.cluster, members, None)
-        return fast | {"algorithm": self.allreduce(_parsed(self.scenario, fast | ALONE))}
+        if drawn_speeds(self.cluster):
+            raise InputError("the speeds are drawn for each seed; to give fast workers larger batches, list the speeds")
+        sections = self._without_slowest()
+        cluster = _parsed(self.scenario, sections)
+        times = relative_step_times(cluster)
+        rules = renumbered_stragglers(cluster.compute.stragglers, range(cluster.workers))
+        balanced = balanced_batches(cluster, np.maximum(times, times.max() / MAX_BATCH_FACTOR), rules, grows=True)
+        if balanced is None:
+            return None
+        if problem.data and cluster.is_iid:  # otherwise these weights would change the objective
+            balanced["problem"]["weighting"] = "batches"
+        sections = sections | balanced
+        sections["algorithm"] = self.allreduce(_parsed(self.scenario, sections))
+        return sections if self.is_searched or self._is_shortlisted(sections) else None
+
+    def _without_slowest(self) -> Sections:
+        """Return all-reduce without the workers for which no batch is small enough, if they can be left out."""
+        times = relative_step_times(self.cluster)
+        members = with_fast_links(self.cluster, np.flatnonzero(times <= MAX_BATCH_FACTOR * times.min()).tolist())
+        if self.cluster.is_iid and 1 < len(members) < self.cluster.workers:
+            with suppress(InputError):
+                return self.on_workers(members)
+        return dict(self.arms[SYNC_BEST])
+
+    def with_accumulation(self) -> Sections | None:
+        """Let the fastest control compute for about as long as it communicates. A search varies this in every one."""
+        if self.is_searched or self.cluster.optimizer is None:
+            return None
+        candidates = []
+        for sections in self._rivals():
+            cluster = _parsed(self.scenario, sections)
+            present = sorted(_present_workers(cluster), key=relative_step_times(cluster).__getitem__)
+            awaited = present[: len(present) - sections["algorithm"].get("backup", 0)]
+            count = accumulation_for(round_of(cluster, sorted(present)).averaging_s, round_of(cluster, awaited).step_s)
+            if count == 1:
+                continue
+            values = accumulating(cluster, count, sections["algorithm"].get("timeout_s"))
+            values[LEARNING_RATE] = round_significant(np.mean(self.cluster.optimizer.learning_rate) * count**0.25, 2)
+            candidates.append(plain_copy(sections))
+            for key, value in values.items():
+                set_path(candidates[-1], key, value, "the controls")
+        fastest = max(candidates, key=self._samples_per_s, default=None)
+        return fastest if fastest and self._is_shortlisted(fastest) else None
+
+    def _rivals(self) -> list[Sections]:
+        """Return the synchronous controls so far. With non-IID data, these are only those that use all workers."""
+        lossy = () if self.cluster.is_iid else (SYNC_BACKUP, SYNC_WITHOUT_SLOW)
+        return [self.arms[name] for name in SYNCHRONOUS if name in self.arms and name not in lossy]
+
+    def _is_shortlisted(self, sections: Sections) -> bool:
+        return self._samples_per_s(sections) >= WORTH_AN_ARM * max(map(self._samples_per_s, self._rivals()))
+
+    def _samples_per_s(self, sections: Sections) -> float:
+        arm = _parsed(self.scenario, sections)
+        present = _present_workers(arm)
+        if present == _present_workers(self.cluster) or len(present) == arm.workers:
+            steps_per_s = sampled_steps_per_s(arm, sections["algorithm"])
+        else:  # that simulation has no faults, and so no absent workers
+            steps_per_s = len(present) / round_of(arm, present).total_s
+        return steps_per_s * arm.accumulate * float(np.mean(arm.batch_sizes))
 
     def with_nesterov(self) -> Sections | None:
         """If an arm has a momentum that the shared SGD lacks, give Nesterov momentum to a synchronous control.
 
-        This is the control that uses most gradients per second or, with non-IID data, the one that uses all workers.
+        This is the one of the `_rivals` that uses most samples per second.
         """
         optimizer = self.cluster.optimizer
         if not isinstance(optimizer, SGDSettings) or optimizer.nesterov:
             return None
         if not any(_has_more_momentum(arm, optimizer.momentum) for arm in self.scenario.arms.values()):
             return None
-        names = SYNCHRONOUS if self.cluster.is_iid else (SYNC_BEST,)
-        candidates = [self.arms[name] for name in names if name in self.arms]
-        if not candidates:
+        fastest = max(self._rivals(), key=self._samples_per_s, default=None)
+        if fastest is None:
             return None
-        fastest = max(candidates, key=lambda each: sampled_steps_per_s(_parsed(self.scenario, each), each["algorithm"]))
         # A momentum β lengthens the steps by 1/(1 − β). Nesterov's tolerates about twice that length.
         factor = 2 * (1 - NESTEROV["momentum"]) / (1 - optimizer.momentum)
         rate = round_significant(factor * float(np.mean(optimizer.learning_rate)), 2)
-        return plain_copy(fastest) | {"optimizer": NESTEROV | {"learning_rate": rate}}
+        return plain_copy(fastest) | {"optimizer": fastest.get("optimizer", {}) | NESTEROV | {"learning_rate": rate}}
 
 
 def _without_charges(cluster: Settings, absent: Collection[int]) -> Sections:
@@ -217,11 +308,10 @@ def require_same_objective(cluster: Settings, control: Settings) -> None:
 
 def with_controls(scenario: Scenario, rules: type[ControlRules] = ControlRules) -> tuple[Scenario, list[str]]:
     """Return the scenario with its controls as further arms, and the notes on them. Raises InputError."""
-    if taken := [name for name in scenario.arms if name in CONTROLS and name != SYNC_NESTEROV]:
+    if taken := [name for name in scenario.arms if name in CONTROLS and name not in REPLACEABLE]:
         raise InputError(f"arms.{taken[0]}: is the name of a control; rename the arm, or run without --controls")
     arms, notes = rules(scenario).controls()
-    if SYNC_NESTEROV in scenario.arms:  # earlier versions allowed this name, and the user's arm is kept
-        arms.pop(SYNC_NESTEROV, None)
+    arms = {name: sections for name, sections in arms.items() if name not in scenario.arms}
     data = scenario.written()
     with trusting(scenario.trust):
         return Scenario.parse(data | {"arms": data["arms"] | arms}, "the scenario with its controls"), notes
@@ -269,13 +359,21 @@ def describe_control(arm: Arm, with_rate: bool = True) -> str:
     parameters = arm.algorithm.model_dump(mode="json", exclude_defaults=True)
     if collective := getattr(arm.algorithm, "collective", None):
         parameters["collective"] = collective.name
-    absent = [fault.workers or () for fault in arm.faults if _is_absence(fault)]
-    parameters["workers"] = arm.workers - len({worker for workers in absent for worker in workers})
+    parameters["workers"] = len(_present_workers(arm))
+    if len(set(arm.batch_sizes)) > 1:
+        parameters["batch_size"] = f"{min(arm.batch_sizes)} to {max(arm.batch_sizes)}"
     if isinstance(arm.optimizer, SGDSettings) and arm.optimizer.nesterov:
         parameters["momentum"] = f"{arm.optimizer.momentum} (Nesterov)"
     if with_rate and arm.optimizer:
         parameters["learning_rate"] = arm.optimizer.learning_rate
+    if arm.accumulate > 1:
+        parameters["accumulate"] = arm.accumulate
     return ", ".join([arm.algorithm.name, *(f"{key} = {value}" for key, value in parameters.items())])
+
+
+def _present_workers(arm: Arm) -> list[int]:
+    absent = {worker for fault in arm.faults if _is_absence(fault) for worker in fault.workers or ()}
+    return [worker for worker in range(arm.workers) if worker not in absent]
 
 
 def _is_absence(fault: Fault) -> bool:

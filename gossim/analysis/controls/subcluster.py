@@ -220,3 +220,16 @@ def _store(folder: Path | None, name: str, text: str) -> str:
     file = folder / f"{name}-{hashlib.sha256(text.encode()).hexdigest()[:8]}.csv"
     write_text(file, text)
     return str(file)
+
+
+def drawn_speeds(cluster: Settings) -> list[Straggler]:
+    """Return the rules by which a machine's speed differs between seeds, apart from the `drawn_stragglers`."""
+    rules: list[Straggler] = []
+    for rule in cluster.compute.stragglers:
+        if not rule.count(cluster.workers) or rule in drawn_stragglers(cluster):
+            continue
+        selects_some = rule.fraction is not None and rule.count(cluster.workers) < cluster.workers
+        profile = rule.profile(0)
+        if profile.drawn_from or (profile.is_constant and selects_some):
+            rules.append(rule)
+    return rules

@@ -1,13 +1,14 @@
 """The synchronous baselines: the collective, the buckets, the backup workers, and the workers to leave out.
 
-The controls, the advice, the ranking and the map all take them from here. Choices that have no formula are made in
-short timing-only simulations.
+Choices that have no formula are made in short timing-only simulations.
 """
 
 from __future__ import annotations
 
 import math
 from collections import deque
+from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -18,6 +19,7 @@ from ...algorithms.allreduce import AllReduce
 from ...cluster.collectives.base import Collective
 from ...cluster.collectives.buckets import DDP_BYTES
 from ...cluster.collectives.standard import HierarchicalCollective, RecursiveDoubling
+from ...cluster.compute.compute_time import RecordingExhausted
 from ...cluster.topology import Complete
 from ...errors import InputError
 from ...formatting import round_significant
@@ -25,8 +27,11 @@ from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes, window_size
 from ...scenario.overrides import Sections
 from ...settings import ProbeSettings, Settings, Until
+from ...sim.core.clock import Clock
+from ...sim.core.timeline import Timeline
+from ...sim.network.network import Network
 from ...sim.world import World
-from ..final_average import lean_collectives, simulate_collective
+from ..final_average import average_over_links, lean_collectives, simulate_collective
 from .subcluster import drawn_stragglers, relative_step_times
 
 BUCKET_COUNTS = (4, 16, 32)
@@ -39,6 +44,15 @@ SAMPLE_STEPS = 1600
 
 CLEAR_GAIN = 1.01
 """A less common configuration is chosen only if it is faster by this factor."""
+
+WORTH_AN_ARM = 1.1
+"""A candidate is worth an arm of its own if it raises the throughput by this factor."""
+
+CENTERS = 8
+LINK_GAP = 1.5
+"""Well-connected workers are searched around this many workers, up to a link that is slower by this factor."""
+
+SAMPLED_STEP_TIMES = 32
 
 TIMEOUT_ROUNDS = 3
 """A timeout that is not tuned lasts this many mean round times."""
@@ -164,6 +178,68 @@ def known_fast_workers(cluster: Settings) -> list[int]:
     throughputs = np.arange(1, cluster.workers + 1) / times[order]
     count = cluster.workers - int(np.argmax(throughputs[::-1]))  # of equal throughputs, the one with most workers
     return [int(worker) for worker in order[:count]]
+
+
+def with_fast_links(arm: Arm, members: list[int]) -> list[int]:
+    """Return those `members` with which all-reduce computes most gradients per second, given their links.
+
+    The candidates are the workers that are nearest to one of a few others, up to a gap in the time of a message. Links
+    that change over time or between seeds give no reason to leave out a worker.
+    """
+    assert arm.network is not None
+    if not arm.network.has_heterogeneous_links or arm.network.changes or len(members) < 3:
+        return members
+    candidates = []
+    for center in members[:: math.ceil(len(members) / CENTERS)]:
+        others = [worker for worker in members if worker != center]
+        seconds = _message_times_s(arm, center, others, seed=0)
+        if not np.array_equal(seconds, _message_times_s(arm, center, others, seed=1)):
+            return members
+        ordered = np.sort(seconds)
+        for limit_s in ordered[:-1][ordered[1:] > LINK_GAP * ordered[:-1]]:
+            candidates.append(tuple(sorted([center, *np.compress(seconds <= limit_s, others).tolist()])))
+    if not candidates:
+        return members
+    best = max(dict.fromkeys(candidates), key=lambda workers: len(workers) / round_of(arm, workers).total_s)
+    gain = len(best) / len(members) * round_of(arm, members).total_s / round_of(arm, best).total_s
+    return list(best) if gain >= WORTH_AN_ARM else members
+
+
+def _message_times_s(arm: Arm, center: int, others: list[int], seed: int) -> np.ndarray:
+    """Return the time that a model takes from `center` to each other worker and back, over idle links."""
+    assert arm.network is not None
+    clock = Clock()
+    network = Network(clock, arm.network, seed, Timeline(clock, 0), devices=arm.trace.devices() if arm.trace else ())
+    size_bytes = message_bytes(arm)
+
+    def one_way_s(sender: int, receiver: int) -> float:
+        return network.latency_s(sender, receiver) + network.links.takes_s(sender, receiver, size_bytes)
+
+    return np.array([one_way_s(center, other) + one_way_s(other, center) for other in others])
+
+
+class Round(NamedTuple):
+    """The mean step time of the slowest worker in a round of all-reduce, and the time of its collective."""
+
+    step_s: float
+    averaging_s: float
+
+    @property
+    def total_s(self) -> float:
+        return self.step_s + self.averaging_s
+
+
+def round_of(arm: Arm, members: Sequence[int]) -> Round:
+    """Estimate a round of all-reduce among some workers, without overlap."""
+    times = relative_step_times(arm)
+    slowest = max(members, key=times.__getitem__)
+    pace = arm.gradient_s(0, slowest)
+    steps_s: list[float] = []
+    with suppress(RecordingExhausted):
+        while len(steps_s) < SAMPLED_STEP_TIMES:
+            steps_s.append(pace(sum(steps_s)))
+    step_s = float(np.mean(steps_s)) if steps_s else math.inf
+    return Round(step_s, average_over_links(_undisturbed(arm), members=members).time_s)
 
 
 def gains_without_drawn(cluster: Settings, workers: int) -> bool:

@@ -11,7 +11,9 @@ from typing import Any, NamedTuple
 from ...algorithms import ALGORITHMS
 from ...analysis.controls import synchronous
 from ...analysis.controls.arms import NESTEROV, NO_COMMUNICATION
+from ...analysis.controls.batches import accumulation_for, balanced_batches
 from ...analysis.controls.subcluster import (
+    drawn_speeds,
     drawn_stragglers,
     fast_subcluster,
     regions_of,
@@ -42,7 +44,7 @@ from .candidates import (
     steps_per_s,
     timing_scenario,
 )
-from .remedies import balanced_batches, drawn_speeds, fastest_drawn_factor, fastest_drawn_machine
+from .fastest_machine import fastest_drawn_factor, fastest_drawn_machine
 from .short_runs import accumulation_of, is_periodic
 from .slow_links import FRAGMENTS, MIX, overlap_steps, powersgd_rank
 
@@ -68,6 +70,7 @@ POWERSGD = "powersgd"
 OVERLAPPED = "diloco_overlap"
 TUNED = "ddp_buckets"
 BACKUP = "backup"
+FAST_LINKS = "without_slow_links"
 WITHOUT_SLOWEST = "without_slowest"
 
 Named = Iterator[tuple[str, Candidate]]
@@ -87,7 +90,7 @@ class Part(NamedTuple):
 class CandidateSelector:
     """The candidates for a cluster, and for changed versions of it.
 
-    The synchronous methods are those of `gossim.analysis.controls.synchronous`, like the controls of a run.
+    The synchronous methods are those of `gossim.analysis.controls`, like the controls of a run.
 
     Args:
         sections: The cluster and the training problem, from which intervals and collectives are derived.
@@ -124,7 +127,7 @@ class CandidateSelector:
     @property
     def interval(self) -> int:
         """The steps between two exchanges at which communication takes at most about half of the time."""
-        return min(max(1, math.ceil(self.averaging_s / self.step_s)), MAX_PERIOD)
+        return min(accumulation_for(self.averaging_s, self.step_s), MAX_PERIOD)
 
     @property
     def short_period(self) -> int:
@@ -252,7 +255,8 @@ class CandidateSelector:
                 "out the slowest. Both may beat the synchronous methods here: to compare them, give a log of step "
                 "times, or each machine's factor."
             )
-        balanced = balanced_batches(sections, cluster, relative_step_times(cluster))
+        rules = sections["compute"].get("stragglers", [])
+        balanced = balanced_batches(cluster, relative_step_times(cluster), rules, grows=False)
         if balanced:
             ddp = self.algorithms.get(TUNED, self.algorithms[BASELINE])
             arm = {"algorithm": dict(ddp.arm["algorithm"]), **balanced}
@@ -289,6 +293,9 @@ class CandidateSelector:
         region = max(regions, key=lambda members: len(members) / times[members].max())
         if 1 < len(region) < cluster.workers and region not in [part.members for part in parts.values()]:
             parts["one_region"] = Part(region, f"DDP on {format_workers(region, 'closely linked')} alone", subcluster)
+        linked = self._with_fast_links(cluster)
+        if linked is not None and linked.members not in [part.members for part in parts.values()]:
+            parts[FAST_LINKS] = linked
         alone = self._one_worker(cluster)
         alone_s = cluster.workers * (self.round_s - self.averaging_s) * times[alone.members[0]] / times.max()
         if alone.sections_of is fastest_drawn_machine:  # `times` does not show by how much it leads
@@ -309,6 +316,14 @@ class CandidateSelector:
         count = cluster.workers - len(members)
         dropped = "slowest worker" if count == 1 else f"{count} slowest workers"
         return Part(members, f"DDP without the {dropped}", fast_subcluster)
+
+    def _with_fast_links(self, cluster: Arm) -> Part | None:
+        fast = sorted(synchronous.known_fast_workers(cluster))
+        members = synchronous.with_fast_links(cluster, fast)
+        if members == fast:
+            return None
+        slow = sorted(set(range(cluster.workers)) - set(members))
+        return Part(members, f"DDP without {format_workers(slow, 'slowest or worst connected')}", subcluster)
 
     def _one_worker(self, cluster: Arm) -> Part:
         fastest = synchronous.fastest_worker(cluster)

@@ -14,6 +14,7 @@ from typing import Any
 
 import pandas as pd
 
+from ...compat.controls import ControlRules05
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible
 from ...files.atomic import delete, delete_drafts, make_folder, write_text
@@ -33,7 +34,7 @@ from ...tables.frames import escape_formulas
 from ...tables.run_directory import SCENARIO, TRIALS, RunDirectory
 from .contest import Contest
 from .decision import column_of
-from .entrants import GOSSIP, LOCAL, SYNC, entrants_of
+from .entrants import GOSSIP, LOCAL, SYNC, Entrants, entrants_of
 from .grid import Cell, Grid, cell_scenario, without_slowdown
 from .words import place_words
 
@@ -95,7 +96,8 @@ def map_of_grid(
     for folder, cell in cells.items():
         cluster = cell_scenario(scenario, cell)
         try:
-            contests[folder] = Contest(store, folder, cluster, entrants_of(cluster), seeds)
+            entrants = _entrants(cluster, is_earlier=not force and store.was_begun_by(folder, "0.5"))
+            contests[folder] = Contest(store, folder, cluster, entrants, seeds)
             places[folder], allowed = _checked(contests[folder], limits, jobs)
         except InputError as error:
             raise InputError(f"the cell ({place_words(cell.values)}): {error}") from None
@@ -131,6 +133,17 @@ def map_of_grid(
         table = table_of(grid, {cells[folder].name: contest.row() for folder, contest in contests.items()})
         write_table(out, table, on_table)
     return table, _located_warnings(list(cells.values()), [contest.notes() for contest in contests.values()])
+
+
+def _entrants(cluster: Scenario, is_earlier: bool) -> Entrants:
+    """Return the entrants of a cell. One that gossim 0.5 began keeps its own, with a note if they have changed."""
+    entrants = entrants_of(cluster)
+    if not is_earlier:
+        return entrants
+    earlier = entrants_of(cluster, ControlRules05)
+    if earlier.by_name != entrants.by_name:
+        earlier.notes.append(ControlRules05.CAVEAT)
+    return earlier
 
 
 def folder_of(grid: Grid, cell: Cell) -> str:

@@ -187,8 +187,6 @@ class Contest:
         """Describe an algorithm and its tuned values, with the names of their keys."""
         arm = Scenario.parse(self.cluster.written() | {"arms": {family: self._arm(family)}}, "the map").arms[family]
         parts = [describe_control(arm)]
-        if arm.optimizer and arm.optimizer.accumulate > 1:
-            parts.append(f"accumulate = {arm.optimizer.accumulate}")
         if self._finalist(family).endswith(WITHOUT_SLOW):
             parts.append(LEFT_OUT)
         return ", ".join(parts)

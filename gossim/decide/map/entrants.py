@@ -13,7 +13,7 @@ from ...analysis.controls.arms import (
     SYNC_WITHOUT_SLOW,
     SYNCHRONOUS,
     WITHOUT_COMMUNICATION,
-    control_arms,
+    ControlRules,
 )
 from ...analysis.controls.synchronous import round_timeout_s
 from ...analysis.final_average import average_over_links
@@ -24,7 +24,7 @@ from ...optimizers.sgd import SGDSettings
 from ...scenario.arm import Arm
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
-from ...study.axes import BACKUP, TIMEOUT, Axis, Grid, backup_axis
+from ...study.axes import BACKUP, TIMEOUT, Axis, Grid, accumulation_axis, backup_axis
 from ...study.trials import rejection, with_values
 from .grid import ALONE
 
@@ -83,13 +83,13 @@ class Entrants(NamedTuple):
         return [family for family in RATE_FACTORS if self.of(family)]
 
 
-def entrants_of(cluster: Scenario) -> Entrants:
+def entrants_of(cluster: Scenario, rules: type[ControlRules] = ControlRules) -> Entrants:
     """Return the entrants of a cell. One that the scenario does not allow is left out with a note.
 
     Raises:
         InputError: If synchronous SGD cannot run, or there is no learning rate to start from.
     """
-    controls = control_arms(cluster, always_backup=True)
+    controls = rules(cluster, is_searched=True).controls()
     if SYNC_BEST not in controls.arms:
         raise InputError("; ".join(controls.notes))
     builder = _Builder(cluster.arms[ALONE])
@@ -172,14 +172,9 @@ class _Builder:
         """Return a control. Synchronous SGD can accumulate gradients between two averages."""
         if name not in SYNCHRONOUS:
             return self._entrant(name, sections, [])
-        assert self.cluster.optimizer is not None
-        timeout_s = get_path(sections, TIMEOUT)
-        points = []
-        for steps in _intervals(1, 1):
-            point: Sections = {"optimizer.accumulate": self.cluster.optimizer.accumulate * steps}
-            points.append(point if timeout_s is None else point | {TIMEOUT: timeout_s * steps})
+        accumulation = accumulation_axis(self.cluster, get_path(sections, TIMEOUT))
         backups = [backup_axis(self.cluster.workers, get_path(sections, BACKUP))] if name == SYNC_BACKUP else []
-        return self._entrant(SYNC, sections, [Axis(points, 0), *backups])
+        return self._entrant(SYNC, sections, [accumulation, *backups])
 
     def _entrant(self, family: str, arm: Sections, axes: list[Axis]) -> Entrant:
         return Entrant(family, plain_copy(arm), Grid(self.rate * RATE_FACTORS[family], axes, []))

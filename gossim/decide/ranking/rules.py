@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, Self
 from ..._version import __version__
 from ...algorithms import ALGORITHMS
 from ...algorithms._base import groups_of
-from ...analysis.controls.arms import SYNC_BACKUP, SYNC_BEST, SYNCHRONOUS, control_arms
+from ...analysis.controls.arms import SYNC_BACKUP, SYNC_BEST, SYNCHRONOUS, ControlRules
 from ...analysis.controls.synchronous import with_timeout
 from ...analysis.final_average import average_over_links
 from ...errors import error_summary
@@ -21,7 +21,7 @@ from ...scenario.arm import Arm
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
 from ...settings import Target
-from ...study.axes import BACKUP, MOMENTUM, TIMEOUT, Axis, Grid, backup_axis
+from ...study.axes import BACKUP, MOMENTUM, TIMEOUT, Axis, Grid, accumulation_axis, backup_axis
 from ...study.candidate import Candidate
 from ...study.score import SCORE, SCREENING, Scores, order, search_order
 from ...study.store import Entry
@@ -55,7 +55,6 @@ CONTROL_SEEDS_FACTOR = 2
 """The synchronous controls get this many times as many trial seeds, because every lead depends on their tuning."""
 
 NESTEROV = "optimizer.nesterov"
-ACCUMULATE = "optimizer.accumulate"
 LOCAL_STEPS = "algorithm.local_steps"
 
 SCREENING_RUNS = 6.0
@@ -121,7 +120,9 @@ class Rules:
             benchmarks,
             config["sizes"][size]["trial_seeds"],
             request={"size": size, "changes": plain_copy(changes)},
-            controls={name: control_arms(alone(data), always_backup=True).arms for name, data in benchmarks.items()},
+            controls={
+                name: ControlRules(alone(data), is_searched=True).controls().arms for name, data in benchmarks.items()
+            },
             families={name: kind.family for name, kind in ALGORITHMS.items() if name not in AS_CONTROLS},
             grids=config["grids"],
             momenta=config["momenta"],
@@ -260,7 +261,7 @@ class Rules:
         screened = timeouts + parameters[:1]
         if self._has_slow_links(benchmark):  # the interval between exchanges then matters most
             screened += [axis for axis in parameters[1:] if LOCAL_STEPS in axis.points[0]]
-            screened += filter(is_free, [Axis.extended(ACCUMULATE, [1])] if name in SYNCHRONOUS else [])
+            screened += filter(is_free, [accumulation_axis(parsed, None)] if name in SYNCHRONOUS else [])
         others = [axis for axis in parameters if axis not in screened]
         return Grid(rate, screened, others + backups + momenta)
 
@@ -341,7 +342,7 @@ class Rules:
             "where workers are slow or many. "
             f"Synchronous controls get {CONTROL_SEEDS_FACTOR} times as many seeds. All tuning uses validation data.",
             "The shaded rows are controls: workers that never communicate, one worker with all the data, all-reduce "
-            "with overlap (sync_best), with backup workers, and without the slow workers and their data. Algorithms "
+            "with overlap (sync_best), and the other candidates for well-run synchronous SGD. Algorithms "
             "get the collective and the overlap of sync_best if they can use them.",
             "The chosen values run on held-out seeds. A time includes one final average, unless a node already holds "
             f"the model. {self._scoring()}",

@@ -10,8 +10,8 @@ from typing import Any, cast
 
 import pandas as pd
 
-from ...analysis.controls.arms import CONTROLS, rate_grids, with_controls
-from ...compat.controls_0_3 import CAVEAT, ControlRules03
+from ...analysis.controls.arms import CONDITIONS, CONTROLS, rate_grids, with_controls
+from ...compat.controls import ControlRules03, ControlRules05
 from ...compat.stored_form import first_stored_scenario
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible, require_feasible_cluster
@@ -27,7 +27,7 @@ from ..progress import NoProgress, Progress
 from ..scheduler import AnyCluster, check_backend
 from ..task import Identity
 from .pruning import Screening
-from .rounds import SCREENING, Choice, Race, trial_rounds
+from .rounds import LEADERS, SCREENING, Choice, Race, trial_rounds
 from .search import Search
 
 Bars = Callable[[Scenario], AbstractContextManager[Progress]]
@@ -172,16 +172,20 @@ def tune_controls(
 def with_feasible_controls(
     scenario: Scenario, out: str | Path | None, limits: bool, gradients: bool
 ) -> tuple[Scenario, list[str]]:
-    """Return the scenario with its controls, and warnings. They are those of gossim 0.3 if `out` holds such."""
+    """Return the scenario with its controls, and warnings. They are those of an earlier release if `out` holds such."""
     if limits:
         require_feasible_cluster(scenario, gradients)
     controlled, notes = with_controls(scenario)
-    stored = None if out is None else first_stored_scenario(Path(out), f"{SCREENING}1")
+    stored = None if out is None else first_stored_scenario(Path(out), f"{SCREENING}1", f"{LEADERS}1")
     if stored is None or _controls_in(stored) == _controls_in(controlled):
         return controlled, notes
-    earlier, earlier_notes = with_controls(scenario, ControlRules03)
-    if _controls_in(stored) == _controls_in(earlier):
-        return earlier, [*earlier_notes, CAVEAT]
+    before, now = (each.model_dump(mode="json", include=set(CONDITIONS)) for each in (stored, scenario))
+    if before != now:  # the stored controls are for other conditions
+        return controlled, notes
+    for rules in (ControlRules05, ControlRules03):
+        earlier, earlier_notes = with_controls(scenario, rules)
+        if _controls_in(stored) == _controls_in(earlier):
+            return earlier, [*earlier_notes, rules.CAVEAT]
     return controlled, notes
 
 

@@ -77,7 +77,7 @@ def tune_sweep(
             raise InputError(f"--over {key}: cannot be tuned, because the sweep sets {swept[0]}")
     if out is not None:
         _require_usable(Path(out), sweep, force)
-    searches = [_prepared(request, point) for point in sweep.points]
+    searches = [_prepared(request, point, None if force else out) for point in sweep.points]
     view = (view or View()).showing(request.metric, searches[0].search.scenario)
     check_view(view, [prepared.search.scenario for prepared in searches])
     console = new_console(stderr=True, quiet=quiet, force_jupyter=False, highlight=False, markup=False, soft_wrap=True)
@@ -107,9 +107,10 @@ def tune_sweep(
     return tuned
 
 
-def _prepared(request: Request, point: Point) -> Prepared:
+def _prepared(request: Request, point: Point, out: str | Path | None) -> Prepared:
+    stored_in = None if out is None else Path(out, POINTS, folder_name(point.values))
     try:
-        return request.prepare(point.scenario.trusted(), None, is_stored=True)
+        return request.prepare(point.scenario.trusted(), stored_in, is_stored=True)
     except InputError as error:
         raise InputError(f"{point}: {str(error).removeprefix(f'{point}: ')}") from None
 

@@ -152,8 +152,9 @@ class Context:
 
 
 def _counts_for(settings: Settings, seed: int) -> list[float] | None:
-    """Return each worker's sample weight M n_m/n with `problem.weighting: samples`, otherwise None."""
-    if settings.problem is None or settings.problem.weighting != "samples":
+    """Return each worker's weight under `problem.weighting`, scaled to a mean of 1, or None if all are equal."""
+    problem = settings.problem
+    if problem is None or problem.weighting == "equal":
         return None
-    counts = settings.problem.sample_counts(settings.workers, seed)
+    counts = settings.batch_sizes if problem.weighting == "batches" else problem.sample_counts(settings.workers, seed)
     return [settings.workers * count / sum(counts) for count in counts]

@@ -7,7 +7,7 @@ import yaml
 
 import gossim
 from gossim.analysis.controls.arms import describe_control, with_controls
-from gossim.compat.controls_0_3 import ControlRules03
+from gossim.compat.controls import ControlRules03
 from support.commands import gossim_command
 from support.scenarios import BASE
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from gossim.decide.advice.candidates import settings_of, steps_per_s
-from gossim.decide.advice.remedies import fastest_drawn_factor, fastest_drawn_machine
+from gossim.decide.advice.fastest_machine import fastest_drawn_factor, fastest_drawn_machine
 from gossim.decide.advice.selection import WITHOUT_SLOWEST, CandidateSelector
 
 
